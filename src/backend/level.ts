@@ -37,15 +37,29 @@ const ITERATE_SLICE_ROWS = 4000;
 const DEFRAGMENT_SLICE_BYTES = 64 << 20;
 /** Rows of a batch that are handed over in one turn of the event loop: about 2 ms. */
 const WRITE_SLICE_ROWS = 2000;
+/** A batch keeps the memory that it has needed: beyond this another takes its place. */
+const KEPT_BATCH_BYTES_MAX = 4 << 20;
 /** An option that the universal face of `level` does not know. */
 const SYNC: object = { sync: true };
 /** In front of every key of ours, and behind: no row space begins with 0 or 0xff. */
 const BEFORE_KEYS: Uint8Array = Uint8Array.of(0);
 const END_OF_KEYS: Uint8Array = new Uint8Array(16).fill(0xff);
 
+/**
+ * A chained batch as `abstract-level` describes it to those who implement it. Through its public face it can be written once, and its copy of all rows then stays
+ * in memory, unknown to the runtime, until the next full garbage collection.
+ */
+interface NativeBatch {
+  _put(key: Uint8Array, value: Uint8Array): void;
+  _del(key: Uint8Array): void;
+  _clear(): void;
+  _write(options: object): Promise<void>;
+  close(): Promise<void>;
+}
+
 /** What is used of `level`, and what it gives on Node beyond its typed, universal face. */
-export interface LevelStore
-  extends Pick<Level<Uint8Array, Uint8Array>, "get" | "getSync" | "getMany" | "iterator" | "batch" | "del" | "close"> {
+export interface LevelStore extends Pick<Level<Uint8Array, Uint8Array>, "get" | "getSync" | "getMany" | "iterator" | "del" | "close"> {
+  batch(): NativeBatch;
   compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
   approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
   getProperty(name: string): string;
@@ -66,6 +80,8 @@ export class LevelBackend implements Backend {
   readonly #views = new Views();
   #failure: BackendFailedError | undefined;
   #writing = false;
+  /** Empty, between two writes. */
+  #spareBatch: NativeBatch | undefined;
   /** Right behind the last row of the last batch, and never a row: no key of ours goes on with 0xff where another one ends. */
   #behindLastRow = BEFORE_KEYS;
   #closing: Promise<void> | undefined;
@@ -191,26 +207,39 @@ export class LevelBackend implements Backend {
   /** Atomic. Alone, if a row is removed, or one that may be there is written: see views.ts. */
   async #change(operations: Iterable<BackendOperation>): Promise<void> {
     // Half the cost per row of an array batch on this thread.
-    const chained = this.#db.batch();
+    const batch = this.#spareBatch ?? this.#db.batch();
+    this.#spareBatch = undefined;
     let areNew = true;
     let rows = 0;
+    let bytes = 0;
     let last = EMPTY_BYTES;
     for (const operation of operations) {
-      if (operation.type === "put") chained.put(operation.key, operation.value);
-      else chained.del(operation.key);
+      if (operation.type === "put") {
+        batch._put(operation.key, operation.value);
+        bytes += operation.value.length;
+      } else batch._del(operation.key);
       areNew &&= operation.type === "put" && isWrittenOnce(operation.key);
       last = operation.key;
+      bytes += last.length;
       rows += 1;
       if (rows % WRITE_SLICE_ROWS === 0) await nextTurn();
     }
+    const write = (): Promise<void> => {
+      // The native side does not ask whether the store is still open.
+      this.#assertUsable();
+      return batch._write({});
+    };
     if (areNew) {
-      await chained.write();
+      await write();
     } else {
       await this.#views.without(() => {
         assert(this.#views.none, "nothing is read while rows are removed or replaced");
-        return chained.write();
+        return write();
       });
     }
+    batch._clear();
+    if (bytes <= KEPT_BATCH_BYTES_MAX) this.#spareBatch = batch;
+    else await batch.close();
     this.#behindLastRow = concatBytes([last, Uint8Array.of(0xff)]);
   }
 

@@ -74,9 +74,9 @@ test("the model forgets what a snapshot is open for, so that the test above says
   const level = new ForgetfulLevel(seededRandom(1));
   const change = async (value: number | undefined): Promise<void> => {
     const batch = level.batch();
-    if (value === undefined) batch.del(Uint8Array.of(1));
-    else batch.put(Uint8Array.of(1), Uint8Array.of(value));
-    await batch.write();
+    if (value === undefined) batch._del(Uint8Array.of(1));
+    else batch._put(Uint8Array.of(1), Uint8Array.of(value));
+    await batch._write();
   };
   await change(1);
   const iterator = level.iterator({});

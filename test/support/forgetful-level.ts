@@ -72,9 +72,10 @@ export class ForgetfulLevel {
   batch() {
     const changes: [Uint8Array, Uint8Array | undefined][] = [];
     return {
-      put: (key: Uint8Array, value: Uint8Array) => changes.push([key, Uint8Array.from(value)]),
-      del: (key: Uint8Array) => changes.push([key, undefined]),
-      write: async (): Promise<void> => {
+      _put: (key: Uint8Array, value: Uint8Array) => changes.push([key, Uint8Array.from(value)]),
+      _clear: () => changes.splice(0),
+      _del: (key: Uint8Array) => changes.push([key, undefined]),
+      _write: async (): Promise<void> => {
         await this.#turns();
         for (const [key, value] of changes) this.#change(keyStringOf(key), value);
         this.#compact();

@@ -29,9 +29,11 @@ export const EMPTY_POSITION: BackendPosition = { index: 0, term: 0, sequence: 0,
 const LINK_BYTES = 32;
 
 /** How long the first rows of a batch wait for others. A crash costs so much more of the log to be applied again. */
-const GATHER_MS = 10;
+const GATHER_MS = 100;
 /** A batch of that size waits for nobody. */
 const GATHERED_BYTES = 1024 * 1024;
+/** Nor one of so many rows: nobody is answered while they are handed over. */
+const GATHERED_ROWS = 256;
 
 /**
  * The row that a batch ends with: where in the log it leads (index, term), the number of the batch up to which the store is known to be on disk, and the
@@ -384,7 +386,8 @@ export class BackendWriter {
   /** At once if there is enough to write, or somebody waits for it. */
   #writeSoon(): void {
     const { timer } = this.#options;
-    if (timer === undefined || this.#sealed.length > 0 || this.#waiters.length > 0 || this.#open.bytes >= GATHERED_BYTES) this.#kick();
+    const isEnough = this.#open.bytes >= GATHERED_BYTES || this.#open.operations.length >= GATHERED_ROWS;
+    if (timer === undefined || this.#sealed.length > 0 || this.#waiters.length > 0 || isEnough) this.#kick();
     else if (this.#gathering === undefined && this.#inFlight === undefined && !this.#isOpenEmpty) {
       this.#gathering = timer(GATHER_MS, () => {
         this.#gathering = undefined;
