@@ -101,7 +101,11 @@ export async function runCli(words: readonly string[], face: ProcessFace, parts:
     const read = readSettings(words, face, early);
     if ("status" in read) return read;
     // A program that holds a member has to ask for the console.
-    const config: EtcdConfig = { ...read.config, console: read.config.console ?? "auto" };
+    const config: EtcdConfig = {
+      ...read.config,
+      console: read.config.console ?? "auto",
+      walInlineSyncDuration: read.config.walInlineSyncDuration ?? 1,
+    };
     const resolved = resolveConfig(config, { problems: read.problems });
     settings = { config, resolved };
     log = openLog(resolved, face);

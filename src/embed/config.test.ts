@@ -52,6 +52,7 @@ describe("defaults", () => {
       compactionBatchLimit: 1000,
       compactionSleepMs: 10,
       watchProgressNotifyMs: 600_000,
+      walInlineSyncMs: 0,
       warningApplyMs: 100,
       leaseCheckpoint: false,
       initialCorruptCheck: false,

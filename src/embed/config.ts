@@ -277,6 +277,8 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   if (all.length > 0) throw new ConfigError(all);
 
   const dataDirectory = resolve(workingDirectory, dataDirectoryName);
+  // A program's event loop is not ours to block.
+  const walInlineSyncMs = isGiven("wal-inline-sync-duration") ? values["wal-inline-sync-duration"] : 0;
   const consoleMode = isGiven("console") ? values.console : "off";
   return {
     ...freeze({
@@ -319,6 +321,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         bcryptCost,
         authTokenTtlMs: (values["auth-token-ttl"] === 0 ? AUTH_TOKEN_TTL_SECONDS_DEFAULT : values["auth-token-ttl"]) * 1000,
         clientCertAuth: values["client-cert-auth"],
+        walInlineSyncMs,
         valueCacheBytes: values["value-cache-bytes"],
         rangeCacheBytes: values["range-cache-bytes"] === 0 ? rangeCacheBytesFor(memoryBytes()) : values["range-cache-bytes"],
         unsafeNoFsync: values["unsafe-no-fsync"],
@@ -362,6 +365,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         "auto-compaction-retention": autoRetentionText(values["auto-compaction-mode"], retention),
         "log-level": log.level,
         console: consoleMode,
+        "wal-inline-sync-duration": walInlineSyncMs,
       }),
     }),
     injected: {

@@ -744,6 +744,13 @@ export const SETTINGS = {
     help: "Bytes of pairs kept ready for large ranges, besides. 0 means a sixteenth of the memory that the machine or the container has, from 16 MiB to 1 GiB.",
   },
 
+  "wal-inline-sync-duration": {
+    kind: "duration",
+    default: 1,
+    section: "Holdfast's own",
+    help: "While syncs of the log take less than this on average, the member's own thread waits for them instead of waking another. 0 means never, as in programs that embed a member and do not ask for it.",
+  },
+
   threads: {
     kind: "integer",
     type: "uint",

@@ -72,6 +72,8 @@ export interface ServerConfig {
   readonly valueCacheBytes: number;
   /** Bytes of pairs kept ready for ranges; default: as many as of values. */
   readonly rangeCacheBytes?: number | undefined;
+  /** The member's own thread waits for syncs of the log while they take less than this on average. Default 0: never. */
+  readonly walInlineSyncMs?: number | undefined;
   readonly unsafeNoFsync: boolean;
   /** Other bounds than the ones built in, so that tests reach them with little; undefined in production. */
   readonly limits?: Partial<ServerLimits> | undefined;

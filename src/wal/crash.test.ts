@@ -2,6 +2,7 @@ import { describe, expect, test, vi } from "vitest";
 import { amount, seeds } from "../../test/support/amounts.ts";
 import { importFaulty } from "../../test/support/faulty-code.ts";
 import { DiskDeadError, ModelDisk } from "../../test/support/model-disk.ts";
+import { StepClock } from "../../test/support/step-clock.ts";
 import { verifying } from "../../test/support/verifying.ts";
 import { type Life, liveWal, recoveredAppends, runSteps, type Step } from "../../test/support/wal-crash.ts";
 import { usedBytes } from "../../test/support/wal-damage.ts";
@@ -15,6 +16,9 @@ import { Wal, WalCorruptError } from "./index.ts";
 vi.setConfig({ testTimeout: 120_000 });
 
 const options = { directory: "data/wal", segmentBytes: 2048 };
+/** By a clock that stands still every disk is quick. */
+const SYNCS = { "in the pool": options, inline: { ...options, clock: new StepClock(), inlineSyncMs: 1 } };
+type Syncs = keyof typeof SYNCS;
 
 verifying();
 
@@ -34,11 +38,11 @@ async function crashedAt(
   crash: "kill" | "power-loss",
   seed: number,
   list: readonly Step[],
-  how: { Log?: typeof Wal; waits?: Random } = {},
+  how: { Log?: typeof Wal; waits?: Random; syncs?: Syncs } = {},
 ): Promise<{ disk: ModelDisk; life: Life }> {
   const disk = new ModelDisk({ random: seededRandom(seed) });
   disk.dieAt(event);
-  const life = await liveWal(disk, options, list, how.waits ?? seededRandom(seed + 1), how.Log);
+  const life = await liveWal(disk, SYNCS[how.syncs ?? "in the pool"], list, how.waits ?? seededRandom(seed + 1), how.Log);
   disk.crash(crash);
   return { disk, life };
 }
@@ -90,28 +94,29 @@ function tearingDisk(disk: ModelDisk, at: { writes: number; bytes: number }): Di
 describe("a crash at every disk event", () => {
   const list = steps(7, 70);
 
-  test.each(["kill", "power-loss"] as const)(
-    "K5, K6, BW2, BW4, BW5, BW7, BW11, BW12: %s loses nothing acknowledged and the log opens",
-    async (crash) => {
-      const whole = new ModelDisk();
-      await liveWal(whole, options, list, seededRandom(2));
-      expect(whole.events).toBeGreaterThan(200);
-      let repaired = 0;
-      for (let event = 1; event <= whole.events + 1; event++) {
-        for (const seed of crash === "kill" ? [1] : seeds(8)) {
-          const { disk, life } = await crashedAt(event, crash, seed, list);
-          const recovered = await recoveredAppends(disk, options, life, crash).catch((error: unknown) => {
-            throw new Error(`event ${event}, seed ${seed}`, { cause: error });
-          });
-          if (recovered === undefined) continue;
-          if (recovered.repaired) repaired += 1;
-          await goesOn(disk, recovered.wal, life.states[recovered.appends] as LogState);
-        }
+  test.each([
+    ["kill", "in the pool"],
+    ["power-loss", "in the pool"],
+    ["power-loss", "inline"],
+  ] as const)("K5, K6, BW2, BW4, BW5, BW7, BW11, BW12: %s loses nothing acknowledged and the log opens", async (crash, syncs) => {
+    const whole = new ModelDisk();
+    await liveWal(whole, SYNCS[syncs], list, seededRandom(2));
+    expect(whole.events).toBeGreaterThan(200);
+    let repaired = 0;
+    for (let event = 1; event <= whole.events + 1; event++) {
+      for (const seed of crash === "kill" ? [1] : seeds(8)) {
+        const { disk, life } = await crashedAt(event, crash, seed, list, { syncs });
+        const recovered = await recoveredAppends(disk, options, life, crash).catch((error: unknown) => {
+          throw new Error(`event ${event}, seed ${seed}`, { cause: error });
+        });
+        if (recovered === undefined) continue;
+        if (recovered.repaired) repaired += 1;
+        await goesOn(disk, recovered.wal, life.states[recovered.appends] as LogState);
       }
-      // The sweep is worth something only if it produces torn tails.
-      expect(repaired).toBeGreaterThan(crash === "kill" ? 10 : amount(50));
-    },
-  );
+    }
+    // The sweep is worth something only if it produces torn tails.
+    expect(repaired).toBeGreaterThan(crash === "kill" ? 10 : amount(50));
+  });
 
   test("a crash during recovery, and again, loses nothing either", async () => {
     for (const seed of seeds(150)) {

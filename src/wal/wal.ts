@@ -8,6 +8,7 @@
  * A segment is made of zeros that are on disk before it is used, and given its name only then: the next one is prepared beside the
  * current one under a temporary name (next-segment.ts).
  */
+
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Disk, DiskFile } from "../base/disk.ts";
@@ -34,6 +35,7 @@ import {
 import { type Recovered, readOwner, recover } from "./recovery.ts";
 import { NO_HARD_STATE, NO_SNAPSHOT } from "./replay.ts";
 import { type SegmentName, segmentBytesAt, segmentName, sortSegments, temporaryName } from "./segment.ts";
+import { SyncPace } from "./sync-pace.ts";
 import { TermRuns } from "./term-runs.ts";
 
 export interface WalMetadata {
@@ -97,6 +99,8 @@ export interface WalOptions {
   readonly logger?: Logger;
   /** For `onSyncMs` and the warning about slow syncs; neither happens without it. */
   readonly clock?: Clock;
+  /** Small groups are synced on the calling thread while syncs take less than this on average (sync-pace.ts). Needs `clock`. Default 0: never. */
+  readonly inlineSyncMs?: number | undefined;
   /** Called after each sync of the log with its duration. */
   readonly onSyncMs?: (ms: number) => void;
   /** How long the call that writes a group took; needs `clock`, too. */
@@ -111,6 +115,8 @@ const SEGMENT_BYTES_DEFAULT = 64_000_000;
 const SEGMENT_BYTES_MIN = 1024;
 /** Payload above which a group takes no further append. */
 const GROUP_BYTES_MAX = 1 << 20;
+/** While a larger one is synced there is enough else to do. */
+const INLINE_GROUP_BYTES_MAX = 64 << 10;
 const SLOW_SYNC_MS = 1000;
 /** A mark and a seal always fit behind the last group. */
 const RESERVED_BYTES = 2 * HEADER_BYTES;
@@ -150,6 +156,7 @@ export class Wal implements WalFace {
   readonly #clock: Clock | undefined;
   readonly #onSyncMs: ((ms: number) => void) | undefined;
   readonly #onWriteMs: ((ms: number) => void) | undefined;
+  readonly #pace: SyncPace;
   readonly #seed: number;
   readonly #encoder = new RecordEncoder();
 
@@ -192,6 +199,7 @@ export class Wal implements WalFace {
     this.#clock = options.clock;
     this.#onSyncMs = options.onSyncMs;
     this.#onWriteMs = options.onWriteMs;
+    this.#pace = new SyncPace(options.inlineSyncMs ?? 0);
     this.#seed = logSeed(state.metadata.clusterId, state.metadata.memberId);
     this.#hardState = state.hardState;
     this.#writtenHardState = state.hardState;
@@ -398,6 +406,7 @@ export class Wal implements WalFace {
     /** Written and synced, but their callbacks are still due. */
     let ready: readonly Pending[] = [];
     let group: readonly Pending[] = [];
+    let isFirst = true;
     try {
       for (;;) {
         if (this.#failure !== undefined) throw this.#failure;
@@ -419,15 +428,20 @@ export class Wal implements WalFace {
           await this.#cut();
         }
         if (payloadBytes > 0) this.#write(group, payloadBytes);
-        const synced = this.#active.dirty && group.some(needsSync) ? this.#sync() : undefined;
+        const mustSync = this.#active.dirty && group.some(needsSync);
+        // Only the first of a run: answers to the groups before would wait for it.
+        const isInline = isFirst && this.#pace.isQuick && payloadBytes <= INLINE_GROUP_BYTES_MAX;
+        isFirst = false;
+        const synced = mustSync && !isInline ? this.#sync() : undefined;
         // While that runs: the callbacks of the group before. What they append joins the next group.
         const due = ready;
         ready = [];
         this.#deliver(due);
-        if (synced === undefined) {
+        if (!mustSync) {
           this.#deliver(group);
         } else {
-          await synced;
+          if (isInline) this.#syncNow();
+          else await synced;
           this.#durableSnapshotIndex = this.#writtenSnapshot.index;
           if (this.#closing === undefined) this.#next.fill(this.#active.offset);
           ready = group;
@@ -526,6 +540,16 @@ export class Wal implements WalFace {
     const active = this.#active;
     const startMs = this.#clock?.monotonicMs() ?? 0;
     await active.file.sync();
+    this.#wasSynced(active, startMs);
+  }
+
+  #syncNow(): void {
+    const startMs = this.#clock?.monotonicMs() ?? 0;
+    this.#active.file.syncNow();
+    this.#wasSynced(this.#active, startMs);
+  }
+
+  #wasSynced(active: Active, startMs: number): void {
     this.#tellSync(startMs);
     active.dirty = false;
     this.#synced = { segment: active.segment.sequence, offset: active.offset };
@@ -534,6 +558,7 @@ export class Wal implements WalFace {
   #tellSync(startMs: number): void {
     if (this.#clock === undefined) return;
     const tookMs = this.#clock.monotonicMs() - startMs;
+    this.#pace.took(tookMs);
     this.#onSyncMs?.(tookMs);
     if (tookMs > SLOW_SYNC_MS) this.#logger.warn({ tookMs, expectedMs: SLOW_SYNC_MS }, "slow fdatasync");
   }

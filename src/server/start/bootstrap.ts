@@ -181,7 +181,7 @@ async function openExisting(options: BootstrapOptions): Promise<Opened> {
     directory: config.walDirectory,
     clock: ports.clock,
     logger: ports.logger,
-    ...segmentSize(config),
+    ...walSettings(config),
     ...options.walHooks,
   });
   try {
@@ -565,14 +565,14 @@ async function createWal(options: BootstrapOptions, metadata: { memberId: Member
     clock: ports.clock,
     metadata,
     logger: ports.logger,
-    ...segmentSize(config),
+    ...walSettings(config),
     ...options.walHooks,
   });
 }
 
-function segmentSize(config: ServerConfig): { segmentBytes?: number } {
-  const bytes = config.limits?.walSegmentBytes;
-  return bytes === undefined ? {} : { segmentBytes: bytes };
+function walSettings({ limits, walInlineSyncMs: inlineSyncMs }: ServerConfig): Pick<WalOptions, "segmentBytes" | "inlineSyncMs"> {
+  const segmentBytes = limits?.walSegmentBytes;
+  return segmentBytes === undefined ? { inlineSyncMs } : { inlineSyncMs, segmentBytes };
 }
 
 /** Members of `initial-cluster` with the ids they get in a new cluster. */

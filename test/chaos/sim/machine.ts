@@ -284,6 +284,7 @@ export class Machine {
       corruptCheckMs: 0,
       compactHashCheckMs: 0,
       valueCacheBytes: settings.valueCacheBytes,
+      walInlineSyncMs: settings.walInlineSyncMs,
       unsafeNoFsync: false,
       bcryptCost: 4,
       authTokenTtlMs: 300_000,

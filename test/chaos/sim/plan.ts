@@ -118,6 +118,7 @@ export interface MemberSettings {
   readonly leaseCheckpoint: boolean;
   readonly quotaBackendBytes: number;
   readonly maxLearners: number;
+  readonly walInlineSyncMs?: number;
   readonly walSegmentBytes: number;
   readonly appendBytesMax: number;
   readonly inflightMessagesMax: number;
@@ -231,7 +232,11 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
   const reorder = dice.percent(40);
   const rate = options.rate ?? (seed % 4 === 0 ? RATE_USUAL : 0);
   const etcd = etcdMachines(seed, count, options.etcd);
-  const settingsBy = (by: Dice): MemberSettings => forLoad(makeSettings(by, heartbeatMs, heartbeatMs * electionTicks, reorder), rate);
+  const settingsBy = (by: Dice): MemberSettings => ({
+    ...forLoad(makeSettings(by, heartbeatMs, heartbeatMs * electionTicks, reorder), rate),
+    // Such syncs take no simulated time, in which nothing can go wrong: most seeds do without.
+    ...(seed % 7 === 6 ? { walInlineSyncMs: 20 } : {}),
+  });
   return {
     version: 1,
     seed,

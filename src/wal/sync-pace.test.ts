@@ -1,0 +1,77 @@
+import { expect, onTestFinished, test } from "vitest";
+import { ModelDisk } from "../../test/support/model-disk.ts";
+import { StepClock, settle } from "../../test/support/step-clock.ts";
+import { appended, entry, TEST_METADATA } from "../../test/support/wal-model.ts";
+import { Wal } from "./index.ts";
+
+/** A log on a disk whose syncs take as long as the test says. */
+async function paced(inlineSyncMs: number) {
+  const clock = new StepClock();
+  const disk = new ModelDisk();
+  const syncs = { ms: 0.1, inline: 0, failure: undefined as Error | undefined };
+  const open = disk.open.bind(disk);
+  disk.open = async (path, options) => {
+    const file = await open(path, options);
+    const sync = (): Promise<void> => {
+      clock.nowMs += syncs.ms;
+      return file.sync();
+    };
+    const syncNow = (): void => {
+      if (syncs.failure !== undefined) throw syncs.failure;
+      clock.nowMs += syncs.ms;
+      syncs.inline += 1;
+      file.syncNow();
+    };
+    return { ...file, sync, syncNow };
+  };
+  const wal = await Wal.create({ disk, directory: "wal", segmentBytes: 1 << 20, clock, inlineSyncMs, metadata: TEST_METADATA });
+  onTestFinished(() => wal.close());
+  let index = 0;
+  /** Appends one after the other, and tells how many were synced inline. */
+  const append = async (count: number, bytes = 10): Promise<number> => {
+    syncs.inline = 0;
+    for (let n = 0; n < count; n += 1) {
+      index += 1;
+      await appended(wal, { entries: [{ ...entry(index, 1), data: new Uint8Array(bytes) }] });
+      await settle();
+    }
+    return syncs.inline;
+  };
+  return { syncs, append };
+}
+
+test("small groups are synced inline once the disk has shown that it is quick", async () => {
+  const { append } = await paced(1);
+  expect(await append(10)).toBe(0);
+  await append(20);
+  expect(await append(10)).toBe(10);
+  expect(await append(1, 100_000)).toBe(0);
+});
+
+test.each([
+  ["nobody asked for it", 0, 0],
+  ["the disk is slow", 1, 1.5],
+])("nothing is where %s", async (_, limitMs, syncMs) => {
+  const { syncs, append } = await paced(limitMs);
+  syncs.ms = syncMs;
+  expect(await append(100)).toBe(0);
+});
+
+test("a disk that stalls holds up the thread once, and is trusted again when it has made up for it", async () => {
+  const { syncs, append } = await paced(1);
+  await append(300);
+  syncs.ms = 50;
+  expect(await append(3)).toBe(1);
+  syncs.ms = 0.1;
+  expect(await append(100)).toBe(0);
+  expect(await append(100)).toBeGreaterThan(0);
+});
+
+test("BW19: an inline sync that fails is not acknowledged, and not tried again", async () => {
+  const { syncs, append } = await paced(1);
+  await append(30);
+  syncs.failure = new Error("EIO");
+  await expect(append(1)).rejects.toMatchObject({ cause: syncs.failure });
+  syncs.failure = undefined;
+  await expect(append(1)).rejects.toThrow();
+});
