@@ -12,22 +12,46 @@ export class ByteArena {
   /** What the last `reserve` gave: a buffer and an offset. */
   bytes: Uint8Array = EMPTY_BYTES;
   offset = 0;
+  /** What `bytes` is all of. To ask an array for its memory takes as long as making a view. */
+  #memory = EMPTY_BYTES.buffer;
+  readonly #slabBytes: number;
   #slab: Uint8Array = EMPTY_BYTES;
   #used = 0;
+
+  /** @param slabBytes at least {@link SLAB_PIECE_MAX} */
+  constructor(slabBytes: number = SLAB_BYTES) {
+    this.#slabBytes = slabBytes;
+  }
 
   /** Room for `size` bytes at `offset` of `bytes`, not initialised: the caller fills all of it. */
   reserve(size: number): void {
     if (size > SLAB_PIECE_MAX) {
-      this.bytes = allocateBytes(size);
+      this.#use(allocateBytes(size));
       this.offset = 0;
       return;
     }
     if (this.#used + size > this.#slab.length) {
-      this.#slab = allocateBytes(SLAB_BYTES);
+      this.#slab = allocateBytes(this.#slabBytes);
       this.#used = 0;
     }
-    this.bytes = this.#slab;
+    if (this.bytes !== this.#slab) this.#use(this.#slab);
     this.offset = this.#used;
     this.#used += size;
+  }
+
+  /** The same as an array. */
+  take(size: number): Uint8Array {
+    this.reserve(size);
+    return this.view(this.offset, this.offset + size);
+  }
+
+  /** `bytes[from, to)`. */
+  view(from: number, to: number): Uint8Array {
+    return new Uint8Array(this.#memory, from, to - from);
+  }
+
+  #use(bytes: Uint8Array): void {
+    this.bytes = bytes;
+    this.#memory = bytes.buffer;
   }
 }

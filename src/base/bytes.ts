@@ -38,7 +38,7 @@ function nativeBytes(Buffer: typeof NodeBuffer, isUtf8: (bytes: Uint8Array) => b
     base64BytesLenient: (text: string): Uint8Array => Buffer.from(text, "base64"),
     compareBytes: (a: Uint8Array, b: Uint8Array): number => Buffer.compare(a, b),
     concatBytes: (parts: readonly Uint8Array[]): Uint8Array => Buffer.concat(parts),
-    allocate: (length: number): Uint8Array => Buffer.allocUnsafeSlow(length),
+    allocate: (length: number): Uint8Array => plainBytes(Buffer.allocUnsafeSlow(length)),
   };
 }
 
@@ -109,6 +109,11 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
 /** A copy that owns its memory (not a view of a pooled or socket buffer). */
 export function copyBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
+}
+
+/** The same bytes, but no Buffer: views of those take longer to make, and code that meets both kinds is slower for either. */
+export function plainBytes(bytes: Uint8Array): Uint8Array {
+  return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
 /** Uninitialised memory of its own; the caller fills every byte. */

@@ -109,8 +109,8 @@ class SystemFile implements DiskFile {
     }
   }
 
-  async sync(): Promise<void> {
-    await this.#handle.datasync();
+  sync(): Promise<void> {
+    return this.#handle.datasync();
   }
 
   syncNow(): void {

@@ -7,6 +7,13 @@ export type AbortedError = (signal: AbortSignal) => unknown;
 
 const reasonOf: AbortedError = (signal) => signal.reason;
 
+const SETTLED = Promise.resolve();
+
+/** As `queueMicrotask`, for which Node makes an async resource each time. `fn` must not throw. */
+export function soon(fn: () => void): void {
+  void SETTLED.then(fn);
+}
+
 /** Resolves after `ms`; rejects when the signal is aborted before. */
 export function pause(clock: Pick<Clock, "timer">, ms: number, signal: AbortSignal | undefined, aborted = reasonOf): Promise<void> {
   if (signal?.aborted === true) return Promise.reject(aborted(signal));

@@ -5,9 +5,11 @@
  *
  * The checksum is against broken wires, proxies and memory, not against malice; that is what TLS is for.
  */
+
 import { assert } from "../base/assert.ts";
-import { readUint32 } from "../base/big-endian.ts";
-import { allocateBytes, crc32 } from "../base/bytes.ts";
+import { readUint32, writeUint32 } from "../base/big-endian.ts";
+import { ByteArena } from "../base/byte-arena.ts";
+import { allocateBytes, crc32, crc32In, EMPTY_BYTES } from "../base/bytes.ts";
 import { PeerFrameError } from "./errors.ts";
 
 /** Bytes in front of a frame's content: length, checksum, kind. */
@@ -55,10 +57,8 @@ export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 export function sealFrame(frame: Uint8Array, kind: number): Uint8Array {
   assert(frame.length >= FRAME_HEADER_BYTES, "room for the header");
   frame[8] = kind;
-  const body = frame.subarray(PREFIX_BYTES);
-  const view = new DataView(frame.buffer, frame.byteOffset, PREFIX_BYTES);
-  view.setUint32(0, body.length);
-  view.setUint32(4, crc32(body));
+  writeUint32(frame, 0, frame.length - PREFIX_BYTES);
+  writeUint32(frame, 4, crc32In(frame, PREFIX_BYTES, frame.length));
   return frame;
 }
 
@@ -79,17 +79,25 @@ export function frameHeader(kind: number, content: Uint8Array): Uint8Array {
   return header;
 }
 
-/** 8 bytes for a counter or a time: a big-endian double, exact for every integer below 2^53. */
-export function numberFrame(kind: number, value: number): Uint8Array {
-  const content = allocateBytes(8);
-  new DataView(content.buffer, content.byteOffset, 8).setFloat64(0, value);
-  return smallFrame(kind, content);
+export const NUMBER_BYTES = 8;
+const numberBytes = new Uint8Array(NUMBER_BYTES);
+const numberView = new DataView(numberBytes.buffer);
+const numberFrames = new ByteArena();
+
+/** 8 bytes for a counter or a time: a big-endian double, exact for every integer below 2^53. Behind it a copy of `rest`. */
+export function numberFrame(kind: number, value: number, rest: Uint8Array = EMPTY_BYTES): Uint8Array {
+  const frame = numberFrames.take(FRAME_HEADER_BYTES + NUMBER_BYTES + rest.length);
+  numberView.setFloat64(0, value);
+  frame.set(numberBytes, FRAME_HEADER_BYTES);
+  frame.set(rest, FRAME_HEADER_BYTES + NUMBER_BYTES);
+  return sealFrame(frame, kind);
 }
 
 /** Counterpart of {@link numberFrame}; `counter` also demands a non-negative safe integer. */
 export function numberContent(content: Uint8Array, options: { counter: boolean }): number {
-  if (content.length < 8) throw new PeerFrameError("number cut short");
-  const value = new DataView(content.buffer, content.byteOffset, 8).getFloat64(0);
+  if (content.length < NUMBER_BYTES) throw new PeerFrameError("number cut short");
+  for (let i = 0; i < NUMBER_BYTES; i += 1) numberBytes[i] = content[i] as number;
+  const value = numberView.getFloat64(0);
   if (options.counter && !(Number.isSafeInteger(value) && value >= 0)) throw new PeerFrameError("counter out of range");
   return value;
 }
@@ -168,8 +176,7 @@ export class FrameDecoder {
   }
 
   #emit(frame: Uint8Array): void {
-    const view = new DataView(frame.buffer, frame.byteOffset, PREFIX_BYTES);
-    if (crc32(frame.subarray(PREFIX_BYTES)) !== view.getUint32(4)) {
+    if (crc32In(frame, PREFIX_BYTES, frame.length) !== readUint32(frame, 4)) {
       this.#ended = true;
       throw new PeerFrameError("checksum mismatch");
     }

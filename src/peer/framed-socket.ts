@@ -1,6 +1,8 @@
 import type { Socket } from "node:net";
 import { concatBytes } from "../base/bytes.ts";
 import type { Clock } from "../base/clock.ts";
+import { DirectWriter, readChunks } from "../base/socket-system.ts";
+import { soon } from "../base/waiting.ts";
 import { FrameDecoder } from "./frame.ts";
 
 /** Longest wait for a peer to take the last bytes. */
@@ -16,6 +18,7 @@ export interface FramedSocketHandlers {
 /** A connection after its upgrade: frames in, bytes out, one end. */
 export class FramedSocket {
   readonly #socket: Socket;
+  readonly #direct: DirectWriter;
   readonly #clock: Clock;
   readonly #handlers: FramedSocketHandlers;
   readonly #decoder: FrameDecoder;
@@ -30,6 +33,7 @@ export class FramedSocket {
   /** `head` are bytes that came together with the upgrade; they are decoded in a later turn, when the owner is ready. */
   constructor(socket: Socket, head: Uint8Array, options: { clock: Clock; frameBytesMax: number; handlers: FramedSocketHandlers }) {
     this.#socket = socket;
+    this.#direct = new DirectWriter(socket);
     this.#clock = options.clock;
     this.#handlers = options.handlers;
     this.#decoder = new FrameDecoder(options.frameBytesMax, (kind, content) => {
@@ -41,8 +45,8 @@ export class FramedSocket {
     socket.setTimeout(0);
     socket.setNoDelay(true);
     // Before the first listener, so that it is not handed out from in here.
-    if (head.byteLength > 0) socket.unshift(head);
-    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
+    if (head.length > 0) socket.unshift(head);
+    readChunks(socket, (chunk) => this.#receive(chunk));
     socket.on("end", () => {
       this.#finish(undefined);
       // After an orderly `end` of ours the other side's end completes it.
@@ -66,8 +70,8 @@ export class FramedSocket {
     if (!this.#open) return;
     if (onFlushed === undefined) {
       this.#gathered.push(bytes);
-      this.#gatheredBytes += bytes.byteLength;
-      if (this.#gathered.length === 1) queueMicrotask(this.#flush);
+      this.#gatheredBytes += bytes.length;
+      if (this.#gathered.length === 1) soon(this.#flush);
       return;
     }
     this.#flush();
@@ -76,12 +80,22 @@ export class FramedSocket {
     });
   }
 
+  /** As `write`, but `onFlushed` is only called for bytes that the kernel does not take at once. */
+  writeNow(bytes: Uint8Array, onFlushed: () => void): void {
+    if (!this.#open) return;
+    this.#flush();
+    const taken = this.#direct.write(bytes, 0, bytes.length);
+    if (taken < bytes.length) this.write(bytes.subarray(taken), onFlushed);
+  }
+
   readonly #flush = (): void => {
     const gathered = this.#gathered;
     if (gathered.length === 0) return;
     this.#gathered = [];
     this.#gatheredBytes = 0;
-    this.#socket.write(gathered.length === 1 ? (gathered[0] as Uint8Array) : concatBytes(gathered));
+    const bytes = concatBytes(gathered);
+    const taken = this.#direct.write(bytes, 0, bytes.length);
+    if (taken < bytes.length) this.#socket.write(bytes.subarray(taken));
   };
 
   /** Two pieces that belong together, in one system call where possible. */
@@ -121,10 +135,10 @@ export class FramedSocket {
     this.#handlers.onClose(undefined);
   }
 
-  #receive(chunk: Buffer): void {
+  #receive(chunk: Uint8Array): void {
     if (!this.#open) return;
     this.lastReceivedMs = this.#clock.monotonicMs();
-    this.bytesReceived += chunk.byteLength;
+    this.bytesReceived += chunk.length;
     try {
       this.#decoder.push(chunk);
     } catch (error) {

@@ -18,10 +18,8 @@ export class PackWriter {
   start(bytesMax: number, headerBytes: number): void {
     const needed = headerBytes + bytesMax;
     if (needed > this.#slab.length - this.#at) {
-      const { buffer } = allocateBytes(Math.max(SLAB_BYTES, needed));
-      // Not the Buffer itself, whose views are Buffers, too, and take three times as long to make.
-      this.#slab = new Uint8Array(buffer);
-      this.#view = new DataView(buffer);
+      this.#slab = allocateBytes(Math.max(SLAB_BYTES, needed));
+      this.#view = new DataView(this.#slab.buffer);
       this.#at = 0;
     }
     this.#from = this.#at;

@@ -65,7 +65,7 @@ for (const [name, transport] of [
       await client.unary(PUT, put, { authorization: "Bearer t.2", hasleader: "yes" });
       await client.unary(PUT, put);
       const [one, two, three] = server.services.calls as { request: object; context: CallContext }[];
-      expect(one?.request).toMatchObject({ key: Buffer.from("k"), value: Buffer.from("v") });
+      expect(JSON.parse(api.PutRequest.printJson(one?.request as api.PutRequest))).toEqual({ key: btoa("k"), value: btoa("v") });
       expect(one?.context).toMatchObject({ token: "t.1", requireLeader: true, clientApiVersion: "3.7", commonName: undefined });
       expect(two?.context).toMatchObject({ token: "t.2", requireLeader: false, clientApiVersion: undefined });
       expect(three?.context.token).toBeUndefined();

@@ -2,8 +2,12 @@
  * One connection of HTTP/2 (RFC 9113), server side, as far as gRPC needs it: no push, no priorities, no upgrade. Keeps the streams and what the client may send on
  * them. Only what breaks the protocol ends it; what costs more than it is worth is read more slowly.
  */
+
 import type { Duplex } from "node:stream";
+import { readUint32 } from "../../../base/big-endian.ts";
+import { concatBytes, EMPTY_BYTES, plainBytes } from "../../../base/bytes.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
+import { readChunks } from "../../../base/socket-system.ts";
 import type { OpenCall, PeerIdentity, ReceiveBudget, TransportLimits } from "../transport.ts";
 import { STREAMS_MAX, UNLIMITED_STREAMS } from "../transport.ts";
 import { ConnectionError, H2Code } from "./errors.ts";
@@ -27,11 +31,6 @@ const REMEMBERED_RESETS_MAX = 1024;
 /** How long a connection that we end may take to read why. */
 const LINGER_MS = 1000;
 const PING_BYTES = 8;
-/**
- * How long the answer to a ping may wait for another frame to go with. Clients written in Go send a ping after each answer, to measure the line; a write for that alone would
- * wake them in the middle of their next request.
- */
-const PING_ANSWER_MS = 5;
 /** DATA with less than this in it, and not the last, is next to nothing. */
 const SMALL_DATA_BYTES = 64;
 /** Frames between two looks at the clock. */
@@ -72,7 +71,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   /** Undefined: any ping is answered. */
   readonly #pings: PingRule | undefined;
   /** What came and has to wait: for a turn, for a client that goes too fast, or until it reads. Nothing more is taken from the socket meanwhile. */
-  #unread: Buffer | undefined;
+  #unread: Uint8Array | undefined;
   #rest: Timer | undefined;
   /** It waits until the client reads. */
   #stalled = false;
@@ -96,12 +95,6 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   // Keeping alive.
   #lastReadMs: number;
   #askedMs: number | undefined;
-  /** The answer to a ping leaves with that, if with nothing else before. */
-  #pingAnswer: Timer | undefined;
-  readonly #answerPing = (): void => {
-    this.#pingAnswer = undefined;
-    this.#sender.flush();
-  };
 
   constructor(options: ConnectionOptions, socket: Duplex, peer: PeerIdentity) {
     const { limits, clock } = options;
@@ -110,7 +103,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.nowMs = clock.monotonicMs();
     this.#lastReadMs = this.nowMs;
     this.#awaitingSince = this.nowMs;
-    this.#sender = new Sender(socket, options.slabs, this);
+    this.#sender = new Sender(socket, options.slabs, clock, this);
     this.#frames = new FrameReader(this);
     this.#pace = new Pace(this.nowMs);
     this.#pings = peer.pingsFreely === true ? undefined : new PingRule(limits.keepaliveMinTimeMs);
@@ -122,7 +115,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#sender.settings(limits);
     this.#sender.windowUpdate(0, RECEIVE_WINDOW_BYTES - WINDOW_BYTES_DEFAULT);
     this.#recvWindow = RECEIVE_WINDOW_BYTES;
-    socket.on("data", (chunk: Buffer) => this.#read(chunk));
+    readChunks(socket, (chunk) => this.#read(chunk));
     socket.on("end", () => this.#ended());
     socket.on("error", ignoreError);
     socket.on("close", () => this.#onClose());
@@ -222,7 +215,6 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#closed = true;
     this.#dead = true;
     this.#linger?.cancel();
-    this.#pingAnswer?.cancel();
     this.#rest?.cancel();
     this.#heldBack.close();
     this.#unread = undefined;
@@ -240,11 +232,11 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
 
   // -- reading -----------------------------------------------------------------------------------------------------------------------------
 
-  #read(chunk: Buffer): void {
+  #read(chunk: Uint8Array): void {
     if (this.#dead) return;
     this.#lastReadMs = this.#options.clock.monotonicMs();
     if (this.#unread === undefined) this.#readFrames(chunk, this.#lastReadMs, this.#options.turns.untilMs(this.#lastReadMs));
-    else this.#unread = Buffer.concat([this.#unread, chunk]);
+    else this.#unread = plainBytes(concatBytes([this.#unread, chunk]));
   }
 
   takeTurn(untilMs: number): void {
@@ -255,7 +247,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     if (this.#unread === undefined && !this.#dead) this.#socket.resume();
   }
 
-  #readFrames(chunk: Buffer, nowMs: number, untilMs: number): void {
+  #readFrames(chunk: Uint8Array, nowMs: number, untilMs: number): void {
     this.nowMs = nowMs;
     this.#untilMs = untilMs;
     this.#pace.elapsed(nowMs, this.#sender.dataFrames);
@@ -281,13 +273,13 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     } else if (this.#sender.unread) {
       this.#stalled = true;
       this.#stop(chunk, at);
-    } else if (at < chunk.byteLength) {
+    } else if (at < chunk.length) {
       this.#stop(chunk, at);
       this.#options.turns.wait(this);
     }
   }
 
-  #stop(chunk: Buffer, at: number): void {
+  #stop(chunk: Uint8Array, at: number): void {
     this.#unread = chunk.subarray(at);
     this.#socket.pause();
   }
@@ -300,7 +292,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#heldBack.wake();
   }
 
-  frame(bytes: Buffer, at: number, length: number, type: number, flags: number, streamId: number): boolean {
+  frame(bytes: Uint8Array, at: number, length: number, type: number, flags: number, streamId: number): boolean {
     if (!this.#settingsSeen) {
       if (type !== FrameType.SETTINGS || (flags & FrameFlag.ACK) !== 0) throw protocolError("the first frame has to be SETTINGS");
       this.#settingsSeen = true;
@@ -315,7 +307,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     return this.#framesSeen % FRAMES_PER_LOOK !== 0 || (!this.#sender.unread && this.#options.clock.monotonicMs() < this.#untilMs);
   }
 
-  #take(bytes: Buffer, at: number, length: number, type: number, flags: number, streamId: number): void {
+  #take(bytes: Uint8Array, at: number, length: number, type: number, flags: number, streamId: number): void {
     switch (type) {
       case FrameType.DATA:
         this.#onData(bytes, at, length, flags, streamId);
@@ -356,7 +348,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     }
   }
 
-  #onData(bytes: Buffer, from: number, length: number, flags: number, streamId: number): void {
+  #onData(bytes: Uint8Array, from: number, length: number, flags: number, streamId: number): void {
     if (streamId === 0) throw protocolError("DATA on the connection");
     // Padding counts against the windows, but is nobody's.
     this.#recvWindow -= length;
@@ -402,7 +394,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     if (!this.#endedByUs.has(streamId)) this.#sender.reset(streamId, H2Code.STREAM_CLOSED);
   }
 
-  #onHeaders(bytes: Buffer, from: number, length: number, flags: number, streamId: number): void {
+  #onHeaders(bytes: Uint8Array, from: number, length: number, flags: number, streamId: number): void {
     if (streamId === 0 || streamId % 2 === 0) throw protocolError("HEADERS on a stream that clients do not open");
     let at = from;
     let to = from + length;
@@ -428,7 +420,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#takePiece(bytes, at, to);
   }
 
-  #onContinuation(bytes: Buffer, at: number, length: number, flags: number): void {
+  #onContinuation(bytes: Uint8Array, at: number, length: number, flags: number): void {
     if (length < SMALL_DATA_BYTES) this.#pace.spend(Cost.frame);
     // As with etcd: a list that is too long is refused, and the connection ends when there is more of it.
     if (this.#fields.tooLarge) throw new ConnectionError(H2Code.ENHANCE_YOUR_CALM, "header list too large");
@@ -441,7 +433,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#onBlock((this.#blockFlags & FrameFlag.END_STREAM) !== 0, streamId);
   }
 
-  #takePiece(bytes: Buffer, at: number, to: number): void {
+  #takePiece(bytes: Uint8Array, at: number, to: number): void {
     this.#pieces.push(bytes, at, to);
     if (!this.#accountBlock(this.#pieces.heldBytes)) throw new ConnectionError(H2Code.ENHANCE_YOUR_CALM, "out of memory for requests");
   }
@@ -484,7 +476,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     const handler = this.#options.open(stream, fields);
     if (stream.localClosed) return;
     stream.handler = handler;
-    if (end) this.#handOver(stream, NOTHING, 0, 0, true);
+    if (end) this.#handOver(stream, EMPTY_BYTES, 0, 0, true);
   }
 
   /** Headers on a stream that has some already: the request's trailers, of which gRPC has none. */
@@ -499,7 +491,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     else if (!end || !this.#fields.wellFormedTrailers || stream.contentLeft > 0) this.#resetStream(stream, H2Code.PROTOCOL_ERROR);
     else {
       stream.remoteClosed = true;
-      this.#handOver(stream, NOTHING, 0, 0, true);
+      this.#handOver(stream, EMPTY_BYTES, 0, 0, true);
     }
   }
 
@@ -523,7 +515,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#drop(stream);
   }
 
-  #onWindowUpdate(bytes: Buffer, at: number, length: number, streamId: number): void {
+  #onWindowUpdate(bytes: Uint8Array, at: number, length: number, streamId: number): void {
     if (length !== 4) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "WINDOW_UPDATE of another length than 4");
     const more = uint31(bytes, at);
     this.#pace.spend(Cost.frame);
@@ -546,7 +538,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     else this.#sender.enqueue(stream);
   }
 
-  #onSettings(bytes: Buffer, from: number, length: number, flags: number, streamId: number): void {
+  #onSettings(bytes: Uint8Array, from: number, length: number, flags: number, streamId: number): void {
     if (streamId !== 0) throw protocolError("SETTINGS on a stream");
     if ((flags & FrameFlag.ACK) !== 0) {
       if (length !== 0) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "SETTINGS acknowledged with settings");
@@ -558,15 +550,15 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     // Of several values for one thing only the last has an effect, which may concern every stream.
     let initialWindow = this.#sender.initialWindow;
     for (let at = from; at < from + length; at += 6) {
-      const setting = bytes.readUInt16BE(at);
-      const value = bytes.readUInt32BE(at + 2);
+      const setting = readUint32(bytes, at) >>> 16;
+      const value = readUint32(bytes, at + 2);
       if (setting === Setting.INITIAL_WINDOW_SIZE) {
         if (value > WINDOW_BYTES_MAX) throw new ConnectionError(H2Code.FLOW_CONTROL_ERROR, "window too large");
         initialWindow = value;
       } else this.#onSetting(setting, value);
     }
     this.#sender.setInitialWindow(initialWindow, this.#streams.values());
-    this.#sender.frame(FrameType.SETTINGS, FrameFlag.ACK, 0, NOTHING);
+    this.#sender.frame(FrameType.SETTINGS, FrameFlag.ACK, 0, EMPTY_BYTES);
   }
 
   #onSetting(setting: number, value: number): void {
@@ -578,13 +570,12 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     }
   }
 
-  #onPing(bytes: Buffer, at: number, length: number, flags: number, streamId: number): void {
+  #onPing(bytes: Uint8Array, at: number, length: number, flags: number, streamId: number): void {
     if (streamId !== 0) throw protocolError("PING on a stream");
     if (length !== PING_BYTES) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "PING of another length than 8");
     this.#pace.spend(Cost.ping);
     if ((flags & FrameFlag.ACK) !== 0) return;
-    this.#sender.frameWithNext(FrameType.PING, FrameFlag.ACK, 0, bytes.subarray(at, at + PING_BYTES));
-    this.#pingAnswer ??= this.#options.clock.timer(PING_ANSWER_MS, this.#answerPing);
+    this.#sender.answerPing(bytes.subarray(at, at + PING_BYTES));
     const sentSince = this.#sender.answered;
     this.#sender.answered = false;
     if (this.#pings?.allows(this.nowMs, this.#streams.size > 0, sentSince) === false) {
@@ -656,8 +647,6 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#options.budget.give(bytes);
   }
 }
-
-const NOTHING = Buffer.alloc(0);
 
 function protocolError(message: string): ConnectionError {
   return new ConnectionError(H2Code.PROTOCOL_ERROR, message);

@@ -1,18 +1,19 @@
+import { allocateBytes } from "../../../base/bytes.ts";
 import { ConnectionError, H2Code } from "./errors.ts";
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, PREFACE } from "./frame.ts";
 
 export interface FrameSink {
   /** One whole frame, its payload at `bytes[at, at + length)`. False: no more for now. */
-  frame(bytes: Buffer, at: number, length: number, type: number, flags: number, streamId: number): boolean;
+  frame(bytes: Uint8Array, at: number, length: number, type: number, flags: number, streamId: number): boolean;
 }
 
 /** Cuts what comes on a connection into frames. Those that lie in one chunk are not copied; one that arrives in pieces is collected in memory of its own. */
 export class FrameReader {
   readonly #sink: FrameSink;
   #prefaceSeen = 0;
-  readonly #head = Buffer.alloc(FRAME_HEADER_BYTES);
+  readonly #head = new Uint8Array(FRAME_HEADER_BYTES);
   #headFilled = 0;
-  #payload: Buffer | undefined;
+  #payload: Uint8Array | undefined;
   #payloadFilled = 0;
 
   constructor(sink: FrameSink) {
@@ -20,9 +21,9 @@ export class FrameReader {
   }
 
   /** Returns where it stopped: at the end of the chunk, or behind the frame after which the sink wanted no more. The chunk's memory is not used again. */
-  read(chunk: Buffer): number {
-    const end = chunk.byteLength;
-    let at = this.#prefaceSeen < PREFACE.byteLength ? this.#readPreface(chunk) : 0;
+  read(chunk: Uint8Array): number {
+    const end = chunk.length;
+    let at = this.#prefaceSeen < PREFACE.length ? this.#readPreface(chunk) : 0;
     let goesOn = true;
     if (this.#headFilled > 0) [at, goesOn] = this.#readSplit(chunk, at);
     while (goesOn && end - at >= FRAME_HEADER_BYTES) {
@@ -43,9 +44,9 @@ export class FrameReader {
     return at;
   }
 
-  #readPreface(chunk: Buffer): number {
+  #readPreface(chunk: Uint8Array): number {
     let at = 0;
-    while (at < chunk.byteLength && this.#prefaceSeen < PREFACE.byteLength) {
+    while (at < chunk.length && this.#prefaceSeen < PREFACE.length) {
       if (chunk[at] !== PREFACE[this.#prefaceSeen]) throw new ConnectionError(H2Code.PROTOCOL_ERROR, "no HTTP/2 preface");
       at += 1;
       this.#prefaceSeen += 1;
@@ -54,26 +55,26 @@ export class FrameReader {
   }
 
   /** Begins, or goes on with, a frame that is not all in one chunk. Returns where the chunk goes on behind it, and whether the sink wants more. */
-  #readSplit(chunk: Buffer, from: number): [at: number, goesOn: boolean] {
+  #readSplit(chunk: Uint8Array, from: number): [at: number, goesOn: boolean] {
     let at = from;
     if (this.#payload === undefined) {
       while (this.#headFilled < FRAME_HEADER_BYTES) {
-        if (at === chunk.byteLength) return [at, true];
+        if (at === chunk.length) return [at, true];
         this.#head[this.#headFilled++] = chunk[at++] as number;
       }
-      this.#payload = Buffer.allocUnsafeSlow(payloadLength(this.#head, 0));
+      this.#payload = allocateBytes(payloadLength(this.#head, 0));
       this.#payloadFilled = 0;
     }
     const payload = this.#payload;
-    const take = Math.min(chunk.byteLength - at, payload.byteLength - this.#payloadFilled);
-    chunk.copy(payload, this.#payloadFilled, at, at + take);
+    const take = Math.min(chunk.length - at, payload.length - this.#payloadFilled);
+    payload.set(chunk.subarray(at, at + take), this.#payloadFilled);
     this.#payloadFilled += take;
     at += take;
-    if (this.#payloadFilled < payload.byteLength) return [at, true];
+    if (this.#payloadFilled < payload.length) return [at, true];
     this.#payload = undefined;
     this.#headFilled = 0;
     const head = this.#head;
-    return [at, this.#sink.frame(payload, 0, payload.byteLength, head[3] as number, head[4] as number, uint31(head, 5))];
+    return [at, this.#sink.frame(payload, 0, payload.length, head[3] as number, head[4] as number, uint31(head, 5))];
   }
 }
 

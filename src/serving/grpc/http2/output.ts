@@ -1,9 +1,13 @@
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import { allocateBytes } from "../../../base/bytes.ts";
+import { DirectWriter } from "../../../base/socket-system.ts";
 import { FRAME_HEADER_BYTES } from "./frame.ts";
 import type { SlabPool } from "./slab-pool.ts";
 
 const SLAB_BYTES = 16_384;
+/** Up to here a loop copies faster than the platform. */
+const SHORT_BYTES = 16;
 /** Frames from this length on are laid out in memory that all connections share. */
 const LARGE_FRAME_BYTES = 4096;
 /**
@@ -14,7 +18,7 @@ const ROOM_BYTES = 256 * 1024;
 
 /** A slab of the pool that is full, and the number of the write that took the last of it. */
 interface Leaving {
-  readonly slab: Buffer;
+  readonly slab: Uint8Array;
   readonly write: number;
 }
 
@@ -25,16 +29,17 @@ interface Leaving {
  */
 export class Output {
   readonly #socket: Duplex;
+  readonly #direct: DirectWriter;
   readonly #pool: SlabPool;
   readonly #flushed: () => void;
   /** What was written is told in order, and then its memory is free. Never again after an error, which can overtake what is under way. */
   #reuses: boolean;
-  #slab: Buffer | undefined;
+  #slab: Uint8Array | undefined;
   #from = 0;
   #at = 0;
   /** The slab of this connection, which small frames are laid out in; the present one, or waiting to be it again. */
-  #own: Buffer | undefined;
-  #full: Buffer[] = [];
+  #own: Uint8Array | undefined;
+  #full: Uint8Array[] = [];
   #fullBytes = 0;
   readonly #leaving: Leaving[] = [];
   /** Writes that the socket was given, and those that it has done. */
@@ -45,6 +50,7 @@ export class Output {
   /** `flushed` is called after each hand-over. */
   constructor(socket: Duplex, pool: SlabPool, flushed: () => void) {
     this.#socket = socket;
+    this.#direct = new DirectWriter(socket);
     this.#pool = pool;
     this.#flushed = flushed;
     this.#reuses = socket instanceof Socket;
@@ -62,13 +68,16 @@ export class Output {
 
   /** A whole frame. */
   frame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
-    const at = this.header(payload.byteLength, type, flags, streamId);
-    this.slab.set(payload, at);
+    const at = this.header(payload.length, type, flags, streamId);
+    const { slab } = this;
+    // Headers and trailers of most answers.
+    if (payload.length <= SHORT_BYTES) for (let i = 0; i < payload.length; i += 1) slab[at + i] = payload[i] as number;
+    else slab.set(payload, at);
   }
 
   /** The same, but it waits for the next hand-over, which the caller has to see to if nothing else does. */
   frameWithNext(type: number, flags: number, streamId: number, payload: Uint8Array): void {
-    const at = this.#layOut(payload.byteLength, type, flags, streamId);
+    const at = this.#layOut(payload.length, type, flags, streamId);
     this.slab.set(payload, at);
   }
 
@@ -98,8 +107,8 @@ export class Output {
   }
 
   /** Where the payload of the last {@link header} goes. */
-  get slab(): Buffer {
-    return this.#slab as Buffer;
+  get slab(): Uint8Array {
+    return this.#slab as Uint8Array;
   }
 
   /** Hands everything to the socket now. */
@@ -108,6 +117,14 @@ export class Output {
     const slab = this.#slab;
     const socket = this.#socket;
     if (slab === undefined || (this.#at === this.#from && this.#full.length === 0)) return;
+    if (this.#full.length === 0) {
+      this.#from += this.#direct.write(slab, this.#from, this.#at);
+      if (this.#from === this.#at) {
+        this.#reclaim();
+        this.#flushed();
+        return;
+      }
+    }
     const last = slab.subarray(this.#from, this.#at);
     this.#from = this.#at;
     if (socket.destroyed || socket.writableEnded) {
@@ -123,7 +140,7 @@ export class Output {
       this.#fullBytes = 0;
       socket.cork();
       for (const part of full) this.#write(part);
-      if (last.byteLength > 0) this.#write(last);
+      if (last.length > 0) this.#write(last);
       socket.uncork();
     }
     this.#flushed();
@@ -136,7 +153,7 @@ export class Output {
     this.#own = undefined;
   }
 
-  #write(part: Buffer): void {
+  #write(part: Uint8Array): void {
     this.#writes += 1;
     if (this.#reuses) this.#socket.write(part, this.#onWritten);
     else this.#socket.write(part);
@@ -144,8 +161,13 @@ export class Output {
 
   readonly #onWritten = (error?: Error | null): void => {
     if (error !== undefined && error !== null) this.#reuses = false;
-    if (!this.#reuses) return;
     this.#written += 1;
+    this.#reclaim();
+  };
+
+  /** Frees the memory of what has been written. */
+  #reclaim(): void {
+    if (!this.#reuses) return;
     const leaving = this.#leaving;
     while (leaving.length > 0 && (leaving[0] as Leaving).write <= this.#written) this.#pool.give((leaving.shift() as Leaving).slab);
     if (this.#written < this.#writes || this.#at > this.#from || this.#full.length > 0) return;
@@ -154,9 +176,9 @@ export class Output {
     if (this.#slab === this.#own) return;
     if (this.#slab !== undefined) this.#pool.give(this.#slab);
     this.#slab = this.#own;
-  };
+  }
 
-  #reserve(bytes: number): Buffer {
+  #reserve(bytes: number): Uint8Array {
     const slab = this.#slab;
     if (slab !== undefined && slab.length - this.#at >= bytes) return slab;
     let isLarge = bytes >= LARGE_FRAME_BYTES;
@@ -166,7 +188,7 @@ export class Output {
       isLarge = true;
     }
     if (this.#reuses && slab !== undefined && slab !== this.#own) this.#leaving.push({ slab, write: this.#writes + this.#full.length });
-    const next = isLarge ? this.#pool.take() : Buffer.allocUnsafeSlow(SLAB_BYTES);
+    const next = isLarge ? this.#pool.take() : allocateBytes(SLAB_BYTES);
     if (!isLarge) this.#own = next;
     this.#slab = next;
     this.#from = 0;

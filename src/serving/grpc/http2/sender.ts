@@ -1,10 +1,13 @@
 import type { Duplex } from "node:stream";
+import { writeUint32 } from "../../../base/big-endian.ts";
+import type { Clock } from "../../../base/clock.ts";
 import type { TransportLimits } from "../transport.ts";
 import { UNLIMITED_STREAMS } from "../transport.ts";
 import { AnswerHeaders } from "./answer-headers.ts";
 import { ConnectionError, H2Code } from "./errors.ts";
 import { FRAME_BYTES_MAX, FrameFlag, FrameType, Setting, WINDOW_BYTES_DEFAULT, WINDOW_BYTES_MAX } from "./frame.ts";
 import { Output } from "./output.ts";
+import { PingAnswers } from "./ping-answers.ts";
 import type { SlabPool } from "./slab-pool.ts";
 import type { Stream } from "./stream.ts";
 
@@ -23,6 +26,7 @@ export interface SenderOwner {
 export class Sender {
   readonly #owner: SenderOwner;
   readonly #output: Output;
+  readonly #pings: PingAnswers;
   readonly #answers = new AnswerHeaders();
   /** Bytes of data that the client lets us send on all streams together. */
   window = WINDOW_BYTES_DEFAULT;
@@ -42,9 +46,10 @@ export class Sender {
   #pumpScheduled = false;
   #closed = false;
 
-  constructor(socket: Duplex, slabs: SlabPool, owner: SenderOwner) {
+  constructor(socket: Duplex, slabs: SlabPool, clock: Clock, owner: SenderOwner) {
     this.#owner = owner;
     this.#output = new Output(socket, slabs, () => this.#afterFlush());
+    this.#pings = new PingAnswers(this.#output, clock);
     socket.on("drain", () => this.pump());
   }
 
@@ -75,6 +80,7 @@ export class Sender {
   /** No more data; frames about the connection itself still go. */
   close(): void {
     this.#closed = true;
+    this.#pings.close();
     this.#firstWaiting = undefined;
   }
 
@@ -93,7 +99,7 @@ export class Sender {
 
   /** A frame of data. */
   data(streamId: number, bytes: Uint8Array): void {
-    const at = this.beginData(streamId, bytes.byteLength);
+    const at = this.beginData(streamId, bytes.length);
     this.slab.set(bytes, at);
   }
 
@@ -101,6 +107,7 @@ export class Sender {
   beginData(streamId: number, length: number): number {
     this.answered = true;
     this.dataFrames += 1;
+    this.#pings.beforeData(length);
     return this.#output.header(length, FrameType.DATA, 0, streamId);
   }
 
@@ -129,13 +136,13 @@ export class Sender {
 
   #block(streamId: number, block: Uint8Array, flags: number): void {
     this.answered = true;
-    if (block.byteLength <= FRAME_BYTES_MAX) {
+    if (block.length <= FRAME_BYTES_MAX) {
       this.#output.frame(FrameType.HEADERS, flags | FrameFlag.END_HEADERS, streamId, block);
       return;
     }
     this.#output.frame(FrameType.HEADERS, flags, streamId, block.subarray(0, FRAME_BYTES_MAX));
-    for (let at = FRAME_BYTES_MAX; at < block.byteLength; at += FRAME_BYTES_MAX) {
-      const last = at + FRAME_BYTES_MAX >= block.byteLength;
+    for (let at = FRAME_BYTES_MAX; at < block.length; at += FRAME_BYTES_MAX) {
+      const last = at + FRAME_BYTES_MAX >= block.length;
       this.#output.frame(FrameType.CONTINUATION, last ? FrameFlag.END_HEADERS : 0, streamId, block.subarray(at, at + FRAME_BYTES_MAX));
     }
   }
@@ -146,27 +153,26 @@ export class Sender {
     this.#output.frame(type, flags, streamId, payload);
   }
 
-  /** Goes with whatever is sent next. If that is nothing, {@link flush} has to be called. */
-  frameWithNext(type: number, flags: number, streamId: number, payload: Uint8Array): void {
-    this.#output.frameWithNext(type, flags, streamId, payload);
+  answerPing(payload: Uint8Array): void {
+    this.#pings.answer(payload);
   }
 
   reset(streamId: number, code: H2Code): void {
     const at = this.#output.header(4, FrameType.RST_STREAM, 0, streamId);
-    this.#output.slab.writeUInt32BE(code, at);
+    writeUint32(this.#output.slab, at, code);
   }
 
   windowUpdate(streamId: number, bytes: number): void {
     const at = this.#output.header(4, FrameType.WINDOW_UPDATE, 0, streamId);
-    this.#output.slab.writeUInt32BE(bytes, at);
+    writeUint32(this.#output.slab, at, bytes);
   }
 
   goAway(lastStreamId: number, code: H2Code, debug: string): void {
     const text = Buffer.from(debug.slice(0, DEBUG_BYTES_MAX), "latin1");
-    const at = this.#output.header(8 + text.byteLength, FrameType.GOAWAY, 0, 0);
+    const at = this.#output.header(8 + text.length, FrameType.GOAWAY, 0, 0);
     const { slab } = this.#output;
-    slab.writeUInt32BE(lastStreamId, at);
-    slab.writeUInt32BE(code, at + 4);
+    writeUint32(slab, at, lastStreamId);
+    writeUint32(slab, at + 4, code);
     slab.set(text, at + 8);
   }
 
@@ -178,8 +184,8 @@ export class Sender {
     if (limits.maxConcurrentStreams < UNLIMITED_STREAMS) settings.push([Setting.MAX_CONCURRENT_STREAMS, limits.maxConcurrentStreams]);
     const at = this.#output.header(settings.length * 6, FrameType.SETTINGS, 0, 0);
     settings.forEach(([setting, value], i) => {
-      this.#output.slab.writeUInt16BE(setting, at + i * 6);
-      this.#output.slab.writeUInt32BE(value, at + i * 6 + 2);
+      this.#output.slab.set([setting >>> 8, setting], at + i * 6);
+      writeUint32(this.#output.slab, at + i * 6 + 2, value);
     });
   }
 

@@ -1,3 +1,4 @@
+import { allocateBytes } from "../../../base/bytes.ts";
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES } from "./frame.ts";
 
 /** Holds eight of the largest frames. */
@@ -10,14 +11,14 @@ const FREE_MAX = 32;
  * heap, of which every few dozen megabytes bring about a full garbage collection.
  */
 export class SlabPool {
-  readonly #free: Buffer[] = [];
+  readonly #free: Uint8Array[] = [];
 
-  take(): Buffer {
-    return this.#free.pop() ?? Buffer.allocUnsafeSlow(LARGE_SLAB_BYTES);
+  take(): Uint8Array {
+    return this.#free.pop() ?? allocateBytes(LARGE_SLAB_BYTES);
   }
 
   /** Nobody may read or write it any more. */
-  give(slab: Buffer): void {
+  give(slab: Uint8Array): void {
     if (this.#free.length < FREE_MAX) this.#free.push(slab);
   }
 }

@@ -91,7 +91,7 @@ export class Stream implements GrpcCall {
 
   respond(frame: Uint8Array, owned: boolean): void {
     if (this.localClosed || this.ending !== undefined) return;
-    if (!this.headersSent && this.fits(frame.byteLength)) {
+    if (!this.headersSent && this.fits(frame.length)) {
       this.headersSent = true;
       this.sender.unary(this, frame);
       this.closeLocal(H2Code.NO_ERROR);
@@ -108,24 +108,24 @@ export class Stream implements GrpcCall {
       this.headersSent = true;
       sender.headers(this);
     }
-    if (this.fits(frame.byteLength)) {
+    if (this.fits(frame.length)) {
       sender.data(this.id, frame);
       return true;
     }
     const sent = this.sendNow(frame);
-    if (sent === frame.byteLength) return true;
+    if (sent === frame.length) return true;
     const rest = frame.subarray(sent);
     this.queue ??= [];
     this.queue.push(owned ? rest : copyBytes(rest));
-    return this.queued(rest.byteLength);
+    return this.queued(rest.length);
   }
 
   /** Sends as much as windows and socket take from where it lies, unless somebody waits for them already. Returns how much. */
   private sendNow(frame: Uint8Array): number {
     const { sender } = this;
     let at = 0;
-    while (at < frame.byteLength && this.queuedBytes === 0 && this.sendWindow > 0 && sender.free) {
-      const some = Math.min(frame.byteLength - at, this.sendWindow, sender.window, FRAME_BYTES_MAX);
+    while (at < frame.length && this.queuedBytes === 0 && this.sendWindow > 0 && sender.free) {
+      const some = Math.min(frame.length - at, this.sendWindow, sender.window, FRAME_BYTES_MAX);
       this.sendWindow -= some;
       sender.window -= some;
       sender.data(this.id, frame.subarray(at, at + some));
@@ -265,7 +265,7 @@ export class Stream implements GrpcCall {
       const before = inbox.bytes;
       const piece = inbox.shift() as Uint8Array;
       this.host.giveInbox(before - inbox.bytes);
-      this.deliver(piece, 0, piece.byteLength);
+      this.deliver(piece, 0, piece.length);
     }
     if (this.localClosed || this.paused) return;
     this.inbox = undefined;
@@ -303,12 +303,12 @@ export class Stream implements GrpcCall {
     let at = sender.beginData(this.id, left);
     while (left > 0) {
       const first = queue[0] as Uint8Array;
-      const take = Math.min(left, first.byteLength - this.queueAt);
+      const take = Math.min(left, first.length - this.queueAt);
       sender.slab.set(first.subarray(this.queueAt, this.queueAt + take), at);
       at += take;
       left -= take;
       this.queueAt += take;
-      if (this.queueAt === first.byteLength) {
+      if (this.queueAt === first.length) {
         queue.shift();
         this.queueAt = 0;
       }

@@ -1,0 +1,55 @@
+import { PassThrough } from "node:stream";
+import { expect, test } from "vitest";
+import { StepClock } from "../../../../test/support/step-clock.ts";
+import { Output } from "./output.ts";
+import { PingAnswers } from "./ping-answers.ts";
+import { SlabPool } from "./slab-pool.ts";
+
+const PROBE = "02041010090e0707";
+const OTHER = "0000000000000001";
+const ACK = "000008060100000000";
+
+function connection() {
+  const socket = new PassThrough({ encoding: "hex" });
+  const clock = new StepClock();
+  const output = new Output(socket, new SlabPool(), () => undefined);
+  const pings = new PingAnswers(output, clock);
+  const ping = (payload: string): void => pings.answer(Buffer.from(payload, "hex"));
+  /** What goes along with the next write. */
+  const sent = (): string => {
+    output.flush();
+    return socket.read() ?? "";
+  };
+  return { clock, pings, ping, sent };
+}
+
+test("Go's probe is answered after a while as long as little is sent", async () => {
+  const { clock, pings, ping, sent } = connection();
+  ping(PROBE);
+  for (let answers = 0; answers < 100; answers += 1) pings.beforeData(300);
+  expect(sent()).toBe("");
+  expect(await clock.fire()).toBe(100);
+  expect(sent()).toBe(ACK + PROBE);
+});
+
+test("and before the smallest window is full, so that the client can widen it", () => {
+  const { pings, ping, sent } = connection();
+  const large = (): void => {
+    for (let frames = 0; frames < 3; frames += 1) pings.beforeData(16_384);
+  };
+  ping(PROBE);
+  large();
+  expect(sent()).toBe(ACK + PROBE);
+  large();
+  ping(PROBE);
+  expect(sent()).toBe(ACK + PROBE);
+});
+
+test("other pings are not held, and all are answered in their order", () => {
+  const { clock, pings, ping, sent } = connection();
+  for (const payload of [OTHER, PROBE, OTHER, PROBE, PROBE]) ping(payload);
+  expect(sent()).toBe(["", OTHER, PROBE, OTHER, PROBE, PROBE].join(ACK));
+  ping(PROBE);
+  pings.close();
+  expect(clock.timers).toEqual([]);
+});
