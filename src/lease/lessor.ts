@@ -148,6 +148,7 @@ export class Lessor implements LessorFace {
 
   /** Attaching to a lease that does not exist is a bug of the caller: the applier checks `exists` before it writes anything. */
   attach(key: KeyString, id: LeaseId): void {
+    if (id === NO_LEASE && this.#leaseOf.size === 0) return;
     const before = this.#leaseOf.get(key);
     if (id === NO_LEASE) {
       if (before === undefined) return;

@@ -15,6 +15,7 @@ import { PositionList } from "./position-list.ts";
 import type { StoredPair } from "./row.ts";
 import { LOAD_CHUNK_ROWS, type Rows } from "./rows.ts";
 import { NEWEST, type TreeIndex } from "./tree-index.ts";
+import { WirePair } from "./wire-pair.ts";
 
 /** Keys per step of a sliced walk: well below a millisecond. */
 const WALK_KEYS = 2048;
@@ -60,6 +61,7 @@ export function rangeSingle(
   revision: number,
   headerRevision: number,
   load: boolean,
+  encoded = false,
 ): RangeResponse | undefined {
   const key = keyStringOf(request.key);
   const header = responseHeader(headerRevision);
@@ -67,6 +69,8 @@ export function rangeSingle(
   const { main, sub, create, version, place } = index;
   if (request.countOnly || !passes(request, main, create)) return { header, kvs: [], more: false, count: 1 };
   if (isFromIndex(request)) return { header, kvs: [pairWithoutValue(key, main, create, version)], more: false, count: 1 };
+  const wire = encoded && !request.keysOnly ? rows.peekWire(main, place) : undefined;
+  if (wire !== undefined) return { header, kvs: [new WirePair(wire)], more: false, count: 1 };
   const pair = load ? rows.loadNow(main, sub, place) : rows.peek(main, sub, place);
   if (pair === undefined) return undefined;
   return { header, kvs: [request.keysOnly ? withoutValue(pair.keyValue) : pair.keyValue], more: false, count: 1 };

@@ -12,6 +12,7 @@ import { type ChangeList, ManyChanges } from "./changes.ts";
 const EVENT_OVERHEAD_BYTES = 800;
 /** Written revisions are dropped in lumps, because shifting an array costs its length. */
 const TRIM_LUMP = 256;
+const NO_CHANGES: ChangeList = [];
 
 interface PendingBatch {
   readonly batch: BackendBatch;
@@ -93,7 +94,7 @@ export class RecentChanges {
       (this.#bytes > this.#bytesMax || this.#items.length - this.#dropped > this.#revisionsMax)
     ) {
       this.#bytes -= this.#sizes[this.#dropped] as number;
-      this.#items[this.#dropped] = [];
+      this.#items[this.#dropped] = NO_CHANGES;
       this.#dropped += 1;
     }
     if (this.#dropped >= TRIM_LUMP && this.#dropped * 2 >= this.#items.length) {

@@ -39,9 +39,7 @@ function writePosition(key: Uint8Array, main: number, sub: number): void {
  * given memory outside then, in four pieces. Those of a million keys go at once when the heap is cleaned, and the C library's next large allocation joins them, for 50 ms.
  */
 export function rowKeyIn(arena: ByteArena, main: number, sub: number): Uint8Array {
-  arena.reserve(ROW_KEY_BYTES);
-  const { bytes, offset } = arena;
-  const key = new Uint8Array(bytes.buffer, bytes.byteOffset + offset, ROW_KEY_BYTES);
+  const key = arena.take(ROW_KEY_BYTES);
   writePosition(key, main, sub);
   return key;
 }
@@ -54,9 +52,7 @@ export function rowKey(main: number, sub: number): Uint8Array {
 
 /** {@link tombstoneKey}, as `rowKeyIn`. */
 export function tombstoneKeyIn(arena: ByteArena, main: number, sub: number): Uint8Array {
-  arena.reserve(TOMBSTONE_KEY_BYTES);
-  const { bytes, offset } = arena;
-  return asTombstone(new Uint8Array(bytes.buffer, bytes.byteOffset + offset, TOMBSTONE_KEY_BYTES), main, sub);
+  return asTombstone(arena.take(TOMBSTONE_KEY_BYTES), main, sub);
 }
 
 export function tombstoneKey(main: number, sub: number): Uint8Array {

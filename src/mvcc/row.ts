@@ -6,9 +6,9 @@
  * not pass either (docs/CATALOGUE.md: BW16, BW21).
  */
 import type { KeyValue } from "../api/index.ts";
-import { readUint32 } from "../base/big-endian.ts";
+import { readUint32, writeUint32 } from "../base/big-endian.ts";
 import { type ByteArena, SLAB_PIECE_MAX } from "../base/byte-arena.ts";
-import { crc32In, EMPTY_BYTES, type KeyString, keyStringIn } from "../base/bytes.ts";
+import { crc32, crc32In, EMPTY_BYTES, type KeyString, keyStringIn } from "../base/bytes.ts";
 import { NO_LEASE } from "../base/ids.ts";
 import { RowCorruptError } from "./errors.ts";
 
@@ -198,6 +198,8 @@ export class StoredPair implements KeyValue {
 
 export interface PutRow {
   readonly row: Uint8Array;
+  /** The message in it. */
+  readonly wire: Uint8Array;
   readonly pair: StoredPair;
 }
 
@@ -208,11 +210,7 @@ function view(bytes: Uint8Array, from: number, to: number): Uint8Array {
 
 /** At `from`, of the message behind it, which ends at `to`. */
 function writeChecksum(bytes: Uint8Array, from: number, to: number, seed: number): void {
-  const sum = crc32In(bytes, from + CHECKSUM_BYTES, to, seed);
-  bytes[from] = sum >>> 24;
-  bytes[from + 1] = sum >>> 16;
-  bytes[from + 2] = sum >>> 8;
-  bytes[from + 3] = sum;
+  writeUint32(bytes, from, crc32In(bytes, from + CHECKSUM_BYTES, to, seed));
 }
 
 /** Encodes a put. Copies `key` and `value`; the result lives in the arena. */
@@ -256,9 +254,11 @@ export function encodePut(
     bytes[at] = TAG_LEASE;
     at = writeLease(bytes, at + 1, lease);
   }
-  writeChecksum(bytes, offset, at, seedOf(main, sub, false));
+  const wire = arena.view(start, at);
+  writeUint32(bytes, offset, crc32(wire, seedOf(main, sub, false)));
   return {
-    row: view(bytes, offset, at),
+    row: arena.view(offset, at),
+    wire,
     pair: new StoredPair(
       bytes,
       start,
@@ -309,7 +309,7 @@ export function encodeTombstone(arena: ByteArena, key: KeyString, main: number, 
   for (let i = 0; i < length; i += 1) bytes[keyAt + i] = key.charCodeAt(i);
   const end = keyAt + length;
   writeChecksum(bytes, offset, end, seedOf(main, sub, true));
-  return view(bytes, offset, end);
+  return arena.view(offset, end);
 }
 
 /** The message of a deletion, as stored and hashed. */

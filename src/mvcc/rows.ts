@@ -49,6 +49,12 @@ export class Rows {
     return this.reader.pair(bytes, main, offset, to);
   }
 
+  /** A copy of the wire form that the range cache has at that place, which the index has just named. */
+  peekWire(main: number, place: number): Uint8Array | undefined {
+    const arena = this.#arena;
+    return this.wire.copyOne(place, main, arena) ? arena.view(arena.offset, arena.offset + this.wire.copied) : undefined;
+  }
+
   #peek(main: number, sub: number): StoredPair | undefined {
     const event = this.open !== undefined && main === this.openMain ? this.open.changeAt(sub) : this.recent.at(main, sub);
     if (event !== undefined) return event.pair;

@@ -180,7 +180,7 @@ export class MvccStore {
   rangeNow(request: RangeRequest, encoded = false): RangeResponse | undefined {
     const revision = this.#readRevision(request.revision);
     if (encoded && isWireRange(request)) return this.#isNewest(revision) ? this.#wireRange(request, revision).now(revision) : undefined;
-    if (request.rangeEnd.length === 0) return rangeSingle(this.#index, this.#rows, request, revision, this.#revision, false);
+    if (request.rangeEnd.length === 0) return rangeSingle(this.#index, this.#rows, request, revision, this.#revision, false, encoded);
     return new RangeRead(this.#index, this.#rows, request, revision).peek(this.#revision, this.#isNewest(revision));
   }
 

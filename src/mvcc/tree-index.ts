@@ -47,7 +47,7 @@ import {
   Inner,
   insertBeside,
   insertKey,
-  isAt,
+  isFound,
   keyAt,
   LEAF_KEYS_LOW,
   LEAF_KEYS_MAX,
@@ -130,7 +130,7 @@ export class TreeIndex {
   find(key: KeyString): boolean {
     const leaf = this.#leafOf(key);
     const slot = searchLeaf(leaf, key);
-    if (!isAt(leaf, slot, key)) return false;
+    if (!isFound(leaf, key)) return false;
     this.#load(leaf, slot);
     return true;
   }
@@ -139,7 +139,7 @@ export class TreeIndex {
   findAt(key: KeyString, revision: number): boolean {
     const leaf = this.#leafOf(key);
     const slot = searchLeaf(leaf, key);
-    if (!isAt(leaf, slot, key)) return false;
+    if (!isFound(leaf, key)) return false;
     return this.#loadAt(leaf, slot, revision);
   }
 
@@ -184,7 +184,7 @@ export class TreeIndex {
     const slot = searchLeaf(leaf, key);
     this.#leafFound = leaf;
     this.#slotFound = slot;
-    if (!isAt(leaf, slot, key)) return false;
+    if (!isFound(leaf, key)) return false;
     const at = leaf.base + slot * QUAD;
     return leaf.columns[at + MAIN] === main && leaf.columns[at + SUB] === sub;
   }
@@ -198,7 +198,7 @@ export class TreeIndex {
   /** Right behind `seek` that has not: whether the key had that change before its newest one. */
   isEarlier(key: KeyString, main: number, sub: number): boolean {
     const leaf = this.#leafFound;
-    const history = isAt(leaf, this.#slotFound, key) ? leaf.histories?.[this.#slotFound] : undefined;
+    const history = isFound(leaf, key) ? leaf.histories?.[this.#slotFound] : undefined;
     if (history === undefined) return false;
     let at = findChange(history, main);
     while (at >= 0 && history[at] === main && (history[at + 1] as number) > sub) at -= QUAD;
@@ -215,7 +215,7 @@ export class TreeIndex {
   isPlacedAt(key: KeyString, place: number): boolean {
     const leaf = this.#leafOf(key);
     const slot = searchLeaf(leaf, key);
-    if (!isAt(leaf, slot, key)) return false;
+    if (!isFound(leaf, key)) return false;
     this.cellColumns = leaf.columns;
     this.cell = leaf.base + PLACE + slot;
     return this.cellColumns[this.cell] === place;
@@ -225,7 +225,7 @@ export class TreeIndex {
   remove(key: KeyString, main: number, sub: number): boolean {
     const leaf = this.#descend(key);
     const slot = searchLeaf(leaf, key);
-    if (!isAt(leaf, slot, key)) return false;
+    if (!isFound(leaf, key)) return false;
     if (leaf.columns[leaf.base + slot * QUAD + VERSION] === 0) return false;
     this.#load(leaf, slot);
     this.#bury(leaf, slot, main, sub);
@@ -399,7 +399,7 @@ export class TreeIndex {
   isKept(key: KeyString, main: number, sub: number, revision: number): boolean {
     const leaf = this.#leafOf(key);
     const slot = searchLeaf(leaf, key);
-    if (!isAt(leaf, slot, key)) return false;
+    if (!isFound(leaf, key)) return false;
     if (!this.#loadNewestAt(leaf, slot, revision)) return false;
     return this.main === main && this.sub === sub && staysAtCompaction(main, this.version, revision);
   }
@@ -408,7 +408,7 @@ export class TreeIndex {
   prune(key: KeyString, revision: number): void {
     const leaf = this.#descend(key);
     const slot = searchLeaf(leaf, key);
-    if (!isAt(leaf, slot, key)) return;
+    if (!isFound(leaf, key)) return;
     const at = leaf.base + slot * QUAD;
     const main = leaf.columns[at + MAIN] as number;
     const history = leaf.histories?.[slot];
@@ -521,7 +521,7 @@ export class TreeIndex {
     this.sub = undoubled(columns[at + SUB] as number);
     this.create = undoubled(columns[at + CREATE] as number);
     this.version = undoubled(columns[at + VERSION] as number);
-    this.place = columns[leaf.base + PLACE + slot] as number;
+    this.place = undoubled(columns[leaf.base + PLACE + slot] as number);
   }
 
   /** Loads the newest change at or below `revision`, deletions included. */
@@ -680,7 +680,7 @@ export class TreeIndex {
   #slotFor(key: KeyString): number {
     let leaf = this.#descend(key);
     let slot = searchLeaf(leaf, key);
-    if (!isAt(leaf, slot, key)) {
+    if (!isFound(leaf, key)) {
       if (!key.startsWith(leaf.prefix)) slot = key < leaf.prefix ? 0 : leaf.size;
       while (leaf.size === LEAF_KEYS_MAX || (leaf.size > 1 && leaf.text.length + key.length > LEAF_TEXT_MAX)) {
         this.#splitLeaf(leaf, slot);

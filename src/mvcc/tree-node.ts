@@ -179,12 +179,14 @@ export function cutKey(leaf: Leaf, slot: number, size: number): void {
   columns[ends + size - 1] = 0;
 }
 
+const HEAD_BYTES = 6;
+
 /** Six bytes of `text` from `from` on, as a number; bytes that do not come before `end` count as 0. */
 export function headOf(text: string, from: number, end = text.length): number {
   // Two 24-bit halves: shifts work on 32 bits.
   let high = 0;
   let low = 0;
-  if (from + 6 <= end) {
+  if (from + HEAD_BYTES <= end) {
     high = (text.charCodeAt(from) << 16) | (text.charCodeAt(from + 1) << 8) | text.charCodeAt(from + 2);
     low = (text.charCodeAt(from + 3) << 16) | (text.charCodeAt(from + 4) << 8) | text.charCodeAt(from + 5);
   } else {
@@ -229,45 +231,45 @@ export function headArrived(node: Node, slot: number, size: number, key: KeyStri
   else setHeads(node, size);
 }
 
-/** The head that the last `searchLeaf` looked for. */
-let sought = 0;
+/** The last `searchLeaf` met a key that is the same behind the prefix. */
+let isMet = false;
 
-/**
- * Slot of the first key at or above `key`, if the key begins with the leaf's prefix; otherwise any slot, but never that of an equal key.
- * To look at the prefix costs a cache miss, which a key that is found can do without.
- */
+/** Slot of the first key at or above `key`, if the key begins with the leaf's prefix; otherwise any slot, but never that of an equal key. */
 export function searchLeaf(leaf: Leaf, key: KeyString): number {
   const { columns, base } = leaf;
   const head = headOf(key, leaf.prefixLength);
-  sought = head;
   let low = 0;
   let high = leaf.size;
+  isMet = false;
   while (low < high) {
     const middle = (low + high) >>> 1;
     const other = columns[base + middle] as number;
-    if (other < head || (other === head && isBelow(leaf, middle, key))) low = middle + 1;
+    const order = other === head ? compareTails(leaf, middle, key) : other - head;
+    if (order === 0) {
+      isMet = true;
+      return middle;
+    }
+    if (order < 0) low = middle + 1;
     else high = middle;
   }
   return low;
 }
 
-/** True if the key at `slot` is below `key`, which begins with the same prefix. */
-function isBelow({ text, columns, base, prefixLength }: Leaf, slot: number, key: KeyString): boolean {
-  const begin = columns[base + END + slot - 1] as number;
-  const length = (columns[base + END + slot] as number) - begin;
+/** Negative if the key at `slot` is below `key`, which has the same prefix and head; 0 if they are equal. */
+function compareTails({ text, columns, base, prefixLength }: Leaf, slot: number, key: KeyString): number {
+  const begin = (columns[base + END + slot - 1] as number) | 0;
+  const length = ((columns[base + END + slot] as number) | 0) - begin;
   const common = Math.min(length, key.length);
-  for (let i = prefixLength; i < common; i += 1) {
+  for (let i = prefixLength + HEAD_BYTES; i < common; i += 1) {
     const difference = text.charCodeAt(begin + i) - key.charCodeAt(i);
-    if (difference !== 0) return difference < 0;
+    if (difference !== 0) return difference;
   }
-  return length < key.length;
+  return length - key.length;
 }
 
-/** True if `key` stands at `slot`, which `searchLeaf` gave for it. */
-export function isAt({ text, columns, base, size }: Leaf, slot: number, key: KeyString): boolean {
-  if (slot >= size || columns[base + slot] !== sought) return false;
-  const begin = columns[base + END + slot - 1] as number;
-  return (columns[base + END + slot] as number) - begin === key.length && text.startsWith(key, begin);
+/** Right behind `searchLeaf`: true if `key` stands at the slot that it gave. */
+export function isFound({ prefix }: Leaf, key: KeyString): boolean {
+  return isMet && key.startsWith(prefix);
 }
 
 /** Slot of the first key at or above `key`. */

@@ -57,6 +57,7 @@ export class ValueCache {
   }
 
   get(main: number, sub: number): StoredPair | undefined {
+    if (this.bytes === 0) return undefined;
     const key = cacheKey(main, sub);
     const shard = main & (this.#shards - 1);
     const found = (this.#young[shard] as Shard).get(key);
@@ -81,6 +82,7 @@ export class ValueCache {
 
   /** Nobody is expected to ask for it any more. */
   delete(main: number, sub: number): void {
+    if (this.bytes === 0) return;
     const key = cacheKey(main, sub);
     const shard = main & (this.#shards - 1);
     this.#youngBytes -= forget(this.#young[shard] as Shard, key);

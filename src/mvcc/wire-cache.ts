@@ -120,7 +120,7 @@ export class WireCache {
     const from = messageFrom(slab.bytes, slab.starts[at] as number);
     const to = slab.starts[at + 1] as number;
     arena.reserve(to - from);
-    arena.bytes.set(slab.bytes.subarray(from, to), arena.offset);
+    arena.bytes.set(slab.view(from, to), arena.offset);
     this.copied = to - from;
     return true;
   }
@@ -161,7 +161,7 @@ export class WireCache {
     for (let run = 0; run < used; run += 2) {
       const place = runs[run] as number;
       const slab = this.#slabAt(place);
-      pieces[run / 2] = slab.bytes.subarray(slab.starts[place % SLAB_PLACES], slab.starts[runs[run + 1] as number]);
+      pieces[run / 2] = slab.view(slab.starts[place % SLAB_PLACES] as number, slab.starts[runs[run + 1] as number] as number);
       if (isCopied || held[held.length - 1] === slab) continue;
       slab.answers += 1;
       held.push(slab);

@@ -7,6 +7,7 @@ const ENTRIES_START = 256;
 /** Memory for pairs, one behind the other, and beside it where each begins and what was put there. */
 export class WireSlab {
   readonly bytes: Uint8Array;
+  readonly #memory: ArrayBufferLike;
   /** Pairs it has. */
   count = 0;
   /** Where the next one begins. */
@@ -24,6 +25,12 @@ export class WireSlab {
 
   constructor(length: number) {
     this.bytes = allocateBytes(length);
+    this.#memory = this.bytes.buffer;
+  }
+
+  /** `bytes[from, to)`, in half the time of a `subarray`. */
+  view(from: number, to: number): Uint8Array {
+    return new Uint8Array(this.#memory, from, to - from);
   }
 
   clear(): void {

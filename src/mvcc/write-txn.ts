@@ -166,10 +166,10 @@ export class WriteTxn {
     index.put(key, main, sub);
     const { newCreate, newVersion, place } = index;
     const previous = newVersion === 1 ? undefined : this.#previous(key, main);
-    const { row, pair } = encodePut(arena, request.key, newCreate, main, sub, newVersion, value, lease);
+    const { row, wire, pair } = encodePut(arena, request.key, newCreate, main, sub, newVersion, value, lease);
     this.batch.put(rowKeyIn(arena, main, sub), row);
     this.bytes += rowBytes(ROW_KEY_BYTES, row.length);
-    index.placed(rows.wire.replace(place, pair.wireBytes, main));
+    index.placed(rows.wire.replace(place, wire, main));
     this.report(new ChangeEvent(key, main, pair, previous));
     return { header: responseHeader(main), prevKv };
   }

@@ -2,6 +2,7 @@
  * Plays a random stream of requests on the store and on the naive model and compares everything that comes back. Batches, prefetches,
  * long reads, compaction slices and restarts happen in between, all from one seed.
  */
+
 import { EncodedRange, KeyValue, RangeResponse, type ResponseHeader, type TxnRequest } from "../../src/api/index.ts";
 import { type Backend, type BackendBatch, createBatch } from "../../src/backend/index.ts";
 import type { KeyString } from "../../src/base/bytes.ts";
@@ -18,6 +19,7 @@ import {
   type WriteOutcome,
 } from "../../src/mvcc/index.ts";
 import { rowKeyFrom } from "../../src/mvcc/revision.ts";
+import { WirePair } from "../../src/mvcc/wire-pair.ts";
 import { FakeBackend } from "./fake-backend.ts";
 import { ModelError, type ModelEvent, MvccModel } from "./mvcc-model.ts";
 import { AWKWARD_KEYS, isReadOnly, RequestMaker } from "./mvcc-requests.ts";
@@ -76,6 +78,10 @@ export function plain(value: unknown): unknown {
   if (typeof value === "bigint") return `${value}n`;
   if (Array.isArray(value)) return value.map(plain);
   if (typeof value !== "object" || value === null) return value;
+  if (value instanceof WirePair) {
+    const { key, createRevision, modRevision, version, lease, wire } = value;
+    return plain({ key, createRevision, modRevision, version, value: value.value, lease, wire });
+  }
   const copy: Record<string, unknown> = {};
   for (const [name, member] of Object.entries(value)) {
     if (name !== "wire") copy[name] = plain(member);
