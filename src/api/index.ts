@@ -2,7 +2,7 @@
 export { EncodedRange } from "./encoded-range.ts";
 export * from "./gen/index.ts";
 export * from "./json.ts";
-export { encodePieces, isLarge, printPieces } from "./pieces.ts";
+export { encodePieces, isLarge, isSlowToEncode, printPieces } from "./pieces.ts";
 export { REPEATABLE } from "./repeatable.ts";
 export { requestFieldsMax } from "./request-limits.ts";
 export * from "./rpc-errors.ts";

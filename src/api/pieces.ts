@@ -2,6 +2,7 @@
  * Large answers in pieces. A list of a million pairs takes a second to encode, and if that is done in one go everybody else waits for it. The pieces put together are
  * what `encode` and `printJson` give.
  */
+import { PutResponse, RangeResponse, TxnResponse } from "./gen/rpc.ts";
 import { type FieldWeights, PIECE_BYTES, weigh, weighField, weightsOf } from "./weights.ts";
 import type { FieldDescriptor, MessageType } from "./wire/message-type.ts";
 import { Writer } from "./wire/writer.ts";
@@ -13,6 +14,17 @@ type Pause = () => Promise<void>;
 /** True if encoding the message takes long enough to be done in pieces. Cheap for small ones. */
 export function isLarge(type: MessageType<object>, message: object): boolean {
   return weigh(type, message, PIECE_BYTES) > PIECE_BYTES;
+}
+
+/** The same for the wire form of an answer. The most frequent ones have one pair at most, which is one copy however long it is: to weigh them takes longer. */
+export function isSlowToEncode(type: MessageType<object>, response: object): boolean {
+  if (type === PutResponse || (type === RangeResponse && (response as RangeResponse).kvs.length <= 1)) return false;
+  if (type === TxnResponse && isOnePut(response as TxnResponse)) return false;
+  return isLarge(type, response);
+}
+
+function isOnePut({ responses }: TxnResponse): boolean {
+  return responses.length === 1 && responses[0]?.responsePut !== undefined;
 }
 
 /** Fields that are small together, in order; or one that is not. */

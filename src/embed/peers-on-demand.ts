@@ -10,6 +10,7 @@ export interface PeersOnDemandOptions {
 }
 
 export class PeersOnDemand implements PeerTransport {
+  readonly takesEnding = true;
   readonly #options: PeersOnDemandOptions;
   #handlers: PeerHandlers | undefined;
   #peers: readonly PeerAddress[] = [];

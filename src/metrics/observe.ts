@@ -81,7 +81,7 @@ export function metricsObserver(metrics: ServerMetrics, memberId: () => bigint |
     onLateHeartbeat: () => metrics.heartbeatSendFailures.inc(),
     onLeaseExpired: (count) => metrics.leaseExpired.inc(count),
     onSlowApply: () => metrics.slowApplies.inc(),
-    onTimed: (work, ms) => observeWork(metrics, work, ms, clock.wallMs()),
+    onTimed: (work, ms) => observeWork(metrics, work, ms, clock),
     onDefragment: (running) => {
       metrics.defragInflight.value = running ? 1 : 0;
     },
@@ -102,7 +102,7 @@ export function metricsObserver(metrics: ServerMetrics, memberId: () => bigint |
   };
 }
 
-function observeWork(metrics: ServerMetrics, work: TimedWork, ms: number, wallMs: number): void {
+function observeWork(metrics: ServerMetrics, work: TimedWork, ms: number, clock: Pick<Clock, "wallMs">): void {
   const seconds = ms / 1000;
   switch (work) {
     case "wal-write":
@@ -128,7 +128,7 @@ function observeWork(metrics: ServerMetrics, work: TimedWork, ms: number, wallMs
       break;
     case "compaction":
       metrics.compactionMs.observe(ms);
-      metrics.compactionLast.value = Math.floor(wallMs / 1000);
+      metrics.compactionLast.value = Math.floor(clock.wallMs() / 1000);
       break;
     case "checkpoint":
       metrics.snapSaveSeconds.observe(seconds);

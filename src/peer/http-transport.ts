@@ -72,6 +72,7 @@ export function createHttpPeerTransport(options: HttpPeerTransportOptions): Http
 }
 
 class HttpTransport implements HttpPeerTransport {
+  readonly takesEnding = true;
   readonly #options: HttpPeerTransportOptions;
   readonly #limits: ReturnType<typeof resolveLimits>;
   #handlers: PeerHandlers | undefined;

@@ -1,13 +1,13 @@
 import { RpcError } from "../api/rpc-errors.ts";
-import { allocateBytes } from "../base/bytes.ts";
 import type { Timer } from "../base/clock.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
+import { LightAbort } from "../base/light-abort.ts";
 import type { Message } from "../raft/index.ts";
 import { PeerFrameError, PeerTransportClosedError } from "./errors.ts";
-import { FRAME_HEADER_BYTES, FrameKind, numberContent, numberFrame, sealFrame, smallFrame } from "./frame.ts";
+import { FRAME_HEADER_BYTES, FrameKind, NUMBER_BYTES, numberContent, numberFrame, sealFrame, smallFrame } from "./frame.ts";
 import type { FramedSocket } from "./framed-socket.ts";
 import { decodeMessages, decodeRequest, encodeError } from "./message-codec.ts";
-import type { PeerHandlers, PeerRequestOptions } from "./transport.ts";
+import type { PeerHandlers } from "./transport.ts";
 import { REQUESTS_MAX, type TransportContext } from "./transport-context.ts";
 
 /** Answers that a peer has not taken; more and the connection ends. */
@@ -19,7 +19,7 @@ export class InboundStream {
   readonly #context: TransportContext;
   readonly #handlers: PeerHandlers;
   readonly #connection: FramedSocket;
-  readonly #requests = new Map<number, RunningRequest>();
+  readonly #requests = new Map<number, LightAbort>();
   readonly #running: Set<Promise<void>>;
   #tickTimer: Timer | undefined;
   #lastTickMs: number;
@@ -56,7 +56,7 @@ export class InboundStream {
         this.#request(content);
         return;
       case FrameKind.cancel:
-        this.#requests.get(numberContent(content, { counter: true }))?.end(new RpcError("canceled"));
+        this.#requests.get(numberContent(content, { counter: true }))?.abort(new RpcError("canceled"));
         return;
       case FrameKind.alive:
         return;
@@ -68,7 +68,7 @@ export class InboundStream {
   /** The connection is over. */
   ended(): void {
     this.#tickTimer?.cancel();
-    for (const request of this.#requests.values()) request.end(new PeerTransportClosedError());
+    for (const request of this.#requests.values()) request.abort(new PeerTransportClosedError());
     this.#requests.clear();
   }
 
@@ -122,7 +122,7 @@ export class InboundStream {
       this.#fail(sequence, new RpcError("too-many-requests"));
       return;
     }
-    const request = new RunningRequest();
+    const request = new LightAbort();
     let answer: Uint8Array | Promise<Uint8Array>;
     try {
       answer = this.#handlers.onRequest(this.from, kind, body, request);
@@ -134,15 +134,15 @@ export class InboundStream {
     else this.#await(sequence, request, answer);
   }
 
-  #await(sequence: number, request: RunningRequest, answer: Promise<Uint8Array>): void {
+  #await(sequence: number, request: LightAbort, answer: Promise<Uint8Array>): void {
     this.#requests.set(sequence, request);
     const task = answer
       .then(
         (body) => {
-          if (!request.ended) this.#respond(sequence, body);
+          if (!request.aborted) this.#respond(sequence, body);
         },
         (error: unknown) => {
-          if (!request.ended) this.#fail(sequence, error);
+          if (!request.aborted) this.#fail(sequence, error);
         },
       )
       .finally(() => {
@@ -153,14 +153,9 @@ export class InboundStream {
   }
 
   #respond(sequence: number, body: Uint8Array): void {
-    const frame = allocateBytes(FRAME_HEADER_BYTES + 8 + body.length);
-    if (frame.length > this.#context.limits.frameBytesMax) {
-      this.#fail(sequence, new RpcError("request-too-large"));
-      return;
-    }
-    new DataView(frame.buffer, frame.byteOffset + FRAME_HEADER_BYTES, 8).setFloat64(0, sequence);
-    frame.set(body, FRAME_HEADER_BYTES + 8);
-    this.#answer(sealFrame(frame, FrameKind.response));
+    const fits = FRAME_HEADER_BYTES + NUMBER_BYTES + body.length <= this.#context.limits.frameBytesMax;
+    if (fits) this.#answer(numberFrame(FrameKind.response, sequence, body));
+    else this.#fail(sequence, new RpcError("request-too-large"));
   }
 
   #fail(sequence: number, error: unknown): void {
@@ -188,27 +183,5 @@ export class InboundStream {
     }
     this.#connection.write(numberFrame(FrameKind.alive, 0));
     this.#tickTimer = clock.timer(limits.keepaliveMs, () => this.#tick());
-  }
-}
-
-/** What a handler may look at. Most are done before they look, so that the signal is made when one does. */
-class RunningRequest implements PeerRequestOptions {
-  #controller: AbortController | undefined;
-  #reason: Error | undefined;
-
-  get signal(): AbortSignal {
-    this.#controller ??= new AbortController();
-    if (this.#reason !== undefined) this.#controller.abort(this.#reason);
-    return this.#controller.signal;
-  }
-
-  /** Nobody waits for the answer any more. */
-  get ended(): boolean {
-    return this.#reason !== undefined;
-  }
-
-  end(reason: Error): void {
-    this.#reason ??= reason;
-    this.#controller?.abort(this.#reason);
   }
 }

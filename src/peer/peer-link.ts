@@ -2,11 +2,13 @@
  * The way to one other member: a persistent connection that this member dials, the bounded queue of raft messages for it, and the requests
  * that wait for its answers. Data flows from here to there; back come only answers, pongs and signs of life.
  */
+
 import { RpcError } from "../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
 import type { Timer } from "../base/clock.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
+import { soon } from "../base/waiting.ts";
 import type { Message } from "../raft/index.ts";
 import { dial } from "./dial.ts";
 import { PeerFrameError, PeerRefusedError, PeerTransportClosedError, PeerUnavailableError } from "./errors.ts";
@@ -139,14 +141,15 @@ export class PeerLink implements MemberLink {
     if (this.#state === "connected" && !this.#flushScheduled) {
       // Everything that is sent in this turn of the event loop shares frames and a system call.
       this.#flushScheduled = true;
-      queueMicrotask(() => {
+      soon(() => {
         this.#flushScheduled = false;
         this.#pump();
       });
     }
   }
 
-  request(kind: PeerRequestKind, body: Uint8Array, { signal }: PeerRequestOptions): Promise<Uint8Array> {
+  request(kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Promise<Uint8Array> {
+    const signal = options.ending ?? options.signal;
     if (this.#closed) return Promise.reject(new PeerTransportClosedError());
     if (signal.aborted) return Promise.reject(signal.reason);
     if (this.#state === "idle") this.start();
@@ -314,7 +317,7 @@ export class PeerLink implements MemberLink {
     while (this.#queue.length > 0 && connection.open && connection.bufferedBytes < SOCKET_BUFFER_BYTES_MAX) {
       const messages = this.#queue.take(FRAME_TARGET_BYTES);
       const frame = sealFrame(encodeMessages(messages, FRAME_HEADER_BYTES), FrameKind.messages);
-      connection.write(frame, this.#flushed);
+      connection.writeNow(frame, this.#flushed);
       observer.sent?.(this.id, frame.length, messages.length);
     }
     if (this.#queue.length === 0) this.#reported = false;

@@ -2,11 +2,14 @@
  * The network port between members. The real one (HTTP Upgrade to frames of MessagePack on the peer port) and the simulator's implement it.
  * Sending never blocks: a slow or absent peer drops messages and is reported to raft as unreachable.
  */
+import type { LightEnding } from "../base/abort-listeners.ts";
 import type { ClusterId, LogIndex, MemberId } from "../base/ids.ts";
 import type { Message, SnapshotRequest } from "../raft/index.ts";
 import type { FetchedCluster } from "./fetch-members.ts";
 
 export interface PeerTransport {
+  /** The options of a request may be an object that makes its signal when asked, and cannot be copied by spreading it. */
+  readonly takesEnding?: boolean;
   /** Begins to accept and to dial. Handlers are called from then on, never from inside a call to the transport. */
   start(handlers: PeerHandlers): Promise<void>;
   /** The members to talk to, without this one. Called again after every membership change: connections to vanished members end. */
@@ -59,6 +62,8 @@ export type PeerKind = "holdfast" | "etcd";
 export type PeerRequestKind = "lease-renew" | "lease-time-to-live" | "member-promote" | "hash-kv" | "status" | "progress-reset";
 
 export interface PeerRequestOptions {
+  /** The same as `signal` for whoever only listens. */
+  readonly ending?: LightEnding | undefined;
   readonly signal: AbortSignal;
   /** The token of the client for whom it is asked. Etcd members judge a promotion by it. */
   readonly token?: string | undefined;

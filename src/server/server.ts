@@ -2,6 +2,7 @@
  * One member, assembled: it wires the log, the raft core, the state, the transport and the services, and owns their start and end. What each part does is in
  * the part; what happens when one of them breaks is here.
  */
+
 import * as api from "../api/index.ts";
 import { type MemberChange, toMessage } from "../api/member-change.ts";
 import { rpcError } from "../api/rpc-errors.ts";
@@ -33,7 +34,7 @@ import type { ConsoleMemory, ConsoleService } from "./console/console.contract.t
 import type { ServerObserver } from "./observer.ts";
 import { type FailureReason, ServerFailedError } from "./server-failed.ts";
 import { Access } from "./services/access.ts";
-import { callDeadline } from "./services/call-deadline.ts";
+import { CallDeadline } from "./services/call-deadline.ts";
 import type { ServiceCore } from "./services/core.ts";
 import { createServices, type ServerServices } from "./services/index.ts";
 import { quotaBytes } from "./services/kv.ts";
@@ -810,7 +811,7 @@ export class Server {
   }
 
   #toldVersions(): readonly Promise<string>[] {
-    const deadline = callDeadline(this.#ports.clock, this.#requestTimeoutMs, undefined);
+    const deadline = new CallDeadline(this.#ports.clock, this.#requestTimeoutMs, undefined);
     const answers = this.#peerIds().map(async (id) => (await this.#transport.fetchVersion?.(id, { signal: deadline.signal })) ?? "{}");
     void Promise.allSettled(answers).then(() => deadline.done());
     return answers;
@@ -860,7 +861,6 @@ export class Server {
   }
 
   #admit(context: CallContext, learnerMay: boolean, healingMay: boolean): void {
-    this.#calls.note();
     if (this.#stopped !== undefined) throw this.#stopped;
     if (this.#healer !== undefined && !healingMay) throw new HealingError();
     if (!learnerMay && this.isLearner) throw rpcError("not-supported-for-learner");
@@ -869,7 +869,37 @@ export class Server {
 
   #makeCore(): ServiceCore {
     const server = this;
-    return {
+    // V8 keeps an object literal with getters as a hash table, in which every call would look up all that it uses.
+    class Present {
+      get state() {
+        return server.#state;
+      }
+      get byEtcdRules() {
+        return server.#amongEtcd;
+      }
+      get term() {
+        return server.#driver.term;
+      }
+      get raftTerm() {
+        return server.#driver.proposalTerm;
+      }
+      get leader() {
+        return server.#leadership.leader;
+      }
+      get isLeader() {
+        return server.#driver.isLeader;
+      }
+      get isLearner() {
+        return server.isLearner;
+      }
+      get outage() {
+        return server.outage;
+      }
+      get commitIndex() {
+        return server.#driver.commit;
+      }
+    }
+    const fixed: Omit<ServiceCore, keyof Present> = {
       config: this.config,
       clock: this.#ports.clock,
       logger: this.#ports.logger,
@@ -881,43 +911,25 @@ export class Server {
       compaction: this.#compaction,
       access: this.#access,
       requestTimeoutMs: this.#requestTimeoutMs,
-      get state() {
-        return server.#state;
-      },
-      get byEtcdRules() {
-        return server.#amongEtcd;
-      },
-      get term() {
-        return server.#driver.term;
-      },
-      get raftTerm() {
-        return server.#driver.proposalTerm;
-      },
       isConfirmedBy: (peer, term) => this.#driver.isConfirmedBy(peer, term),
-      get leader() {
-        return server.#leadership.leader;
-      },
-      get isLeader() {
-        return server.#driver.isLeader;
-      },
-      get isLearner() {
-        return server.isLearner;
-      },
-      get outage() {
-        return server.outage;
-      },
-      get commitIndex() {
-        return server.#driver.commit;
-      },
       raftStatus: () => this.#driver.status(),
-      admit: (context, options) => this.#admit(context, options?.learnerMay ?? false, options?.healingMay ?? false),
+      admit: (context, options) => {
+        if (options?.onlyWrites !== true) this.#calls.note();
+        this.#admit(context, options?.learnerMay ?? false, options?.healingMay ?? false);
+      },
       linearizable: (signal) => this.#reads.linearizable(signal),
       propose: (request, context) => this.#writes.propose(request, context),
       proposeMemberChange: (change, context) => this.#writes.proposeMemberChange(change, context),
-      askPeer: (to, kind, body, signal, token) => this.#transport.request(to, kind, body, { signal, token }),
+      askPeer: (to, kind, body, options) =>
+        this.#transport.request(
+          to,
+          kind,
+          body,
+          this.#transport.takesEnding === true ? options : { signal: options.signal, token: options.token },
+        ),
       activeSince: (member) => (member === this.memberId ? 0 : this.#transport.activeSince(member)),
       transferLeader: (to, { signal }) => this.#leadership.transfer(to, { signal }),
-      deadline: (context) => callDeadline(this.#ports.clock, this.#requestTimeoutMs, endingOf(context)),
+      deadline: (context) => new CallDeadline(this.#ports.clock, this.#requestTimeoutMs, endingOf(context), context.token),
       caughtUp: (signal) => this.#reads.caughtUp(signal),
       reading: (signal, read) => this.#reads.reading(signal, read),
       header: (revision) => ({ clusterId: this.clusterId, memberId: this.memberId, revision, raftTerm: this.#driver.term }),
@@ -927,6 +939,7 @@ export class Server {
       onTimed: (work, milliseconds) => this.#observer.onTimed?.(work, milliseconds),
       onPromotion: (refusal) => this.#observer.onPromotion?.(refusal),
     };
+    return Object.setPrototypeOf(fixed, Present.prototype) as typeof fixed & Present;
   }
 
   /** For GET /members on the peer port. */

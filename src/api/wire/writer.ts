@@ -18,6 +18,8 @@ const SHORT_COPY_BYTES = 24;
 export class Writer {
   readonly #capacity: number;
   #bytes: Uint8Array;
+  /** What `#bytes` is all of: a view of it is made in half the time of a `subarray`. */
+  #memory: ArrayBufferLike;
   /** First byte written so far; everything from here to `#end` is the content. */
   #at: number;
   /** Behind it lies what was taken. */
@@ -26,6 +28,7 @@ export class Writer {
   constructor(capacity: number = CAPACITY_START) {
     this.#capacity = capacity;
     this.#bytes = new Uint8Array(capacity);
+    this.#memory = this.#bytes.buffer;
     this.#at = capacity;
     this.#end = capacity;
   }
@@ -48,7 +51,7 @@ export class Writer {
 
   /** The content itself: valid until the next write or reset. */
   view(): Uint8Array {
-    return this.#bytes.subarray(this.#at, this.#end);
+    return new Uint8Array(this.#memory, this.#at, this.#end - this.#at);
   }
 
   /**
@@ -229,6 +232,7 @@ export class Writer {
 
   #renew(bytes: Uint8Array): void {
     this.#bytes = bytes;
+    this.#memory = bytes.buffer;
     this.#at = bytes.length;
     this.#end = bytes.length;
   }

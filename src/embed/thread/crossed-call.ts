@@ -1,5 +1,5 @@
 /** What a service is told of a call from another thread. */
-import type { LightEnding } from "../../base/abort-listeners.ts";
+import { LightAbort } from "../../base/light-abort.ts";
 import type { CallContext } from "../../server/index.ts";
 
 /** The parts of a context that cross as text. */
@@ -31,46 +31,10 @@ export class CrossedCall implements CallContext {
 }
 
 /** One that its caller may cancel. */
-export class CancelableCall extends CrossedCall implements LightEnding {
-  aborted = false;
-  reason: unknown;
-  /** Nearly always there is one at most. */
-  #listener: (() => void) | undefined;
-  #moreListeners: Set<() => void> | undefined;
-  #controller: AbortController | undefined;
+export class CancelableCall extends CrossedCall {
+  readonly ending = new LightAbort();
 
-  get ending(): LightEnding {
-    return this;
-  }
-
-  /** Made when first asked for: it costs as much as a call. */
   get signal(): AbortSignal {
-    if (this.#controller === undefined) {
-      this.#controller = new AbortController();
-      if (this.aborted) this.#controller.abort(this.reason);
-    }
-    return this.#controller.signal;
-  }
-
-  listen(fn: () => void): void {
-    if (this.#listener === undefined) this.#listener = fn;
-    else {
-      this.#moreListeners ??= new Set();
-      this.#moreListeners.add(fn);
-    }
-  }
-
-  unlisten(fn: () => void): void {
-    if (this.#listener === fn) this.#listener = undefined;
-    else this.#moreListeners?.delete(fn);
-  }
-
-  abort(reason: unknown): void {
-    if (this.aborted) return;
-    this.aborted = true;
-    this.reason = reason;
-    this.#controller?.abort(reason);
-    this.#listener?.();
-    if (this.#moreListeners !== undefined) for (const fn of this.#moreListeners) fn();
+    return this.ending.signal;
   }
 }

@@ -28,9 +28,9 @@ const QUEUE_BYTES = 65_536;
 /** A queue that grew beyond this gives the memory back when it is empty. */
 const QUEUE_KEPT_MAX = 1 << 20;
 
-/** Frames begin at whole words, so that their heads can be written and read as such. */
+/** Frames begin at whole words, so that their heads can be written and read as such; and at even ones, or V8 copies shared memory byte by byte. */
 function padded(length: number): number {
-  return length + (-length & 3);
+  return length + (-length & 7);
 }
 
 /** What waits to cross. */
@@ -100,11 +100,12 @@ export class FrameReader {
   /** `bytes` fill their memory, which belongs to the frames from now on. */
   read(bytes: Uint8Array<ArrayBuffer>): void {
     let at = this.#cut === undefined ? 0 : this.#goOn(this.#cut, bytes, 0);
-    const words = new Int32Array(bytes.buffer);
+    const memory = bytes.buffer;
+    const words = new Int32Array(memory);
     while (bytes.length - at >= HEAD_BYTES) {
       const length = frameLength(words, at >>> 2);
       if (length > bytes.length - at) break;
-      this.#tell(bytes, words, at);
+      this.#tell(memory, words, at);
       at += length;
     }
     if (at < bytes.length) this.#goOn(new Uint8Array(HEAD_BYTES), bytes, at);
@@ -126,11 +127,11 @@ export class FrameReader {
     }
     this.#cut = undefined;
     this.#cutHas = 0;
-    this.#tell(cut, words, 0);
+    this.#tell(cut.buffer, words, 0);
     return from + taken;
   }
 
-  #tell(bytes: Uint8Array, words: Int32Array, at: number): void {
+  #tell(memory: ArrayBuffer, words: Int32Array, at: number): void {
     const word = at >>> 2;
     const moreLength = words[word + 3] as number;
     const more = at + HEAD_BYTES;
@@ -139,8 +140,8 @@ export class FrameReader {
       words[word] as number,
       words[word + 1] as number,
       words[word + 2] as number,
-      bytes.subarray(body, body + (words[word + 4] as number)),
-      moreLength === 0 ? undefined : utf8Text(bytes.subarray(more, body)),
+      new Uint8Array(memory, body, words[word + 4] as number),
+      moreLength === 0 ? undefined : utf8Text(new Uint8Array(memory, more, moreLength)),
       words[word + 5] as number,
     );
   }

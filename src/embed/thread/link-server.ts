@@ -45,7 +45,7 @@ export class LinkServer {
 
   /** The caller has gone, or closes the member. */
   close(): void {
-    for (const call of this.#cancelable) call?.abort(rpcError("canceled"));
+    for (const call of this.#cancelable) call?.ending.abort(rpcError("canceled"));
     for (const stream of this.#streams.values()) stream.close();
     this.#streams.clear();
   }
@@ -56,7 +56,7 @@ export class LinkServer {
         this.#unary(call, target, body, this.#context(kind, call, extra, ms));
         return;
       case Ask.cancel:
-        this.#cancelable[target]?.abort(rpcError("canceled"));
+        this.#cancelable[target]?.ending.abort(rpcError("canceled"));
         return;
       case Ask.openStream:
       case Ask.openWatch:
@@ -102,7 +102,7 @@ export class LinkServer {
 
   #answer(call: number, type: api.MessageType<object>, response: object, waitedMs: number): void {
     if (response instanceof api.EncodedRange) void this.#answerInPieces(call, response.pieces, Answer.range, response.length);
-    else if (api.isLarge(type, response)) {
+    else if (api.isSlowToEncode(type, response)) {
       api.encodePieces(type, response, nextTurn).then(
         ({ pieces }) => this.#answerInPieces(call, pieces),
         (error: unknown) => this.#fail(call, error),

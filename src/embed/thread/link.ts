@@ -48,8 +48,20 @@ export class Link {
   #skipsNext = 1;
   #whenEmpty: (() => void)[] = [];
 
-  /** @param ring makes the other side call {@link woken}, in a turn of its event loop */
-  constructor(side: "caller" | "member", { toMember, toCaller }: LinkMemory, ring: () => void, onFrame: OnFrame) {
+  readonly #later: (flush: () => void) => void;
+
+  /**
+   * @param ring makes the other side call {@link woken}, in a turn of its event loop
+   * @param later when what was sent crosses. Default: after the promises of the present event, which often bring more
+   */
+  constructor(
+    side: "caller" | "member",
+    { toMember, toCaller }: LinkMemory,
+    ring: () => void,
+    onFrame: OnFrame,
+    later: (flush: () => void) => void = process.nextTick,
+  ) {
+    this.#later = later;
     this.#side = side;
     this.#writer = new RingWriter(side === "caller" ? toMember : toCaller, ring);
     this.#reader = new RingReader(side === "caller" ? toCaller : toMember, ring);
@@ -67,8 +79,7 @@ export class Link {
   send(kind: number, call: number, target: number, body?: Uint8Array, extra?: string, ms?: number): void {
     if (!this.#flushing) {
       this.#flushing = true;
-      // After the promises of this turn, which often bring more.
-      process.nextTick(this.#flush);
+      this.#later(this.#flush);
     }
     this.#queue.add(kind, call, target, body, extra, ms);
   }

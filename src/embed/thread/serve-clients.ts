@@ -36,6 +36,8 @@ export function serveClients(): void {
       if (kind >= Pipe.open) pipes.onFrame(kind, target, body, extra);
       else channel.onFrame(kind, call, body, extra, ms);
     },
+    // When all connections have been read: the member pays more for being woken than for a call.
+    setImmediate,
   );
   const channel = new ThreadChannel("member", link);
   const pipes = new Pipes(link, () => {

@@ -4,6 +4,7 @@
  */
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
+import { lowWord, splitBigint } from "../../api/wire/int64.ts";
 import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/abort-listeners.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -120,7 +121,8 @@ class Pending {
 
   /** The lowest bits of an id are those of a counter. */
   #bucketOf(id: bigint): number {
-    return Number(BigInt.asUintN(32, id)) & (this.#buckets.length - 1);
+    splitBigint(id);
+    return lowWord() & (this.#buckets.length - 1);
   }
 
   #place(proposal: Proposal): void {

@@ -1,7 +1,7 @@
 /** Heartbeat intervals after which a member that nobody has asked anything is taken for one that nobody uses. */
 const QUIET_TICKS = 10;
 
-/** Whether clients use this member. Who does, expects to find soon what others have written, also where it reads without a quorum. */
+/** Whether clients use this member for more than puts. Who does, expects to find soon what others have written, also where it reads without a quorum. */
 export class RecentCalls {
   #called = false;
   #quietTicks = 0;

@@ -1,3 +1,4 @@
+import { highWord, joinUnsigned, lowWord, splitNumber } from "../../api/wire/int64.ts";
 import type { RequestId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 
@@ -10,17 +11,18 @@ const LOW_MAX = 2 ** LOW_BITS;
  * time of the start, which would also be unique on most machines, is not on one whose clock comes up with the same time at every boot, or was set back.
  */
 export class RequestIdGenerator {
-  readonly #prefix: bigint;
+  readonly #prefix: number;
   #low: number;
 
   constructor(memberId: bigint, random: Random) {
-    this.#prefix = (memberId & 0xffffn) << BigInt(LOW_BITS);
+    this.#prefix = Number(memberId & 0xffffn) << (LOW_BITS - 32);
     this.#low = Number(random.bits64() & (BigInt(LOW_MAX) - 1n));
   }
 
   next(): RequestId {
-    this.#low = (this.#low + 1) % LOW_MAX;
-    return (this.#prefix | BigInt(this.#low)) as RequestId;
+    this.#low = this.#low + 1 === LOW_MAX ? 0 : this.#low + 1;
+    splitNumber(this.#low);
+    return joinUnsigned(lowWord(), this.#prefix | highWord()) as RequestId;
   }
 
   /** A positive 63-bit id, for leases whose id the server picks. */

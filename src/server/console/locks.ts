@@ -10,7 +10,7 @@ import { endOfPrefix } from "../../base/range-end.ts";
 import { inSlices } from "../../base/steps.ts";
 import type { Claim, Lock, LocksAnswer } from "../../console/contract.ts";
 import type { KnownChange, Look } from "../../mvcc/index.ts";
-import { callDeadline } from "../services/call-deadline.ts";
+import { CallDeadline } from "../services/call-deadline.ts";
 import type { ConsoleContext } from "./console.contract.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { looking, type Pace } from "./looking.ts";
@@ -161,7 +161,7 @@ class TimesLeft {
     if (member.isLeader) return member.state.lessor.remainingTtl(lease, member.clock.monotonicMs());
     this.#asked += 1;
     if (this.#unknown || this.#asked > ASKED_MAX) return undefined;
-    const deadline = callDeadline(member.clock, ANSWER_MS, this.#context.signal);
+    const deadline = new CallDeadline(member.clock, ANSWER_MS, this.#context.signal);
     try {
       const { ttl } = await services.lease.leaseTimeToLive(api.LeaseTimeToLiveRequest.create({ id: lease }), {
         ...this.#context,

@@ -5,7 +5,7 @@ import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { MemberRow, MemberStatus, MembersAnswer } from "../../console/contract.ts";
-import { callDeadline } from "../services/call-deadline.ts";
+import { CallDeadline } from "../services/call-deadline.ts";
 import { statusHere } from "../services/maintenance.ts";
 import type { ConsoleContext } from "./console.contract.ts";
 import type { ConsoleCore, ConsoleHandler } from "./console-core.ts";
@@ -43,9 +43,9 @@ export function membersCall(): ConsoleHandler {
 async function ask({ member }: ConsoleCore, id: MemberId, context: ConsoleContext): Promise<Heard> {
   if (id === member.memberId) return { status: statusHere(member), tookMs: 0 };
   const startMs = member.clock.monotonicMs();
-  const deadline = callDeadline(member.clock, ANSWER_MS, context.signal);
+  const deadline = new CallDeadline(member.clock, ANSWER_MS, context.signal);
   try {
-    const status = api.StatusResponse.decode(await member.askPeer(id, "status", EMPTY_BYTES, deadline.signal));
+    const status = api.StatusResponse.decode(await member.askPeer(id, "status", EMPTY_BYTES, deadline));
     return { status, tookMs: member.clock.monotonicMs() - startMs };
   } catch (error) {
     if (!EtcdError.is(error)) throw error;

@@ -1,12 +1,26 @@
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import type { Ending } from "../../base/abort-listeners.ts";
-import type { Clock } from "../../base/clock.ts";
-import type { EtcdError } from "../../base/errors.ts";
-import { Deadline } from "../../base/waiting.ts";
+import { addAbortListener, type Ending, removeAbortListener } from "../../base/abort-listeners.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
+import { LightAbort } from "../../base/light-abort.ts";
 
-const ERRORS = { expired: () => rpcError("timeout"), aborted: abortError };
+/** Of work that is done in a caller's name. Ends with the call, or after `timeoutMs` with etcd's timeout; `done` lets go of both. */
+export class CallDeadline extends LightAbort {
+  readonly token: string | undefined;
+  readonly #caller: Ending | undefined;
+  readonly #timer: Timer;
+  readonly #onCallerGone = (): void => this.abort(abortError(this.#caller as Ending));
 
-/** Ends with the caller's signal, or after `timeoutMs` with etcd's timeout; `done` lets go of both. */
-export function callDeadline(clock: Clock, timeoutMs: number, signal: Ending | undefined): Deadline<EtcdError> {
-  return new Deadline(clock, timeoutMs, signal, ERRORS);
+  constructor(clock: Clock, timeoutMs: number, caller: Ending | undefined, token?: string) {
+    super();
+    this.token = token;
+    this.#caller = caller;
+    this.#timer = clock.timer(timeoutMs, () => this.abort(rpcError("timeout")));
+    if (this.#caller?.aborted === true) this.#onCallerGone();
+    else addAbortListener(this.#caller, this.#onCallerGone);
+  }
+
+  done(): void {
+    this.#timer.cancel();
+    removeAbortListener(this.#caller, this.#onCallerGone);
+  }
 }

@@ -7,7 +7,7 @@ import { EtcdError } from "../../base/errors.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { pause } from "../../base/waiting.ts";
 import { memberIdOf } from "../start/identity.ts";
-import { callDeadline } from "./call-deadline.ts";
+import { CallDeadline } from "./call-deadline.ts";
 import type { ServiceCore } from "./core.ts";
 import { checkMemberUrls } from "./member-urls.ts";
 import { type LeaderCall, onLeader } from "./on-leader.ts";
@@ -149,10 +149,10 @@ async function promote(core: ClusterCore, id: MemberId, context: CallContext): P
 async function untilPromotedThere(core: ClusterCore, id: MemberId, signal: AbortSignal | undefined): Promise<void> {
   if (id === core.memberId) return;
   const { clock } = core;
-  const deadline = callDeadline(clock, PROMOTED_THERE_MS, signal);
+  const deadline = new CallDeadline(clock, PROMOTED_THERE_MS, signal);
   try {
     for (;;) {
-      const status = api.StatusResponse.decode(await core.askPeer(id, "status", EMPTY_BYTES, deadline.signal));
+      const status = api.StatusResponse.decode(await core.askPeer(id, "status", EMPTY_BYTES, deadline));
       if (!status.isLearner) return;
       await pause(clock, PROMOTED_THERE_POLL_MS, deadline.signal);
     }

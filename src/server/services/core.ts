@@ -6,7 +6,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { ClusterId, LogIndex, MemberId, Revision, Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { PeerRequestKind } from "../../peer/index.ts";
+import type { PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { WatchHub } from "../../watch/index.ts";
 import type { ServerConfig } from "../config.ts";
@@ -62,9 +62,9 @@ export interface ServiceCore {
   raftStatus(): RaftStatus;
   /**
    * Refuses what this member must not serve now: stopped, being healed (unless `healingMay`), learner (unless `learnerMay`), no leader for a call that requires
-   * one.
+   * one. A call that `onlyWrites` sees nothing of the state but through its own entry in the log.
    */
-  admit(context: CallContext, options?: { learnerMay?: boolean; healingMay?: boolean }): void;
+  admit(context: CallContext, options?: { learnerMay?: boolean; healingMay?: boolean; onlyWrites?: boolean }): void;
   /** Why this member serves nobody although it runs; undefined when it serves. */
   readonly outage: string | undefined;
   /** Undefined when local state may be read at once, else resolves when it may. */
@@ -73,13 +73,12 @@ export interface ServiceCore {
   propose<Result>(request: RaftRequest, context: CallContext): Promise<Result>;
   proposeMemberChange(change: Omit<MemberChange, "requestId">, context: CallContext): Promise<readonly MemberRecord[]>;
   /** Asks another member; rejects with its EtcdError. */
-  /** `token`: of the client for whom it is asked; a leader that runs etcd judges by it. */
-  askPeer(to: MemberId, kind: PeerRequestKind, body: Uint8Array, signal: AbortSignal, token?: string): Promise<Uint8Array>;
+  askPeer(to: MemberId, kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Promise<Uint8Array>;
   /** Monotonic ms since when that peer has been connected; undefined when it is not. This member itself is always connected. */
   activeSince(member: MemberId): number | undefined;
   transferLeader(to: MemberId, context: CallContext): Promise<void>;
   /** Ends with the call's signal, the request timeout, or the member. */
-  deadline(context: CallContext): { signal: AbortSignal; done(): void };
+  deadline(context: CallContext): PeerRequestOptions & { done(): void };
   /** Resolves when the applied index has reached the commit index of now; rejects after a second. */
   caughtUp(signal: AbortSignal | undefined): Promise<void>;
   /**

@@ -47,33 +47,25 @@ export function createKvService(core: KvCore): KvService {
 
   async function range(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
     const started = core.clock.monotonicMs();
+    let response: api.RangeResponse | undefined;
     try {
-      const response = await readRange(request, context);
-      core.onRead("Range", true, core.clock.monotonicMs() - started);
-      return response;
-    } catch (error) {
-      core.onRead("Range", false, core.clock.monotonicMs() - started);
-      throw error;
-    }
-  }
-
-  async function readRange(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
-    core.admit(context, { learnerMay: request.serializable });
-    core.state.store.checkRange(request);
-    if (!request.serializable) {
-      const barrier = core.linearizable(endingOf(context));
-      if (barrier !== undefined) await barrier;
-    }
-    const checking = readerOf(request, context);
-    const who = checking === undefined ? undefined : await checking;
-    const response = core.state.store.rangeNow(request, context.takesWire) ?? (await rangeLater(core, request, context, context.takesWire));
-    try {
+      core.admit(context, { learnerMay: request.serializable });
+      core.state.store.checkRange(request);
+      if (!request.serializable) {
+        const barrier = core.linearizable(endingOf(context));
+        if (barrier !== undefined) await barrier;
+      }
+      const checking = readerOf(request, context);
+      const who = checking === undefined ? undefined : await checking;
+      response = core.state.store.rangeNow(request, context.takesWire) ?? (await rangeLater(core, request, context, context.takesWire));
       core.access.confirm(who);
     } catch (error) {
       if (response instanceof api.EncodedRange) response.release();
+      core.onRead("Range", false, core.clock.monotonicMs() - started);
       throw error;
     }
     response.header = core.header(response.header?.revision ?? core.state.store.revision);
+    core.onRead("Range", true, core.clock.monotonicMs() - started);
     return response;
   }
 
@@ -112,7 +104,7 @@ export function createKvService(core: KvCore): KvService {
   /** Not async: the most frequent write is spared what that allocates. */
   function put(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
     try {
-      core.admit(context);
+      core.admit(context, { onlyWrites: true });
       checkQuota(putCost(request));
       core.state.store.checkPut(request);
       return core.propose<Applied<api.PutResponse>>(raftRequest("put", request), context).then(withHeader);
@@ -143,7 +135,7 @@ export function createKvService(core: KvCore): KvService {
     if (!isReadOnly(request)) {
       // With an alarm a transaction may be refused that would only read.
       const key = core.state.alarms.any ? undefined : swappedKey(request);
-      return key === undefined ? replicateTxn(request, context) : swaps.run(key, request, context);
+      return await (key === undefined ? replicateTxn(request, context) : swaps.run(key, request, context));
     }
     const started = core.clock.monotonicMs();
     try {

@@ -101,7 +101,7 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     const deadline = core.deadline(context);
     const { raftTerm } = core;
     try {
-      const answer = await core.askPeer(leader, "lease-renew", encodePassedRenewal({ id, term: raftTerm }), deadline.signal, context.token);
+      const answer = await core.askPeer(leader, "lease-renew", encodePassedRenewal({ id, term: raftTerm }), deadline);
       // A leader that was suspended answers late what it was asked long ago. Whoever follows another one by now asks that.
       return core.raftTerm === raftTerm ? api.LeaseKeepAliveResponse.decode(answer).ttl : undefined;
     } catch (error) {

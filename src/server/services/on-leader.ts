@@ -40,7 +40,7 @@ export async function onLeader<Request extends object, Response extends object, 
       try {
         if (leader === core.memberId) return await call.answer(core, request, { ...context, signal });
         if (leader !== NO_MEMBER) {
-          return call.response.decode(await core.askPeer(leader, call.kind, call.request.encode(request), signal, context.token));
+          return call.response.decode(await core.askPeer(leader, call.kind, call.request.encode(request), deadline));
         }
       } catch (error) {
         const done = mayBeDone && EtcdError.is(error) ? doneBefore?.(error) : undefined;

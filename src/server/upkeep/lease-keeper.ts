@@ -10,11 +10,12 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { LeaseId, Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
+import { unlessAborted } from "../../base/waiting.ts";
 import type { Lessor } from "../../lease/index.ts";
 import type { Proposals } from "../consensus/proposals.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import { type RaftRequest, raftRequest } from "../consensus/raft-request.ts";
-import { callDeadline } from "../services/call-deadline.ts";
+import { CallDeadline } from "../services/call-deadline.ts";
 
 export interface LeaseKeeperOptions {
   readonly clock: Clock;
@@ -161,14 +162,14 @@ export class LeaseKeeper {
   }
 
   async #waitForEnd(id: LeaseId, signal: Ending | undefined): Promise<void> {
-    const deadline = callDeadline(this.#options.clock, this.#options.requestTimeoutMs, signal);
+    const deadline = new CallDeadline(this.#options.clock, this.#options.requestTimeoutMs, signal);
     let wake = (): void => undefined;
     const ended = new Promise<void>((resolve) => {
       wake = resolve;
     });
     this.#endWaiters.set(id, [...(this.#endWaiters.get(id) ?? []), wake]);
     try {
-      await deadline.race(ended);
+      await unlessAborted(ended, deadline.signal);
     } finally {
       deadline.done();
       const waiters = this.#endWaiters.get(id)?.filter((one) => one !== wake) ?? [];

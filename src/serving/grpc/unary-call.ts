@@ -1,5 +1,5 @@
 /** A unary call: one message in, one out. The hot path, so it avoids everything that can be avoided. */
-import { EncodedRange, isLarge, type MessageType, RangeResponse, rpcError, undecodableRequest } from "../../api/index.ts";
+import { EncodedRange, isSlowToEncode, rpcError, undecodableRequest } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Method } from "../calls/methods.ts";
 import { RunningCall } from "../calls/running-call.ts";
@@ -124,7 +124,7 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
     }
     try {
       this.begin(false);
-      this.received(message.byteLength);
+      this.received(message.length);
       this.asked = request;
       this.span?.called(request);
       method.unary(request, this).then(this.succeed, this.reject);
@@ -154,7 +154,7 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
         }
         return;
       }
-      if (!isOnePair(this.method.descriptor.response, response) && isLarge(this.method.descriptor.response, response)) {
+      if (isSlowToEncode(this.method.descriptor.response, response)) {
         void this.respondInPieces(response);
         return;
       }
@@ -195,18 +195,13 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
   private async respondCompressed(response: object): Promise<void> {
     try {
       const message = this.method.descriptor.response.encode(response);
-      const frame = message.byteLength === 0 ? framed(message, 0) : framed(await compress(message), 1);
+      const frame = message.length === 0 ? framed(message, 0) : framed(await compress(message), 1);
       if (this.over) return;
-      this.sent(1, message.byteLength);
+      this.sent(1, message.length);
       this.call.respond(frame, true);
       this.end(GrpcCode.OK, undefined);
     } catch (error) {
       this.fail(error);
     }
   }
-}
-
-/** The most frequent answer: encoding it is one copy, however long its value is. To find out more takes longer than that. */
-function isOnePair(type: MessageType<object>, response: object): boolean {
-  return type === RangeResponse && (response as RangeResponse).kvs.length <= 1;
 }

@@ -1,0 +1,46 @@
+import type { LightEnding } from "./abort-listeners.ts";
+
+/** An AbortController for every call: it costs next to nothing until somebody asks for its signal. */
+export class LightAbort implements LightEnding {
+  aborted = false;
+  reason: unknown;
+  /** Nearly always there is one at most. */
+  #listener: (() => void) | undefined;
+  #moreListeners: Set<() => void> | undefined;
+  #controller: AbortController | undefined;
+
+  get ending(): LightEnding {
+    return this;
+  }
+
+  /** Made when first asked for: it costs as much as a call. */
+  get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      if (this.aborted) this.#controller.abort(this.reason);
+    }
+    return this.#controller.signal;
+  }
+
+  listen(fn: () => void): void {
+    if (this.#listener === undefined) this.#listener = fn;
+    else {
+      this.#moreListeners ??= new Set();
+      this.#moreListeners.add(fn);
+    }
+  }
+
+  unlisten(fn: () => void): void {
+    if (this.#listener === fn) this.#listener = undefined;
+    else this.#moreListeners?.delete(fn);
+  }
+
+  abort(reason: unknown): void {
+    if (this.aborted) return;
+    this.aborted = true;
+    this.reason = reason;
+    this.#controller?.abort(reason);
+    this.#listener?.();
+    if (this.#moreListeners !== undefined) for (const fn of this.#moreListeners) fn();
+  }
+}
