@@ -9,12 +9,15 @@ const EXECUTABLE = join(ROOT, "src/cli/executable");
 const REPLACED = {
   "require-system.ts": join(EXECUTABLE, "require.ts"),
   "installed-system.ts": join(EXECUTABLE, "installed.ts"),
+  "thread-program.ts": join(EXECUTABLE, "thread.ts"),
 };
 
 const inExecutable = {
   name: "in-executable",
   setup({ onResolve, onLoad }) {
-    onResolve({ filter: /\/(require|installed)-system\.ts$/ }, ({ path }) => ({ path: REPLACED[path.slice(path.lastIndexOf("/") + 1)] }));
+    onResolve({ filter: /\/(require-system|installed-system|thread-program)\.ts$/ }, ({ path }) => ({
+      path: REPLACED[path.slice(path.lastIndexOf("/") + 1)],
+    }));
     onLoad({ filter: /classic-level\/binding\.js$/ }, () => ({
       contents: `module.exports = require(${JSON.stringify(join(EXECUTABLE, "addons.ts"))}).loadAddon("classic-level");`,
       resolveDir: ROOT,

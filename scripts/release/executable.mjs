@@ -22,6 +22,8 @@ const FLAGS = ["--min-semi-space-size=8"];
 const STARTS_MAX = 9;
 
 const PROGRAMS = { server: "src/cli/etcd.ts", etcdctl: "src/cli/etcdctl.ts", etcdutl: "src/cli/etcdutl.ts" };
+/** Of threads, which compile what they need by themselves. */
+const THREAD_PROGRAMS = { clients: "src/embed/thread/serve-clients.ts" };
 
 /** Gives the folders of the packages that are inside. @param arch Node's name of the machine, `x64` or `arm64`. @param release `{ version, commit }` */
 export async function makeExecutable({ arch, release, output }) {
@@ -63,7 +65,7 @@ function runtime() {
 async function programs(work) {
   const assets = {};
   const all = [];
-  for (const [name, entry] of Object.entries(PROGRAMS)) {
+  for (const [name, entry] of Object.entries({ ...PROGRAMS, ...THREAD_PROGRAMS })) {
     const { text, inputs } = await bundleProgram(entry);
     all.push(...inputs);
     assets[`programs/${name}.js`] = written(work, `${name}.js`, text);
@@ -119,7 +121,7 @@ function startedFunctions(work, node, name, assets) {
     // The paths of sockets have to be short.
     const folder = mkdtempSync(join(tmpdir(), "holdfast-release-"));
     const urls = ["--listen-client-urls", `unix://${folder}/client`, "--listen-peer-urls", `unix://${folder}/peer`];
-    const server = ["--data-dir", join(folder, "data"), ...urls, "--advertise-client-urls", "http://localhost:2379"];
+    const server = ["--data-dir", join(folder, "data"), ...urls, "--advertise-client-urls", "http://localhost:2379", "--threads", "0"];
     try {
       const words = name === "server" ? server : ["version"];
       run(node, [join(ROOT, "scripts/release/started.cjs"), assets[`programs/${name}.js`], `holdfast:${name}`, output, list, ...words]);

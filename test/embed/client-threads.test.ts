@@ -86,6 +86,14 @@ describe("threads: 1", () => {
     channel.close();
   });
 
+  it("is replaced when an error has ended it, too", async () => {
+    const [worker] = workers.splice(0);
+    // No message of the member's: the thread throws.
+    worker?.postMessage(undefined);
+    await eventually("another thread has begun", async () => workers.length > 0);
+    await eventually("it serves", () => client.put("after", "2"));
+  });
+
   it("knows by certificate or token who calls", async () => {
     const authority = new TestAuthority();
     const { cert, key } = authority.issue();

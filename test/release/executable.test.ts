@@ -66,6 +66,19 @@ describe("the executable", { timeout: 300_000 }, () => {
     );
   });
 
+  it("serves clients by threads, which share their port with nobody else", async () => {
+    const portBase = await freePorts(3);
+    await using cluster = new ProcessCluster({ kind: etcdKind(join(programs, "etcd")), portBase, flags: ["--threads", "2"] });
+    await cluster.startAll();
+    const { clientUrl } = cluster.first.spec;
+    for (let n = 0; n < 8; n += 1) expect(await tool("etcdctl", "--endpoints", clientUrl, "put", "a", "b")).toBe("OK\n");
+    const second = [
+      ...["--threads", "2", "--data-dir", join(cluster.directory, "second"), "--listen-peer-urls", `http://127.0.0.1:${portBase + 2}`],
+      ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl],
+    ];
+    await expect(run(join(programs, "etcd"), second, { timeout: 20_000 })).rejects.toThrow("address already in use");
+  });
+
   it("answers as etcd does", async () => {
     const first = await freePorts(20);
     const [client, peer] = ["http://127.0.0.1:{clientPort}", "http://127.0.0.1:{peerPort}"];

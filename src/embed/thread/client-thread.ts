@@ -1,6 +1,5 @@
 /** One thread that serves a member's clients, as the member sees it. */
-import { once } from "node:events";
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import { settlesWithin } from "../../base/waiting.ts";
@@ -13,7 +12,7 @@ import { Link, linkMemory } from "./link.ts";
 import { LinkServer } from "./link-server.ts";
 import { BELL } from "./messages.ts";
 import { Pipe, Pipes } from "./pipes.ts";
-import { programOfThread } from "./thread-program.ts";
+import { startThread } from "./thread-program.ts";
 
 /** Behind what its clients were given to end. */
 const LAST_STEPS_MS = 2000;
@@ -43,7 +42,7 @@ export class ClientThread {
     this.#clock = clock;
     const memory = linkMemory();
     const start: ClientThreadStart = { serves: "clients", memory, ...rest };
-    const worker = new Worker(programOfThread(), { workerData: start });
+    const worker = startThread(start);
     this.#worker = worker;
     const link = new Link(
       "member",
@@ -66,7 +65,8 @@ export class ClientThread {
     worker.on("error", (error) => {
       broke = error;
     });
-    this.ended = once(worker, "exit").then(() => {
+    // Not `once` of node:events, which rejects at "error".
+    this.ended = new Promise((resolve) => worker.once("exit", resolve)).then(() => {
       calls.close();
       pipes.close();
       this.#wasCounted();

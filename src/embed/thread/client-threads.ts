@@ -4,8 +4,8 @@ import type { Logger } from "../../base/logger.ts";
 import { pause } from "../../base/waiting.ts";
 import type { ServerMetrics } from "../../metrics/index.ts";
 import type { Services } from "../../server/index.ts";
-import type { HttpApp } from "../../serving/index.ts";
-import { boundUrl, byAddress } from "../client-ports.ts";
+import { type HttpApp, Listener } from "../../serving/index.ts";
+import { addressOf, boundUrl, byAddress } from "../client-ports.ts";
 import type { ListenUrl, ResolvedConfig } from "../config.ts";
 import type { HealthState } from "./client-messages.ts";
 import { ClientThread } from "./client-thread.ts";
@@ -46,6 +46,7 @@ export class ClientThreads {
 
   /** Takes the ports and returns the URLs with them. @throws the system's error for one that cannot be had */
   async listen(): Promise<readonly string[]> {
+    if (this.#options.count > 1 && !this.#options.config.listen.reusePort) await this.#requireFreePorts();
     const ports = await this.#begin("first");
     const urls = this.#places.flatMap((place, i) => place.map((url) => boundUrl(url, ports[i] as number)));
     // The others, and those that replace them, take the same.
@@ -67,6 +68,16 @@ export class ClientThreads {
     clearInterval(this.#telling);
     await Promise.all([...this.#threads].map((thread) => thread.close(graceMs)));
     this.#stopGathering();
+  }
+
+  /** The threads of another member would let ours in, and each of the two would get half of the other's clients. */
+  async #requireFreePorts(): Promise<void> {
+    for (const [url] of this.#places) {
+      if (url.kind !== "tcp") continue;
+      const listener = new Listener((socket) => socket.destroy());
+      await listener.listen(addressOf(url, false), () => undefined);
+      await listener.close();
+    }
   }
 
   /** Only the first listens on socket files, which cannot be shared. */

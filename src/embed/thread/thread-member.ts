@@ -1,5 +1,5 @@
 /** A member in a thread of its own, as the program sees it: the same object that a member in the program's thread is. */
-import { Worker } from "node:worker_threads";
+import type { Worker } from "node:worker_threads";
 import { addAbortListener, removeAbortListener } from "../../base/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -13,7 +13,7 @@ import { errorFrom } from "./errors.ts";
 import { Link, type LinkMemory, linkMemory } from "./link.ts";
 import { BELL, type FromThread, type MemberFacts, type ToThread } from "./messages.ts";
 import type { ThreadStart } from "./serve-program.ts";
-import { programOfThread } from "./thread-program.ts";
+import { startThread } from "./thread-program.ts";
 
 /** What a program can give only to a member in its own thread. */
 const OWN_THREAD_ONLY = ["clock", "random", "disk", "transport", "defer", "passwords"] as const;
@@ -35,7 +35,7 @@ export async function startInThread({ thread: _, ...config }: EtcdConfig, option
     lockTimeoutMs: options.lockTimeoutMs,
     readyTimeoutMs: options.readyTimeoutMs,
   };
-  const member = new ThreadMember(new Worker(programOfThread(), { workerData: start }), memory, logger);
+  const member = new ThreadMember(startThread(start), memory, logger);
   const onAbort = (): void => void member.close();
   addAbortListener(options.signal, onAbort);
   try {

@@ -1,12 +1,18 @@
 /** Where the program is that all of our threads run. */
+
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { Worker } from "node:worker_threads";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { HERE } from "../../base/require-system.ts";
 
+export function startThread(workerData: object): Worker {
+  return new Worker(programOfThread(), { workerData });
+}
+
 /** Found by the package's name: a bundler may have put this code anywhere. */
-export function programOfThread(): URL {
+function programOfThread(): URL {
   try {
     const root = dirname(createRequire(HERE).resolve("holdfast/package.json"));
     return pathToFileURL(join(root, "dist/embed/thread/worker.js"));
