@@ -23,6 +23,7 @@ import {
 import { parseCommandLine, readEnvironment, UsageError } from "./flags.ts";
 import { helpText } from "./help.ts";
 import { createLogger, type ProcessLogger } from "./log.ts";
+import { withOwnProcessDefaults } from "./own-process.ts";
 import { JOURNAL_SOCKET } from "./systemd/journal.ts";
 import { ServiceManager } from "./systemd/service-manager.ts";
 
@@ -100,12 +101,7 @@ export async function runCli(words: readonly string[], face: ProcessFace, parts:
   try {
     const read = readSettings(words, face, early);
     if ("status" in read) return read;
-    // A program that holds a member has to ask for the console.
-    const config: EtcdConfig = {
-      ...read.config,
-      console: read.config.console ?? "auto",
-      walInlineSyncDuration: read.config.walInlineSyncDuration ?? 1,
-    };
+    const config = withOwnProcessDefaults(read.config);
     const resolved = resolveConfig(config, { problems: read.problems });
     settings = { config, resolved };
     log = openLog(resolved, face);

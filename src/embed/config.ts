@@ -410,7 +410,7 @@ export function withBoundPorts(
   return { ...config, server: freeze(server) };
 }
 
-function canReusePort(): boolean {
+export function canReusePort(): boolean {
   const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
   return major > 22 || (major === 22 && minor >= 12);
 }

@@ -1,7 +1,7 @@
 /** What `cli` and the package's surface take from here. `startEtcd` is apart, so that reading a configuration does not load the server. */
 
 export { DurationError, formatDurationMs, parseDurationMs } from "../base/go-duration.ts";
-export { ConfigError, type ConfigProblem, type EtcdConfig, type ResolvedConfig, resolveConfig } from "./config.ts";
+export { ConfigError, type ConfigProblem, canReusePort, type EtcdConfig, type ResolvedConfig, resolveConfig } from "./config.ts";
 export { ADVERTISE_REQUIRED } from "./config-addresses.ts";
 export { parseConfigFile, toConfig, withEtcdAdvertiseDefaults } from "./config-file.ts";
 export { type LogRotation, readLogLevel } from "./config-rules.ts";

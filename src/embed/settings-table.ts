@@ -755,6 +755,7 @@ export const SETTINGS = {
     kind: "integer",
     type: "uint",
     default: 0,
+    shown: "one for every 4 cores, up to 3",
     section: "Holdfast's own",
     help: "Threads that serve clients over gRPC, TLS included, beside the member's own thread, which does so by itself with 0; more than one from Node 22.12 on.",
   },

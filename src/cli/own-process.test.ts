@@ -1,0 +1,37 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { processors } from "../base/processors-system.ts";
+import { withOwnProcessDefaults } from "./own-process.ts";
+
+const LARGE = { processors: 64, memoryBytes: 64e9, sharesPorts: true };
+
+test.each([
+  [{ processors: 2 }, 0],
+  [{ processors: 4 }, 1],
+  [{ processors: 8 }, 2],
+  [{}, 3],
+  [{ sharesPorts: false }, 1],
+  [{ memoryBytes: 512e6 }, 0],
+])("threads follow the machine: %o has %i", (machine, threads) => {
+  expect(withOwnProcessDefaults({}, { ...LARGE, ...machine })).toEqual({ threads, console: "auto", walInlineSyncDuration: 1 });
+});
+
+test("what is switched off stays so", () => {
+  const off = { threads: 0, console: "off", walInlineSyncDuration: 0 } as const;
+  expect(withOwnProcessDefaults(off, LARGE)).toEqual(off);
+});
+
+test.each([
+  [{ "cpu.max": "50000 100000\n" }, 0.5],
+  [{ "cpu.max": "max 100000\n" }, availableParallelism()],
+  [{ "cpu/cpu.cfs_quota_us": "25000\n", "cpu/cpu.cfs_period_us": "100000\n" }, 0.25],
+  [{ "cpu/cpu.cfs_quota_us": "-1\n", "cpu/cpu.cfs_period_us": "100000\n" }, availableParallelism()],
+])("a container has its share of the processors: %o", (files, expected) => {
+  const cgroups = mkdtempSync(join(tmpdir(), "holdfast-cgroups-"));
+  onTestFinished(() => rmSync(cgroups, { recursive: true }));
+  mkdirSync(join(cgroups, "cpu"));
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(cgroups, name), text);
+  expect(processors(cgroups)).toBe(expected);
+});
