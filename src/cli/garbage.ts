@@ -25,6 +25,10 @@ export function growingPercent(heapBytes: number, memory: number): number {
 /** For a process that is a member and nothing else. */
 export function collectRarely(): void {
   const v8 = lateBuiltin<typeof import("node:v8")>("node:v8");
+  // V8 takes calls that wait for the disk for what lives long, and makes the next ones in the old generation, where they keep all that they point to: ten times as many full collections.
+  v8.setFlagsFromString("--no-allocation-site-pretenuring");
+  // Little survives, and waiting for helpers that have no processor takes longer than copying it.
+  v8.setFlagsFromString("--no-parallel-scavenge");
   const memory = memoryBytes();
   let set = 0;
   const look = (): void => {

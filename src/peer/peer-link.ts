@@ -8,6 +8,7 @@ import { addAbortListener, removeAbortListener } from "../base/abort-listeners.t
 import type { Timer } from "../base/clock.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
+import { PassingMap } from "../base/passing-map.ts";
 import { soon } from "../base/waiting.ts";
 import type { Message } from "../raft/index.ts";
 import { dial } from "./dial.ts";
@@ -74,7 +75,7 @@ export class PeerLink implements MemberLink {
   /** Addresses that have refused since the connection was lost; undefined when it was told, or when there was no connection. */
   #refusals: number | undefined;
   #requestSequence = 0;
-  readonly #requests = new Map<number, PendingRequest>();
+  readonly #requests = new PassingMap<number, PendingRequest>();
   #lastWarnMs = Number.NEGATIVE_INFINITY;
 
   readonly #flushed = (): void => this.#pump();

@@ -174,6 +174,12 @@ export class RecentRevisions {
     while (this.#bytes > this.#bytesMax) this.#dropFirst();
   }
 
+  /** Forgets all but the newest `count` revisions. */
+  keepOnly(count: number): void {
+    this.#batch = undefined;
+    while (this.#next - this.#first > count) this.#dropFirst();
+  }
+
   /** Forgets everything; the next revision pushed is `next`. */
   clear(next: Revision): void {
     // Without watchers this runs for every revision: it must cost nothing when there is nothing.

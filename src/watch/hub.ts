@@ -32,6 +32,8 @@ const HISTORY_BYTES_MIN = 256 * 1024;
 const HISTORY_BYTES_PER_ROOM = 4;
 /** Last revisions kept in memory, at most so many bytes (and `catchUpRevisionsMax` revisions). */
 const RECENT_BYTES = 8 * 1024 * 1024;
+/** And so many while nobody is behind: every collection of garbage copies them, and all requests wait for that. */
+const RECENT_REVISIONS_CALM = 64;
 /** Work between two pauses while catching up: events handed out plus watchers looked at, about 2 ms. */
 const SLICE_WORK = 2000;
 /** Up to so many previous pairs are looked up in between; more of them are read together, without blocking. */
@@ -130,6 +132,7 @@ export class WatchHub implements WatchHubFace {
     }
     const more = this.#handOutRevision(changes, revision);
     this.#recent.push(revision, changes);
+    if (this.#lagging.size + this.#stalledCount === 0) this.#recent.keepOnly(RECENT_REVISIONS_CALM);
     this.#flush();
     return more;
   }

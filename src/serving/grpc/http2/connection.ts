@@ -7,6 +7,7 @@ import type { Duplex } from "node:stream";
 import { readUint32 } from "../../../base/big-endian.ts";
 import { concatBytes, EMPTY_BYTES, plainBytes } from "../../../base/bytes.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
+import { PassingMap } from "../../../base/passing-map.ts";
 import { readChunks } from "../../../base/socket-system.ts";
 import type { OpenCall, PeerIdentity, ReceiveBudget, TransportLimits } from "../transport.ts";
 import { STREAMS_MAX, UNLIMITED_STREAMS } from "../transport.ts";
@@ -54,7 +55,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   readonly #options: ConnectionOptions;
   readonly #socket: Duplex;
   readonly #sender: Sender;
-  readonly #streams = new Map<number, Stream>();
+  readonly #streams = new PassingMap<number, Stream>();
   readonly #streamsMax: number;
   #lastStreamId = 0;
   readonly #endedByUs = new Set<number>();
