@@ -85,6 +85,11 @@ export class Look {
     return count;
   }
 
+  /** The same at the newest revision, at once: to tell how far some work has come. */
+  countNow(from: KeyString, to: KeyString): number {
+    return this.#parts.index.count(from, endIn(to));
+  }
+
   /** The key with `rank` others before it in [from, to). */
   async keyAt(from: KeyString, to: KeyString, rank: number): Promise<KeyString | undefined> {
     const seek: Seek = { rank, leavesLeft: LEAVES, found: undefined, next: from };

@@ -79,6 +79,8 @@ export class Leaf {
   readonly isLeaf = true;
   /** All keys, ascending; {@link keyAt} gives one. */
   text = "";
+  /** The name of a part that none of them has (`tree-search.ts`); forgotten when a key comes. */
+  lacks: string | undefined = undefined;
   /** Shared with other leaves. From `base` on: the heads; then, LEAF_KEYS_MAX further, a quad per key; behind them the places, and the ends of the keys. */
   readonly columns: Float64Array;
   readonly base: number;
@@ -163,6 +165,7 @@ export function insertKey(leaf: Leaf, slot: number, size: number, key: KeyString
   const { length } = key;
   const ends = leaf.base + END;
   const begin = columns[ends + slot - 1] as number;
+  leaf.lacks = undefined;
   leaf.text = slot === size ? text + key : text.slice(0, begin) + key + text.slice(begin);
   for (let i = size; i > slot; i -= 1) columns[ends + i] = (columns[ends + i - 1] as number) + length;
   columns[ends + slot] = begin + length;
@@ -334,6 +337,7 @@ export function moveSlots(source: Leaf, from: number, target: Leaf): void {
   const base = target.size;
   const begin = source.columns[source.base + END + from - 1] as number;
   const shift = target.text.length - begin;
+  target.lacks = undefined;
   target.text = compact(target.text + source.text.slice(begin));
   source.text = compact(source.text.slice(0, begin));
   const ends = source.base + END;

@@ -8,10 +8,22 @@ export interface Part {
   readonly length: number;
   /** So many bytes at the beginning of each key are not looked at. Default: none. */
   readonly behind?: number;
+  /** For what is looked for again and again: the same for the same part, `behind` included. A leaf remembers the last one that it does not have. */
+  readonly name?: string;
 }
 
 /** Shows the slots of [begin, end) whose keys have the part, until `visit` says true. */
-export function eachWith(
+export function eachWith(leaf: Leaf, begin: number, end: number, part: Part, visit: (slot: number) => boolean | undefined): void {
+  if (part.name !== undefined && leaf.lacks === part.name) return;
+  let isThere = false;
+  scan(leaf, begin, end, part, (slot) => {
+    isThere = true;
+    return visit(slot);
+  });
+  if (part.name !== undefined && !isThere && begin === 0 && end === leaf.size) leaf.lacks = part.name;
+}
+
+function scan(
   leaf: Leaf,
   begin: number,
   end: number,

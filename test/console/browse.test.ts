@@ -50,6 +50,17 @@ describe("tree", () => {
     expect(await folders({ prefix: b64("\xff") })).toEqual(["\xff/ 1"]);
   });
 
+  test("finds a folder that comes among keys where none was", async () => {
+    await using own = await startTestEtcd();
+    const below = async (prefix: string): Promise<string[]> =>
+      (await consoleOf(own.server)("tree", { prefix: b64(prefix) })).folders.map((folder) => text(folder.prefix));
+    for (const key of ["flat/1", "flat/3"]) await own.client.put(key, "");
+    expect(await below("flat/")).toEqual([]);
+    expect(await below("")).toEqual(["flat/"]);
+    await own.client.put("flat/2/deep", "");
+    expect(await below("flat/")).toEqual(["flat/2/"]);
+  });
+
   test("splits at other texts, and shows the past", async () => {
     expect(await folders({ separator: b64("l") })).toEqual(["config/col 1", "config/l 1", "pl 1", "\xff/l 1"]);
     expect(await folders({ revision: earlier })).toEqual(["a/ 2 key", "config/ 2 key", "many/ 700", "\xff/ 1"]);

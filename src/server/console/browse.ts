@@ -23,10 +23,10 @@ export const tree: ConsoleHandler = async (core, request, context) => {
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
   return looking(core, context, page?.revision ?? revision, async (look, pace): Promise<TreeAnswer> => {
+    const count = await look.count(prefix, to);
     const found = await foldersBelow(look, pace, prefix, separator, notBefore(prefix, page?.key), limit);
     const folders: Folder[] = [];
     for (const folder of found.folders) folders.push(await folderOf(look, folder, separator));
-    const count = await look.count(prefix, to);
     reader.confirm();
     return {
       revision: String(look.revision),

@@ -20,7 +20,12 @@ export async function foldersBelow(
   limit: number,
 ): Promise<FolderPage> {
   const to = endOfPrefix(prefix);
-  const part = { find: (text: string, begin: number) => text.indexOf(separator, begin), length: separator.length, behind: prefix.length };
+  const part = {
+    find: (text: string, begin: number) => text.indexOf(separator, begin),
+    length: separator.length,
+    behind: prefix.length,
+    name: `${prefix.length} ${separator}`,
+  };
   const folders: KeyString[] = [];
   let next: KeyString | undefined = from;
   do {

@@ -12,7 +12,7 @@ import { encoded } from "./request.ts";
 import type { Turns } from "./turns.ts";
 
 /** Without giving way. Everybody else's requests wait for as long. */
-const TURN_MS = 0.5;
+const TURN_MS = 0.2;
 /** Work for one call, without what it waits: then it answers with what it has, if it can go on from there. */
 const WORK_MS = 100;
 /** The same with what it waits: somebody looks at the page meanwhile. */
@@ -55,12 +55,14 @@ export class Pace {
 }
 
 /** `revision` undefined: the newest. @throws compacted, future-revision */
-export function looking<Result>(
+export async function looking<Result>(
   core: ConsoleCore,
   context: ConsoleContext,
   revision: Revision | undefined,
   work: (look: Look, pace: Pace) => Promise<Result>,
 ): Promise<Result> {
+  // A page asks several things at once.
+  await core.turns.next();
   return core.member.reading(context.signal, async ({ store }) => {
     const pace = new Pace(core, context.signal);
     const look = store.look(revision ?? 0, pace.turn);

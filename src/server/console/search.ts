@@ -37,12 +37,13 @@ export const search: ConsoleHandler = async (core, request, context) => {
   reader.require(prefix, to);
   const find = ignoreCase ? anyCase(text) : exactly(text);
   return looking(core, context, page?.revision ?? revision, async (look, pace): Promise<SearchAnswer> => {
+    // At once: the more has changed since, the longer it takes.
+    const count = await look.count(prefix, to);
     const begin = notBefore(prefix, page?.key);
     const { keys: found, next } = inValues
       ? await searchValues(look, pace, begin, to, find, limit)
       : await look.search(begin, to, { find, length: text.length }, limit, pace.enough);
-    const count = await look.count(prefix, to);
-    const looked = next === undefined ? count : await look.count(prefix, next);
+    const looked = next === undefined ? count : Math.min(count, look.countNow(prefix, next));
     reader.confirm();
     return {
       revision: String(look.revision),

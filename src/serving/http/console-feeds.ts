@@ -1,12 +1,12 @@
 /** The watches behind the console's live views: people who look at the same folder from now on cost the member one watch. */
 import * as api from "../../api/index.ts";
-import { bytesOfKey, type KeyString } from "../../base/bytes.ts";
+import { bytesOfKey, EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes.ts";
 import { endOfPrefix, OPEN_END } from "../../base/range-end.ts";
 import type { CallContext, WatchService, WatchSession } from "../../server/services/services.contract.ts";
 
 export interface FeedListener {
-  /** It has begun (`created`), something happened, or it has ended (`canceled`). */
-  hear(response: api.WatchResponse): void;
+  /** It has begun (`created`), something happened, or it has ended (`canceled`). `keys` are those of its events. */
+  hear(response: api.WatchResponse, keys: readonly KeyString[]): void;
   /** It ends without a word of its own; undefined: orderly. */
   ended(error: unknown): void;
 }
@@ -74,7 +74,7 @@ class Feed {
     this.#listeners.add(listener);
     if (this.#revision !== undefined) {
       const header = api.ResponseHeader.create({ revision: this.#revision });
-      listener.hear(api.WatchResponse.create({ created: true, header }));
+      listener.hear(api.WatchResponse.create({ created: true, header }), []);
     }
     return () => {
       if (this.#listeners.delete(listener) && this.#listeners.size === 0) this.#end();
@@ -109,6 +109,7 @@ class Feed {
       this.#listeners.clear();
       this.#end();
     }
-    for (const listener of listeners) listener.hear(response);
+    const keys = events.map(({ kv }) => keyStringOf(kv?.key ?? EMPTY_BYTES));
+    for (const listener of listeners) listener.hear(response, keys);
   }
 }

@@ -7,7 +7,7 @@ import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { type RawData, type WebSocket, WebSocketServer } from "ws";
 import * as api from "../../api/index.ts";
-import { base64BytesLenient, base64Text, compareBytes, keyStringOf } from "../../base/bytes.ts";
+import { base64BytesLenient, base64Text, type KeyString, keyStringOf } from "../../base/bytes.ts";
 import type { Timer } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { ErrorAnswer, KeyChange, LiveAnswer, LiveRequest, TicketAnswer } from "../../console/contract.ts";
@@ -108,8 +108,8 @@ interface Watched {
 }
 
 interface Range {
-  readonly from: Uint8Array;
-  readonly to: Uint8Array;
+  readonly from: KeyString;
+  readonly to: KeyString;
 }
 
 class LiveSocket implements Disconnectable {
@@ -174,7 +174,7 @@ class LiveSocket implements Disconnectable {
       context: this.#context,
     };
     const listener = {
-      hear: (response: api.WatchResponse): void => this.#hear(id, watched, response),
+      hear: (response: api.WatchResponse, keys: readonly KeyString[]): void => this.#hear(id, watched, response, keys),
       ended: (error: unknown): void => this.#fail(id, error),
     };
     try {
@@ -196,7 +196,7 @@ class LiveSocket implements Disconnectable {
   #show({ id, ranges, revision }: Extract<LiveRequest, { type: "show" }>): void {
     const watched = this.#watched.get(id);
     if (watched === undefined) return;
-    watched.shown = ranges.map(([from, to]) => ({ from: base64BytesLenient(from), to: base64BytesLenient(to) }));
+    watched.shown = ranges.map(([from, to]) => ({ from: keyStringOf(base64BytesLenient(from)), to: keyStringOf(base64BytesLenient(to)) }));
     watched.changes.clear();
     if (watched.revision <= Number(revision)) return;
     watched.cut = true;
@@ -216,7 +216,7 @@ class LiveSocket implements Disconnectable {
     return { code: GrpcCode.Internal, message: "internal error" };
   }
 
-  #hear(id: number, watched: Watched, response: api.WatchResponse): void {
+  #hear(id: number, watched: Watched, response: api.WatchResponse, keys: readonly KeyString[]): void {
     const { header, created, canceled, compactRevision, cancelReason, events } = response;
     if (canceled) {
       this.flush();
@@ -236,7 +236,7 @@ class LiveSocket implements Disconnectable {
       this.#send({ type: "watching", id, revision: String(watched.revision) });
     }
     if (events.length === 0) return;
-    for (const event of events) note(watched, event);
+    for (let i = 0; i < events.length; i += 1) note(watched, events[i] as api.Event, keys[i] as KeyString);
     this.#parts.beat.join(this);
   }
 
@@ -262,7 +262,7 @@ class LiveSocket implements Disconnectable {
 }
 
 /** Counts it, and keeps it if it is to be told. */
-function note(watched: Watched, event: api.Event): void {
+function note(watched: Watched, event: api.Event, key: KeyString): void {
   const { kv } = event;
   if (kv === undefined) return;
   const { shown, changes } = watched;
@@ -270,8 +270,7 @@ function note(watched: Watched, event: api.Event): void {
   watched.count += 1;
   if (event.type === api.EventType.DELETE || kv.version === 1) watched.moves += 1;
   if (shown === undefined) changes.set(watched.count, event);
-  else if (shown.some(({ from, to }) => compareBytes(kv.key, from) >= 0 && compareBytes(kv.key, to) < 0)) {
-    const key = keyStringOf(kv.key);
+  else if (shown.some(({ from, to }) => key >= from && key < to)) {
     changes.delete(key);
     changes.set(key, event);
   }
