@@ -1,4 +1,5 @@
 /** `npm run bench:console`: how fast the console is on a member with a million keys, and what those who browse cost everybody else. */
+
 import { parseArgs } from "node:util";
 import type { Browser } from "playwright-core";
 import { launch } from "../../console/browser.ts";
@@ -12,6 +13,7 @@ import { liveView } from "./live.ts";
 import { opening } from "./opening.ts";
 import { calm, Person, SEARCHING, Visitors } from "./people.ts";
 import { record, type Visit } from "./visit.ts";
+import type { VisitorsResult } from "./visitors-process.ts";
 
 const { values: options } = parseArgs({
   options: {
@@ -20,7 +22,7 @@ const { values: options } = parseArgs({
     "value-bytes": { type: "string", default: "256" },
     rounds: { type: "string", default: "20" },
     "load-rounds": { type: "string", default: "3" },
-    /** opening, moving, live, others: default all. */
+    /** opening, moving, live, others, browsers (with others): default all. */
     only: { type: "string" },
     port: { type: "string", default: "26400" },
     json: { type: "string" },
@@ -31,7 +33,7 @@ const PEOPLE = 10;
 /** Puts a second that leave the member time for others, and those beside which a list is watched. */
 const STEADY = 1000;
 const LIVE = 5000;
-const LOAD = { protocol: "grpc", operation: "put", callers: 20, warmUpMs: 2000, durationMs: 10_000 } as const;
+const LOAD = { protocol: "grpc", operation: "put", callers: 20, warmUpMs: 1000, durationMs: 7000 } as const;
 
 const keys = Number(options.keys);
 const valueBytes = Number(options["value-bytes"]);
@@ -110,17 +112,46 @@ interface Beside {
   readonly load: LoadResult;
   /** Of the member, for each second. */
   readonly processorMs: number;
+  readonly asked: VisitorsResult | undefined;
 }
 
+type Others = (signal: AbortSignal) => Promise<VisitorsResult | undefined>;
+type Company = readonly [name: string, others: Others];
+
 /** Puts, while others do something until the signal ends it. */
-async function beside(perSecond: number | undefined, others: (signal: AbortSignal) => Promise<unknown>): Promise<Beside> {
+async function beside(perSecond: number | undefined, others: Others): Promise<Beside> {
   const ended = new AbortController();
   const done = others(ended.signal);
   const rate = perSecond === undefined ? {} : { perSecond };
   const { load, processorMs: used } = await loader.run({ ...LOAD, ...rate, urls: target.urls, keys, valueBytes }, () => processorMs(pid()));
   ended.abort();
-  await done;
-  return { load, processorMs: (used * 1000) / load.elapsedMs };
+  return { load, asked: await done, processorMs: (used * 1000) / load.elapsedMs };
+}
+
+/** The same puts beside each company in turns: medians, and their p99 to that beside the first. */
+async function compare(title: string, perSecond: number | undefined, companies: readonly Company[]): Promise<void> {
+  const runs = companies.map((): Beside[] => []);
+  // The first round is for the compiler.
+  for (let round = 0; round <= Number(options["load-rounds"]); round += 1) {
+    for (const [n, [, people]] of companies.entries()) {
+      const run = await beside(perSecond, people);
+      if (round > 0) runs[n]?.push(run);
+    }
+  }
+  const head = ["", "puts/s", "p50 ms", "p99 ms", "p99 ratio", "CPU ms/s", "answers", "failed", "their p50", "their p99"];
+  const table = report.table(`${title}, beside ${PEOPLE} people`, head);
+  for (const [n, [name]] of companies.entries()) {
+    const of = (value: (run: Beside, round: number) => number): number => median((runs[n] ?? []).map(value));
+    table.row([
+      name,
+      of(({ load }) => Math.round((load.operations * 1000) / load.elapsedMs)),
+      of(({ load }) => load.p50Ms),
+      of(({ load }) => load.p99Ms),
+      of(({ load }, round) => load.p99Ms / (runs[0]?.[round]?.load.p99Ms ?? Number.NaN)),
+      of((run) => Math.round(run.processorMs)),
+      ...(["requests", "failures", "p50Ms", "p99Ms"] as const).map((what) => of(({ asked }) => asked?.[what] ?? 0)),
+    ]);
+  }
 }
 
 /** What one who looks around and one who searches ask for, beside the same puts. */
@@ -142,11 +173,11 @@ async function recordVisits(url: string): Promise<readonly Visit[]> {
 async function others(url: string, neighbour: Target): Promise<void> {
   const [searching, looking] = (await recordVisits(url)) as [Visit, Visit];
   const visits = Array.from({ length: PEOPLE }, (_, who) => (who === SEARCHING ? searching : looking));
-  const nobody = async (): Promise<void> => undefined;
-  const ask = (whom: Target): Promise<unknown> =>
+  const nobody = async (): Promise<undefined> => undefined;
+  const ask = (whom: Target): Promise<VisitorsResult> =>
     visitors.come({ url: whom.urls[0] as string, visits, durationMs: LOAD.warmUpMs + LOAD.durationMs });
-  const asThey = (): Promise<unknown> => ask(target);
-  const browsers = async (signal: AbortSignal): Promise<void> => {
+  const asThey = (): Promise<VisitorsResult> => ask(target);
+  const browsers = async (signal: AbortSignal): Promise<undefined> => {
     await Promise.all(
       visits.map(async (_, who) => {
         const person = await Person.come(browser, who);
@@ -155,24 +186,14 @@ async function others(url: string, neighbour: Target): Promise<void> {
       }),
     );
   };
-  for (const [title, perSecond] of [
-    [`${STEADY} puts a second`, STEADY],
-    [`${LOAD.callers} callers put as fast as they can`, undefined],
-  ] as const) {
-    const table = report.table(`${title}, beside ${PEOPLE} people`, ["", "puts/s", "p50 ms", "p99 ms", "CPU ms/s", "member MB"]);
-    for (let round = 0; round < Number(options["load-rounds"]); round += 1) {
-      for (const [name, people] of [
-        ["nobody", nobody],
-        ["what they ask, without browsers", asThey],
-        ["the same, asked of another member", () => ask(neighbour)],
-        ["the same people in browsers", browsers],
-      ] as const) {
-        const { load, processorMs: used } = await beside(perSecond, people);
-        const rate = Math.round((load.operations * 1000) / load.elapsedMs);
-        table.row([name, rate, load.p50Ms, load.p99Ms, Math.round(used), megabytes(target.residentBytes())]);
-      }
-    }
-  }
+  const companies: readonly Company[] = [
+    ["nobody", nobody],
+    ["what they ask, without browsers", asThey],
+    ["the same, asked of another member", () => ask(neighbour)],
+    ...(wants("browsers") ? [["the same people in browsers", browsers] as const] : []),
+  ];
+  await compare(`${LOAD.callers} callers put as fast as they can`, undefined, companies);
+  await compare(`${STEADY} puts a second`, STEADY, companies);
   await target.stopAll();
   target.first.kind = watch.kind(options.server);
   await target.startAll();

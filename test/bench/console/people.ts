@@ -1,5 +1,5 @@
 /** People who use the console while the member has other work. */
-import { type ChildProcess, fork } from "node:child_process";
+import { type ChildProcess, fork, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { processorMs } from "../../support/server-process.ts";
@@ -54,6 +54,11 @@ const VISITORS = fileURLToPath(new URL("visitors-process.ts", import.meta.url));
 /** The same people without browsers, which need more of the machine than the member. One process for all rounds: starting it takes two seconds of a processor. */
 export class Visitors {
   readonly #child: ChildProcess = fork(VISITORS, [], { execArgv: ["--import", "tsx"] });
+
+  /** People have machines of their own. Here theirs is what the member and its clients leave over, where the system has such a class of processes. */
+  constructor() {
+    this.#child.once("message", () => spawnSync("chrt", ["--idle", "--all-tasks", "--pid", "0", String(this.#child.pid)]));
+  }
 
   come(job: VisitorsJob): Promise<VisitorsResult> {
     return new Promise((resolve) => {

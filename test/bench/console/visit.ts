@@ -44,11 +44,13 @@ export function record(page: Page): () => Visit {
       if (files.has(pathname)) return;
       files.add(pathname);
     }
+    // The browser adds it later than it tells of the request.
+    const accepted = request.isNavigationRequest() ? { accept: "text/html" } : {};
     asked.push({
       atMs: atMs(),
       method: request.method(),
       path: pathname + search,
-      headers: Object.fromEntries(Object.entries(request.headers()).filter(([name]) => TOLD.has(name))),
+      headers: Object.fromEntries(Object.entries({ ...accepted, ...request.headers() }).filter(([name]) => TOLD.has(name))),
       body: request.postData() ?? undefined,
     });
   });

@@ -2,8 +2,11 @@
  * etcd's own `benchmark` tool, with all of its commands, against members of all kinds in turns. Client and servers share the machine, so that the rate is also the
  * client's; what a call costs the servers is their processor time.
  */
+
 import { spawn } from "node:child_process";
+import { join } from "node:path";
 import { goProgram } from "../../foreign/go-program.ts";
+import { postJson } from "../../support/server-process.ts";
 import type { BenchOptions } from "./options.ts";
 import type { Report } from "./report.ts";
 import { median } from "./samples.ts";
@@ -11,6 +14,7 @@ import { Target } from "./targets.ts";
 
 /** Keys that are there before anything is measured: as many as the loads write to. */
 const KEYS = 10_000;
+const READ_KEY = "some-key";
 const RUN_MS = 300_000;
 
 interface ToolLoad {
@@ -32,18 +36,17 @@ function load(command: string, callers: number, calls: number, words: readonly s
 
 /** Sized so that each takes etcd about a second on two quiet cores. */
 const LOADS: readonly ToolLoad[] = [
-  load("put", 1, 1000, VALUES),
+  load("put", 1, 2000, VALUES),
   load("put", 100, 10_000, VALUES),
   load("put", 1000, 15_000, VALUES),
-  load("range", 1, 2500, ["some-key"]),
-  load("range", 100, 20_000, ["some-key"]),
-  { ...load("range", 50, 200, ["--prefix", "--limit", "1000"]), name: "range of 1,000 x50" },
+  load("range", 1, 2500, [READ_KEY]),
+  load("range", 100, 20_000, [READ_KEY]),
   load("txn-put", 100, 10_000, VALUES),
   load("txn-mixed", 100, 400, [...VALUES, "--limit", "100"]),
   load("stm", 100, 3000, ["--keys", String(KEYS), "--keys-per-txn", "2", "--val-size", "256"]),
   load("lease-keepalive", 1, 2500),
   load("lease-keepalive", 100, 15_000),
-  { name: "watch, 1,000 watchers", command: "watch", callers: 10, calls: 100_000, words: ["--put-total", "100"] },
+  { name: "watch, 1,000 watchers", command: "watch", callers: 10, calls: 1_000_000, words: [] },
   { name: "watch-get", command: "watch-get", callers: 1, calls: 40_000, words: ["--watchers", "5000"] },
   {
     name: "watch-latency",
@@ -55,41 +58,62 @@ const LOADS: readonly ToolLoad[] = [
   },
 ];
 
+/** Each on new members that have so many keys. */
+const STORES: readonly { readonly keys: number; readonly loads: readonly ToolLoad[] }[] = [
+  { keys: KEYS, loads: LOADS },
+  { keys: 20_000, loads: [{ ...load("range", 5, 20, ["--prefix"]), name: "range of all 20,000 x5" }] },
+  { keys: 60_000, loads: [{ ...load("range", 50, 200, ["--prefix", "--limit", "1000"]), name: "range of 1,000 in 60,000 x50" }] },
+];
+
 interface Run {
   readonly perSecond: number;
   readonly p99Ms: number;
   readonly microsEach: number;
 }
 
-const HEAD = ["", "/s", "etcd /s", "ratio", "p99 ms", "etcd p99", "CPU us", "etcd CPU", "CPU ratio"];
+const HEAD = ["", "/s", "etcd /s", "ratio", "p99 ms", "etcd p99", "CPU us", "etcd CPU", "CPU ratio", "MB", "etcd MB"];
 
 export async function etcdBenchmark(options: BenchOptions, report: Report): Promise<void> {
   const found = goProgram({ download: true, name: "go-benchmark" });
   if ("missing" in found) throw new Error(`etcd's benchmark tool cannot be had: ${found.missing}`);
-  const loads = LOADS.filter(({ name }) => options.loads.length === 0 || options.loads.some((chosen) => isChosen(name, chosen)));
+  const { program } = found;
   for (const size of options.sizes) {
-    const targets = options.kinds.map((kind, n) => new Target(kind, size, options.portBase + 8 * n));
-    try {
-      for (const target of targets) await target.startAll();
-      const fill = load("put", 100, KEYS, [...VALUES, "--sequential-keys"]);
-      for (const target of targets) await run(found.program, target, fill);
-      const table = report.table(`etcd's benchmark tool, ${size} member${size === 1 ? "" : "s"}`, HEAD);
-      for (const each of loads) {
-        const runs = targets.map((): Run[] => []);
-        // The first round is there to let the servers' code be compiled.
-        for (let round = 0; round <= options.rounds; round += 1) {
-          for (const [n, target] of targets.entries()) {
-            const one = await run(found.program, target, each);
-            if (round > 0) runs[n]?.push(one);
-          }
+    const table = report.table(`etcd's benchmark tool, ${size} member${size === 1 ? "" : "s"}${options.secure ? ", TLS" : ""}`, HEAD);
+    for (const store of STORES) {
+      const loads = store.loads.filter(({ name }) => options.loads.length === 0 || options.loads.some((chosen) => isChosen(name, chosen)));
+      if (loads.length === 0) continue;
+      const targets = options.kinds.map((kind, n) => new Target(kind, size, options.portBase + 8 * n, [], options.secure));
+      try {
+        for (const target of targets) await startFilled(program, target, store.keys);
+        for (const each of loads) {
+          const [ours, theirs] = await inTurns(program, targets, each, options.rounds);
+          const megabytes = targets.map((target) => Math.round(target.residentBytes() / size / 1e6));
+          if (ours !== undefined) table.row([each.name, ...cells(each, ours, theirs), ...megabytes]);
         }
-        const [ours, theirs] = runs.map(middle);
-        if (ours !== undefined) table.row([each.name, ...cells(each, ours, theirs)]);
+      } finally {
+        for (const target of targets) await target.close();
       }
-    } finally {
-      for (const target of targets) await target.close();
     }
   }
+}
+
+async function startFilled(program: string, target: Target, keys: number): Promise<void> {
+  await target.startAll();
+  await run(program, target, load("put", 100, keys, ["--val-size", "256", "--key-space-size", String(keys), "--sequential-keys"]));
+  await postJson(target.first.spec.clientUrl, "/v3/kv/put", { key: btoa(READ_KEY), value: btoa("v".repeat(256)) });
+}
+
+/** The medians for each of them. */
+async function inTurns(program: string, targets: readonly Target[], load: ToolLoad, rounds: number): Promise<Run[]> {
+  const runs = targets.map((): Run[] => []);
+  // The first round is there to let the servers' code be compiled.
+  for (let round = 0; round <= rounds; round += 1) {
+    for (const [n, target] of targets.entries()) {
+      const one = await run(program, target, load);
+      if (round > 0) runs[n]?.push(one);
+    }
+  }
+  return runs.map(middle);
 }
 
 /** By its whole name, or by the beginning of it: `put x1` is not `put x100`. */
@@ -119,11 +143,11 @@ function middle(runs: readonly Run[]): Run {
 }
 
 async function run(program: string, target: Target, load: ToolLoad): Promise<Run> {
-  const endpoints = target.urls.map((url) => url.replace("http://", "")).join(",");
+  const endpoints = target.urls.map((url) => new URL(url).host).join(",");
   const conns = Math.ceil(load.callers / 10);
   const words = ["--endpoints", endpoints, "--precise", "--clients", String(load.callers), "--conns", String(conns)];
   const before = target.processorMs();
-  const text = await output(program, [load.command, ...words, ...load.words]);
+  const text = await output(program, [load.command, ...words, ...tlsWords(target), ...load.words]);
   const processorMs = target.processorMs() - before;
   if (text.includes("Error distribution"))
     throw new Error(`${load.name} on ${target.kind.name}: ${text.slice(text.indexOf("Error distribution"))}`);
@@ -136,6 +160,12 @@ async function run(program: string, target: Target, load: ToolLoad): Promise<Run
     p99Ms: 1000 * (both ? Math.max(...tails) : (tails.at(-1) ?? 0)),
     microsEach: (processorMs * 1000) / load.calls,
   };
+}
+
+/** The client shows the members' certificate. */
+function tlsWords({ credentials, directory }: Target): string[] {
+  if (credentials === undefined) return [];
+  return ["--cacert", join(directory, "ca.crt"), "--cert", join(directory, "member.crt"), "--key", join(directory, "member.key")];
 }
 
 function numbersAfter(text: string, pattern: RegExp): number[] {

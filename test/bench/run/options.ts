@@ -27,7 +27,7 @@ export interface BenchOptions {
   readonly loads: readonly string[];
   readonly callers: readonly number[];
   readonly sizes: readonly number[];
-  /** Everybody speaks TLS and shows a certificate: in the suites json and grpc. */
+  /** Everybody speaks TLS and shows a certificate: in the suites json, grpc and etcd-benchmark. */
   readonly secure: boolean;
   readonly seconds: number;
   readonly rounds: number;
@@ -51,7 +51,7 @@ export const USAGE = `npm run bench -- [options]
   --loads A,B         of etcd-benchmark, which runs etcd's own tool and needs Go: the lines whose names are or begin so, such as "put x1",lease
   --callers 1,64,256  how many ask at the same time
   --members 1,3       sizes of the clusters
-  --tls yes           of json and grpc: everybody speaks TLS, members and clients, and shows a certificate
+  --tls yes           of json, grpc and etcd-benchmark: everybody speaks TLS, members and clients, and shows a certificate
   --seconds 2         measured time of one run, after a warm-up of a quarter of it
   --rounds 3          how often each run is repeated; medians are printed
   --keys 10000        keys that exist, of 16 bytes; --value-bytes 256
