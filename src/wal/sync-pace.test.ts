@@ -67,6 +67,14 @@ test("a disk that stalls holds up the thread once, and is trusted again when it 
   expect(await append(100)).toBeGreaterThan(0);
 });
 
+test("a long time of slow syncs is soon forgotten", async () => {
+  const { syncs, append } = await paced(1);
+  syncs.ms = 5;
+  await append(300);
+  syncs.ms = 0.1;
+  expect(await append(30)).toBeGreaterThan(0);
+});
+
 test("BW19: an inline sync that fails is not acknowledged, and not tried again", async () => {
   const { syncs, append } = await paced(1);
   await append(30);

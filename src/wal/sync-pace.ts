@@ -3,10 +3,11 @@
  * else is done meanwhile. So the disk has an account: each sync earns the limit and pays what it took, and one that stalled is paid off in the pool.
  */
 
-/** In syncs at the limit: what a disk owes before anything is known of it, what it can save up, and what it can owe. */
-const DEBT_AT_START = 16;
+/** In syncs at the limit: what a disk can save up. One that takes longer than this has stalled. */
 const CREDIT_MAX = 32;
-const DEBT_MAX = 10_000;
+/** What it owes at the start, and at most for syncs that were only slow: in the pool they also seem so when it is the event loop that is busy. */
+const DEBT_USUAL = 16;
+const DEBT_OF_STALLS_MAX = 10_000;
 
 export class SyncPace {
   readonly #limitMs: number;
@@ -15,7 +16,7 @@ export class SyncPace {
   /** @param limitMs what syncs may take on average; with 0 no disk is quick */
   constructor(limitMs: number) {
     this.#limitMs = limitMs;
-    this.#balanceMs = -DEBT_AT_START * limitMs;
+    this.#balanceMs = -DEBT_USUAL * limitMs;
   }
 
   get isQuick(): boolean {
@@ -24,6 +25,7 @@ export class SyncPace {
 
   took(ms: number): void {
     const limitMs = this.#limitMs;
-    this.#balanceMs = Math.min(CREDIT_MAX * limitMs, Math.max(-DEBT_MAX * limitMs, this.#balanceMs + limitMs - ms));
+    const leastMs = ms > CREDIT_MAX * limitMs ? -DEBT_OF_STALLS_MAX * limitMs : Math.min(this.#balanceMs, -DEBT_USUAL * limitMs);
+    this.#balanceMs = Math.min(CREDIT_MAX * limitMs, Math.max(leastMs, this.#balanceMs + limitMs - ms));
   }
 }

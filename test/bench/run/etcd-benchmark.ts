@@ -126,8 +126,9 @@ function cells(load: ToolLoad, ours: Run, theirs: Run | undefined): (number | un
     Math.round(ours.perSecond),
     theirs && Math.round(theirs.perSecond),
     theirs && load.paced !== true ? ours.perSecond / theirs.perSecond : undefined,
-    ours.p99Ms,
-    theirs?.p99Ms,
+    // The tool tells none of fewer than a hundred calls.
+    ours.p99Ms || undefined,
+    theirs?.p99Ms || undefined,
     ours.microsEach,
     theirs?.microsEach,
     theirs && ours.microsEach / theirs.microsEach,
