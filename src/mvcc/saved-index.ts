@@ -12,8 +12,9 @@ import type { TreeIndex } from "./tree-index.ts";
 import { keyAt, LEAF_KEYS_MAX, type Leaf, MAIN, undoubled, VERSION } from "./tree-node.ts";
 import { walkLeaves } from "./tree-walks.ts";
 
-/** About 2 ms of work, and half a megabyte. */
-const BLOCK_KEYS = 8192;
+/** About a millisecond of work, which requests wait for: so many keys, or so many of their earlier changes. */
+const BLOCK_KEYS = 2048;
+const BLOCK_CHANGES = 8192;
 const BLOCK_KEY_BYTES = 1 << 20;
 const HEAD_BYTES = 16;
 const FIRST_KEY = "" as KeyString;
@@ -61,7 +62,7 @@ class Block {
   keyBytes = 0;
 
   get isFull(): boolean {
-    return this.keys.length >= BLOCK_KEYS || this.keyBytes >= BLOCK_KEY_BYTES;
+    return this.keys.length >= BLOCK_KEYS || this.earlier.length >= BLOCK_CHANGES * QUAD || this.keyBytes >= BLOCK_KEY_BYTES;
   }
 
   /** What a slot of the leaf had at `revision`. */

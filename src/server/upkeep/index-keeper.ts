@@ -19,6 +19,8 @@ const KEYS_MIN = 20_000;
  * themselves write. One request can change a thousand keys.
  */
 const KEYS_PER_CHANGE = 2;
+/** All history is saved with the keys, each time: so many revisions of it count as one key. */
+const REVISIONS_PER_KEY = 4;
 /** At an orderly end the next start is likely to follow soon. */
 const KEYS_PER_CHANGE_AT_END = 50;
 /** A compaction makes the file useless, and may come at any time. */
@@ -102,7 +104,8 @@ export class IndexKeeper {
       );
     const revisions = revision - Math.max(savedIndex.revision, this.#failedAt.revision);
     const bytes = bytesInUse - Math.max(savedIndex.bytesInUse, this.#failedAt.bytesInUse);
-    return revisions * keysPerChange > keyCount || bytes * keysPerChange > bytesInUse;
+    const size = Math.max(keyCount, (revision - compactRevision) / REVISIONS_PER_KEY);
+    return revisions * keysPerChange > size || bytes * keysPerChange > bytesInUse;
   }
 
   async #save(signal: AbortSignal): Promise<void> {
