@@ -25,9 +25,9 @@ import { keyAt } from "./tree-node.ts";
 import { eachWith, type Part } from "./tree-search.ts";
 import { type Seek, seekKey, walkLeaves } from "./tree-walks.ts";
 
-/** Looked into without a pause: 4,096 keys at most, and well below a millisecond. */
-const LEAVES = 32;
-const KEYS = 4096;
+/** Looked into without a pause: 1,024 keys at most, and about a tenth of a millisecond. */
+const LEAVES = 8;
+const KEYS = 1024;
 /** Searched without a pause: half a megabyte at most, and some twenty kilobytes as a rule. */
 const SEARCHED_LEAVES = 8;
 /** Loaded together: each may be as large as a request. */
@@ -98,8 +98,8 @@ export class Look {
       seek.next = undefined;
       seek.leavesLeft = LEAVES;
       if (!seekKey(this.#parts.index.root, begin, endIn(to), this.revision, seek)) return undefined;
-      if (seek.found !== undefined) return seek.found;
       await this.#turn();
+      if (seek.found !== undefined) return seek.found;
     }
     return undefined;
   }

@@ -125,11 +125,9 @@ export class WatchHub implements WatchHubFace {
       this.#recent.clear(revision + 1);
       return undefined;
     }
-    const changes: WatchEvent[] = [];
-    for (const event of events) {
-      assert(event.kv.modRevision === revision, "events are of the notified revision", { revision, event: event.kv.modRevision });
-      changes.push(new WatchEvent(event));
-    }
+    const changes = events.map((event) => new WatchEvent(event));
+    for (const change of changes)
+      assert(change.revision === revision, "events are of the notified revision", { revision, event: change.revision });
     const more = this.#handOutRevision(changes, revision);
     this.#recent.push(revision, changes);
     if (this.#lagging.size + this.#stalledCount === 0) this.#recent.keepOnly(RECENT_REVISIONS_CALM);

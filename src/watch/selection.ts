@@ -39,7 +39,7 @@ export class Selection {
   with(next: Selection): Selection {
     if (this.#next !== next || this.#both === undefined) {
       this.#next = next;
-      this.#both = new Selection([...this.events, ...next.events]);
+      this.#both = new Selection(this.events.concat(next.events));
     }
     return this.#both;
   }
@@ -71,8 +71,10 @@ export class Selections {
   /** `lookUp` gives the form with the previous pair. */
   select(watcher: Watcher, lookUp: (event: WatchEvent) => SharedEvent): Selection {
     const wantsPrevious = watcher.has(WatchOption.prevKv);
-    const events: SharedEvent[] = [];
-    for (const event of this.#matching) if (watcher.wants(event.isPut)) events.push(wantsPrevious ? lookUp(event) : event.plain);
+    const wanted =
+      watcher.wants(true) && watcher.wants(false) ? this.#matching : this.#matching.filter(({ isPut }) => watcher.wants(isPut));
+    // A list that is pushed to takes room for 17, and most have one.
+    const events = wanted.map((event) => (wantsPrevious ? lookUp(event) : event.plain));
     const selection = new Selection(events);
     this.#made[watcher.options & SELECTING_OPTIONS] = selection;
     return selection;

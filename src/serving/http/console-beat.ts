@@ -1,7 +1,9 @@
 /**
  * Tells all live views of the console at the same moments: whoever asks for something because of it asks together with the others, and gets the same answer (`SharedAnswers`).
  */
+
 import type { Clock, Timer } from "../../base/clock.ts";
+import { nextTurn } from "../../base/next-turn-system.ts";
 
 const BEAT_MS = 100;
 
@@ -13,6 +15,8 @@ interface Flushing {
 export class Beat<View extends Flushing> {
   readonly #clock: Clock;
   readonly #views = new Set<View>();
+  /** Their moment has come. */
+  readonly #due = new Set<View>();
   #timer: Timer | undefined;
 
   constructor(clock: Clock) {
@@ -26,6 +30,7 @@ export class Beat<View extends Flushing> {
   }
 
   leave(view: View): void {
+    this.#due.delete(view);
     this.#views.delete(view);
     if (this.#views.size > 0) return;
     this.#timer?.cancel();
@@ -34,8 +39,18 @@ export class Beat<View extends Flushing> {
 
   #now(): void {
     this.#timer = undefined;
-    const views = [...this.#views];
+    const isFlushing = this.#due.size > 0;
+    for (const view of this.#views) this.#due.add(view);
     this.#views.clear();
-    for (const view of views) if (!view.flush()) this.join(view);
+    if (!isFlushing) void this.#flush();
+  }
+
+  /** One in a turn: each is a write to a socket, and others' requests come in between. */
+  async #flush(): Promise<void> {
+    for (const view of this.#due) {
+      this.#due.delete(view);
+      if (!view.flush()) this.join(view);
+      await nextTurn();
+    }
   }
 }

@@ -22,6 +22,8 @@ const { values: options } = parseArgs({
     "value-bytes": { type: "string", default: "256" },
     rounds: { type: "string", default: "20" },
     "load-rounds": { type: "string", default: "3" },
+    /** How many put as fast as they can beside the people: a table for each. */
+    callers: { type: "string", default: "20,64,256" },
     /** opening, moving, live, others, browsers (with others): default all. */
     only: { type: "string" },
     port: { type: "string", default: "26400" },
@@ -31,8 +33,8 @@ const { values: options } = parseArgs({
 
 const PEOPLE = 10;
 /** Puts a second that leave the member time for others, and those beside which a list is watched. */
-const STEADY = 1000;
-const LIVE = 5000;
+const STEADY = { perSecond: 1000 };
+const LIVE = { perSecond: 5000 };
 const LOAD = { protocol: "grpc", operation: "put", callers: 20, warmUpMs: 1000, durationMs: 7000 } as const;
 
 const keys = Number(options.keys);
@@ -100,7 +102,7 @@ if (CHROMIUM === undefined) {
 const report = new Report();
 const watch = new TurnWatch();
 /** Only where turns are watched: the watcher takes time, too. */
-const flags = ["--console", "on", "--quota-backend-bytes", "8000000000"];
+const flags = ["--console", "on", "--quota-backend-bytes", "32000000000"];
 const target = new Target(holdfastKind(options.server), 1, Number(options.port), flags);
 const loader = new Loader();
 const visitors = new Visitors();
@@ -115,26 +117,26 @@ interface Beside {
   readonly asked: VisitorsResult | undefined;
 }
 
+type Puts = { readonly callers: number } | { readonly perSecond: number };
 type Others = (signal: AbortSignal) => Promise<VisitorsResult | undefined>;
 type Company = readonly [name: string, others: Others];
 
 /** Puts, while others do something until the signal ends it. */
-async function beside(perSecond: number | undefined, others: Others): Promise<Beside> {
+async function beside(puts: Puts, others: Others): Promise<Beside> {
   const ended = new AbortController();
   const done = others(ended.signal);
-  const rate = perSecond === undefined ? {} : { perSecond };
-  const { load, processorMs: used } = await loader.run({ ...LOAD, ...rate, urls: target.urls, keys, valueBytes }, () => processorMs(pid()));
+  const { load, processorMs: used } = await loader.run({ ...LOAD, ...puts, urls: target.urls, keys, valueBytes }, () => processorMs(pid()));
   ended.abort();
   return { load, asked: await done, processorMs: (used * 1000) / load.elapsedMs };
 }
 
 /** The same puts beside each company in turns: medians, and their p99 to that beside the first. */
-async function compare(title: string, perSecond: number | undefined, companies: readonly Company[]): Promise<void> {
+async function compare(title: string, puts: Puts, companies: readonly Company[]): Promise<void> {
   const runs = companies.map((): Beside[] => []);
   // The first round is for the compiler.
   for (let round = 0; round <= Number(options["load-rounds"]); round += 1) {
     for (const [n, [, people]] of companies.entries()) {
-      const run = await beside(perSecond, people);
+      const run = await beside(puts, people);
       if (round > 0) runs[n]?.push(run);
     }
   }
@@ -192,8 +194,9 @@ async function others(url: string, neighbour: Target): Promise<void> {
     ["the same, asked of another member", () => ask(neighbour)],
     ...(wants("browsers") ? [["the same people in browsers", browsers] as const] : []),
   ];
-  await compare(`${LOAD.callers} callers put as fast as they can`, undefined, companies);
-  await compare(`${STEADY} puts a second`, STEADY, companies);
+  await compare(`${STEADY.perSecond} puts a second`, STEADY, companies);
+  for (const callers of options.callers.split(",").map(Number))
+    await compare(`${callers} callers put as fast as they can`, { callers }, companies);
   await target.stopAll();
   target.first.kind = watch.kind(options.server);
   await target.startAll();
