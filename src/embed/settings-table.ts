@@ -161,7 +161,7 @@ export const SETTINGS = {
     default: 0,
     section: "Member",
     help: "Longest time before a batch is committed.",
-    noEffect: "every applied round of entries is one batch",
+    noEffect: "rows are written after 100 ms, or when 256 of them or 1 MiB have gathered",
   },
   "backend-batch-limit": {
     kind: "integer",
@@ -169,7 +169,7 @@ export const SETTINGS = {
     default: 0,
     section: "Member",
     help: "Operations after which a batch is committed.",
-    noEffect: "every applied round of entries is one batch",
+    noEffect: "rows are written after 100 ms, or when 256 of them or 1 MiB have gathered",
   },
   "max-txn-ops": {
     kind: "integer",
