@@ -1,6 +1,6 @@
-import type { Backend } from "../../backend/backend.ts";
 import { crc32 } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
+import type { State } from "../state/state.ts";
 import { type AuthPorts, createAuthService } from "./auth.ts";
 import { createClusterService } from "./cluster.ts";
 import { createCoordination } from "./coordination.ts";
@@ -42,7 +42,7 @@ export function createServices(core: ServiceCore, ports: ServicesPorts): ServerS
     cluster: createClusterService(core),
     maintenance: createMaintenanceService(core, {
       backup: (signal) => ports.backup(signal),
-      hashBackend: () => core.reading(undefined, ({ backend }) => hashBackend(backend)),
+      hashBackend: () => core.reading(undefined, hashBackend),
       areAllOurs: () => ports.areAllOurs(),
       onDefragment: (running) => {
         defragmenting = running;
@@ -70,7 +70,8 @@ export function createServices(core: ServiceCore, ports: ServicesPorts): ServerS
 }
 
 /** CRC over every row, in slices. */
-async function hashBackend(backend: Backend): Promise<number> {
+async function hashBackend({ backend, writer }: State): Promise<number> {
+  await writer.flushed();
   let sum = 0;
   const rows = backend.iterate({ gte: new Uint8Array(0) });
   try {

@@ -209,6 +209,7 @@ export class State {
 
   /** Rewrites the backend and lets the allocated size fall to what is in use. */
   async defragment(): Promise<void> {
+    await this.writer.flushed();
     await this.backend.defragment();
     this.#sizeHighWater = this.sizeInUse + 4096;
     this.#saveSize();
