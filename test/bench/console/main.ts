@@ -4,7 +4,7 @@ import { parseArgs } from "node:util";
 import type { Browser } from "playwright-core";
 import { launch } from "../../console/browser.ts";
 import { CHROMIUM } from "../../support/chromium.ts";
-import { holdfastKind, processorMs } from "../../support/server-process.ts";
+import { holdfastKind, processorMs, type ServerKind } from "../../support/server-process.ts";
 import { Report } from "../run/report.ts";
 import { type LoadResult, median } from "../run/samples.ts";
 import { Loader, Target } from "../run/targets.ts";
@@ -156,6 +156,24 @@ async function compare(title: string, puts: Puts, companies: readonly Company[])
   }
 }
 
+async function longestTurns(companies: readonly Company[]): Promise<void> {
+  await restart(watch.kind(options.server));
+  const table = report.table("The longest turn of the member's event loop", ["", "ms"]);
+  for (const [name, people] of [...companies, ...companies]) {
+    await watch.take(pid());
+    await beside(STEADY, people);
+    table.row([name, (await watch.take(pid())).longestMs]);
+  }
+  await restart(undefined);
+}
+
+async function restart(kind: ServerKind | undefined): Promise<void> {
+  await target.stopAll();
+  target.first.kind = kind;
+  await target.startAll();
+  await calm(pid());
+}
+
 /** What one who looks around and one who searches ask for, beside the same puts. */
 async function recordVisits(url: string): Promise<readonly Visit[]> {
   const visits: Visit[] = [];
@@ -194,22 +212,10 @@ async function others(url: string, neighbour: Target): Promise<void> {
     ["the same, asked of another member", () => ask(neighbour)],
     ...(wants("browsers") ? [["the same people in browsers", browsers] as const] : []),
   ];
+  await longestTurns(companies.slice(0, 2));
   await compare(`${STEADY.perSecond} puts a second`, STEADY, companies);
   for (const callers of options.callers.split(",").map(Number))
     await compare(`${callers} callers put as fast as they can`, { callers }, companies);
-  await target.stopAll();
-  target.first.kind = watch.kind(options.server);
-  await target.startAll();
-  const table = report.table("The longest turn of the member's event loop", ["", "ms"]);
-  for (const [name, people] of [
-    ["nobody", nobody],
-    ["what they ask, without browsers", asThey],
-  ] as const) {
-    await calm(pid());
-    await watch.take(pid());
-    await beside(STEADY, people);
-    table.row([name, (await watch.take(pid())).longestMs]);
-  }
 }
 
 try {
