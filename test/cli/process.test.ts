@@ -88,11 +88,11 @@ describe("the command", { timeout: 120_000 }, () => {
     if (process.platform === "linux") expect(readdirSync(`/proc/${member.child.pid}/task`).length).toBeGreaterThanOrEqual(16);
   });
 
-  it("says in one line when a port is taken", async () => {
+  it.each(["0", "1"])("says in one line when a port is taken, with %s threads", async (threads) => {
     const holder: Server = createServer();
     await new Promise<void>((resolve) => holder.listen(24_344, "127.0.0.1", resolve));
     try {
-      const member = run(flags("taken", 24_344));
+      const member = run([...flags("taken", 24_344), "--threads", threads]);
       expect(await member.ended).toEqual({ code: 1, signal: null });
       expect(problems(member)).toEqual([
         {

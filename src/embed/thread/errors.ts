@@ -3,13 +3,15 @@ import { RPC_ERRORS, type RpcErrorReason, rpcError } from "../../api/index.ts";
 import { EtcdError, type GrpcCode } from "../../base/errors.ts";
 import { type FailureReason, ServerFailedError } from "../../server/index.ts";
 
+const SYSTEM_FIELDS = ["code", "syscall", "address", "port", "path"];
+
 export interface ErrorFacts {
   readonly name: string;
   readonly message: string;
   readonly reason?: string | undefined;
   readonly grpcCode?: GrpcCode | undefined;
-  /** Of the system, such as `EADDRINUSE`. */
-  readonly code?: string | undefined;
+  /** What the system says beside the message, such as the code `EADDRINUSE` and the port. */
+  readonly system?: Readonly<Record<string, string | number>> | undefined;
   readonly failure?: FailureReason | undefined;
 }
 
@@ -20,14 +22,17 @@ export function factsOf(error: unknown): ErrorFacts {
     const { reason, grpcCode, failure } = error as EtcdError & { readonly failure?: FailureReason };
     return { name, message, reason, grpcCode, failure };
   }
-  const { code } = error as { readonly code?: unknown };
-  return { name, message, code: typeof code === "string" ? code : undefined };
+  const fields = SYSTEM_FIELDS.map((field) => [field, Reflect.get(error, field)]);
+  return {
+    name,
+    message,
+    system: Object.fromEntries(fields.filter(([, value]) => typeof value === "string" || typeof value === "number")),
+  };
 }
 
-export function errorFrom({ name, message, reason, grpcCode, code, failure }: ErrorFacts): Error {
+export function errorFrom({ name, message, reason, grpcCode, system, failure }: ErrorFacts): Error {
   if (failure !== undefined) return new ServerFailedError(failure, message);
-  if (reason === undefined || grpcCode === undefined)
-    return Object.assign(new Error(message), { name }, code === undefined ? {} : { code });
+  if (reason === undefined || grpcCode === undefined) return Object.assign(new Error(message), { name }, system);
   // Most are of the API, whose errors have classes of their own.
   if (RPC_ERRORS[reason as RpcErrorReason]?.[1] === message) return rpcError(reason as RpcErrorReason);
   return Object.assign(new EtcdError(reason, grpcCode, message), { name });
