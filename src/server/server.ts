@@ -136,6 +136,8 @@ export class Server {
   #replacing = false;
   #settleReady: { resolve: () => void; reject: (error: EtcdError) => void };
   #settleFailed: (error: ServerFailedError) => void = () => undefined;
+  /** Never rejects. */
+  #decidingVersion: Promise<void> | undefined;
   /** While this member is in quarantine. */
   #healer: Healer | undefined;
 
@@ -637,7 +639,11 @@ export class Server {
 
   #join(): void {
     this.#joining.join().then(
-      () => this.#settleReady.resolve(),
+      async () => {
+        // The first clients of a new cluster find its version decided, unless others have to be asked for theirs.
+        if (!this.#amongEtcd) await this.#decidingVersion;
+        this.#settleReady.resolve();
+      },
       (error: unknown) => this.#settleReady.reject(EtcdError.is(error) ? error : rpcError("server-stopped", { cause: error })),
     );
   }
@@ -797,7 +803,7 @@ export class Server {
     if (!this.#driver.isLeader || this.#driver.term !== term) return;
     this.#leases.promote();
     if (this.#state.clusterVersion === undefined) {
-      this.#decideVersion().catch((error: unknown) => {
+      this.#decidingVersion = this.#decideVersion().catch((error: unknown) => {
         // The next leader decides it.
         this.#ports.logger.debug({ error: String(error) }, "failed to set cluster version");
       });

@@ -193,7 +193,9 @@ export class RaftDriver {
 
   step(message: Message): void {
     if (this.#stopped) return;
-    if (message.type === "append-request") this.#raft.unhurried = this.#hooks.waitsForCommit?.() === false;
+    // Whoever changes the members looks next at what the others make of it.
+    if (message.type === "append-request")
+      this.#raft.unhurried = this.#hooks.waitsForCommit?.() === false && !message.entries.some(({ type }) => type === "conf-change");
     try {
       this.#raft.step(message);
     } catch (error) {

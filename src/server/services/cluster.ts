@@ -29,6 +29,7 @@ export type ClusterCore = Pick<
   | "linearizable"
   | "proposeMemberChange"
   | "askPeer"
+  | "caughtUp"
   | "activeSince"
   | "deadline"
   | "header"
@@ -80,6 +81,9 @@ export function createClusterService(core: ClusterCore): ClusterService {
     if (request.linearizable) {
       const barrier = core.linearizable(endingOf(context));
       if (barrier !== undefined) await barrier;
+    } else {
+      // A change that is known to be committed waits for one more sync before it is applied. A member that is stuck tells what it has.
+      await core.caughtUp(context.signal).catch(() => undefined);
     }
     await core.access.requireUser(context);
     return api.MemberListResponse.create({ header: core.header(0), members: core.state.membership.list().map(toMessage) });

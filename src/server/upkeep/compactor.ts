@@ -122,7 +122,9 @@ export class CompactionRunner {
           this.#options.onTimed?.("compaction-pause", pauseMs);
           this.#options.onRemoved?.(rows);
           if (done) this.#options.onTimed?.("compaction", now - this.#begunMs);
-          state.writer.touch();
+          // A slice that did nothing may be waiting for rows that still gather.
+          if (rows === 0 && !done) state.writer.seal();
+          else state.writer.touch();
           if (this.#paused) return;
           if (!done) {
             this.#timer = this.#options.clock.timer(this.#options.sleepMs, () => this.#slice());
