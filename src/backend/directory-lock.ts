@@ -2,17 +2,25 @@
  * Who may use a member's directories: one at a time, whatever the process, the container or the path that leads there. Each directory has a file `lock/LOCK` in it, and
  * the lock is on the file, so that the kernel sees through links and mounts.
  */
+
 import { closeSync, constants, existsSync, fstatSync, mkdirSync, openSync, realpathSync, rmdirSync, statSync, unlinkSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { DataDirectoryLockedError, DirectoryLostError } from "./errors.ts";
 import { type FileLocks, isUnknownKind, LOCK_FILE } from "./file-lock.ts";
 import { lockByLevel } from "./level-lock.ts";
+import { isOnOwnDisk } from "./own-disk.ts";
 
 export interface DirectoryLock {
   /** Cheap, to be asked with each sync of the log. Throws DirectoryLostError when somebody else may use the directories by now */
   confirm(): void;
+  /** For so long after a `confirm` began nobody else reads or writes there, also if the lock is lost meanwhile. Left out: there is no such time. */
+  readonly graceMs?: number;
   close(): Promise<void>;
 }
+
+/** Whoever has taken a lock waits this long for one who may have lost it just before. */
+const GRACE_MS = 5;
 
 export interface MemberDirectories {
   /** The whole data directory, which holds `member`. */
@@ -27,6 +35,8 @@ export interface MemberDirectories {
  */
 export async function lockDirectories({ data, log }: MemberDirectories, files: FileLocks | undefined): Promise<DirectoryLock> {
   const held: HeldLock[] = [];
+  const directories = [join(data, "member"), ...(log === undefined ? [] : [log])];
+  const wereThere = directories.some((directory) => existsSync(directory));
   try {
     for (const other of membersAround(data, log)) held.push(await lockDirectory(other, "shared", files));
     held.push(await lockDirectory(lockOf(data), "exclusive", files));
@@ -35,7 +45,9 @@ export async function lockDirectories({ data, log }: MemberDirectories, files: F
     for (const lock of held.reverse()) await lock.close({ undo: true });
     throw error;
   }
-  return new AllOf(held, data);
+  if (wereThere) await waitOutGrace();
+  // The clock of a machine that is suspended stands still, while another machine's goes on.
+  return new AllOf(held, data, directories.every(isOnOwnDisk) ? GRACE_MS : 0);
 }
 
 /** For tools that only read a log, and may have no right to more. Others may read it, too. @throws as {@link lockDirectories} */
@@ -50,7 +62,13 @@ export async function lockForReading(log: string, files: FileLocks | undefined):
     for (const lock of held.reverse()) await lock.close();
     throw error;
   }
-  return new AllOf(held, log);
+  await waitOutGrace();
+  return new AllOf(held, log, 0);
+}
+
+function waitOutGrace(): Promise<void> {
+  // Timers count in whole milliseconds, and may come early by one.
+  return sleep(GRACE_MS + 1);
 }
 
 /** One lock of several. */
@@ -61,13 +79,15 @@ interface HeldLock {
 }
 
 class AllOf implements DirectoryLock {
+  readonly graceMs: number;
   readonly #held: readonly HeldLock[];
   readonly #what: string;
   /** For good: whatever is found later, somebody may have been there meanwhile. */
   #end: unknown;
   #closing: Promise<void> | undefined;
 
-  constructor(held: readonly HeldLock[], what: string) {
+  constructor(held: readonly HeldLock[], what: string, graceMs: number) {
+    this.graceMs = graceMs;
     this.#held = held;
     this.#what = what;
   }

@@ -26,19 +26,25 @@ export function heldPorts(ports: ServerPorts, lock: DirectoryLock): ServerPorts 
 interface Hold extends Pick<DirectoryLock, "confirm"> {
   /** What a write asks: it often follows right behind a sync of the log. */
   confirmLately(): void;
+  /** What a sync asks: nobody else has begun to read. */
+  confirmUnread(): void;
 }
 
 function recentlyConfirmed(lock: DirectoryLock, clock: Clock): Hold {
   let confirmedMs = Number.NEGATIVE_INFINITY;
   const confirm = (): void => {
+    const beganMs = clock.monotonicMs();
     lock.confirm();
-    confirmedMs = clock.monotonicMs();
+    confirmedMs = beganMs;
   };
+  const confirmWithin = (ms: number): void => {
+    if (clock.monotonicMs() - confirmedMs >= ms) confirm();
+  };
+  const { graceMs = 0 } = lock;
   return {
     confirm,
-    confirmLately: () => {
-      if (clock.monotonicMs() - confirmedMs > CONFIRMED_FOR_MS) confirm();
-    },
+    confirmLately: () => confirmWithin(Math.max(CONFIRMED_FOR_MS, graceMs)),
+    confirmUnread: () => confirmWithin(graceMs),
   };
 }
 
@@ -80,11 +86,11 @@ function heldFile(file: DiskFile, lock: Hold): DiskFile {
     },
     sync: async () => {
       await file.sync();
-      lock.confirm();
+      lock.confirmUnread();
     },
     syncNow: () => {
       file.syncNow();
-      lock.confirm();
+      lock.confirmUnread();
     },
     sizeBytes: () => file.sizeBytes(),
     truncate: async (sizeBytes) => {

@@ -1,0 +1,21 @@
+import { statfsSync } from "node:fs";
+
+/** Linux's numbers for file systems that one machine has to itself. */
+const UNSHARED = {
+  ext: 0xef53,
+  xfs: 0x58465342,
+  btrfs: 0x9123683e,
+  zfs: 0x2fc12fc1,
+  f2fs: 0xf2f52010,
+  tmpfs: 0x01021994,
+  overlay: 0x794c7630,
+};
+
+/** False for a file server's directory, and wherever that cannot be told. */
+export function isOnOwnDisk(path: string): boolean {
+  try {
+    return process.platform === "linux" && Object.values(UNSHARED).includes(statfsSync(path).type);
+  } catch {
+    return false;
+  }
+}

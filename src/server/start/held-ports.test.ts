@@ -1,0 +1,36 @@
+import { expect, test } from "vitest";
+import { ModelDisk } from "../../../test/support/model-disk.ts";
+import { DirectoryLostError } from "../../backend/index.ts";
+import type { ServerPorts } from "../config.ts";
+import { heldPorts } from "./held-ports.ts";
+
+/** A file whose lock was lost right after it was confirmed, at the time 0. */
+async function withLostLock(graceMs: number) {
+  const time = { ms: 0 };
+  let isLost = false;
+  const confirm = (): void => {
+    if (isLost) throw new DirectoryLostError("data", "it was deleted");
+  };
+  const ports = { disk: new ModelDisk(), clock: { monotonicMs: () => time.ms } } as unknown as ServerPorts;
+  const { disk } = heldPorts(ports, { confirm, graceMs, close: async () => undefined });
+  await disk.makeDirectory("data");
+  const file = await disk.open("data/log", { create: true });
+  isLost = true;
+  return { file, time };
+}
+
+test("without a time of grace no sync succeeds once the lock is lost", async () => {
+  const { file } = await withLostLock(0);
+  expect(() => file.syncNow()).toThrow(DirectoryLostError);
+  await expect(file.sync()).rejects.toThrow(DirectoryLostError);
+});
+
+test("with one, none that ends when the next holder may have begun to read", async () => {
+  const { file, time } = await withLostLock(5);
+  time.ms = 4;
+  file.syncNow();
+  const synced = file.sync();
+  time.ms = 5;
+  await expect(synced).rejects.toThrow(DirectoryLostError);
+  expect(() => file.writeNow(0, Uint8Array.of(1))).toThrow(DirectoryLostError);
+});
