@@ -41,13 +41,15 @@ export interface AppendResponse extends Header<"append-response"> {
   readonly rejected: boolean;
   /** Accepted: last index covered by the request (never more, catalogue I9). Rejected: the request's prevIndex. */
   readonly index: LogIndex;
-  /** Rejected: where the sender may find agreement (index and term of the follower's best guess). Accepted: 0, or {@link UNHURRIED}. */
+  /** Rejected: where the sender may find agreement (index and term of the follower's best guess). Accepted: 0, {@link UNHURRIED} or {@link UNREAD}. */
   readonly hintIndex: LogIndex;
   readonly hintTerm: Term;
 }
 
 /** Nobody waits for the commit index where that comes from: the next append may bring it. Members of earlier releases neither say nor mind it. */
 export const UNHURRIED: LogIndex = 1;
+/** Only those wait there who have proposed something: nobody for what others write. Who does not know it takes it for 0. */
+export const UNREAD: LogIndex = 2;
 
 export interface Heartbeat extends Header<"heartbeat"> {
   readonly commit: LogIndex;

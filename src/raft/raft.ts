@@ -33,7 +33,7 @@ import type {
   VoteRequest,
   VoteResponse,
 } from "./message.ts";
-import { UNHURRIED } from "./message.ts";
+import { UNHURRIED, UNREAD } from "./message.ts";
 import { isWellFormed } from "./message-check.ts";
 import { ReadOnly, type ReadRequest } from "./read-only.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome, RaftStatus, ReadState, Role, StepOutcome } from "./status.ts";
@@ -124,7 +124,13 @@ export class Raft {
   #round = 0;
   /** Follower: nobody waits here for the commit index. Told with each acknowledgement. */
   unhurried = false;
-  /** Leader: there is somebody in no hurry who has not been told the commit index. */
+  /** Follower: nobody waits here for what others have proposed. Told in the same way. */
+  unread = false;
+  /** Leader: it hears of nothing until its own append is durable, so that it is in every quorum that it learns of. */
+  syncsInline = false;
+  /** Leader: the follower from which alone the newest entries are, if it makes a quorum with this member: see {@link #isSpared}. */
+  #soleProposer: Progress | undefined;
+  /** Leader: there is somebody in no hurry who has not been told the commit index, or the entries up to it. */
   commitUntold = false;
   /** Leader: up to here it is told even to those. */
   #commitOverdue: LogIndex = 0;
@@ -691,6 +697,7 @@ export class Raft {
     this.#uncommittedBytes = 0;
     this.commitUntold = false;
     this.#commitOverdue = 0;
+    this.#soleProposer = undefined;
     this.#openRound = 0;
     this.#witness = undefined;
     this.#leaderTicks = 0;
@@ -954,7 +961,7 @@ export class Raft {
       term: this.term,
       rejected: false,
       index,
-      hintIndex: this.unhurried ? UNHURRIED : 0,
+      hintIndex: this.unhurried ? UNHURRIED : this.unread ? UNREAD : 0,
       hintTerm: 0,
     };
     if (index <= this.log.durable) this.#send(response);
@@ -1035,7 +1042,10 @@ export class Raft {
       return "ignored";
     }
     if (!this.tracker.isMember(message.from)) return this.#ignore(message, "unknown-sender");
+    const wasIdle = this.log.committed === this.log.last;
     for (const payload of message.entries) this.#proposeOnBehalf(payload);
+    if (wasIdle && this.syncsInline && this.#pendingConfIndex <= this.log.applied && this.tracker.isQuorumWith(message.from))
+      this.#soleProposer = this.tracker.progress(message.from);
     return "ok";
   }
 
@@ -1080,6 +1090,7 @@ export class Raft {
   #push(type: EntryType, data: Uint8Array, context: unknown): void {
     this.log.push({ term: this.term, index: this.log.last + 1, type, data, context });
     this.#uncommittedBytes += data.length;
+    this.#soleProposer = undefined;
     this.#appendsDue = true;
   }
 
@@ -1133,6 +1144,7 @@ export class Raft {
     const { index } = response;
     if (index > this.log.last) return this.#ignore(response, "malformed");
     peer.unhurried = response.hintIndex === UNHURRIED;
+    peer.unread = peer.unhurried || response.hintIndex === UNREAD;
     const news = peer.acknowledged(index);
     if (!news && !(peer.state === "probe" && index === peer.match)) return "ok";
     switch (peer.state) {
@@ -1183,10 +1195,11 @@ export class Raft {
     return "ok";
   }
 
-  /** Leader: whoever has not heard of the commit index `index` by now is told, hurry or not. */
+  /** Leader: whoever has not heard of the commit index `index` by now is told, hurry or not, and whoever was spared entries gets them. */
   tellCommit(index: LogIndex): void {
     if (this.role !== "leader") return;
     this.#commitOverdue = index;
+    this.#soleProposer = undefined;
     this.#appendsDue = true;
   }
 
@@ -1204,7 +1217,8 @@ export class Raft {
           break;
         }
         let entries = NO_ENTRIES;
-        if (next <= this.log.last && !(peer.state === "replicate" && peer.inflights.full())) {
+        if (next <= this.log.last && this.#isSpared(peer)) this.commitUntold = true;
+        else if (next <= this.log.last && !(peer.state === "replicate" && peer.inflights.full())) {
           // Followers that are equally far share one list.
           if (sharedFrom !== next) {
             const sliced = this.log.slice(next, this.log.last + 1, this.#config.appendBytesMax);
@@ -1247,6 +1261,16 @@ export class Raft {
     }
   }
 
+  /**
+   * The proposer answers its caller when it has the entries itself, and this member has them by then, too: no third one can make that sooner. Where nobody
+   * waits for them they come with the next entries, and share a sync with those.
+   */
+  #isSpared(peer: Progress): boolean {
+    const proposer = this.#soleProposer;
+    if (proposer?.state !== "replicate" || peer === proposer || this.transferee !== NO_MEMBER) return false;
+    return peer.unread && peer.state === "replicate" && !peer.appendDue;
+  }
+
   #sendSnapshot(peer: Progress): void {
     // Not to one that does not answer; and what cannot be continued from the log is no help. Both are tried again later.
     if (!peer.recentActive) return;
@@ -1287,7 +1311,8 @@ export class Raft {
   /** Somebody waits there until everything is applied that is committed now. */
   #hurry(id: MemberId): void {
     const peer = this.tracker.progress(id);
-    if (peer?.unhurried !== true) return;
+    if (peer?.unread !== true) return;
+    peer.unread = false;
     peer.unhurried = false;
     this.#appendsDue = true;
   }

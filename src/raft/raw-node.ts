@@ -65,7 +65,11 @@ export interface RawNodeFace {
   readIndex(context: bigint): void;
   /** Follower: nobody here waits for the commit index, so that the leader may tell it with its next append. To be set before each append is stepped; false at first. */
   unhurried: boolean;
-  /** Leader: members that are in no hurry have not been told the commit index. Soon after, call {@link tellCommit}. */
+  /** Follower: nobody here waits for what others propose, so that the leader may send it a little later. Set as {@link unhurried} is. */
+  unread: boolean;
+  /** Leader: nothing is stepped while its own appends are made durable. To be set before each proposal is stepped; false at first. */
+  syncsInline: boolean;
+  /** Leader: members that are in no hurry have not been told the commit index, or the newest entries. Soon after, call {@link tellCommit}. */
   readonly commitUntold: boolean;
   /** Leader: tells the commit index to everybody who has not heard of `index` yet. */
   tellCommit(index: LogIndex): void;
@@ -177,6 +181,22 @@ export class RawNode implements RawNodeFace {
 
   set unhurried(unhurried: boolean) {
     this.#raft.unhurried = unhurried;
+  }
+
+  get unread(): boolean {
+    return this.#raft.unread;
+  }
+
+  set unread(unread: boolean) {
+    this.#raft.unread = unread;
+  }
+
+  get syncsInline(): boolean {
+    return this.#raft.syncsInline;
+  }
+
+  set syncsInline(syncsInline: boolean) {
+    this.#raft.syncsInline = syncsInline;
   }
 
   get commitUntold(): boolean {

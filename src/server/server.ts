@@ -266,7 +266,10 @@ export class Server {
         sendSnapshot: (message) => this.#snapshots.send(message),
         onFatal: (error) => this.#failStorage(error),
         onLateHeartbeat: () => this.#observer.onLateHeartbeat?.(),
-        waitsForCommit: () => this.#calls.any || this.#proposals.pending > 0 || this.#hub.stats.watchers > 0,
+        whoWaits: () => {
+          if (this.#calls.any || this.#hub.stats.watchers > 0) return "readers";
+          return this.#proposals.pending > 0 ? "proposers" : "nobody";
+        },
         onTick: () => {
           // A member that is not written to must notice, too: a lone one answers reads by itself.
           booted.lock.confirm();

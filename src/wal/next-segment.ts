@@ -65,11 +65,11 @@ export class NextSegment {
     this.#made = undefined;
   }
 
-  /** Allocates blocks in the background, as far as the current segment is used. */
-  fill(usedBytes: number): void {
+  /** Allocates blocks in the background, for as large a share as is used of the current segment, which may be smaller. */
+  fill(usedShare: number): void {
     const made = this.#made;
     if (made === undefined || made.isSparse || this.#filling !== undefined) return;
-    if (made.filledBytes >= usedBytes || made.filledBytes >= made.sizeBytes) return;
+    if (made.filledBytes >= Math.min(1, usedShare) * made.sizeBytes) return;
     this.#filling = this.#fill(made).then(() => {
       this.#filling = undefined;
     });

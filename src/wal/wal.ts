@@ -88,6 +88,8 @@ export interface WalFace {
   readonly bytesWritten: number;
   /** Bytes of appends whose `done` has not been called. Unbounded here: whoever appends holds back above a bound of its own. */
   readonly queuedBytes: number;
+  /** A small append would now be synced on this thread. */
+  readonly syncsInline: boolean;
 }
 
 export interface WalOptions {
@@ -324,6 +326,10 @@ export class Wal implements WalFace {
     return contentsOf(recovered);
   }
 
+  get syncsInline(): boolean {
+    return this.#loop === undefined && this.#pace.isQuick;
+  }
+
   append(append: WalAppend, done: (error?: Error) => void): void {
     const failure = this.#failure ?? (this.#closing === undefined ? undefined : new WalClosedError());
     if (failure !== undefined) {
@@ -443,7 +449,7 @@ export class Wal implements WalFace {
           if (isInline) this.#syncNow();
           else await synced;
           this.#durableSnapshotIndex = this.#writtenSnapshot.index;
-          if (this.#closing === undefined) this.#next.fill(this.#active.offset);
+          if (this.#closing === undefined) this.#next.fill(this.#active.offset / this.#active.sizeBytes);
           ready = group;
         }
         group = [];

@@ -28,6 +28,7 @@
  *   lose-disk ID                   crashes and comes back with an empty disk, in quarantine
  *   reset L ID                     leader L hears that ID began anew, and answers · admit ID takes in that answer · leave-quarantine ID
  *   unhurried ID yes|no            whether anybody there waits for the commit index · tell-commit ID INDEX
+ *   unread ID yes|no               whether anybody there waits for what others propose · syncs-inline ID yes|no
  *   snapshot ID · compact ID INDEX · unreachable ID PEER · ended ID PEER · report-snapshot ID PEER received|failed
  *   status [IDS] · log ID · disk ID · progress ID · applied ID · quiet · loud · check-logs
  */
@@ -246,6 +247,12 @@ export class Scenario {
         return;
       case "unhurried":
         node().unhurried = words[1] === "yes";
+        return;
+      case "unread":
+        node().unread = words[1] === "yes";
+        return;
+      case "syncs-inline":
+        node().syncsInline = words[1] === "yes";
         return;
       case "tell-commit":
         node().tellCommit(Number(words[1]));

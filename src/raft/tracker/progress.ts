@@ -36,6 +36,8 @@ export class Progress {
   sentCommit: LogIndex = 0;
   /** Nobody waits there for the commit index, as far as it has said. */
   unhurried = false;
+  /** Nobody waits there for what others have proposed. */
+  unread = false;
   /** Highest heartbeat rounds sent and answered in this leadership; 0 for none. */
   sentRound = 0;
   ackedRound = 0;
@@ -67,6 +69,7 @@ export class Progress {
     this.heartbeatDue = false;
     this.sentCommit = 0;
     this.unhurried = false;
+    this.unread = false;
     this.sentRound = 0;
     this.ackedRound = 0;
     this.fence = 0;

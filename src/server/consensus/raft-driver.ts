@@ -40,8 +40,8 @@ export interface RaftDriverHooks {
   onFatal(error: Error): void;
   /** With each heartbeat interval, before anything else; what it throws is fatal. */
   onTick?(): void;
-  /** Follower: somebody here waits for what the leader has committed. Without it: always. */
-  waitsForCommit?(): boolean;
+  /** Follower: who waits here for what the leader commits: readers for all of it, proposers for their own. Without it: readers. */
+  whoWaits?(): "readers" | "proposers" | "nobody";
   /** More than two heartbeat intervals passed between two heartbeats. */
   onLateHeartbeat?(milliseconds: number): void;
 }
@@ -58,7 +58,7 @@ export interface RaftDriverOptions {
   readonly hooks: RaftDriverHooks;
 }
 
-/** Within it members in which nobody waits for the commit index hear of it. In a steady load an append brings it sooner. */
+/** Within it members in which nobody waits for the commit index hear of it, and get the entries that they were spared. In a steady load an append brings it sooner. */
 const TELL_COMMIT_MS = 5;
 
 /** What waits for the commit index of a configuration change to be durable. */
@@ -193,15 +193,22 @@ export class RaftDriver {
 
   step(message: Message): void {
     if (this.#stopped) return;
-    // Whoever changes the members looks next at what the others make of it.
-    if (message.type === "append-request")
-      this.#raft.unhurried = this.#hooks.waitsForCommit?.() === false && !message.entries.some(({ type }) => type === "conf-change");
+    if (message.type === "append-request") this.#tellWhoWaits(message.entries);
+    else if (message.type === "propose") this.#raft.syncsInline = this.#wal.syncsInline;
     try {
       this.#raft.step(message);
     } catch (error) {
       this.#broken(error);
     }
     this.#schedulePump();
+  }
+
+  #tellWhoWaits(entries: readonly Entry[]): void {
+    const waiting = this.#hooks.whoWaits?.() ?? "readers";
+    // Whoever changes the members looks next at what the others make of it.
+    const unread = waiting !== "readers" && !entries.some(({ type }) => type === "conf-change");
+    this.#raft.unread = unread;
+    this.#raft.unhurried = unread && waiting === "nobody";
   }
 
   readIndex(context: bigint): void {
