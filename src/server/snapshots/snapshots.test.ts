@@ -260,3 +260,11 @@ test("closing waits for a state that is being installed, and lets none begin", a
   backend.close = closeStore;
   await close();
 });
+
+test("a few large entries call for a checkpoint as many small ones do", async () => {
+  const { snapshots, storage, wal, close } = await stage({ snapshotCount: 10_000 });
+  Object.assign(wal, { bytesWritten: 100e6 });
+  snapshots.onApplied(5);
+  await expect.poll(() => storage.firstIndex()).toBe(6);
+  await close();
+});

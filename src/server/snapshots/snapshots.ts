@@ -56,6 +56,9 @@ const IDLE_HEARTBEATS = 10;
 const KEEP_LOG_MS = 30_000;
 /** Payload of the entries that a lone member keeps in memory, about: it may become one of several. */
 const LONE_LOG_BYTES_MAX = 8 * 1024 * 1024;
+/** A start holds all of the log since the last checkpoint in memory. So beyond the first bytes, so many of them count as an entry. */
+const LOG_BYTES_FREE = 32 * 1024 * 1024;
+const ENTRY_BYTES = 4096;
 /** So long the store's replacement waits for backups of it that are under way. */
 const BACKUPS_END_MS = 10_000;
 
@@ -86,6 +89,8 @@ export class Snapshots {
   readonly #pauses: SendPauses;
   #checkpointing: Promise<void> | undefined;
   #lastCheckpoint: LogIndex;
+  /** What the log had written when that one began. */
+  #loggedBytes = 0;
   /** Received and taken by raft, which has not handed it out yet. */
   #incoming: Incoming | undefined;
   /** Handed out by raft, not yet the state. */
@@ -131,9 +136,10 @@ export class Snapshots {
 
   /** Called after every slice of applied entries; begins a checkpoint when enough has been applied since the last. */
   onApplied(index: LogIndex): void {
-    const { storage } = this.#options;
+    const { storage, wal, config } = this.#options;
     if (storage.bytesSinceCut > LONE_LOG_BYTES_MAX) this.#forgetAlone(index);
-    if (index - this.#lastCheckpoint <= this.#options.config.snapshotCount) return;
+    const entries = Math.max(index - this.#lastCheckpoint, (wal.bytesWritten - this.#loggedBytes - LOG_BYTES_FREE) / ENTRY_BYTES);
+    if (entries <= config.snapshotCount) return;
     if (this.#checkpointing !== undefined || this.#closed || this.#installing !== undefined) return;
     this.#checkpointing = this.checkpoint().then(
       () => {
@@ -159,6 +165,7 @@ export class Snapshots {
     const { wal, storage, config, ports } = this.#options;
     const state = this.#options.state();
     const startMs = ports.clock.monotonicMs();
+    this.#loggedBytes = wal.bytesWritten;
     const { position, confState } = await state.writer.checkpoint();
     if (position.index <= this.#lastCheckpoint && this.#lastCheckpoint > 0) return;
     const metadata: SnapshotMetadata = { index: position.index, term: position.term, confState: decodeConfState(confState) };
