@@ -13,6 +13,11 @@ export interface Backend {
   /** Answers in the order of `keys`; each as of some moment of the call. */
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
   /**
+   * A cheaper way to many rows of puts, by their main and sub revisions. It may miss any of them, and may find one that was removed; the caller checks their sums, and
+   * asks `getMany` for the rest. Left out where there is none.
+   */
+  findPuts?(mains: readonly number[], subs: readonly number[]): Promise<(Uint8Array | undefined)[]>;
+  /**
    * An ordered walk over [gte, lt), to be read in slices, each as of some moment of its reading: what is written or removed meanwhile may be seen or not. There is
    * no lasting view of the store (`views.ts` says why); who needs one keeps rows from being removed (`StateCopy`), as revisions never change.
    */

@@ -24,6 +24,17 @@ test("there are file locks for this machine", () => {
   expect(files).toBeDefined();
 });
 
+test("who comes behind one whose lock was deleted lets its time of grace go by", async () => {
+  const first = await lock("a");
+  first.confirm();
+  const order: string[] = [];
+  setTimeout(() => order.push("grace is over"), first.graceMs);
+  for (const directory of ["a/member/lock", "a/member/wal/lock"]) rmSync(join(root, directory), { recursive: true });
+  const second = await lock("a");
+  expect(order).toEqual(["grace is over"]);
+  await Promise.all([first.close(), second.close()]);
+});
+
 describe.each([
   ["of the system", files],
   ["of LevelDB, where the system's cannot be had", undefined],

@@ -9,7 +9,8 @@ import type { Backend } from "./backend.ts";
 import { createBatch } from "./batch.ts";
 import { BackendCorruptError } from "./errors.ts";
 import { LevelBackend } from "./level.ts";
-import { checkTables, readWrites, TABLE } from "./level-files.ts";
+import { checkTables, readWrites } from "./level-files.ts";
+import { TABLE } from "./level-format.ts";
 import { RowSpace } from "./row-spaces.ts";
 
 /** Recent rows, and which tables count. Not the lock and the texts for people. */

@@ -3,11 +3,13 @@
  * bytes make no sense to it, it ends the process. So damage is looked for here, and what is left of a damaged store comes out here. Only what our stores
  * hold is read: tables without compression. Formats: doc/table_format.md and doc/log_format.md of LevelDB.
  */
+
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { EMPTY_BYTES, latin1Text } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
 import { BackendCorruptError } from "./errors.ts";
+import { Cursor, FOOTER_BYTES, type Handle, KEY_END_BYTES, TABLE, TRAILER_BYTES, uint32, VALUE } from "./level-format.ts";
 
 /** One write to a key. */
 export interface LevelWrite {
@@ -18,16 +20,9 @@ export interface LevelWrite {
   readonly value: Uint8Array | undefined;
 }
 
-export const TABLE = /\.(ldb|sst)$/;
 const LOG = /^\d+\.log$/;
-const FOOTER_BYTES = 48;
-/** Compression and checksum behind each block. */
-const TRAILER_BYTES = 5;
 const LOG_BLOCK_BYTES = 32_768;
 const LOG_HEADER_BYTES = 7;
-const VALUE = 1;
-/** Behind a key of a table: the kind of the write and its number. */
-const KEY_END_BYTES = 8;
 
 /** Reads all tables of a store, if there is one. @throws BackendCorruptError with the first thing that is wrong; the system's error */
 export async function checkTables(directory: string): Promise<void> {
@@ -162,40 +157,6 @@ function* blocksIn(table: Uint8Array): Generator<Uint8Array> {
   }
 }
 
-interface Handle {
-  readonly offset: number;
-  readonly length: number;
-}
-
-class Cursor {
-  readonly bytes: Uint8Array;
-  at: number;
-
-  constructor(bytes: Uint8Array, at = 0) {
-    this.bytes = bytes;
-    this.at = at;
-  }
-
-  number(): number {
-    let value = 0;
-    for (let factor = 1; ; factor *= 128) {
-      const byte = this.bytes[this.at] ?? 0;
-      this.at += 1;
-      value += (byte & 0x7f) * factor;
-      if (byte < 0x80) return value;
-    }
-  }
-
-  take(length: number): Uint8Array {
-    this.at += length;
-    return this.bytes.subarray(this.at - length, this.at);
-  }
-
-  handle(): Handle {
-    return { offset: this.number(), length: this.number() };
-  }
-}
-
 /**
  * Keys and values of a block. A key is told by what it shares with the one before it, but for a few whose places stand at the end: from each of them on damage before it
  * does not matter.
@@ -244,12 +205,6 @@ function writesOf(batch: Uint8Array): LevelWrite[] {
 /** Seven bytes, the lowest first. */
 function sequenceIn(bytes: Uint8Array, at: number): number {
   return uint32(bytes, at) + 2 ** 32 * ((bytes[at + 4] as number) | ((bytes[at + 5] as number) << 8) | ((bytes[at + 6] as number) << 16));
-}
-
-function uint32(bytes: Uint8Array, at: number): number {
-  return (
-    ((bytes[at] as number) | ((bytes[at + 1] as number) << 8) | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24)) >>> 0
-  );
 }
 
 function maskedSum(bytes: Uint8Array, from: number, to: number): number {

@@ -17,14 +17,17 @@ import { dirname, join } from "node:path";
 import type { Level } from "level";
 import { assert } from "../base/assert.ts";
 import { concatBytes, EMPTY_BYTES } from "../base/bytes.ts";
+import { systemClock } from "../base/clock-system.ts";
 import { nextTurn } from "../base/next-turn-system.ts";
 import type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, BackendRow } from "./backend.ts";
 import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError, DataDirectoryLockedError } from "./errors.ts";
 import type { FileLocks } from "./file-lock.ts";
+import { readSlice } from "./level-slice.ts";
 import { isWrittenOnce } from "./row-spaces.ts";
 import { splitRows } from "./split-rows.ts";
 import { takeStoreLock } from "./store-lock.ts";
 import { roomIn, tableBytesFor } from "./table-size.ts";
+import { TableReader } from "./tables/table-reader.ts";
 import { Views } from "./views.ts";
 
 /** "buffer" would make a Buffer of each key and value first, and gives the same back. */
@@ -32,8 +35,6 @@ const ENCODINGS = { keyEncoding: "view", valueEncoding: "view" } as const;
 const OPTIONS = { ...ENCODINGS, compression: false } as const;
 /** Keys per job of the thread pool, so that neither it nor the conversion on this thread takes long. */
 const GET_SLICE = 1000;
-const ITERATE_SLICE_BYTES = 512 << 10;
-const ITERATE_SLICE_ROWS = 4000;
 const DEFRAGMENT_SLICE_BYTES = 64 << 20;
 /** Rows of a batch that are handed over in one turn of the event loop: about 2 ms. */
 const WRITE_SLICE_ROWS = 2000;
@@ -78,6 +79,7 @@ export class LevelBackend implements Backend {
   readonly #db: LevelStore;
   readonly #directory: string;
   readonly #views = new Views();
+  readonly #tables: TableReader;
   #failure: BackendFailedError | undefined;
   #writing = false;
   /** Empty, between two writes. */
@@ -92,6 +94,7 @@ export class LevelBackend implements Backend {
     this.#db = db;
     this.#directory = directory;
     this.#unlock = unlock;
+    this.#tables = new TableReader(directory, systemClock().monotonicMs);
   }
 
   /** Throws DataDirectoryLockedError, BackendCorruptError, BackendFailedError with LevelDB's error, or the platform's when the directory cannot be made. */
@@ -166,27 +169,14 @@ export class LevelBackend implements Backend {
     return values;
   }
 
-  iterate(range: BackendRange): BackendIterator {
+  async findPuts(mains: readonly number[], subs: readonly number[]): Promise<(Uint8Array | undefined)[]> {
     this.#assertUsable();
-    return new LevelBackendIterator(range, (part, limit) => this.#read(() => this.#slice(part, limit)));
+    return this.#tables.find(mains, subs);
   }
 
-  /** Up to 512 KiB of rows in one job of the thread pool; empty at the end. */
-  async #slice({ gte, lt, reverse = false, keysOnly = false }: BackendRange, limit: number): Promise<BackendRow[]> {
-    const iterator = this.#db.iterator({
-      gte,
-      ...(lt === undefined ? {} : { lt }),
-      reverse,
-      values: !keysOnly,
-      highWaterMarkBytes: ITERATE_SLICE_BYTES,
-    });
-    try {
-      const rows = (await iterator.nextv(Math.min(limit, ITERATE_SLICE_ROWS))) as [Uint8Array, Uint8Array | undefined][];
-      for (const row of rows) row[1] ??= EMPTY_BYTES;
-      return rows as [Uint8Array, Uint8Array][];
-    } finally {
-      await iterator.close();
-    }
+  iterate(range: BackendRange): BackendIterator {
+    this.#assertUsable();
+    return new LevelBackendIterator(range, (part, limit) => this.#read(() => readSlice(this.#db, part, limit)));
   }
 
   async write(batch: BackendBatch): Promise<void> {
@@ -291,7 +281,10 @@ export class LevelBackend implements Backend {
   }
 
   close(): Promise<void> {
-    this.#closing ??= this.#db.close().finally(this.#unlock);
+    this.#closing ??= this.#tables
+      .close()
+      .then(() => this.#db.close())
+      .finally(this.#unlock);
     return this.#closing;
   }
 

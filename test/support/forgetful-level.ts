@@ -53,7 +53,10 @@ export class ForgetfulLevel {
     const snapshot = this.#open();
     const from = keyStringOf(gte);
     const to = lt === undefined ? undefined : keyStringOf(lt);
+    let last: string | undefined;
     return {
+      seek: (): void => undefined,
+      _nextv: (): Promise<void> => this.#turns(),
       nextv: async (limit: number): Promise<[Uint8Array, Uint8Array | undefined][]> => {
         await this.#turns();
         const keys = [...this.#rows.keys()].filter(
@@ -61,7 +64,9 @@ export class ForgetfulLevel {
         );
         keys.sort();
         if (reverse) keys.reverse();
-        return keys.slice(0, limit).map((key) => [bytesOfKey(key), values ? this.#rows.get(key)?.[0]?.value : undefined]);
+        const next = keys.filter((key) => last === undefined || (reverse ? key < last : key > last)).slice(0, limit);
+        last = next.at(-1) ?? last;
+        return next.map((key) => [bytesOfKey(key), values ? this.#rows.get(key)?.[0]?.value : undefined]);
       },
       close: async (): Promise<void> => {
         this.#snapshots.delete(snapshot);

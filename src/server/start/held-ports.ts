@@ -107,6 +107,7 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
     get: (key) => backend.get(key),
     getSync: (key) => backend.getSync(key),
     getMany: (keys) => backend.getMany(keys),
+    ...(backend.findPuts === undefined ? {} : { findPuts: backend.findPuts.bind(backend) }),
     iterate: (range) => backend.iterate(range),
     write: async (batch) => {
       lock.confirmLately();
