@@ -44,7 +44,7 @@ import { type ResolvedTls, resolveTls } from "./config-tls.ts";
 import type { Discovery } from "./discovery/index.ts";
 import { type FeatureGates, resolveFeatureGates } from "./feature-gates.ts";
 import { ValueError } from "./go-values.ts";
-import { rangeCacheBytesFor } from "./memory-limit.ts";
+import { rangeCacheBytesFor, valueCacheBytesFor } from "./memory-limit.ts";
 import {
   DEFAULT_NAME,
   keyOf,
@@ -322,7 +322,9 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         authTokenTtlMs: (values["auth-token-ttl"] === 0 ? AUTH_TOKEN_TTL_SECONDS_DEFAULT : values["auth-token-ttl"]) * 1000,
         clientCertAuth: values["client-cert-auth"],
         walInlineSyncMs,
-        valueCacheBytes: values["value-cache-bytes"],
+        valueCacheBytes: isGiven("value-cache-bytes")
+          ? values["value-cache-bytes"]
+          : valueCacheBytesFor(memoryBytes(), values["value-cache-bytes"]),
         rangeCacheBytes: values["range-cache-bytes"] === 0 ? rangeCacheBytesFor(memoryBytes()) : values["range-cache-bytes"],
         unsafeNoFsync: values["unsafe-no-fsync"],
       },

@@ -1,8 +1,11 @@
-/** What a member takes of the memory that it may use. */
+/** What a member's caches take of the memory that it may use. What they have no room for is read from the files, of which the system keeps what it can. */
+const MIB = 1024 ** 2;
 const SHARE = 16;
-const RANGE_CACHE_BYTES_MIN = 16 * 1024 ** 2;
-const RANGE_CACHE_BYTES_MAX = 1024 ** 3;
 
 export function rangeCacheBytesFor(memory: number): number {
-  return Math.min(RANGE_CACHE_BYTES_MAX, Math.max(RANGE_CACHE_BYTES_MIN, Math.floor(memory / SHARE)));
+  return Math.min(256 * MIB, Math.max(16 * MIB, Math.floor(memory / SHARE)));
+}
+
+export function valueCacheBytesFor(memory: number, bytesMax: number): number {
+  return Math.min(bytesMax, Math.floor(memory / SHARE));
 }

@@ -725,7 +725,7 @@ export const SETTINGS = {
     type: "uint",
     default: 67_108_864,
     section: "Holdfast's own",
-    help: "Bytes of recently used values kept in memory.",
+    help: "Bytes of recently used values kept in memory. Unless it is given, at most a sixteenth of the memory that the machine or the container has.",
   },
 
   console: {
@@ -741,7 +741,7 @@ export const SETTINGS = {
     type: "uint",
     default: 0,
     section: "Holdfast's own",
-    help: "Bytes of pairs kept ready for large ranges, besides. 0 means a sixteenth of the memory that the machine or the container has, from 16 MiB to 1 GiB.",
+    help: "Bytes of pairs kept ready for large ranges, besides. 0 means a sixteenth of the memory that the machine or the container has, from 16 to 256 MiB.",
   },
 
   "wal-inline-sync-duration": {

@@ -15,6 +15,11 @@ import type { WireCache } from "./wire-cache.ts";
 /** Rows per `getMany`: enough to keep the backend busy, few enough that decoding them takes about a millisecond. */
 export const LOAD_CHUNK_ROWS = 512;
 
+/** Fewer are not worth opening a table for. */
+const FOUND_ROWS_MIN = 16;
+
+type RowSource = NonNullable<Backend["findPuts"]>;
+
 /** Rows that a prefetch holds, by main and sub revision. */
 export type PinnedRows = Map<number, Map<number, StoredPair>>;
 
@@ -31,9 +36,13 @@ export class Rows {
   /** For pairs out of the range cache. */
   readonly #arena = new ByteArena();
   readonly #keys = new ByteArena();
+  readonly #getMany: RowSource = (mains, subs) =>
+    this.backend.getMany(mains.map((main, i) => rowKeyIn(this.#keys, main, subs[i] as number)));
+  readonly #findPuts: RowSource | undefined;
 
   constructor(options: { backend: Backend; cache: ValueCache; recent: RecentChanges; wire: WireCache }) {
     this.backend = options.backend;
+    this.#findPuts = options.backend.findPuts?.bind(options.backend);
     this.cache = options.cache;
     this.recent = options.recent;
     this.wire = options.wire;
@@ -93,38 +102,48 @@ export class Rows {
     keep: boolean,
     places?: readonly number[],
   ): Promise<(StoredPair | undefined)[]> {
-    const result = new Array<StoredPair | undefined>(mains.length).fill(undefined);
-    const absent: number[] = [];
-    const keys: Uint8Array[] = [];
-    for (let i = 0; i < mains.length; i += 1) {
-      const main = mains[i] as number;
-      const sub = subs[i] as number;
-      const known = this.peek(main, sub, places?.[i]);
-      if (known !== undefined) {
-        result[i] = known;
-      } else {
-        absent.push(i);
-        keys.push(rowKeyIn(this.#keys, main, sub));
-      }
-    }
-    if (keys.length === 0) return result;
-    const read = await this.backend.getMany(keys);
-    for (let n = 0; n < absent.length; n += 1) {
-      const i = absent[n] as number;
-      const row = read[n];
-      if (row === undefined) continue;
-      const pair = this.#decode(row, mains[i] as number, subs[i] as number);
-      if (keep) this.cache.add(mains[i] as number, subs[i] as number, pair);
-      result[i] = pair;
-    }
-    return result;
+    const pairs = this.#peekMany(mains, subs, places);
+    await this.#fill(pairs, mains, subs, keep, this.#getMany);
+    return pairs;
   }
 
   /** As `tryLoadMany`, for rows that the index knows. @throws RowCorruptError */
   async loadMany(mains: readonly number[], subs: readonly number[], keep: boolean, places?: readonly number[]): Promise<StoredPair[]> {
-    const rows = await this.tryLoadMany(mains, subs, keep, places);
-    for (let i = 0; i < rows.length; i += 1) if (rows[i] === undefined) missing(mains[i] as number, subs[i] as number);
-    return rows as StoredPair[];
+    const pairs = this.#peekMany(mains, subs, places);
+    if (this.#findPuts !== undefined && pairs.length >= FOUND_ROWS_MIN) await this.#fill(pairs, mains, subs, keep, this.#findPuts);
+    await this.#fill(pairs, mains, subs, keep, this.#getMany);
+    const lost = pairs.indexOf(undefined);
+    if (lost >= 0) missing(mains[lost] as number, subs[lost] as number);
+    return pairs as StoredPair[];
+  }
+
+  #peekMany(mains: readonly number[], subs: readonly number[], places: readonly number[] | undefined): (StoredPair | undefined)[] {
+    return mains.map((main, i) => this.peek(main, subs[i] as number, places?.[i]));
+  }
+
+  /** Asks for those that are not among `pairs` yet. */
+  async #fill(
+    pairs: (StoredPair | undefined)[],
+    mains: readonly number[],
+    subs: readonly number[],
+    keep: boolean,
+    read: RowSource,
+  ): Promise<void> {
+    const absent: number[] = [];
+    for (let i = 0; i < pairs.length; i += 1) if (pairs[i] === undefined) absent.push(i);
+    if (absent.length === 0) return;
+    const rows = await read(
+      absent.map((i) => mains[i] as number),
+      absent.map((i) => subs[i] as number),
+    );
+    for (let n = 0; n < absent.length; n += 1) {
+      const i = absent[n] as number;
+      const row = rows[n];
+      if (row === undefined) continue;
+      const pair = this.#decode(row, mains[i] as number, subs[i] as number);
+      if (keep) this.cache.add(mains[i] as number, subs[i] as number, pair);
+      pairs[i] = pair;
+    }
   }
 
   pin(rows: PinnedRows): void {

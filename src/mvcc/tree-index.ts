@@ -39,6 +39,7 @@ import {
   endAt,
   firstKey,
   fitTogether,
+  hasPrefix,
   headArrived,
   headOf,
   INNER_CHILDREN_JOINED,
@@ -681,7 +682,7 @@ export class TreeIndex {
     let leaf = this.#descend(key);
     let slot = searchLeaf(leaf, key);
     if (!isFound(leaf, key)) {
-      if (!key.startsWith(leaf.prefix)) slot = key < leaf.prefix ? 0 : leaf.size;
+      if (!hasPrefix(key, leaf.prefix)) slot = key < leaf.prefix ? 0 : leaf.size;
       while (leaf.size === LEAF_KEYS_MAX || (leaf.size > 1 && leaf.text.length + key.length > LEAF_TEXT_MAX)) {
         this.#splitLeaf(leaf, slot);
         leaf = this.#descend(key);

@@ -29,8 +29,16 @@ const RUN_BYTES_LOW = 1024;
 const FEW_RUNS = 8;
 /** One read replaces at most this part of a full cache. */
 const READ_SHARE = 4;
+/** A full cache takes one in so many of the stretches that have this length. */
+const ADMITTED_SHARE = 8;
+const LONG_STRETCH_PAIRS = 64;
 /** Slabs that take their turn at once, at most: the last of them is emptied. To look through one takes a few ms. */
 const TRIES_MAX = 4;
+
+/** Which pair of its slab. The rest of a division would be that of doubles, which is slow; the lowest bits are right for every safe integer. */
+function pairAt(place: number): number {
+  return place & (SLAB_PLACES - 1);
+}
 
 /** What this needs of the index: where the places are kept. */
 export interface PlaceKeeper {
@@ -51,6 +59,7 @@ export class WireCache {
   copied = 0;
   /** Slabs that were left to answers which are still on their way. */
   #left = 0;
+  #longStretches = 0;
   /** Scratch of `read`: first place and number of the pairs that lie together. */
   readonly #runs = new Float64Array(2 * PLACES_MAX);
 
@@ -81,6 +90,16 @@ export class WireCache {
     return this.hasRoom || bytes < (this.#slabs.length * this.#slabBytes) / READ_SHARE;
   }
 
+  /**
+   * Whether so many pairs that a read has missed are worth their room. To make room costs as much as to read them: so of long stretches only some get in, and
+   * one that is read again and again is soon among those.
+   */
+  admits(pairs: number): boolean {
+    if (this.hasRoom || pairs < LONG_STRETCH_PAIRS) return true;
+    this.#longStretches += 1;
+    return this.#longStretches % ADMITTED_SHARE === 0;
+  }
+
   /** Whether a pair of that length is kept when it is put. */
   keeps(pairBytes: number): boolean {
     return frameBytes(pairBytes) * PAIRS_PER_SLAB_MIN <= this.#slabBytes;
@@ -100,7 +119,7 @@ export class WireCache {
   replace(place: number, pair: Uint8Array, main: number): number {
     if (place < this.#floor) return this.add(pair, main);
     const slab = this.#slabAt(place);
-    const at = place % SLAB_PLACES;
+    const at = pairAt(place);
     const from = slab.starts[at] as number;
     if (slab.answers > 0 || (slab.starts[at + 1] as number) - from !== frameBytes(pair.length)) return this.add(pair, main);
     writeFrame(slab.bytes, from, pair);
@@ -115,7 +134,7 @@ export class WireCache {
   copyOne(place: number, main: number, arena: ByteArena): boolean {
     if (place < this.#floor) return false;
     const slab = this.#slabAt(place);
-    const at = place % SLAB_PLACES;
+    const at = pairAt(place);
     if (slab.mains[at] !== main) return false;
     const from = messageFrom(slab.bytes, slab.starts[at] as number);
     const to = slab.starts[at + 1] as number;
@@ -143,7 +162,7 @@ export class WireCache {
       }
       const slab = this.#slabAt(place);
       slab.isRead = true;
-      const from = place % SLAB_PLACES;
+      const from = pairAt(place);
       let at = from;
       do {
         assert(slab.mains[at] === mains[i], "what a place holds is the change that the index means");
@@ -161,7 +180,7 @@ export class WireCache {
     for (let run = 0; run < used; run += 2) {
       const place = runs[run] as number;
       const slab = this.#slabAt(place);
-      pieces[run / 2] = slab.view(slab.starts[place % SLAB_PLACES] as number, slab.starts[runs[run + 1] as number] as number);
+      pieces[run / 2] = slab.view(slab.starts[pairAt(place)] as number, slab.starts[runs[run + 1] as number] as number);
       if (isCopied || held[held.length - 1] === slab) continue;
       slab.answers += 1;
       held.push(slab);
@@ -193,7 +212,7 @@ export class WireCache {
     const sizes = this.#runs;
     for (let i = 0; i < length; i += 1) {
       const { starts } = this.#slabAt(places[i] as number);
-      const at = (places[i] as number) % SLAB_PLACES;
+      const at = pairAt(places[i] as number);
       sizes[i] = (starts[at + 1] as number) - (starts[at] as number);
     }
     const slab = this.#slabFor(bytes.length, length);

@@ -136,6 +136,7 @@ export class WireRange {
   /** Puts what was found elsewhere into the cache, as far as it is still the newest. */
   #keep(keys: readonly KeyString[], subs: readonly number[], pairs: readonly StoredPair[]): void {
     const { wire } = this.#rows;
+    if (!wire.admits(pairs.length)) return;
     for (let i = 0; i < pairs.length && wire.takes(this.#loaded); i += 1) {
       const pair = pairs[i] as StoredPair;
       this.#loaded += pair.wireLength;

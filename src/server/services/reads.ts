@@ -40,7 +40,7 @@ export class Reads {
 
   /** A lone voter that leads is its own quorum, and has applied everything it ever acknowledged. */
   get leadsAlone(): boolean {
-    return this.#options.driver.isLeader && this.#loneVoter && this.#options.state().lessor.primary;
+    return this.#options.driver.isLeader && this.#isLoneVoter() && this.#options.state().lessor.primary;
   }
 
   /** Resolves when the applied index has reached the commit index of now; rejects after a second. */
@@ -87,7 +87,7 @@ export class Reads {
     }
   }
 
-  get #loneVoter(): boolean {
+  #isLoneVoter(): boolean {
     const { voters, votersOutgoing } = this.#options.state().confState;
     return voters.length === 1 && votersOutgoing.length === 0 && voters[0] === this.#options.memberId;
   }

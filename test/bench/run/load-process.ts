@@ -14,6 +14,8 @@ export interface FillJob {
   readonly credentials?: Credentials | undefined;
   readonly from: number;
   readonly upTo: number;
+  /** From one key to the next that is written; it has no factor in common with their number. Default 1. */
+  readonly stride?: number;
   readonly valueBytes: number;
 }
 
@@ -48,7 +50,7 @@ const NOTHING: LoadResult = { operations: 0, failures: 0, elapsedMs: 0, p50Ms: 0
 
 async function fill(job: FillJob): Promise<LoadResult> {
   const { json: protocol } = PROTOCOLS;
-  const calls = loadCalls(job.from, job.upTo, job.valueBytes);
+  const calls = loadCalls(job.from, job.upTo, job.valueBytes, job.stride);
   const worker = async (at: number): Promise<void> => {
     const url = new URL(job.urls[at % job.urls.length] ?? "");
     const connection = await protocol.open(url.hostname, Number(url.port), url.host, "txn", job.credentials);

@@ -1,7 +1,9 @@
 /** `npm run bench`: see options.ts for what can be chosen. Ends by itself. */
+
 import { etcdBenchmark } from "./etcd-benchmark.ts";
 import { kubernetes } from "./kubernetes.ts";
 import { type BenchOptions, readOptions, type Suite, USAGE, UsageError } from "./options.ts";
+import { scaleRanges } from "./ranges.ts";
 import { Report } from "./report.ts";
 import { eventLoop, scaleKeys, scaleLeases, scaleWatch } from "./scale.ts";
 import { clientThreads } from "./threads.ts";
@@ -16,6 +18,7 @@ const RUNNERS: Record<Suite, (options: BenchOptions, report: Report) => Promise<
   "etcd-benchmark": etcdBenchmark,
   kubernetes,
   "scale-keys": scaleKeys,
+  "scale-ranges": scaleRanges,
   "scale-watch": scaleWatch,
   "scale-leases": scaleLeases,
   "scale-loop": (options, report) => eventLoop(Math.round(1_000_000 * options.scale), options, report),

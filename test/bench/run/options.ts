@@ -12,6 +12,7 @@ export const SUITES = [
   "etcd-benchmark",
   "kubernetes",
   "scale-keys",
+  "scale-ranges",
   "scale-watch",
   "scale-leases",
   "scale-loop",

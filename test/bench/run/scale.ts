@@ -2,11 +2,8 @@
 
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { KvService, PutRequest, RangeRequest } from "../../../src/api/index.ts";
-import { grpc } from "../../../src/client/grpc/index.ts";
 import { postJson, type ServerKind } from "../../support/server-process.ts";
 import { LOOP_WORK } from "./embedded-process.ts";
-import { keyOf } from "./operations.ts";
 import type { BenchOptions } from "./options.ts";
 import type { Report } from "./report.ts";
 import { median } from "./samples.ts";
@@ -15,11 +12,9 @@ import { Embedded, Loader, Target } from "./targets.ts";
 
 const SCALE_PROCESS = fileURLToPath(new URL("scale-process.ts", import.meta.url));
 const MILLION = 1_000_000;
-const PAGE_KEYS = 1000;
-const PAGES = 300;
 const EVERYTHING = { key: "AA==", range_end: "AA==" };
 /** More than any suite stores. */
-const QUOTA = ["--quota-backend-bytes", "8000000000"];
+export const QUOTA = ["--quota-backend-bytes", "8000000000"];
 
 class ScaleClient {
   readonly #child: ChildProcess = fork(SCALE_PROCESS, [], { execArgv: ["--import", "tsx"] });
@@ -64,9 +59,6 @@ interface KeyFigures {
   readonly putMs: number;
   readonly residentMb: number;
   readonly countMs: number;
-  readonly warmPageMs: number;
-  readonly writtenPageMs: number;
-  readonly coldPageMs: number;
   readonly restartMs: number;
   readonly residentAfterMb: number;
 }
@@ -81,9 +73,6 @@ export async function scaleKeys(options: BenchOptions, report: Report): Promise<
   all("put p50 ms with all keys", (one) => one.putMs);
   all("  all / 1,000", (one) => one.putMs / one.smallPutMs);
   all("count-only range over all, ms", (one) => one.countMs);
-  all("range of 1,000, CPU ms", (one) => one.warmPageMs);
-  all("  after a write to each range", (one) => one.writtenPageMs);
-  all("  right after the restart", (one) => one.coldPageMs);
   all("restart to serving, ms", (one) => one.restartMs);
   all("resident MB", (one) => one.residentMb);
   all("resident MB after the restart", (one) => one.residentAfterMb);
@@ -119,18 +108,12 @@ async function measureKeys(kind: ServerKind, n: number, keys: number, options: B
     const putMs = await put(keys);
     const residentMb = target.residentBytes() / 1e6;
     const countMs = await timed(9, () => count(target, keys));
-    const warmPageMs = await pageCostMs(target, keys);
-    const writtenPageMs = await pageCostMs(target, keys, { writes: true });
     await target.stopAll();
     const restarting = performance.now();
     await target.startAll();
     const restartMs = performance.now() - restarting;
     await count(target, keys);
-    const coldPageMs = await pageCostMs(target, keys);
     return {
-      warmPageMs,
-      writtenPageMs,
-      coldPageMs,
       loadPerSecond,
       smallPutMs,
       putMs,
@@ -142,25 +125,6 @@ async function measureKeys(kind: ServerKind, n: number, keys: number, options: B
   } finally {
     loader.close();
     await target.close();
-  }
-}
-
-/** Processor time of the server for a range of neighbours, at places all over the store. */
-async function pageCostMs(target: Target, keys: number, { writes = false } = {}): Promise<number> {
-  const channel = grpc().connect(target.first.spec.clientUrl);
-  const pages = Math.floor(keys / PAGE_KEYS);
-  const before = target.processorMs();
-  try {
-    for (let n = 0; n < PAGES; n += 1) {
-      const first = ((n * 7919) % pages) * PAGE_KEYS;
-      const key = keyOf(first);
-      if (writes) await channel.unary(KvService.put, PutRequest.create({ key: keyOf(first + n), value: key }), {});
-      const { kvs } = await channel.unary(KvService.range, RangeRequest.create({ key, rangeEnd: keyOf(first + PAGE_KEYS) }), {});
-      if (kvs.length !== PAGE_KEYS) throw new Error(`a range has ${kvs.length} keys`);
-    }
-    return (target.processorMs() - before) / PAGES;
-  } finally {
-    channel.close();
   }
 }
 
