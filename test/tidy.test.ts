@@ -189,7 +189,7 @@ const FACE =
 const PACKAGES: Readonly<Record<string, RegExp>> = {
   bcryptjs: /^src\/auth\//,
   jose: /^src\/auth\//,
-  level: /^src\/backend\/level\.ts$/,
+  level: /^src\/backend\/level(-slice)?\.ts$/,
   ws: /^src\/(serving\/http|client)\//,
   "prom-client": /^src\/metrics\//,
   pino: /^src\/cli\//,

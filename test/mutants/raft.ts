@@ -147,9 +147,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       { file: LOG, from: "return Math.min(this.committed, this.unstable.durable);", to: "return this.committed;" },
       {
         file: RAFT,
-        from: "this.#uncommittedBytes += data.length;\n    this.#appendsDue = true;",
+        from: "this.#uncommittedBytes += data.length;",
         to: `this.#uncommittedBytes += data.length;
-    this.#appendsDue = true;
     if (this.tracker.progress(this.id)?.acknowledged(this.log.last)) this.#maybeCommit();`,
       },
       { file: RAFT, from: "if (own?.acknowledged(this.log.durable) &&", to: "if (own?.acknowledged(this.log.last) &&" },

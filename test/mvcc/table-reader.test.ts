@@ -2,12 +2,12 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { latin1Text } from "../../base/bytes.ts";
-import { seededRandom } from "../../base/random.ts";
-import { rowKey, tombstoneKey } from "../../mvcc/revision.ts";
-import { createBatch, LevelBackend, linkKey, RowSpace } from "../index.ts";
-import { TABLE } from "../level-format.ts";
-import { TableReader } from "./table-reader.ts";
+import { createBatch, LevelBackend, linkKey, RowSpace } from "../../src/backend/index.ts";
+import { TABLE } from "../../src/backend/level-format.ts";
+import { TableReader } from "../../src/backend/tables/table-reader.ts";
+import { latin1Text } from "../../src/base/bytes.ts";
+import { seededRandom } from "../../src/base/random.ts";
+import { rowKey, tombstoneKey } from "../../src/mvcc/revision.ts";
 
 interface Change {
   readonly main: number;
