@@ -2,14 +2,16 @@
  * The index of a store as blocks of bytes, so that opening it need not read every row: in the order of the keys, each block with what a leaf of the tree holds, in the
  * form in which it holds it. Layout: docs/FORMATS.md, "Saved index". Whoever keeps the blocks vouches that they come back whole and in order.
  */
+
 import { allocateBytes, type KeyString, keyStringIn, latin1Bytes } from "../base/bytes.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
 import type { Slicer } from "../base/slicer.ts";
+import { undoubled } from "../base/undoubled.ts";
 import { findChange, type KeyHistory, QUAD } from "./key-index.ts";
 import type { Rows } from "./rows.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 import type { TreeIndex } from "./tree-index.ts";
-import { keyAt, LEAF_KEYS_MAX, type Leaf, MAIN, undoubled, VERSION } from "./tree-node.ts";
+import { keyAt, LEAF_KEYS_MAX, type Leaf, MAIN, VERSION } from "./tree-node.ts";
 import { walkLeaves } from "./tree-walks.ts";
 
 /** About a millisecond of work, which requests wait for: so many keys, or so many of their earlier changes. */

@@ -27,6 +27,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { KeyString } from "../base/bytes.ts";
+import { undoubled } from "../base/undoubled.ts";
 import { findChange, type KeyHistory, pruneHistory, QUAD, staysAtCompaction } from "./key-index.ts";
 import type { PlaceList } from "./place-list.ts";
 import type { PositionList } from "./position-list.ts";
@@ -66,7 +67,6 @@ import {
   searchLeaf,
   setHeads,
   sum,
-  undoubled,
   VERSION,
 } from "./tree-node.ts";
 

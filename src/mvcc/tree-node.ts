@@ -9,6 +9,7 @@
  * and a lookup among a million keys would need twenty.
  */
 import { bytesOfKey, type KeyString, keyStringIn } from "../base/bytes.ts";
+import { undoubled } from "../base/undoubled.ts";
 import { type KeyHistory, QUAD } from "./key-index.ts";
 
 export const LEAF_KEYS_MAX = 128;
@@ -319,7 +320,7 @@ export function liveIn(leaf: Leaf, from: number, to: number): number {
 export function sum(inner: Inner): void {
   let live = 0;
   for (let i = 0; i < inner.children.length; i += 1) live += inner.columns[LIVE + i] as number;
-  inner.live = live;
+  inner.live = undoubled(live);
 }
 
 /** `right` was split off `left`, the child at `slot`. The total does not change. */
@@ -367,10 +368,4 @@ export function moveSlots(source: Leaf, from: number, target: Leaf): void {
   source.live -= live;
   setHeads(target, target.size);
   setHeads(source, from);
-}
-
-/** A number from a Float64Array is a double, however small, and makes one of every field that it is put into: an allocation for each. */
-export function undoubled(value: number): number {
-  const small = value | 0;
-  return small === value ? small : value;
 }

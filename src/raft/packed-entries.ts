@@ -1,4 +1,5 @@
 import type { LogIndex, Term } from "../base/ids.ts";
+import { undoubled } from "../base/undoubled.ts";
 import type { Entry } from "./entry.ts";
 
 /** Entries in one pack. */
@@ -54,7 +55,7 @@ export class PackedEntries {
   }
 
   term(at: number): Term {
-    return this.#packOf(at).terms[at % PACK_ENTRIES] as Term;
+    return undoubled(this.#packOf(at).terms[at % PACK_ENTRIES] as Term);
   }
 
   dataBytes(at: number): number {
@@ -68,7 +69,7 @@ export class PackedEntries {
     const { bytes, ends, terms, changes, large } = this.#packOf(at);
     const i = at % PACK_ENTRIES;
     return {
-      term: terms[i] as Term,
+      term: undoubled(terms[i] as Term),
       index,
       type: changes[i] === 1 ? "conf-change" : "normal",
       data: large.get(i) ?? bytes.slice(i === 0 ? 0 : ends[i - 1], ends[i]),

@@ -182,7 +182,7 @@ export class WatchStream implements WatchStreamFace {
     }
     this.#openFrom = Math.max(this.#openFrom, this.#before + this.#head);
     this.#bytes -= bytes;
-    this.#host.countPending(-events);
+    if (events > 0) this.#host.countPending(-events);
     if (this.#head === this.#queue.length) this.#emptyQueue();
     else if (this.#head >= 1024 && this.#head * 2 >= this.#queue.length) {
       this.#queue = this.#queue.slice(this.#head);
@@ -220,7 +220,7 @@ export class WatchStream implements WatchStreamFace {
     this.unsynced = 0;
     let events = 0;
     for (let at = this.#head; at < this.#queue.length; at += 1) events += (this.#queue[at] as WatchResponse).events.length;
-    this.#host.countPending(-events);
+    if (events > 0) this.#host.countPending(-events);
     this.#emptyQueue();
     this.#bytes = 0;
     this.#controlUnread = 0;

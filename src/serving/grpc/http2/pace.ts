@@ -40,7 +40,9 @@ export class Pace {
 
   /** So many frames of data went out meanwhile. */
   elapsed(nowMs: number, dataFrames: number): void {
-    this.#credit = Math.min(CREDIT_MAX, this.#credit + (nowMs - this.#sinceMs) * CREDIT_PER_MS + dataFrames * CREDIT_PER_DATA);
+    const earned = (nowMs - this.#sinceMs) * CREDIT_PER_MS + dataFrames * CREDIT_PER_DATA;
+    // Whole, so that the code which reads frames is not compiled anew when it first is less than full.
+    this.#credit = Math.min(CREDIT_MAX, Math.round(this.#credit + earned));
     this.#sinceMs = nowMs;
   }
 }
