@@ -49,8 +49,13 @@ export function checkDeleteRange(request: DeleteRangeRequest): void {
  */
 export function checkTxn(request: TxnRequest, opsMax: number, amongEtcd = false): void {
   checkShape(request, opsMax, 1);
-  collectWrites(request.success, amongEtcd);
-  collectWrites(request.failure, amongEtcd);
+  if (mayCollide(request.success)) collectWrites(request.success, amongEtcd);
+  if (mayCollide(request.failure)) collectWrites(request.failure, amongEtcd);
+}
+
+/** Most branches have one operation, or none. */
+function mayCollide(ops: readonly RequestOp[]): boolean {
+  return ops.length > 1 || ops[0]?.requestTxn !== undefined;
 }
 
 function checkShape(request: TxnRequest, opsMax: number, depth: number): void {

@@ -113,7 +113,7 @@ export function createKvService(core: KvCore): KvService {
     }
   }
 
-  function withHeader({ response, revision }: Applied<api.PutResponse>): api.PutResponse {
+  function withHeader<Response extends api.PutResponse | api.TxnResponse>({ response, revision }: Applied<Response>): Response {
     response.header = core.header(revision);
     return response;
   }
@@ -127,16 +127,23 @@ export function createKvService(core: KvCore): KvService {
     return response;
   }
 
-  async function txn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
-    core.admit(context);
-    checkQuota(txnCost(request));
-    core.state.store.checkTxn(request, config.maxTxnOps, core.byEtcdRules);
-    if (core.byEtcdRules && !isReadOnly(request)) requireSameEverywhere(request, core.state.clusterVersion);
-    if (!isReadOnly(request)) {
+  /** Not async, as `put`. */
+  function txn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
+    try {
+      core.admit(context);
+      checkQuota(txnCost(request));
+      core.state.store.checkTxn(request, config.maxTxnOps, core.byEtcdRules);
+      if (isReadOnly(request)) return timedReadTxn(request, context);
+      if (core.byEtcdRules) requireSameEverywhere(request, core.state.clusterVersion);
       // With an alarm a transaction may be refused that would only read.
       const key = core.state.alarms.any ? undefined : swappedKey(request);
-      return await (key === undefined ? replicateTxn(request, context) : swaps.run(key, request, context));
+      return key === undefined ? replicateTxn(request, context) : swaps.run(key, request, context);
+    } catch (error) {
+      return Promise.reject(error);
     }
+  }
+
+  async function timedReadTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     const started = core.clock.monotonicMs();
     try {
       const response = await readTxn(request, context);
@@ -148,11 +155,14 @@ export function createKvService(core: KvCore): KvService {
     }
   }
 
-  async function replicateTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
-    const { response, revision } = await core.propose<Applied<api.TxnResponse>>(raftRequest("txn", request), context);
-    if (context.isEncoded !== true) await inSlices(plainTxn(response), core.state.slicer());
-    response.header = core.header(revision);
-    return response;
+  function replicateTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
+    const applied = core.propose<Applied<api.TxnResponse>>(raftRequest("txn", request), context);
+    return applied.then(context.isEncoded === true ? withHeader : plainWithHeader);
+  }
+
+  async function plainWithHeader(applied: Applied<api.TxnResponse>): Promise<api.TxnResponse> {
+    await inSlices(plainTxn(applied.response), core.state.slicer());
+    return withHeader(applied);
   }
 
   const swaps = new Swaps({
