@@ -2,6 +2,7 @@ import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { allocateBytes } from "../../../base/bytes.ts";
 import { DirectWriter } from "../../../base/socket-system.ts";
+import { soon } from "../../../base/waiting.ts";
 import { FRAME_HEADER_BYTES } from "./frame.ts";
 import type { SlabPool } from "./slab-pool.ts";
 
@@ -85,10 +86,13 @@ export class Output {
   header(length: number, type: number, flags: number, streamId: number): number {
     if (!this.#scheduled) {
       this.#scheduled = true;
-      process.nextTick(flush, this);
+      soon(this.#flushSoon);
     }
     return this.#layOut(length, type, flags, streamId);
   }
+
+  /** Ticks come before promises, unless a promise asks for them: what the requests that were just read are answered with shall leave in the same write. */
+  readonly #flushSoon = (): void => process.nextTick(flush, this);
 
   #layOut(length: number, type: number, flags: number, streamId: number): number {
     const slab = this.#reserve(FRAME_HEADER_BYTES + length);
