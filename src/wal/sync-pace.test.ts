@@ -75,6 +75,17 @@ test("a long time of slow syncs is soon forgotten", async () => {
   expect(await append(30)).toBeGreaterThan(0);
 });
 
+test("where only some syncs are quick, the thread waits for no more than those have earned", async () => {
+  const { syncs, append } = await paced(1);
+  let waitedMs = 0;
+  for (let n = 0; n < 400; n += 1) {
+    syncs.ms = n % 2 === 0 ? 0.1 : 4;
+    waitedMs += syncs.ms * (await append(1));
+  }
+  expect(waitedMs).toBeGreaterThan(100);
+  expect(waitedMs).toBeLessThanOrEqual(400);
+});
+
 test("BW19: an inline sync that fails is not acknowledged, and not tried again", async () => {
   const { syncs, append } = await paced(1);
   await append(30);

@@ -35,7 +35,7 @@ import {
 import { type Recovered, readOwner, recover } from "./recovery.ts";
 import { NO_HARD_STATE, NO_SNAPSHOT } from "./replay.ts";
 import { type SegmentName, segmentBytesAt, segmentName, sortSegments, temporaryName } from "./segment.ts";
-import { SyncPace } from "./sync-pace.ts";
+import { SyncPace, type SyncPlace } from "./sync-pace.ts";
 import { TermRuns } from "./term-runs.ts";
 
 export interface WalMetadata {
@@ -546,25 +546,25 @@ export class Wal implements WalFace {
     const active = this.#active;
     const startMs = this.#clock?.monotonicMs() ?? 0;
     await active.file.sync();
-    this.#wasSynced(active, startMs);
+    this.#wasSynced(active, startMs, "pool");
   }
 
   #syncNow(): void {
     const startMs = this.#clock?.monotonicMs() ?? 0;
     this.#active.file.syncNow();
-    this.#wasSynced(this.#active, startMs);
+    this.#wasSynced(this.#active, startMs, "inline");
   }
 
-  #wasSynced(active: Active, startMs: number): void {
-    this.#tellSync(startMs);
+  #wasSynced(active: Active, startMs: number, where: SyncPlace): void {
+    this.#tellSync(startMs, where);
     active.dirty = false;
     this.#synced = { segment: active.segment.sequence, offset: active.offset };
   }
 
-  #tellSync(startMs: number): void {
+  #tellSync(startMs: number, where: SyncPlace): void {
     if (this.#clock === undefined) return;
     const tookMs = this.#clock.monotonicMs() - startMs;
-    this.#pace.took(tookMs);
+    this.#pace.took(tookMs, where);
     this.#onSyncMs?.(tookMs);
     if (tookMs > SLOW_SYNC_MS) this.#logger.warn({ tookMs, expectedMs: SLOW_SYNC_MS }, "slow fdatasync");
   }
@@ -604,7 +604,7 @@ export class Wal implements WalFace {
     next.file.writeNow(0, bytes);
     const startMs = this.#clock?.monotonicMs() ?? 0;
     await next.file.sync();
-    this.#tellSync(startMs);
+    this.#tellSync(startMs, "pool");
     await this.#disk.rename(`${this.#directory}/${next.name}`, `${this.#directory}/${segment.name}`);
     await this.#disk.syncDirectory(this.#directory);
     const oldSynced = this.#synced;
