@@ -1,22 +1,31 @@
 import type { ResponseHeader, WatchResponse } from "../api/index.ts";
+import type { Clock, Timer } from "../base/clock.ts";
 import type { EtcdError } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
-import type { WatchStreamFace } from "./hub.contract.ts";
+import { FanOutPace } from "./fan-out-pace.ts";
+import type { WatchStream } from "./stream.ts";
 
 const TAKE_BYTES = 1024 * 1024;
+
+type ReadStream = Pick<WatchStream, "take" | "nothingUnread">;
 
 /**
  * Whoever pulls responses out of a session. What is told while it waits is only taken when it runs: all that is applied in one go can then come in one response for
  * each watcher.
  */
 export class WatchReader {
-  readonly #stream: Pick<WatchStreamFace, "take">;
+  readonly #stream: ReadStream;
   readonly #header: (revision: Revision) => ResponseHeader;
+  readonly #clock: Clock | undefined;
+  readonly #pace = new FanOutPace();
+  /** Nothing is taken until it fires. */
+  #rest: Timer | undefined;
   #wake: (() => void) | undefined;
   #ended: EtcdError | "closed" | undefined;
 
-  /** `header` gives the one with which responses of that revision leave. */
-  constructor(stream: Pick<WatchStreamFace, "take">, header: (revision: Revision) => ResponseHeader) {
+  /** `header` gives the one with which responses of that revision leave. With a clock the stream is read at the pace of {@link FanOutPace}. */
+  constructor(stream: ReadStream, header: (revision: Revision) => ResponseHeader, clock?: Clock) {
+    this.#clock = clock;
     this.#stream = stream;
     this.#header = header;
   }
@@ -28,8 +37,10 @@ export class WatchReader {
   /** As `WatchSession.next`. */
   async next(bytesMax: number = TAKE_BYTES): Promise<readonly WatchResponse[] | undefined> {
     while (this.#ended === undefined) {
-      const ready = this.#take(bytesMax);
-      if (ready.length > 0) return ready;
+      if (this.#rest === undefined) {
+        const ready = this.#take(bytesMax);
+        if (ready.length > 0) return ready;
+      }
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -49,6 +60,7 @@ export class WatchReader {
   end(how: EtcdError | "closed"): boolean {
     if (this.#ended !== undefined) return false;
     this.#ended = how;
+    this.#rest?.cancel();
     this.wake();
     return true;
   }
@@ -61,6 +73,17 @@ export class WatchReader {
       if (header?.revision !== revision) header = this.#header(revision);
       response.header = header;
     }
+    if (responses.length > 1 && this.#clock !== undefined) this.#restIfDue(responses, this.#clock);
     return responses;
+  }
+
+  #restIfDue(taken: readonly WatchResponse[], clock: Clock): void {
+    const restMs = this.#pace.restAfter(taken, clock.monotonicMs());
+    // What waits already would only come later.
+    if (restMs === 0 || !this.#stream.nothingUnread) return;
+    this.#rest = clock.timer(restMs, () => {
+      this.#rest = undefined;
+      this.wake();
+    });
   }
 }

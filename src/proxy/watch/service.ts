@@ -69,6 +69,7 @@ export function createWatchProxy({ upstream, namespace, reads, onShared, streamB
     });
   };
   const parts = {
+    clock: upstream.clock,
     header: () => reads.header,
     ...{ joined, look, streamBytesMax: streamBytesMax ?? STREAM_BYTES_MAX, fragmentBytes: FRAGMENT_BYTES },
     watchersPerStreamMax: WATCHERS_PER_STREAM_MAX,

@@ -2,6 +2,7 @@
 import * as api from "../../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../../base/abort-listeners.ts";
 import { copyBytes, keyStringOf } from "../../base/bytes.ts";
+import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
 import { endOf } from "../../base/range-end.ts";
@@ -16,6 +17,7 @@ import type { SharedRange } from "./shared-range.ts";
 /** What the sessions of a proxy share. */
 export interface SessionParts {
   readonly joined: JoinedWatches;
+  readonly clock: Clock;
   /**
    * Asks the cluster in the caller's name whether they may read the range, and how far the store is.
    * @throws EtcdError
@@ -66,7 +68,7 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     this.token = context.token;
     this.#header = parts.header();
     this.#stream = new WatchStream(this.#host(), () => this.#reader.wake());
-    this.#reader = new WatchReader(this.#stream, (revision) => ({ ...this.#header, revision }));
+    this.#reader = new WatchReader(this.#stream, (revision) => ({ ...this.#header, revision }), parts.clock);
     addAbortListener(context.signal, this.#onAbort);
     if (context.signal?.aborted === true) this.fail(api.abortError(context.signal));
   }

@@ -58,7 +58,8 @@ class Session implements WatchSession {
     this.#core = core;
     this.#context = context;
     this.#stream = core.hub.openStream(() => this.#reader.wake());
-    this.#reader = new WatchReader(this.#stream, (revision) => core.header(revision));
+    // In the same process a response costs next to nothing.
+    this.#reader = new WatchReader(this.#stream, (revision) => core.header(revision), context.isEncoded === true ? core.clock : undefined);
     // Stretched by up to a tenth, fixed per stream, so that many streams do not report at the same moment.
     this.#progressMs = core.config.watchProgressNotifyMs * (1 + jitter / 10);
     addAbortListener(context.signal, this.#onAbort);
