@@ -20,7 +20,7 @@ export interface DirectoryLock {
 }
 
 /** Whoever has taken a lock waits this long for one who may have lost it just before. */
-const GRACE_MS = 5;
+const GRACE_MS = 25;
 
 export interface MemberDirectories {
   /** The whole data directory, which holds `member`. */
