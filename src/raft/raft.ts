@@ -33,7 +33,7 @@ import type {
   VoteRequest,
   VoteResponse,
 } from "./message.ts";
-import { UNHURRIED, UNREAD } from "./message.ts";
+import { COUNTS_ITSELF, UNHURRIED, UNREAD } from "./message.ts";
 import { isWellFormed } from "./message-check.ts";
 import { ReadOnly, type ReadRequest } from "./read-only.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome, RaftStatus, ReadState, Role, StepOutcome } from "./status.ts";
@@ -130,6 +130,11 @@ export class Raft {
   syncsInline = false;
   /** Leader: the follower from which alone the newest entries are, if it makes a quorum with this member: see {@link #isSpared}. */
   #soleProposer: Progress | undefined;
+  /** Leader: the follower that proposed to it when it was idle, and up to where: see {@link #vouch}. */
+  #waitingProposer: Progress | undefined;
+  #waitedFor: LogIndex = 0;
+  /** The leader of this term has vouched for the entries up to here: to anybody if it is this member, else to this member. */
+  #vouched: LogIndex = 0;
   /** Leader: there is somebody in no hurry who has not been told the commit index, or the entries up to it. */
   commitUntold = false;
   /** Leader: up to here it is told even to those. */
@@ -253,6 +258,7 @@ export class Raft {
       case "heartbeat-response":
       case "read-index-request":
       case "transfer-leader": {
+        if (message.type === "append-response" && message.from === this.leader) return this.#handleVouching(message);
         if (this.role !== "leader") return this.#ignore(message, "no-effect");
         const peer = this.tracker.progress(message.from);
         if (peer === undefined) return this.#ignore(message, "unknown-sender");
@@ -480,6 +486,9 @@ export class Raft {
     if (this.role === "leader") {
       const own = this.tracker.progress(this.id);
       if (own?.acknowledged(this.log.durable) && this.#maybeCommit()) this.#appendsDue = true;
+      if (this.#waitingProposer !== undefined && this.log.durable >= this.#waitedFor) this.#vouch(this.#waitingProposer, this.#waitedFor);
+    } else if (this.role === "follower") {
+      this.#commitVouched();
     } else if (this.role === "candidate" && this.#hardStateDurable) {
       // The vote for itself counts when a crash cannot forget it (BR2, BR4).
       this.tracker.recordVote(this.id, true);
@@ -512,6 +521,11 @@ export class Raft {
   }
 
   // ---------------------------------------------------------------------------------------------------------------- state
+
+  /** Whoever must see all that was answered, by any member that this one leads, waits for this index: a follower may know before its leader that it is committed. */
+  get decided(): LogIndex {
+    return this.role === "leader" ? Math.max(this.log.committed, this.#vouched) : this.log.committed;
+  }
 
   status(): RaftStatus {
     const leading = this.role === "leader";
@@ -698,6 +712,8 @@ export class Raft {
     this.commitUntold = false;
     this.#commitOverdue = 0;
     this.#soleProposer = undefined;
+    this.#waitingProposer = undefined;
+    this.#vouched = 0;
     this.#openRound = 0;
     this.#witness = undefined;
     this.#leaderTicks = 0;
@@ -962,10 +978,26 @@ export class Raft {
       rejected: false,
       index,
       hintIndex: this.unhurried ? UNHURRIED : this.unread ? UNREAD : 0,
-      hintTerm: 0,
+      hintTerm: COUNTS_ITSELF,
     };
     if (index <= this.log.durable) this.#send(response);
     else this.promises.push(response);
+  }
+
+  #handleVouching(message: AppendResponse): StepOutcome {
+    if (message.rejected || message.hintTerm !== COUNTS_ITSELF) return this.#ignore(message, "no-effect");
+    this.#vouched = Math.max(this.#vouched, message.index);
+    this.#commitVouched();
+    return "ok";
+  }
+
+  /** An entry of this term that is durable here and at the leader: the rule of `#maybeCommit`, by the other half of the quorum. */
+  #commitVouched(): void {
+    const { log } = this;
+    const index = this.#vouched;
+    if (index <= log.committed || index > log.durable || log.term(index) !== this.term) return;
+    log.commitTo(index);
+    this.#traceCommit();
   }
 
   #forwardProposal(type: EntryType, data: Uint8Array): ProposeOutcome {
@@ -1044,9 +1076,30 @@ export class Raft {
     if (!this.tracker.isMember(message.from)) return this.#ignore(message, "unknown-sender");
     const wasIdle = this.log.committed === this.log.last;
     for (const payload of message.entries) this.#proposeOnBehalf(payload);
-    if (wasIdle && this.syncsInline && this.#pendingConfIndex <= this.log.applied && this.tracker.isQuorumWith(message.from))
-      this.#soleProposer = this.tracker.progress(message.from);
+    if (!wasIdle || !this.#decidesWith(message.from)) return "ok";
+    this.#waitingProposer = this.tracker.progress(message.from);
+    this.#waitedFor = this.log.last;
+    if (this.syncsInline) this.#soleProposer = this.#waitingProposer;
     return "ok";
+  }
+
+  /** The two are a quorum, and no entry in the log changes that. */
+  #decidesWith(peer: MemberId): boolean {
+    return this.#pendingConfIndex <= this.log.applied && this.tracker.isQuorumWith(peer);
+  }
+
+  /**
+   * Tells a follower that what it has proposed is durable here. It then answers its caller as soon as it has that too, without the way here and back. Reads wait for
+   * these entries from now on ({@link decided}), which is why a leader that has much to do does not vouch.
+   */
+  #vouch(peer: Progress, index: LogIndex): void {
+    this.#waitingProposer = undefined;
+    if (index <= this.log.committed || index < this.log.last) return;
+    if (!peer.countsItself || peer.state !== "replicate" || !this.#decidesWith(peer.id)) return;
+    this.#vouched = index;
+    peer.vouched = index;
+    const { id: from, term } = this;
+    this.#send({ type: "append-response", from, to: peer.id, term, rejected: false, index, hintIndex: 0, hintTerm: COUNTS_ITSELF });
   }
 
   /** It may come from who leads now, and followed this member when it left. Nothing goes in circles: each step is to a later term. */
@@ -1145,6 +1198,7 @@ export class Raft {
     if (index > this.log.last) return this.#ignore(response, "malformed");
     peer.unhurried = response.hintIndex === UNHURRIED;
     peer.unread = peer.unhurried || response.hintIndex === UNREAD;
+    peer.countsItself = response.hintTerm === COUNTS_ITSELF;
     const news = peer.acknowledged(index);
     if (!news && !(peer.state === "probe" && index === peer.match)) return "ok";
     switch (peer.state) {
@@ -1169,6 +1223,8 @@ export class Raft {
         return peer.state satisfies never;
     }
     this.#maybeCommit();
+    // It knows that much by itself.
+    if (peer.countsItself && peer.vouched > peer.sentCommit && peer.vouched <= index) peer.sentCommit = peer.vouched;
     this.#appendsDue = true;
     if (peer.id === this.transferee) this.#tellToCampaign(peer);
     return "ok";
@@ -1296,7 +1352,7 @@ export class Raft {
 
   #addRead(from: MemberId, context: bigint, confirmed: boolean): void {
     if (this.#resigning) this.#trace?.({ type: "reads-dropped", count: 1 });
-    else if (confirmed || this.#leaseHeld()) this.#answerRead({ from, context }, this.log.committed);
+    else if (confirmed || this.#leaseHeld()) this.#answerRead({ from, context }, this.decided);
     else if (!this.#reads.add(from, context)) this.#trace?.({ type: "reads-dropped", count: 1 });
   }
 
@@ -1325,7 +1381,7 @@ export class Raft {
     this.#round += 1;
     const round = this.#round;
     if (this.#ownTermCommitted) {
-      const started = this.#reads.start(round, this.log.committed);
+      const started = this.#reads.start(round, this.decided);
       if (started !== undefined) {
         this.#trace?.({ type: "read-round", round, index: started.index, requests: started.requests.length });
       }

@@ -69,6 +69,8 @@ export interface RawNodeFace {
   unread: boolean;
   /** Leader: nothing is stepped while its own appends are made durable. To be set before each proposal is stepped; false at first. */
   syncsInline: boolean;
+  /** The commit index; for a leader, what a follower may take for it by now. Nothing behind it was answered to anybody. */
+  readonly decided: LogIndex;
   /** Leader: members that are in no hurry have not been told the commit index, or the newest entries. Soon after, call {@link tellCommit}. */
   readonly commitUntold: boolean;
   /** Leader: tells the commit index to everybody who has not heard of `index` yet. */
@@ -197,6 +199,10 @@ export class RawNode implements RawNodeFace {
 
   set syncsInline(syncsInline: boolean) {
     this.#raft.syncsInline = syncsInline;
+  }
+
+  get decided(): LogIndex {
+    return this.#raft.decided;
   }
 
   get commitUntold(): boolean {

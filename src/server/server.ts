@@ -320,6 +320,7 @@ export class Server {
       waitersMax: PENDING_READS_MAX,
       requestReadIndex: (context) => this.#driver.readIndex(context),
       appliedIndex: () => this.#state.appliedIndex,
+      commitIndex: () => this.#driver.commit,
       onSlow: () => this.#observer.onSlowRead?.(),
       onFailed: () => this.#observer.onReadFailed?.(),
     });
@@ -906,6 +907,9 @@ export class Server {
       }
       get commitIndex() {
         return server.#driver.commit;
+      }
+      get decidedIndex() {
+        return server.#driver.decided;
       }
     }
     const fixed: Omit<ServiceCore, keyof Present> = {

@@ -40,6 +40,26 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     edits: [{ file: RAFT, from: "else if (confirmed || this.#leaseHeld())", to: "else if (true)" }],
   },
   {
+    name: "read-behind-vouched",
+    breaks: "a read waits for what its leader has vouched for, which a follower may have answered",
+    edits: [{ file: RAFT, from: "Math.max(this.log.committed, this.#vouched)", to: "this.log.committed" }],
+  },
+  {
+    name: "vouch-before-durable",
+    breaks: "a leader vouches only for what is durable there",
+    edits: [{ file: RAFT, from: "this.#waitedFor = this.log.last;", to: "this.#vouch(this.#waitingProposer as Progress, this.log.last);" }],
+  },
+  {
+    name: "vouch-without-quorum",
+    breaks: "a leader vouches only to a follower with which it is a quorum",
+    edits: [{ file: RAFT, from: "this.log.applied && this.tracker.isQuorumWith(peer)", to: "this.log.applied" }],
+  },
+  {
+    name: "vouched-before-durable",
+    breaks: "a follower commits what its leader vouches for only when it is durable there, too",
+    edits: [{ file: RAFT, from: " || index > log.durable || log.term(index)", to: " || log.term(index)" }],
+  },
+  {
     name: "confirmed-by-successors",
     breaks: "who passes a question on confirms the leader only of the term that it is in itself",
     edits: [{ file: RAFT, from: 'this.role === "leader" && term === this.term && ', to: 'this.role === "leader" && ' }],
@@ -47,7 +67,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "confirmed-by-anybody",
     breaks: "who passes a question on confirms the leader only where the two are a quorum",
-    edits: [{ file: RAFT, from: " && this.tracker.isQuorumWith(peer);", to: ";" }],
+    edits: [{ file: RAFT, from: "Committed && this.tracker.isQuorumWith(peer);", to: "Committed;" }],
   },
   {
     name: "reuse-read-token",

@@ -33,13 +33,13 @@ const QUICK: Readonly<Record<string, number>> = {
   "truncate-always": 5,
   "two-pending-confs": 4,
   "no-own-term-check-before-conf": 4,
-  "vote-without-log-check": 2,
+  "vote-without-log-check": 3,
   "vote-twice": 10,
   "next-below-match": 2,
 };
 
 test("the sound core passes the same probes and seeds", () => {
-  expect([noticedByProbe(), noticedByCluster()]).toEqual([undefined, undefined]);
+  expect([noticedByProbe(), noticedByCluster(), noticedByCluster(1, true)]).toEqual([undefined, undefined, undefined]);
 });
 
 test("every mutant is noticed", async () => {
@@ -48,7 +48,7 @@ test("every mutant is noticed", async () => {
   for (const { name } of someOf(RAFT_MUTANTS)) {
     const judge = await importFaulty<typeof import("./judge.ts")>([name], "test/raft/judge.ts");
     // All seeds for nothing take long.
-    const noticed = BY_PROBE.has(name) ? judge.noticedByProbe() : judge.noticedByCluster(QUICK[name]);
+    const noticed = BY_PROBE.has(name) ? judge.noticedByProbe() : judge.noticedByCluster(QUICK[name], name.includes("vouch"));
     rows.push(`${name.padEnd(32)} ${typeof noticed === "object" ? `seed ${noticed.seed}, ${noticed.check}` : (noticed ?? "-")}`);
     if (noticed === undefined) missed.push(name);
   }

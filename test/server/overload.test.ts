@@ -68,6 +68,7 @@ test("BR16: a confirmation that comes together with a change of the leader answe
     waitersMax: 10,
     requestReadIndex: (context) => asked.push(context),
     appliedIndex: () => 100,
+    commitIndex: () => 100,
   });
   const outcome = (wait: Promise<void>): Promise<string> =>
     wait.then(
@@ -93,6 +94,25 @@ test("BR16: a confirmation that comes together with a change of the leader answe
   expect(await third).toBe("read");
 });
 
+test("who waits for an index that a former leader had only vouched for asks the next one", async () => {
+  const asked: bigint[] = [];
+  const reads = new ReadBarrier({
+    clock,
+    ids,
+    requestTimeoutMs: 1000,
+    waitersMax: 10,
+    requestReadIndex: (context) => asked.push(context),
+    appliedIndex: () => 5,
+    commitIndex: () => 5,
+  });
+  const read = reads.wait();
+  reads.onReadStates([{ index: 8, context: asked[0] as bigint }]);
+  reads.onLeaderChanged();
+  expect(asked).toHaveLength(2);
+  reads.onReadStates([{ index: 5, context: asked[1] as bigint }]);
+  await read;
+});
+
 test("a proof of leadership waits for no applier, and has room when reads are refused", async () => {
   const asked: bigint[] = [];
   const reads = new ReadBarrier({
@@ -102,6 +122,7 @@ test("a proof of leadership waits for no applier, and has room when reads are re
     waitersMax: 1,
     requestReadIndex: (context) => asked.push(context),
     appliedIndex: () => 4,
+    commitIndex: () => 4,
   });
   let isRead = false;
   const read = reads.wait().then(() => {

@@ -38,6 +38,10 @@ export class Progress {
   unhurried = false;
   /** Nobody waits there for what others have proposed. */
   unread = false;
+  /** It has said that it commits what the leader vouches for. */
+  countsItself = false;
+  /** Up to here the leader has vouched to it. */
+  vouched: LogIndex = 0;
   /** Highest heartbeat rounds sent and answered in this leadership; 0 for none. */
   sentRound = 0;
   ackedRound = 0;
@@ -70,6 +74,8 @@ export class Progress {
     this.sentCommit = 0;
     this.unhurried = false;
     this.unread = false;
+    this.countsItself = false;
+    this.vouched = 0;
     this.sentRound = 0;
     this.ackedRound = 0;
     this.fence = 0;

@@ -5,6 +5,7 @@
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
+import { soon } from "../../base/waiting.ts";
 import type { PeerTransport } from "../../peer/index.ts";
 import type {
   ConfChange,
@@ -60,6 +61,9 @@ export interface RaftDriverOptions {
 
 /** Within it members in which nobody waits for the commit index hear of it, and get the entries that they were spared. In a steady load an append brings it sooner. */
 const TELL_COMMIT_MS = 5;
+/** Behind so many appends in a row of at most so many entries, writes are taken to come one by one. The second entry is one that this member was spared. */
+const LONE_APPENDS = 8;
+const LONE_ENTRIES = 2;
 
 /** What waits for the commit index of a configuration change to be durable. */
 interface Held {
@@ -97,6 +101,7 @@ export class RaftDriver {
   #postponed: Ready[] = [];
   #held: Held | undefined;
   #stopped = false;
+  #smallAppends = 0;
   // Made once: these are called for every message.
   readonly #onTimerNow = (): void => this.#onTimer();
   readonly #pumpNow = (): void => {
@@ -151,6 +156,11 @@ export class RaftDriver {
     return this.#commit;
   }
 
+  /** See `RawNodeFace.decided`. */
+  get decided(): LogIndex {
+    return this.#raft.decided;
+  }
+
   /** See `RawNodeFace.isConfirmedBy`. */
   isConfirmedBy(peer: MemberId, term: Term): boolean {
     return !this.#stopped && this.#raft.isConfirmedBy(peer, term);
@@ -200,7 +210,8 @@ export class RaftDriver {
     } catch (error) {
       this.#broken(error);
     }
-    this.#schedulePump();
+    // Where writes come one by one, nothing would join this message by the end of the turn.
+    this.#schedulePump(this.#smallAppends === LONE_APPENDS ? soon : this.#defer);
   }
 
   #tellWhoWaits(entries: readonly Entry[]): void {
@@ -351,10 +362,10 @@ export class RaftDriver {
     this.#pump();
   }
 
-  #schedulePump(): void {
+  #schedulePump(later = this.#defer): void {
     if (this.#pumpScheduled || this.#stopped) return;
     this.#pumpScheduled = true;
-    this.#defer(this.#pumpNow);
+    later(this.#pumpNow);
   }
 
   #pump(): void {
@@ -452,6 +463,8 @@ export class RaftDriver {
   }
 
   #append(append: NonNullable<Ready["append"]>): void {
+    const { length } = append.entries;
+    if (length > 0) this.#smallAppends = length > LONE_ENTRIES ? 0 : Math.min(LONE_APPENDS, this.#smallAppends + 1);
     this.#wal.append({ hardState: append.hardState, entries: append.entries, mustSync: append.mustSync }, (error) => {
       if (this.#stopped) return;
       if (error !== undefined) {

@@ -59,6 +59,8 @@ export interface ServiceCore {
   readonly isLeader: boolean;
   readonly isLearner: boolean;
   readonly commitIndex: LogIndex;
+  /** At least that: a follower may have answered up to here. */
+  readonly decidedIndex: LogIndex;
   raftStatus(): RaftStatus;
   /**
    * Refuses what this member must not serve now: stopped, being healed (unless `healingMay`), learner (unless `learnerMay`), no leader for a call that requires
