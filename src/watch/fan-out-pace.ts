@@ -7,6 +7,8 @@ import { EventsAnswer } from "./answer.ts";
 
 /** What a response weighs that repeats the revision of the one before: 5,000 a second are free. */
 const REPEAT_MS = 0.2;
+/** With fewer at a time a client is through before the next change comes. */
+const REPEATS_MIN = 32;
 /** What a stream can save up. */
 const CREDIT_MS = 100;
 /** No event waits longer. */
@@ -19,7 +21,7 @@ export class FanOutPace {
   /** Takes note of what was just taken from the stream. Returns how long it should rest; 0 for not at all. */
   restAfter(responses: readonly WatchResponse[], nowMs: number): number {
     const repeats = repeatsIn(responses);
-    if (repeats === 0) return 0;
+    if (repeats < REPEATS_MIN) return 0;
     this.#paidMs = Math.min(nowMs + REST_MS_MAX, Math.max(this.#paidMs, nowMs - CREDIT_MS) + repeats * REPEAT_MS);
     return Math.max(0, this.#paidMs - nowMs);
   }

@@ -48,6 +48,11 @@ test("changes that come fast gather for a moment, and none is left behind", asyn
   expect(take()).toEqual(each(7));
 });
 
+test("a few watchers never wait, however fast changes come", async () => {
+  const { put } = await watching(each("a").slice(0, 10));
+  for (let n = 0; n < 200; n += 1) expect(await put("a")).toHaveLength(10);
+});
+
 test("watchers of different keys never wait: they have nothing to join", async () => {
   const keys = each("").map((_, n) => `key${n}`);
   const { put } = await watching(keys);
