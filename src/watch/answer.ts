@@ -25,7 +25,6 @@ export class EventsAnswer implements WatchResponse {
   /** `next` is of a later revision, which `header` names. */
   extend(header: ResponseHeader, next: Selection): void {
     const both = this.#selection.with(next);
-    both.use();
     this.header = header;
     this.events = both.events;
     this.#selection = both;

@@ -14,7 +14,7 @@ const WIRE_BYTES_MAX = 16 * 1024;
 export class Selection {
   readonly events: SharedEvent[];
   /** Sum of the events' responseBytes. */
-  readonly bytes: number;
+  bytes: number;
   #uses = 0;
   #wire: Uint8Array | undefined;
   /** The last one that was joined to this, and what they are together. */
@@ -35,12 +35,20 @@ export class Selection {
     for (const event of this.events) event.uses += 1;
   }
 
-  /** This and `next` behind it: one list for all the responses that grow in the same way. */
+  /** For a response that has this, and gets `next` of a later revision behind it: one list for all the responses that grow in the same way. */
   with(next: Selection): Selection {
+    if (this.#uses === 1) {
+      // Nobody else has it, or will: no copy is needed, which would be one for each event.
+      next.use();
+      for (const event of next.events) this.events.push(event);
+      this.bytes += next.bytes;
+      return this;
+    }
     if (this.#next !== next || this.#both === undefined) {
       this.#next = next;
       this.#both = new Selection(this.events.concat(next.events));
     }
+    this.#both.use();
     return this.#both;
   }
 
