@@ -4,7 +4,7 @@ import * as api from "../../src/api/index.ts";
 import { keyStringOf } from "../../src/base/bytes.ts";
 import type { WatchSession } from "../../src/server/services/services.contract.ts";
 import { type FeedListener, Feeds } from "../../src/serving/http/console-feeds.ts";
-import { settle } from "../support/step-clock.ts";
+import { StepClock, settle } from "../support/step-clock.ts";
 
 class Session implements WatchSession {
   closed = false;
@@ -42,7 +42,8 @@ function watching() {
       return session;
     },
   };
-  const feeds = new Feeds({ watch, authEnabled: () => authEnabled });
+  const clock = new StepClock();
+  const feeds = new Feeds({ watch, clock, authEnabled: () => authEnabled });
   const heard: string[] = [];
   const listener = (name: string): FeedListener => ({
     hear: ({ created, canceled, events, header }) => {
@@ -54,6 +55,7 @@ function watching() {
   });
   return {
     sessions,
+    clock,
     take: () => heard.splice(0),
     enableAuth: () => {
       authEnabled = true;
@@ -66,10 +68,12 @@ function watching() {
 const at = (modRevision: number) => ({ events: [api.Event.create({ kv: api.KeyValue.create({ modRevision }) })] });
 
 test("people who watch the same from now on share one watch, each from where they came", async () => {
-  const { sessions, take, join } = watching();
+  const { sessions, clock, take, join } = watching();
   const leave = join("anna");
   await sessions[0]?.tell({ created: true, header: api.ResponseHeader.create({ revision: 5 }) });
   await sessions[0]?.tell(at(6));
+  // Behind few events the next ones gather.
+  await clock.fire();
   const leaveToo = join("ben");
   await sessions[0]?.tell(at(7));
   expect(take()).toEqual(["anna from 5", "anna 6", "ben from 6", "anna 7", "ben 7"]);
@@ -77,6 +81,7 @@ test("people who watch the same from now on share one watch, each from where the
   expect(sessions).toHaveLength(2);
   expect(sessions[1]?.sent[0]?.createRequest?.startRevision).toBe(3);
   leave();
+  await clock.fire();
   await sessions[0]?.tell(at(8));
   expect([take(), sessions[0]?.closed]).toEqual([["ben 8"], false]);
   leaveToo();

@@ -5,6 +5,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { abortError, httpStatusOf, rpcError } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import { nextTurn } from "../../base/next-turn-system.ts";
 import { remoteAddressOf } from "../../base/remote-address.ts";
 import { type AboutAnswer, CONSOLE_HEADER, SEEN_HEADER, type WritesAnswer } from "../../console/contract.ts";
 import type { ConsoleContext } from "../../server/console/console.contract.ts";
@@ -68,6 +69,7 @@ export class ConsoleCalls {
   readonly #parts: ConsoleParts;
   readonly #live: LiveSockets;
   readonly #writes: ConsoleWrites;
+  #lastTurn = Promise.resolve();
 
   constructor(parts: ConsoleParts, live: LiveSockets) {
     this.#parts = parts;
@@ -147,6 +149,12 @@ export class ConsoleCalls {
     return (await this.#parts.service()).call(name, parse(body), context);
   }
 
+  /** Answers are written one at a time, with the requests of others in between. The first wait may end in the turn in which the call was read. */
+  #ownTurn(): Promise<void> {
+    this.#lastTurn = this.#lastTurn.then(nextTurn).then(nextTurn);
+    return this.#lastTurn;
+  }
+
   async #answer(name: string, body: Uint8Array, { req, res, connection }: ConsoleRequest): Promise<void> {
     const ending = new AbortController();
     const deadline = this.#parts.clock.timer(CALL_MS, () => ending.abort(rpcError("timeout")));
@@ -154,6 +162,7 @@ export class ConsoleCalls {
     try {
       const context = contextOf(req, ending.signal);
       const answered = await this.#answerOf(name, body, context);
+      await this.#ownTurn();
       const text = name === "about" ? JSON.stringify({ ...answered, ...this.#port }) : textOf(answered);
       if (!res.destroyed) answer(req, res, 200, [...NO_STORE, ...JSON_TYPE], text);
       connection.awaitTaken();

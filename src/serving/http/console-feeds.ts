@@ -1,8 +1,14 @@
 /** The watches behind the console's live views: people who look at the same folder from now on cost the member one watch. */
 import * as api from "../../api/index.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes.ts";
+import type { Clock } from "../../base/clock.ts";
 import { endOfPrefix, OPEN_END } from "../../base/range-end.ts";
+import { pause } from "../../base/waiting.ts";
 import type { CallContext, WatchService, WatchSession } from "../../server/services/services.contract.ts";
+
+/** Behind few events a feed lets the next ones gather: to follow each one costs a lone put a sixth more, and pages are told far less often. */
+const GATHER_MS = 10;
+const FEW_EVENTS = 32;
 
 export interface FeedListener {
   /** It has begun (`created`), something happened, or it has ended (`canceled`). `keys` are those of its events. */
@@ -20,6 +26,7 @@ export interface FeedRequest {
 
 export interface FeedParts {
   readonly watch: WatchService;
+  readonly clock: Clock;
   /** Rights are looked at when a watch begins: where people have any, each has watches of their own. */
   readonly authEnabled: () => boolean;
 }
@@ -38,7 +45,7 @@ export class Feeds {
     const mayShare = startRevision === undefined && !this.#parts.authEnabled();
     let feed = mayShare ? this.#shared.get(prefix) : undefined;
     if (feed === undefined) {
-      const begun = new Feed(this.#parts.watch, request, () => {
+      const begun = new Feed(this.#parts, request, () => {
         if (this.#shared.get(prefix) === begun) this.#shared.delete(prefix);
       });
       if (mayShare) this.#shared.set(prefix, begun);
@@ -56,7 +63,7 @@ class Feed {
   /** All changes up to here have been told; undefined until it has begun. */
   #revision: number | undefined;
 
-  constructor(watch: WatchService, { prefix, startRevision = 0, context }: FeedRequest, over: () => void) {
+  constructor({ watch, clock }: FeedParts, { prefix, startRevision = 0, context }: FeedRequest, over: () => void) {
     this.#over = over;
     // Who began it may leave before the others.
     this.#session = watch.watch({ ...context, signal: undefined });
@@ -67,7 +74,7 @@ class Feed {
       startRevision,
     });
     this.#session.send(api.WatchRequest.create({ createRequest }));
-    void this.#run();
+    void this.#run(clock);
   }
 
   join(listener: FeedListener): () => void {
@@ -86,11 +93,14 @@ class Feed {
     this.#session.close();
   }
 
-  async #run(): Promise<void> {
+  async #run(clock: Clock): Promise<void> {
     let failure: unknown;
     try {
-      for (let responses = await this.#session.next(); responses !== undefined; responses = await this.#session.next())
+      for (let responses = await this.#session.next(); responses !== undefined; responses = await this.#session.next()) {
         for (const response of responses) this.#tell(response);
+        const events = responses.reduce((sum, response) => sum + response.events.length, 0);
+        if (events > 0 && events < FEW_EVENTS) await pause(clock, GATHER_MS, undefined);
+      }
     } catch (error) {
       failure = error;
     }

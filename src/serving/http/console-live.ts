@@ -63,7 +63,7 @@ export class LiveSockets {
   });
 
   constructor(parts: ConsoleParts) {
-    const feeds = new Feeds({ watch: parts.services.watch, authEnabled: parts.authEnabled });
+    const feeds = new Feeds({ watch: parts.services.watch, clock: parts.clock, authEnabled: parts.authEnabled });
     this.#parts = { ...parts, feeds, beat: new Beat(parts.clock) };
   }
 
