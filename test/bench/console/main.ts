@@ -24,7 +24,9 @@ const { values: options } = parseArgs({
     "load-rounds": { type: "string", default: "3" },
     /** How many put as fast as they can beside the people: a table for each. */
     callers: { type: "string", default: "20,64,256" },
-    /** opening, moving, live, others, browsers (with others): default all. */
+    /** For how long one person browses, and then all of them, before the member's memory is looked at. */
+    minutes: { type: "string", default: "1" },
+    /** opening, moving, live, memory, others, and with others neighbour and browsers: default all. */
     only: { type: "string" },
     port: { type: "string", default: "26400" },
     json: { type: "string" },
@@ -158,13 +160,20 @@ async function compare(title: string, puts: Puts, companies: readonly Company[])
 
 async function longestTurns(companies: readonly Company[]): Promise<void> {
   await restart(watch.kind(options.server));
-  const table = report.table("The longest turn of the member's event loop", ["", "ms"]);
+  const table = report.table("The longest turn of the member's event loop", ["", "ms", "work, ms"]);
   for (const [name, people] of [...companies, ...companies]) {
     await watch.take(pid());
     await beside(STEADY, people);
-    table.row([name, (await watch.take(pid())).longestMs]);
+    const { longestMs, busiestMs } = await watch.take(pid());
+    table.row([name, longestMs, busiestMs]);
   }
   await restart(undefined);
+}
+
+async function startFilled(member: Target): Promise<void> {
+  await member.startAll();
+  await loader.load(member.urls, 0, keys, valueBytes);
+  await calm(member.first.process?.pid ?? 0);
 }
 
 async function restart(kind: ServerKind | undefined): Promise<void> {
@@ -174,7 +183,7 @@ async function restart(kind: ServerKind | undefined): Promise<void> {
   await calm(pid());
 }
 
-/** What one who looks around and one who searches ask for, beside the same puts. */
+/** What each of the people asks for, beside the same puts: one searches, the others look around. */
 async function recordVisits(url: string): Promise<readonly Visit[]> {
   const visits: Visit[] = [];
   for (const who of [SEARCHING, SEARCHING + 1]) {
@@ -186,13 +195,24 @@ async function recordVisits(url: string): Promise<readonly Visit[]> {
       await person.leave();
     });
   }
-  return visits;
+  const [searching, looking] = visits as [Visit, Visit];
+  return Array.from({ length: PEOPLE }, (_, who) => (who === SEARCHING ? searching : looking));
+}
+
+async function memory(visits: readonly Visit[]): Promise<void> {
+  await restart(undefined);
+  const table = report.table("The member's resident memory", ["", "MB", "more"]);
+  const before = megabytes(target.residentBytes());
+  table.row(["nobody has looked", before]);
+  for (const some of [visits.slice(-1), visits]) {
+    await visitors.come({ url: target.urls[0] as string, visits: some, durationMs: 60_000 * Number(options.minutes) });
+    const now = megabytes(target.residentBytes());
+    table.row([`${some.length} of ${PEOPLE} have browsed`, now, now - before]);
+  }
 }
 
 /** `neighbour` has the same keys. What people ask of it tells what the machine does to the puts here, because their client needs a processor, too. */
-async function others(url: string, neighbour: Target): Promise<void> {
-  const [searching, looking] = (await recordVisits(url)) as [Visit, Visit];
-  const visits = Array.from({ length: PEOPLE }, (_, who) => (who === SEARCHING ? searching : looking));
+async function others(url: string, visits: readonly Visit[], neighbour: Target | undefined): Promise<void> {
   const nobody = async (): Promise<undefined> => undefined;
   const ask = (whom: Target): Promise<VisitorsResult> =>
     visitors.come({ url: whom.urls[0] as string, visits, durationMs: LOAD.warmUpMs + LOAD.durationMs });
@@ -209,7 +229,7 @@ async function others(url: string, neighbour: Target): Promise<void> {
   const companies: readonly Company[] = [
     ["nobody", nobody],
     ["what they ask, without browsers", asThey],
-    ["the same, asked of another member", () => ask(neighbour)],
+    ...(neighbour === undefined ? [] : [["the same, asked of another member", () => ask(neighbour)] as const]),
     ...(wants("browsers") ? [["the same people in browsers", browsers] as const] : []),
   ];
   await longestTurns(companies.slice(0, 2));
@@ -219,9 +239,7 @@ async function others(url: string, neighbour: Target): Promise<void> {
 }
 
 try {
-  await target.startAll();
-  await loader.load(target.urls, 0, keys, valueBytes);
-  await calm(pid());
+  await startFilled(target);
   const [member = ""] = target.urls;
   const url = `${member}/console/`;
   const page = report.table(`The console on ${keys.toLocaleString("en")} keys`, ["", "median"]);
@@ -241,12 +259,12 @@ try {
     tell("live: changes written", written);
     tell("live: changes counted", counted);
   }
+  const visits = wants("memory") || wants("others") ? await recordVisits(url) : [];
+  if (wants("memory")) await memory(visits);
   if (wants("others")) {
-    await using neighbour = new Target(holdfastKind(options.server), 1, Number(options.port) + 8, flags);
-    await neighbour.startAll();
-    await loader.load(neighbour.urls, 0, keys, valueBytes);
-    await calm(neighbour.first.process?.pid ?? 0);
-    await others(url, neighbour);
+    await using neighbour = wants("neighbour") ? new Target(holdfastKind(options.server), 1, Number(options.port) + 8, flags) : undefined;
+    if (neighbour !== undefined) await startFilled(neighbour);
+    await others(url, visits, neighbour);
   }
   report.write(options.json);
 } finally {

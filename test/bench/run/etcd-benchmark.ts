@@ -16,6 +16,8 @@ import { Target } from "./targets.ts";
 const KEYS = 10_000;
 const READ_KEY = "some-key";
 const RUN_MS = 300_000;
+/** Runs that are not counted, in which our code is compiled. Some loads meet only one member of three each time. */
+const WARM_UPS = 3;
 
 interface ToolLoad {
   readonly name: string;
@@ -71,7 +73,7 @@ interface Run {
   readonly microsEach: number;
 }
 
-const HEAD = ["", "/s", "etcd /s", "ratio", "p99 ms", "etcd p99", "CPU us", "etcd CPU", "CPU ratio", "MB", "etcd MB"];
+const HEAD = ["", "/s", "etcd /s", "ratio", "p99 ms", "etcd p99", "p99 ratio", "CPU us", "etcd CPU", "CPU ratio", "MB", "etcd MB"];
 
 export async function etcdBenchmark(options: BenchOptions, report: Report): Promise<void> {
   const found = goProgram({ download: true, name: "go-benchmark" });
@@ -103,17 +105,14 @@ async function startFilled(program: string, target: Target, keys: number): Promi
   await postJson(target.first.spec.clientUrl, "/v3/kv/put", { key: btoa(READ_KEY), value: btoa("v".repeat(256)) });
 }
 
-/** The medians for each of them. */
-async function inTurns(program: string, targets: readonly Target[], load: ToolLoad, rounds: number): Promise<Run[]> {
+/** The rounds of each of them. */
+async function inTurns(program: string, targets: readonly Target[], load: ToolLoad, rounds: number): Promise<Run[][]> {
+  for (const [n, target] of targets.entries())
+    for (let left = n === 0 ? WARM_UPS : 1; left > 0; left -= 1) await run(program, target, load);
   const runs = targets.map((): Run[] => []);
-  // The first round is there to let the servers' code be compiled.
-  for (let round = 0; round <= rounds; round += 1) {
-    for (const [n, target] of targets.entries()) {
-      const one = await run(program, target, load);
-      if (round > 0) runs[n]?.push(one);
-    }
-  }
-  return runs.map(middle);
+  for (let round = 0; round < rounds; round += 1)
+    for (const [n, target] of targets.entries()) runs[n]?.push(await run(program, target, load));
+  return runs;
 }
 
 /** By its whole name, or by the beginning of it: `put x1` is not `put x100`. */
@@ -121,26 +120,22 @@ function isChosen(name: string, chosen: string): boolean {
   return LOADS.some((load) => load.name === chosen) ? name === chosen : name.startsWith(chosen);
 }
 
-function cells(load: ToolLoad, ours: Run, theirs: Run | undefined): (number | undefined)[] {
-  return [
-    Math.round(ours.perSecond),
-    theirs && Math.round(theirs.perSecond),
-    theirs && load.paced !== true ? ours.perSecond / theirs.perSecond : undefined,
-    // The tool tells none of fewer than a hundred calls.
-    ours.p99Ms || undefined,
-    theirs?.p99Ms || undefined,
-    ours.microsEach,
-    theirs?.microsEach,
-    theirs && ours.microsEach / theirs.microsEach,
+/** Medians. A ratio is the median of those within each round: a shared machine changes its speed from one to the next. */
+function cells(load: ToolLoad, ours: readonly Run[], theirs: readonly Run[] | undefined): (number | undefined)[] {
+  const figures = (name: keyof Run): (number | undefined)[] => [
+    median(ours.map((one) => one[name])),
+    theirs && median(theirs.map((one) => one[name])),
+    theirs && median(theirs.map((one, round) => (ours[round] as Run)[name] / one[name])),
   ];
-}
-
-function middle(runs: readonly Run[]): Run {
-  return {
-    perSecond: median(runs.map(({ perSecond }) => perSecond)),
-    p99Ms: median(runs.map(({ p99Ms }) => p99Ms)),
-    microsEach: median(runs.map(({ microsEach }) => microsEach)),
-  };
+  const [rate, theirRate, ratio] = figures("perSecond");
+  return [
+    rate && Math.round(rate),
+    theirRate && Math.round(theirRate),
+    load.paced === true ? undefined : ratio,
+    // The tool tells none of fewer than a hundred calls.
+    ...figures("p99Ms").map((figure) => figure || undefined),
+    ...figures("microsEach"),
+  ];
 }
 
 async function run(program: string, target: Target, load: ToolLoad): Promise<Run> {
