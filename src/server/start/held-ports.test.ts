@@ -25,12 +25,12 @@ test("without a time of grace no sync succeeds once the lock is lost", async () 
   await expect(file.sync()).rejects.toThrow(DirectoryLostError);
 });
 
-test("with one, none that ends when the next holder may have begun to read", async () => {
+test("with one, inline syncs alone do, and none that ends when the next holder may have begun to read", async () => {
   const { file, time } = await withLostLock(5);
   time.ms = 4;
   file.syncNow();
-  const synced = file.sync();
+  await expect(file.sync()).rejects.toThrow(DirectoryLostError);
   time.ms = 5;
-  await expect(synced).rejects.toThrow(DirectoryLostError);
+  expect(() => file.syncNow()).toThrow(DirectoryLostError);
   expect(() => file.writeNow(0, Uint8Array.of(1))).toThrow(DirectoryLostError);
 });

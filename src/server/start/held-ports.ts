@@ -1,6 +1,6 @@
 /**
  * A member's disk and store as long as its directories are its own. Whoever moves them away, or deletes the lock, lets somebody else in: from then on nothing changes
- * there by this member's hand, and no sync succeeds, so that nothing more is acknowledged.
+ * there by this member's hand, and no sync succeeds, so that nothing more is acknowledged. Where the lock has a time of grace, inline syncs succeed until that is over.
  */
 import type { Backend, DirectoryLock } from "../../backend/index.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -26,7 +26,7 @@ export function heldPorts(ports: ServerPorts, lock: DirectoryLock): ServerPorts 
 interface Hold extends Pick<DirectoryLock, "confirm"> {
   /** What a write asks: it often follows right behind a sync of the log. */
   confirmLately(): void;
-  /** What a sync asks: nobody else has begun to read. */
+  /** What an inline sync asks, beside which a confirmation takes long: nobody else has begun to read. */
   confirmUnread(): void;
 }
 
@@ -86,7 +86,7 @@ function heldFile(file: DiskFile, lock: Hold): DiskFile {
     },
     sync: async () => {
       await file.sync();
-      lock.confirmUnread();
+      lock.confirm();
     },
     syncNow: () => {
       file.syncNow();
