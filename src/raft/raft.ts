@@ -128,8 +128,10 @@ export class Raft {
   unread = false;
   /** Leader: it hears of nothing until its own append is durable, so that it is in every quorum that it learns of. */
   syncsInline = false;
-  /** Leader: the follower from which alone the newest entries are, if it makes a quorum with this member: see {@link #isSpared}. */
-  #soleProposer: Progress | undefined;
+  /** Leader: the follower that makes a quorum with it, and gets the newest entries before all others: see {@link #isSpared}. */
+  #soleFollower: Progress | undefined;
+  /** Leader: who was the first to have what went to all. Found out anew after each heartbeat. */
+  #quickest: Progress | undefined;
   /** Leader: the follower that proposed to it when it was idle, and up to where: see {@link #vouch}. */
   #waitingProposer: Progress | undefined;
   #waitedFor: LogIndex = 0;
@@ -286,7 +288,10 @@ export class Raft {
     if (this.role !== "leader") return this.#forwardProposal("normal", data);
     if (this.transferee !== NO_MEMBER) return "transferring";
     if (this.#overLimit(data.length)) return "over-limit";
+    const wasIdle = this.log.committed === this.log.last;
     this.#push("normal", data, context);
+    const quickest = this.#quickest;
+    if (wasIdle && this.syncsInline && quickest !== undefined && this.#decidesWith(quickest.id)) this.#soleFollower = quickest;
     return "accepted";
   }
 
@@ -623,6 +628,7 @@ export class Raft {
     }
     if (this.#heartbeatElapsed >= this.#config.heartbeatTicks) {
       this.#heartbeatElapsed = 0;
+      this.#quickest = undefined;
       this.#broadcastHeartbeat(true);
       // The first one may have been lost, or have come before the target had applied its promotion (BR27).
       const target = this.transferee === NO_MEMBER ? undefined : this.tracker.progress(this.transferee);
@@ -711,7 +717,8 @@ export class Raft {
     this.#uncommittedBytes = 0;
     this.commitUntold = false;
     this.#commitOverdue = 0;
-    this.#soleProposer = undefined;
+    this.#soleFollower = undefined;
+    this.#quickest = undefined;
     this.#waitingProposer = undefined;
     this.#vouched = 0;
     this.#openRound = 0;
@@ -1079,7 +1086,7 @@ export class Raft {
     if (!wasIdle || !this.#decidesWith(message.from)) return "ok";
     this.#waitingProposer = this.tracker.progress(message.from);
     this.#waitedFor = this.log.last;
-    if (this.syncsInline) this.#soleProposer = this.#waitingProposer;
+    if (this.syncsInline) this.#soleFollower = this.#waitingProposer;
     return "ok";
   }
 
@@ -1143,7 +1150,7 @@ export class Raft {
   #push(type: EntryType, data: Uint8Array, context: unknown): void {
     this.log.push({ term: this.term, index: this.log.last + 1, type, data, context });
     this.#uncommittedBytes += data.length;
-    this.#soleProposer = undefined;
+    this.#soleFollower = undefined;
     this.#appendsDue = true;
   }
 
@@ -1222,7 +1229,7 @@ export class Raft {
       default:
         return peer.state satisfies never;
     }
-    this.#maybeCommit();
+    if (this.#maybeCommit() && this.#soleFollower === undefined) this.#quickest = peer;
     // It knows that much by itself.
     if (peer.countsItself && peer.vouched > peer.sentCommit && peer.vouched <= index) peer.sentCommit = peer.vouched;
     this.#appendsDue = true;
@@ -1255,7 +1262,7 @@ export class Raft {
   tellCommit(index: LogIndex): void {
     if (this.role !== "leader") return;
     this.#commitOverdue = index;
-    this.#soleProposer = undefined;
+    this.#soleFollower = undefined;
     this.#appendsDue = true;
   }
 
@@ -1318,12 +1325,12 @@ export class Raft {
   }
 
   /**
-   * The proposer answers its caller when it has the entries itself, and this member has them by then, too: no third one can make that sooner. Where nobody
-   * waits for them they come with the next entries, and share a sync with those.
+   * A lone write needs one follower: the one that proposed it, which answers its caller when it has the entries itself, or else the quickest. This member has them by
+   * then, too. Where nobody waits for them they come with the next entries, and share a sync with those; `tellCommit` ends that, also if the one does not answer.
    */
   #isSpared(peer: Progress): boolean {
-    const proposer = this.#soleProposer;
-    if (proposer?.state !== "replicate" || peer === proposer || this.transferee !== NO_MEMBER) return false;
+    const sole = this.#soleFollower;
+    if (sole?.state !== "replicate" || peer === sole || this.transferee !== NO_MEMBER) return false;
     return peer.unread && peer.state === "replicate" && !peer.appendDue;
   }
 

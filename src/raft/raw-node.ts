@@ -67,7 +67,7 @@ export interface RawNodeFace {
   unhurried: boolean;
   /** Follower: nobody here waits for what others propose, so that the leader may send it a little later. Set as {@link unhurried} is. */
   unread: boolean;
-  /** Leader: nothing is stepped while its own appends are made durable. To be set before each proposal is stepped; false at first. */
+  /** Leader: nothing is stepped while its own appends are made durable. To be set before each proposal; false at first. */
   syncsInline: boolean;
   /** The commit index; for a leader, what a follower may take for it by now. Nothing behind it was answered to anybody. */
   readonly decided: LogIndex;

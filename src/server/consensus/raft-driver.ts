@@ -189,6 +189,7 @@ export class RaftDriver {
     // What cannot leave would be lost, and its outcome unknown. This way it is offered again.
     if (this.#role !== "leader" && this.#leader !== NO_MEMBER && this.#transport.activeSince(this.#leader) === undefined)
       return "unreachable";
+    this.#raft.syncsInline = this.#wal.syncsInline;
     const outcome = this.#raft.propose(data, context);
     if (outcome === "accepted") this.#schedulePump();
     return outcome;
