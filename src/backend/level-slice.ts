@@ -13,10 +13,8 @@ const JOB_ROWS = 256;
 /** So much is not worth another job. */
 const LEFT_BYTES_MAX = 8 << 10;
 
-/** With what `abstract-level` describes to those who implement it. */
-interface NativeIterator {
+interface RowIterator {
   nextv(rows: number): Promise<[Uint8Array, Uint8Array | undefined][]>;
-  _nextv(rows: number): Promise<unknown>;
   seek(key: Uint8Array): void;
   close(): Promise<void>;
 }
@@ -37,7 +35,7 @@ export async function readSlice(
     highWaterMarkBytes: SLICE_BYTES,
     signal: end.signal,
   };
-  const iterator = db.iterator(options) as unknown as NativeIterator;
+  const iterator = db.iterator(options) as unknown as RowIterator;
   try {
     const rowsMax = Math.min(limit, SLICE_ROWS);
     const rows: BackendRow[] = [];
@@ -58,9 +56,10 @@ export async function readSlice(
   }
 }
 
-/** Only a read drops it, and only an aborted one makes no other. At its end an iterator does not even begin one, so it is put back to a row. */
-async function dropCopy(iterator: NativeIterator, key: Uint8Array, end: AbortController): Promise<void> {
+/** Only a read drops it, and one that is aborted in time makes no other; else it keeps one row. At its end an iterator does not even begin one, so it is put back to a row. */
+async function dropCopy(iterator: RowIterator, key: Uint8Array, end: AbortController): Promise<void> {
   iterator.seek(key);
+  const read = iterator.nextv(1);
   end.abort(null);
-  await Promise.allSettled([iterator._nextv(1)]);
+  await Promise.allSettled([read]);
 }
