@@ -262,9 +262,9 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
         file: RAFT,
         from: `if (this.transferee !== NO_MEMBER) return "transferring";
     if (this.#overLimit(data.length)) return "over-limit";
-    this.#push("normal", data, context);`,
+    const wasIdle`,
         to: `if (this.#overLimit(data.length)) return "over-limit";
-    this.#push("normal", data, context);`,
+    const wasIdle`,
       },
       {
         file: RAFT,

@@ -159,10 +159,12 @@ test("a member that ends while it executes a long request executes it again when
     () => "answered",
     (error: Error) => error.message,
   );
-  await eventually("the request is in the log", async () => {
+  // In each turn: between two looks with a pause all of it could be over.
+  for (let turn = 0; turn < 1_000_000; turn += 1) {
     const { raftIndex, raftAppliedIndex } = await member.services.maintenance.status(api.StatusRequest.create({}), {});
-    return raftIndex > raftAppliedIndex;
-  });
+    if (raftIndex > raftAppliedIndex) break;
+    await new Promise((resolve) => setImmediate(resolve));
+  }
   await cluster.stop("a");
   expect(await outcome).toBe("etcdserver: server stopped");
   const again = await cluster.start("a");
