@@ -20,7 +20,7 @@ if (
   process.env.HOLDFAST_TESTS === "full" &&
   asked.length === 0 &&
   broken.length <= AGAIN_MAX &&
-  broken.every(({ tests }) => tests.length > 0)
+  broken.every(({ status, tests }) => status !== "died" && tests.length > 0)
 ) {
   const again = broken.length === 0 ? [] : await run(["--maxWorkers=1", ...broken.map(({ name }) => relative(ROOT, name))]);
   const secondTry = new Map(again.map((file) => [file.name, file]));
@@ -51,12 +51,14 @@ async function run(args) {
     console.error(`no results: ${error.message}`);
   }
   rmSync(results, { force: true });
+  // Tests that neither ended nor were skipped: their process has died.
+  for (const file of found) if (file.tests.some(({ status }) => status === "pending")) file.status = "died";
   if (code !== 0 && !found.some(isBroken)) found.push({ name: join(ROOT, "vitest"), status: "failed", tests: [] });
   return found;
 }
 
 function isBroken({ status, tests }) {
-  return status === "failed" || tests.some((test) => test.status === "failed");
+  return status === "failed" || status === "died" || tests.some((test) => test.status === "failed");
 }
 
 function countOf({ tests }, status) {
