@@ -288,6 +288,15 @@ inFull(
   60_000,
 );
 
+test("a member with a wrong token that happens to start first does not keep the others from forming their cluster", async () => {
+  const wrong = await members.start("c", ABC, { initialClusterToken: "another" });
+  await eventually("it has a list of members to tell", () => wrong.server.state.membership.voters().length === ABC.length);
+  await members.start("a", ABC);
+  await members.start("b", ABC);
+  await members.member("a").ready;
+  expect(await members.put("a", "k", "1")).toMatchObject({ status: 200 });
+});
+
 test("mistakes at the start are refused with the reason, and the others go on (BM11)", async () => {
   await members.startAll(ABC);
   await members.put("a", "k", "1");

@@ -27,7 +27,7 @@ import { clusterIdOf, memberIdOf } from "./identity.ts";
 import { type Identity, IdentityFile, readIdentity } from "./identity-file.ts";
 import { MemoryWal } from "./memory-wal.ts";
 import { openStore } from "./open-store.ts";
-import { type AskMembers, newestMembers, type RemoteMembers } from "./running-members.ts";
+import { type AskMembers, hasFormed, newestMembers, type RemoteMembers } from "./running-members.ts";
 
 export { BootstrapError, DataDamagedError } from "./bootstrap-error.ts";
 
@@ -606,7 +606,12 @@ function ownEntry(config: ServerConfig, members: readonly MemberRecord[]): Membe
 async function refuseIfRunning(options: BootstrapOptions, members: readonly MemberRecord[], own: MemberRecord): Promise<void> {
   const others = members.filter((member) => member.id !== own.id).flatMap((member) => member.peerUrls);
   if (others.length === 0) return;
-  const remote = await newestMembers(others, { clock: options.ports.clock, timeoutMs: PROBE_MS, ask: options.askMembers });
+  // Who has never had a majority may be the one whose configuration is wrong, and must not keep the others from starting.
+  const ask: AskMembers = async (url, limits) => {
+    const answer = await options.askMembers(url, limits);
+    return answer !== undefined && hasFormed(answer) ? answer : undefined;
+  };
+  const remote = await newestMembers(others, { clock: options.ports.clock, timeoutMs: PROBE_MS, ask });
   if (remote === undefined) return;
   const known = remote.members.find((member) => member.id === own.id);
   if (known !== undefined && known.clientUrls.length > 0) throw new BootstrapError(`member ${hexId(own.id)} has already been bootstrapped`);

@@ -14,6 +14,11 @@ export interface RemoteMembers {
   readonly appliedIndex: LogIndex;
 }
 
+/** Client URLs are published through the log: a list that has some is that of a cluster which has had a majority. */
+export function hasFormed({ members }: RemoteMembers): boolean {
+  return members.some(({ clientUrls }) => clientUrls.length > 0);
+}
+
 /** Asks the one at that URL; undefined when it gives no usable answer in time. The signal ends a question whose answer is of no use any more. */
 export type AskMembers = (
   url: string,
