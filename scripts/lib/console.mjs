@@ -51,6 +51,8 @@ export function buildConsole(root, target, licensesOf) {
     bundle: true,
     minify: true,
     format: "iife",
+    define: { PROGRAM: JSON.stringify(`./${ASSETS}/${basename(script)}`) },
+    external: [`./${ASSETS}/*`],
     target: BROWSERS,
     tsconfig: join(source, "tsconfig.json"),
     write: false,
@@ -60,10 +62,10 @@ export function buildConsole(root, target, licensesOf) {
   const places = {
     '<style src="console.css"></style>': `<style>${css}</style>`,
     '<script src="first.js"></script>': `<script>${first}</script>`,
-    '"console.js"></script>': `"${ASSETS}/${basename(script)}"></script>${imported
+    '<link rel="modulepreload" href="parts">': imported
       .slice(1)
       .map((name) => `<link rel="modulepreload" href="${ASSETS}/${name}">`)
-      .join("")}`,
+      .join(""),
     'href="icon.svg"': `href="${ASSETS}/${iconName}"`,
   };
   let page = readFileSync(join(source, "index.html"), "utf8");

@@ -199,20 +199,25 @@ export class NewestProbe {
     // What leaves say of themselves tells where it is worth looking. They may say too much, so there may be less than expected.
     const { after, upTo } = this.#span;
     const ofLeaves = new Greatest(this.#changesMax + Math.ceil(this.#changesMax / 4));
-    this.#look(root, ({ lastMain }) => this.#seen(ofLeaves, lastMain <= upTo ? lastMain : 0));
-    if (this.#gather(root) < this.#changesMax && this.#after > after) {
+    const leaves: Leaf[] = [];
+    this.#look(root, (leaf) => {
+      leaves.push(leaf);
+      this.#seen(ofLeaves, leaf.lastMain <= upTo ? leaf.lastMain : 0);
+    });
+    // The way through the tree takes longest, so it is not gone again where it has passed all that matters.
+    if (this.#gather(this.#left > 0 ? leaves : [root]) < this.#changesMax && this.#after > after) {
       this.#after = after;
-      this.#gather(root);
+      this.#gather([root]);
     }
     return this.#after;
   }
 
   /** Gives how many changes it has found. */
-  #gather(root: Node): number {
+  #gather(nodes: readonly Node[]): number {
     this.#found = [];
     this.#left = PROBED_CHANGES;
     const newest = new Greatest(this.#changesMax);
-    this.#look(root, (leaf) => this.#gatherIn(newest, leaf));
+    this.#lookInto(nodes, (leaf) => this.#gatherIn(newest, leaf));
     return this.#found.length;
   }
 
@@ -239,25 +244,33 @@ export class NewestProbe {
       const child = node.children[slot] as Node;
       if (child.lastMain > this.#after) newer.push(child);
     }
-    for (const child of newer.sort((a, b) => b.lastMain - a.lastMain)) {
-      if (this.#left <= 0 || child.lastMain <= this.#after) return;
-      this.#look(child, visit);
+    this.#lookInto(newer, visit);
+  }
+
+  #lookInto(nodes: readonly Node[], visit: (leaf: Leaf) => void): void {
+    for (const node of nodes.toSorted((a, b) => b.lastMain - a.lastMain)) {
+      if (this.#left <= 0 || node.lastMain <= this.#after) return;
+      this.#look(node, visit);
     }
   }
 
   #gatherIn(newest: Greatest, leaf: Leaf): void {
     const end = this.#to === undefined ? leaf.size : lowerBound(leaf, this.#to);
     for (let slot = lowerBound(leaf, this.#from); slot < end; slot += 1) {
-      if (!isNewer(leaf, slot, this.#after)) continue;
-      eachChange(leaf, slot, (main, sub, create, version, place) => {
-        this.#left -= 1;
-        if (main <= this.#after || this.#left < -PROBED_CHANGES) return true;
-        if (main > this.#span.upTo) return undefined;
-        this.#found.push({ key: keyAt(leaf, slot), main, sub, create, version, place });
-        this.#seen(newest, main);
-        return undefined;
-      });
+      if (isNewer(leaf, slot, this.#after)) this.#gatherAt(newest, leaf, slot);
     }
+  }
+
+  /** Apart from the loop over the slots, which would otherwise allocate for each of them what this closure sees. */
+  #gatherAt(newest: Greatest, leaf: Leaf, slot: number): void {
+    eachChange(leaf, slot, (main, sub, create, version, place) => {
+      this.#left -= 1;
+      if (main <= this.#after || this.#left < -PROBED_CHANGES) return true;
+      if (main > this.#span.upTo) return undefined;
+      this.#found.push({ key: keyAt(leaf, slot), main, sub, create, version, place });
+      this.#seen(newest, main);
+      return undefined;
+    });
   }
 }
 

@@ -21,15 +21,15 @@ import {
 import { PositionList } from "./position-list.ts";
 import type { Readers } from "./readers.ts";
 import type { StoredPair } from "./row.ts";
-import { keyAt } from "./tree-node.ts";
+import { keyAt, type Leaf } from "./tree-node.ts";
 import { eachWith, type Part } from "./tree-search.ts";
 import { type Seek, seekKey, walkLeaves } from "./tree-walks.ts";
 
 /** Looked into without a pause: 1,024 keys at most, and about a tenth of a millisecond. */
 const LEAVES = 8;
 const KEYS = 1024;
-/** Searched without a pause: half a megabyte at most, and some twenty kilobytes as a rule. */
-const SEARCHED_LEAVES = 8;
+/** Searched without a pause: a megabyte at most, and some forty kilobytes as a rule. */
+const SEARCHED_LEAVES = 16;
 /** Loaded together: each may be as large as a request. */
 const ROWS = 16;
 
@@ -127,18 +127,19 @@ export class Look {
     const { index } = this.#parts;
     const keys: KeyString[] = [];
     let next: KeyString | undefined = from;
+    let stopped: KeyString | undefined;
+    const take = (leaf: Leaf, slot: number): boolean => {
+      const key = keyAt(leaf, slot);
+      if (keys.length === max) stopped = key;
+      else if (index.findAt(key, this.revision)) keys.push(key);
+      return stopped !== undefined;
+    };
+    const searchIn = (leaf: Leaf, begin: number, end: number): boolean => {
+      eachWith(leaf, begin, end, part, take);
+      return stopped !== undefined;
+    };
     do {
-      let stopped: KeyString | undefined;
-      next = walkLeaves(index.root, next, endIn(to), SEARCHED_LEAVES, (leaf, begin, end) => {
-        eachWith(leaf, begin, end, part, (slot) => {
-          const key = keyAt(leaf, slot);
-          if (keys.length === max) stopped = key;
-          else if (index.findAt(key, this.revision)) keys.push(key);
-          return stopped !== undefined;
-        });
-        return stopped !== undefined;
-      });
-      next = stopped ?? next;
+      next = walkLeaves(index.root, next, endIn(to), SEARCHED_LEAVES, searchIn) ?? stopped;
       await this.#turn();
     } while (next !== undefined && keys.length < max && !enough());
     return { keys, next };

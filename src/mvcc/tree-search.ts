@@ -12,39 +12,35 @@ export interface Part {
   readonly name?: string;
 }
 
-/** Shows the slots of [begin, end) whose keys have the part, until `visit` says true. */
-export function eachWith(leaf: Leaf, begin: number, end: number, part: Part, visit: (slot: number) => boolean | undefined): void {
+type Visit = (leaf: Leaf, slot: number) => boolean;
+
+/** Shows the slots of [begin, end) whose keys have the part, until `visit` says true. Nothing is allocated: a search passes thousands of leaves. */
+export function eachWith(leaf: Leaf, begin: number, end: number, part: Part, visit: Visit): void {
   if (part.name !== undefined && leaf.lacks === part.name) return;
-  let isThere = false;
-  scan(leaf, begin, end, part, (slot) => {
-    isThere = true;
-    return visit(slot);
-  });
+  const isThere = scan(leaf, begin, end, part, visit);
   if (part.name !== undefined && !isThere && begin === 0 && end === leaf.size) leaf.lacks = part.name;
 }
 
-function scan(
-  leaf: Leaf,
-  begin: number,
-  end: number,
-  { find, length, behind = 0 }: Part,
-  visit: (slot: number) => boolean | undefined,
-): void {
+/** Whether any has it. */
+function scan(leaf: Leaf, begin: number, end: number, { find, length, behind = 0 }: Part, visit: Visit): boolean {
+  let isThere = false;
   let slot = begin;
   let from = beginAt(leaf, slot) + behind;
   while (slot < end) {
     const found = find(leaf.text, from);
-    if (found < 0) return;
+    if (found < 0) break;
     while (slot < end && endAt(leaf, slot) <= found) slot += 1;
-    if (slot === end) return;
+    if (slot === end) break;
     const first = beginAt(leaf, slot) + behind;
     if (found < first) from = first;
     // One key's end and the next one's beginning are no part of either.
     else if (found + length > endAt(leaf, slot)) from = found + 1;
     else {
-      if (visit(slot) === true) return;
+      isThere = true;
+      if (visit(leaf, slot)) break;
       from = endAt(leaf, slot) + behind;
       slot += 1;
     }
   }
+  return isThere;
 }

@@ -7,7 +7,7 @@ import { pause } from "../../base/waiting.ts";
 import type { CallContext, WatchService, WatchSession } from "../../server/services/services.contract.ts";
 
 /** Behind few events a feed lets the next ones gather: to follow each one costs a lone put a sixth more, and pages are told far less often. */
-const GATHER_MS = 10;
+const GATHER_MS = 25;
 const FEW_EVENTS = 32;
 
 export interface FeedListener {

@@ -5,15 +5,16 @@ import type { Browser } from "playwright-core";
 import { launch } from "../../console/browser.ts";
 import { CHROMIUM } from "../../support/chromium.ts";
 import { holdfastKind, processorMs, type ServerKind } from "../../support/server-process.ts";
+import type { LoadJob } from "../run/load-process.ts";
 import { Report } from "../run/report.ts";
-import { type LoadResult, median } from "../run/samples.ts";
+import { Latencies, type LoadResult, median } from "../run/samples.ts";
 import { Loader, Target } from "../run/targets.ts";
 import { TurnWatch } from "../turns/probed.ts";
 import { liveView } from "./live.ts";
 import { opening } from "./opening.ts";
 import { calm, Person, SEARCHING, Visitors } from "./people.ts";
 import { record, type Visit } from "./visit.ts";
-import type { VisitorsResult } from "./visitors-process.ts";
+import type { VisitorsJob, VisitorsResult } from "./visitors-process.ts";
 
 const { values: options } = parseArgs({
   options: {
@@ -21,12 +22,12 @@ const { values: options } = parseArgs({
     keys: { type: "string", default: "1000000" },
     "value-bytes": { type: "string", default: "256" },
     rounds: { type: "string", default: "20" },
-    "load-rounds": { type: "string", default: "3" },
+    "load-rounds": { type: "string", default: "40" },
     /** How many put as fast as they can beside the people: a table for each. */
-    callers: { type: "string", default: "20,64,256" },
+    callers: { type: "string", default: "64,256" },
     /** For how long one person browses, and then all of them, before the member's memory is looked at. */
     minutes: { type: "string", default: "1" },
-    /** opening, moving, live, memory, others, and with others neighbour and browsers: default all. */
+    /** opening, moving, live, memory, others, with others neighbour, and browsers: default all. */
     only: { type: "string" },
     port: { type: "string", default: "26400" },
     json: { type: "string" },
@@ -38,6 +39,10 @@ const PEOPLE = 10;
 const STEADY = { perSecond: 1000 };
 const LIVE = { perSecond: 5000 };
 const LOAD = { protocol: "grpc", operation: "put", callers: 20, warmUpMs: 1000, durationMs: 7000 } as const;
+/** One company's turn in a comparison, and the rounds in which the code is compiled. */
+const TURN = { warmUpMs: 200, durationMs: 1000, tellsLatencies: true };
+const WARM_UP_ROUNDS = 8;
+const WHOLE_LOAD = { durationMs: LOAD.warmUpMs + LOAD.durationMs };
 
 const keys = Number(options.keys);
 const valueBytes = Number(options["value-bytes"]);
@@ -119,9 +124,10 @@ interface Beside {
   readonly asked: VisitorsResult | undefined;
 }
 
-type Puts = { readonly callers: number } | { readonly perSecond: number };
+type Puts = Partial<Pick<LoadJob, "callers" | "perSecond" | "warmUpMs" | "durationMs" | "tellsLatencies">>;
 type Others = (signal: AbortSignal) => Promise<VisitorsResult | undefined>;
-type Company = readonly [name: string, others: Others];
+type Stay = Pick<VisitorsJob, "fromMs" | "durationMs">;
+type Company = readonly [name: string, come: (signal: AbortSignal, stay: Stay) => Promise<VisitorsResult | undefined>];
 
 /** Puts, while others do something until the signal ends it. */
 async function beside(puts: Puts, others: Others): Promise<Beside> {
@@ -132,25 +138,34 @@ async function beside(puts: Puts, others: Others): Promise<Beside> {
   return { load, asked: await done, processorMs: (used * 1000) / load.elapsedMs };
 }
 
-/** The same puts beside each company in turns: medians, and their p99 to that beside the first. */
+/**
+ * The same puts beside each company in turns. The turns are short and many, because the machine's speed changes within seconds. p99 is that of all puts of a company; the
+ * ratios are to the first company: of that, and the median of those within each round.
+ */
 async function compare(title: string, puts: Puts, companies: readonly Company[]): Promise<void> {
   const runs = companies.map((): Beside[] => []);
-  // The first round is for the compiler.
-  for (let round = 0; round <= Number(options["load-rounds"]); round += 1) {
-    for (const [n, [, people]] of companies.entries()) {
-      const run = await beside(puts, people);
-      if (round > 0) runs[n]?.push(run);
+  for (let round = -WARM_UP_ROUNDS; round < Number(options["load-rounds"]); round += 1) {
+    // Each has each place in the order: what one leaves behind, garbage for instance, is not always paid by the same other.
+    for (let place = 0; place < companies.length; place += 1) {
+      const n = (round + WARM_UP_ROUNDS + place * (round % 2 === 0 ? 1 : companies.length - 1)) % companies.length;
+      const [, people] = companies[n] as Company;
+      const turn = { fromMs: (round + WARM_UP_ROUNDS) * TURN.durationMs, durationMs: TURN.warmUpMs + TURN.durationMs };
+      const run = await beside({ ...puts, ...TURN }, (signal) => people(signal, turn));
+      if (round >= 0) runs[n]?.push(run);
     }
   }
-  const head = ["", "puts/s", "p50 ms", "p99 ms", "p99 ratio", "CPU ms/s", "answers", "failed", "their p50", "their p99"];
+  const p99s = runs.map(p99OfAll);
+  const head = ["", "puts/s", "p50 ms", "p99 ms", "ratio", "in a round", "CPU ms/s", "answers", "failed", "their p50", "their p99"];
   const table = report.table(`${title}, beside ${PEOPLE} people`, head);
   for (const [n, [name]] of companies.entries()) {
     const of = (value: (run: Beside, round: number) => number): number => median((runs[n] ?? []).map(value));
+    const p99 = p99s[n] ?? Number.NaN;
     table.row([
       name,
       of(({ load }) => Math.round((load.operations * 1000) / load.elapsedMs)),
       of(({ load }) => load.p50Ms),
-      of(({ load }) => load.p99Ms),
+      p99,
+      p99 / (p99s[0] ?? Number.NaN),
       of(({ load }, round) => load.p99Ms / (runs[0]?.[round]?.load.p99Ms ?? Number.NaN)),
       of((run) => Math.round(run.processorMs)),
       ...(["requests", "failures", "p50Ms", "p99Ms"] as const).map((what) => of(({ asked }) => asked?.[what] ?? 0)),
@@ -158,12 +173,18 @@ async function compare(title: string, puts: Puts, companies: readonly Company[])
   }
 }
 
+function p99OfAll(runs: readonly Beside[]): number {
+  const all = new Latencies();
+  for (const { load } of runs) for (const ms of load.latenciesMs ?? []) all.add(ms);
+  return all.percentiles(99)[0] ?? Number.NaN;
+}
+
 async function longestTurns(companies: readonly Company[]): Promise<void> {
   await restart(watch.kind(options.server));
   const table = report.table("The longest turn of the member's event loop", ["", "ms", "work, ms"]);
   for (const [name, people] of [...companies, ...companies]) {
     await watch.take(pid());
-    await beside(STEADY, people);
+    await beside(STEADY, (signal) => people(signal, WHOLE_LOAD));
     const { longestMs, busiestMs } = await watch.take(pid());
     table.row([name, longestMs, busiestMs]);
   }
@@ -212,30 +233,39 @@ async function memory(visits: readonly Visit[]): Promise<void> {
 }
 
 /** `neighbour` has the same keys. What people ask of it tells what the machine does to the puts here, because their client needs a processor, too. */
-async function others(url: string, visits: readonly Visit[], neighbour: Target | undefined): Promise<void> {
+async function others(visits: readonly Visit[], neighbour: Target | undefined): Promise<void> {
   const nobody = async (): Promise<undefined> => undefined;
-  const ask = (whom: Target): Promise<VisitorsResult> =>
-    visitors.come({ url: whom.urls[0] as string, visits, durationMs: LOAD.warmUpMs + LOAD.durationMs });
-  const asThey = (): Promise<VisitorsResult> => ask(target);
-  const browsers = async (signal: AbortSignal): Promise<undefined> => {
-    await Promise.all(
-      visits.map(async (_, who) => {
-        const person = await Person.come(browser, who);
-        await person.browse(url, signal);
-        await person.leave();
-      }),
-    );
-  };
+  const asking = (name: string, whom: Target): Company => [
+    name,
+    (_, stay) => visitors.come({ url: whom.urls[0] as string, visits, ...stay }),
+  ];
   const companies: readonly Company[] = [
     ["nobody", nobody],
-    ["what they ask, without browsers", asThey],
-    ...(neighbour === undefined ? [] : [["the same, asked of another member", () => ask(neighbour)] as const]),
-    ...(wants("browsers") ? [["the same people in browsers", browsers] as const] : []),
+    asking("what they ask, without browsers", target),
+    ["nobody again: the machine's noise", nobody],
+    ...(neighbour === undefined ? [] : [asking("the same, asked of another member", neighbour)]),
   ];
   await longestTurns(companies.slice(0, 2));
   await compare(`${STEADY.perSecond} puts a second`, STEADY, companies);
-  for (const callers of options.callers.split(",").map(Number))
+  for (const callers of options.callers.split(",").filter(Boolean).map(Number))
     await compare(`${callers} callers put as fast as they can`, { callers }, companies);
+}
+
+/** They take the whole of a small machine, and longer to open than a turn of {@link compare} lasts. */
+async function besideBrowsers(url: string): Promise<void> {
+  const browse = async (who: number, signal: AbortSignal): Promise<void> => {
+    const person = await Person.come(browser, who);
+    await person.browse(url, signal);
+    await person.leave();
+  };
+  const table = report.table(`${STEADY.perSecond} puts a second, beside browsers on this machine`, ["browsers", "p50 ms", "p99 ms"]);
+  for (const length of [0, PEOPLE, 0, PEOPLE]) {
+    const { load } = await beside(
+      STEADY,
+      async (signal) => void (await Promise.all(Array.from({ length }, (_, who) => browse(who, signal)))),
+    );
+    table.row([String(length), load.p50Ms, load.p99Ms]);
+  }
 }
 
 try {
@@ -264,8 +294,9 @@ try {
   if (wants("others")) {
     await using neighbour = wants("neighbour") ? new Target(holdfastKind(options.server), 1, Number(options.port) + 8, flags) : undefined;
     if (neighbour !== undefined) await startFilled(neighbour);
-    await others(url, visits, neighbour);
+    await others(visits, neighbour);
   }
+  if (wants("browsers")) await besideBrowsers(url);
   report.write(options.json);
 } finally {
   loader.close();

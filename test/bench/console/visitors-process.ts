@@ -8,6 +8,8 @@ export interface VisitorsJob {
   readonly url: string;
   /** One for each of them; they begin at different places of theirs, and begin anew at its end. */
   readonly visits: readonly Visit[];
+  /** How long they have been here before: short jobs that follow each other cover the whole visits. */
+  readonly fromMs?: number;
   readonly durationMs: number;
 }
 
@@ -116,13 +118,20 @@ function stepsOf({ asked, socket }: Visit): { readonly atMs: number; readonly ta
   return [...calls, ...sockets].sort((a, b) => a.atMs - b.atMs);
 }
 
-async function run({ url, visits, durationMs }: VisitorsJob): Promise<VisitorsResult> {
+/** What has happened to the socket that is open at that moment of a visit. */
+function openSocketAt({ socket }: Visit, momentMs: number): readonly SocketStep[] {
+  const before = socket.filter(({ atMs }) => atMs < momentMs);
+  return before.slice(before.findLastIndex(({ what }) => what === "close") + 1);
+}
+
+async function run({ url, visits, fromMs = 0, durationMs }: VisitorsJob): Promise<VisitorsResult> {
   const visitors = visits.map(() => new Visitor(url));
   const timers = new Set<NodeJS.Timeout>();
   visits.forEach((visit, who) => {
     const visitor = visitors[who] as Visitor;
     const steps = stepsOf(visit);
-    const begin = Math.round((visit.lastsMs * who) / visits.length);
+    const begin = (fromMs + Math.round((visit.lastsMs * who) / visits.length)) % visit.lastsMs;
+    for (const step of openSocketAt(visit, begin)) visitor.step(step);
     for (let from = -begin; from < durationMs; from += visit.lastsMs) {
       for (const { atMs, take } of steps) {
         const dueMs = from + atMs;

@@ -33,6 +33,8 @@ export interface LoadJob {
   readonly valueBytes: number;
   readonly warmUpMs: number;
   readonly durationMs: number;
+  /** For percentiles of several runs together. */
+  readonly tellsLatencies?: boolean;
 }
 
 /** Messages to the parent: "measuring" when the warm-up is over, "measured" when the time is, then the result. */
@@ -130,7 +132,7 @@ async function run(job: LoadJob): Promise<LoadResult> {
   await Promise.race([ended, sleep(2000)]);
   for (const connection of connections) connection.close();
   const [p50Ms = 0, p99Ms = 0] = latencies.percentiles(50, 99);
-  return { operations: latencies.count, failures, elapsedMs, p50Ms, p99Ms };
+  return { operations: latencies.count, failures, elapsedMs, p50Ms, p99Ms, ...(job.tellsLatencies && { latenciesMs: latencies.values }) };
 }
 
 process.on("disconnect", () => process.exit());

@@ -21,9 +21,13 @@ export class Latencies {
     return this.#count;
   }
 
+  get values(): Float64Array {
+    return this.#values.slice(0, Math.min(this.#count, this.#values.length));
+  }
+
   /** Not interpolated; 0 without any. */
   percentiles(...wanted: readonly number[]): number[] {
-    const sorted = this.#values.slice(0, Math.min(this.#count, this.#values.length)).sort();
+    const sorted = this.values.sort();
     return wanted.map((percent) => sorted[Math.min(sorted.length - 1, Math.floor((sorted.length * percent) / 100))] ?? 0);
   }
 }
@@ -42,4 +46,6 @@ export interface LoadResult {
   readonly elapsedMs: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
+  /** Of each call, if the job has asked for them. */
+  readonly latenciesMs?: Float64Array;
 }

@@ -22,7 +22,7 @@ const EMBEDDED_PROCESS = fileURLToPath(new URL("embedded-process.ts", import.met
 
 /** The load generator. */
 export class Loader {
-  readonly #child: ChildProcess = fork(LOAD_PROCESS, [], { execArgv: ["--import", "tsx"] });
+  readonly #child: ChildProcess = fork(LOAD_PROCESS, [], { execArgv: ["--import", "tsx"], serialization: "advanced" });
 
   /** Writes the keys `from` to `upTo - 1`. */
   async load(urls: readonly string[], from: number, upTo: number, valueBytes: number, credentials?: Credentials): Promise<void> {
