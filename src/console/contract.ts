@@ -350,7 +350,7 @@ export type LiveRequest =
       readonly type: "watch";
       readonly id: number;
       readonly prefix: Bytes;
-      /** The first revision to tell of; default: from now on. */
+      /** The first revision to count; default: from now on. Changes before now are not told one by one, and not counted where they are compacted. */
       readonly revision?: Int64;
       readonly valueBytes?: number;
     }
@@ -377,8 +377,7 @@ export type LiveAnswer =
       /** There were others that should have been told: what is shown has to be read again. */
       readonly cut: boolean;
     }
-  /** It has ended. `compactRevision`: what it was to begin with is compacted. */
-  | { readonly type: "ended"; readonly id: number; readonly error?: ErrorAnswer; readonly compactRevision?: Int64 };
+  | { readonly type: "ended"; readonly id: number; readonly error?: ErrorAnswer };
 
 // -- locks ------------------------------------------------------------------------------------------------------------------------------
 

@@ -2,6 +2,7 @@
 import type { WatchCreateRequest, WatchResponse } from "../api/index.ts";
 import type { Revision } from "../base/ids.ts";
 import type { ManyEvents, MvccEvent, MvccStoreFace } from "../mvcc/index.ts";
+import type { Taps } from "./taps.ts";
 
 export type WatchSource = Pick<MvccStoreFace, "revision" | "compactRevision" | "history" | "rowAt" | "rowsAt">;
 
@@ -33,6 +34,8 @@ export interface WatchHubFace {
    * bounded by the caller, who lets this resolve first.
    */
   readonly settled: Promise<void> | undefined;
+  /** For those who need less than a watcher gets. */
+  readonly taps: Pick<Taps, "revision" | "size" | "add" | "remove">;
   openStream(onReadable: () => void): WatchStreamFace;
   /** After a snapshot was installed: watchers go on from the new store exactly where they were (or are cancelled as compacted). */
   restore(source: WatchSource): void;

@@ -19,6 +19,7 @@ import { type Portion, portionOf } from "./portion.ts";
 import { headerOf } from "./progress.ts";
 import { type Selection, Selections } from "./selection.ts";
 import { type StreamHost, WatchStream } from "./stream.ts";
+import { Taps } from "./taps.ts";
 import { type SharedEvent, WatchEvent } from "./watch-event.ts";
 import { type Watcher, WatchOption } from "./watcher.ts";
 
@@ -40,6 +41,7 @@ const SLICE_WORK = 2000;
 const PREVIOUS_NOW_MAX = 32;
 
 export class WatchHub implements WatchHubFace {
+  readonly taps: Taps;
   readonly #options: WatchHubOptions;
   #source: WatchSource;
   readonly #streams = new Set<WatchStream>();
@@ -73,12 +75,14 @@ export class WatchHub implements WatchHubFace {
     this.#notified = options.source.revision;
     this.#recent = new RecentRevisions(options.catchUpRevisionsMax, RECENT_BYTES, this.#notified + 1);
     this.#host = this.#makeHost();
+    this.taps = new Taps(this.#notified);
   }
 
   // -- the applier -------------------------------------------------------------------------------------------------------------------------
 
   notify(revision: Revision, events: readonly MvccEvent[]): void {
     if (this.#closed) return;
+    this.taps.notify(revision, events);
     if (this.#notices.settled === undefined) {
       const more = this.#notify(revision, events);
       if (more !== undefined) this.#notices.extend(this.#withoutProgress(more));
@@ -93,6 +97,7 @@ export class WatchHub implements WatchHubFace {
   notifyMany(revision: Revision, events: ManyEvents): Promise<void> {
     if (this.#closed) return Promise.resolve();
     assert(this.#notices.settled === undefined, "nothing is notified before this");
+    this.taps.skipTo(revision);
     const done = this.#withoutProgress(this.#tellOfMany(revision, events));
     this.#notices.extend(done);
     return done;
@@ -175,6 +180,7 @@ export class WatchHub implements WatchHubFace {
     this.#generation += 1;
     this.#notified = source.revision;
     this.#recent.clear(this.#notified + 1);
+    this.taps.skipTo(this.#notified);
     for (const stream of this.#streams) {
       for (const watcher of stream.watchers) {
         if (watcher.state !== "synced") continue;
@@ -237,6 +243,7 @@ export class WatchHub implements WatchHubFace {
     this.#closed = true;
     this.#generation += 1;
     for (const stream of [...this.#streams]) stream.close();
+    this.taps.close();
     this.#recent.clear(this.#notified + 1);
     this.#readableStreams = [];
   }

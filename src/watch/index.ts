@@ -3,3 +3,4 @@ export type { WatchHubFace, WatchHubOptions, WatchSource, WatchStreamFace } from
 export { WatchHub } from "./hub.ts";
 export { WatchReader } from "./reader.ts";
 export { type StreamHost, WatchStream } from "./stream.ts";
+export type { Tap } from "./taps.ts";

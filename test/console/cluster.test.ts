@@ -1,10 +1,10 @@
 /** Members, locks and what fills the store, on a cluster of three. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { utf8Bytes } from "../../src/base/bytes.ts";
+import { EMPTY_BYTES, keyStringOf, utf8Bytes } from "../../src/base/bytes.ts";
 import { startTestCluster, type TestCluster } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";
-import { allPages, b64, consoleOf, text } from "./support.ts";
+import { allPages, b64, consoleOf, refusal, text } from "./support.ts";
 
 let cluster: TestCluster;
 let leader: string;
@@ -72,12 +72,28 @@ test("locks show who holds them and who waits, whichever member is asked", async
   expect(locks[0]?.claims.map((claim) => claim.lease)).toEqual([String(second)]);
 });
 
+test("a live view ends when its member stops", async () => {
+  const [name = ""] = followers;
+  let hasBegun = false;
+  const began = (): void => {
+    hasBegun = true;
+  };
+  const follower = { prefix: keyStringOf(EMPTY_BYTES), after: undefined, began, hear: () => undefined, missed: () => undefined };
+  const ended = refusal((await cluster.member(name).server.console()).follow(follower, { caller: "" }));
+  await eventually(() => hasBegun);
+  await cluster.stop(name);
+  expect(await ended).toBe("server-stopped");
+  await cluster.start(name);
+});
+
 test("storage says what fills the store", async () => {
   const ask = consoleOf(cluster.member(leader));
   const { client } = cluster;
   for (let i = 0; i < 20; i += 1) await client.put("big/one", "x".repeat(1000));
   for (let i = 0; i < 10; i += 1) await client.put(`small/${i}`, "y");
   await client.delete("small/3");
+  // The console shows what its member has, and a follower may have answered before the leader has applied.
+  await cluster.member(leader).services.kv.range(api.RangeRequest.create({ key: utf8Bytes("small/3") }), {});
   const storage = await ask("storage", {});
   // A slow machine gives fewer folders at once.
   const storagePages = (limit: number) => allPages((from) => ask("storage", { limit, ...(from === undefined ? {} : { from }) }));

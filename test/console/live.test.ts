@@ -130,17 +130,63 @@ test("of what is on the screen the last change of each key is told, and everythi
   live.socket.close();
 });
 
-test("it goes on from a revision, and says so when that is compacted", async () => {
+test("it counts from a revision on, and what is shown has to be read again, also when that is compacted", async () => {
   const { revision } = await etcd.client.put("c/1", "");
   await etcd.client.put("c/2", "");
+  await etcd.client.put("other", "");
   const live = await Live.open();
   live.send({ type: "watch", id: 1, prefix: b64("c/"), revision: String(revision) });
-  await eventually(() => live.count(1) === 2);
-  await etcd.client.compact(revision + 1);
+  await eventually(() => live.count(1) > 0);
+  expect(live.of("changes", 1)).toMatchObject([{ count: 2, cut: true, revision: String(revision + 2) }]);
+  await etcd.client.compact(revision + 2);
   live.send({ type: "watch", id: 2, prefix: b64("c/"), revision: String(revision) });
-  await eventually(() => live.of("ended", 2).length === 1);
-  expect(live.of("ended", 2)[0]?.compactRevision).toBe(String(revision + 1));
+  await eventually(() => live.of("changes", 2).length > 0);
+  expect(live.of("changes", 2)).toMatchObject([{ count: 0, moves: 1, cut: true }]);
+  await etcd.client.put("c/3", "");
+  await eventually(() => live.count(1) === 3 && live.count(2) === 1);
   live.socket.close();
+});
+
+test("a request with very many changes is counted, and only where they are", async () => {
+  for (let from = 0; from < 10_000; from += 100) {
+    const puts = Array.from({ length: 100 }, (_, i) => op.put(`many/${i % 2}/${from + i}`, ""));
+    await etcd.client
+      .txn()
+      .do(...puts)
+      .commit();
+  }
+  const live = await Live.open();
+  for (const [id, prefix] of ["many/0/", "none/"].entries()) live.send({ type: "watch", id, prefix: b64(prefix) });
+  await eventually(() => live.of("watching", 1).length === 1);
+  await etcd.client.delete("many/", { prefix: true });
+  await etcd.client.put("many/0/behind", "");
+  await eventually(() => live.count(0) === 5001);
+  expect(live.of("changes", 1)).toEqual([]);
+  live.socket.close();
+});
+
+test("what was shown at an older revision than the watch began with has to be read again", async () => {
+  const { revision } = await etcd.client.put("e/1", "");
+  await etcd.client.put("e/1", "newer");
+  const live = await Live.open();
+  live.send({ type: "watch", id: 1, prefix: b64("e/") });
+  live.send({ type: "show", id: 1, ranges: [[b64("e/"), b64("e0")]], revision: String(revision) });
+  await eventually(() => live.of("changes", 1).some(({ cut }) => cut));
+  live.socket.close();
+});
+
+test("there are not more live views than a member can ask about each change, and those that end make room", async () => {
+  const sockets = await Promise.all(Array.from({ length: 5 }, () => Live.open()));
+  for (const live of sockets) for (let id = 0; id < 60; id += 1) live.send({ type: "watch", id, prefix: "" });
+  await eventually(() => sockets.some(({ heard }) => heard.some((one) => one.type === "ended" && one.error?.reason === "console-busy")));
+  for (const live of sockets) live.socket.close();
+  await eventually(async () => {
+    const live = await Live.open();
+    for (let id = 0; id < 60; id += 1) live.send({ type: "watch", id, prefix: "" });
+    await eventually(() => live.heard.length >= 60 || live.socket.readyState !== WebSocket.OPEN);
+    live.socket.close();
+    return live.of("watching", 59).length === 1;
+  });
 });
 
 test("what is no request ends the socket, and nothing else", async () => {

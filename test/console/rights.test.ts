@@ -1,7 +1,7 @@
 /** The console shows nobody more than the port does. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { utf8Bytes } from "../../src/base/bytes.ts";
+import { keyStringOf, utf8Bytes } from "../../src/base/bytes.ts";
 import type { CallContext } from "../../src/server/services/services.contract.ts";
 import { startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
 import { type AskConsole, b64, consoleOf, refusal } from "./support.ts";
@@ -41,6 +41,20 @@ test("about tells everybody who they are", async () => {
   expect((await ask("about", {}, { token: "old.1" })).auth).toEqual({ enabled: true, isRoot: false });
   expect((await ask("about", {}, anna)).auth).toEqual({ enabled: true, user: "anna", by: "token", isRoot: false });
   expect((await ask("about", {}, root)).auth).toEqual({ enabled: true, user: "root", by: "token", isRoot: true });
+});
+
+test("a live view is for those who may read all of its keys", async () => {
+  const service = await etcd.server.server.console();
+  const follow = (prefix: string, who: CallContext): Promise<string> => {
+    const ending = new AbortController();
+    const follower = { prefix: keyStringOf(utf8Bytes(prefix)), after: undefined, hear: () => undefined, missed: () => undefined };
+    return refusal(service.follow({ ...follower, began: () => ending.abort() }, { ...who, caller: "", signal: ending.signal }));
+  };
+  expect(await follow("config/", anna)).toBe("canceled");
+  expect(await follow("", root)).toBe("canceled");
+  for (const prefix of ["", "config", "secret/"]) expect(await follow(prefix, anna)).toBe("permission-denied");
+  expect(await follow("config/", {})).toBe("user-empty");
+  expect(await follow("config/", { token: "old.1" })).toBe("invalid-auth-token");
 });
 
 test("whatever names keys is for those who may read them all", async () => {

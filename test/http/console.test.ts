@@ -11,6 +11,8 @@ import { type Answer, type Ask, ask, RawClient, type TestApp, testApp } from "./
 const PAGE = { Accept: "text/html,application/xhtml+xml,*/*;q=0.8" };
 const OURS = { "X-Holdfast-Console": "1", "Content-Type": "application/json" };
 
+const follow = (): Promise<never> => Promise.reject(new EtcdError("console-unknown-call", GrpcCode.Unimplemented, "no live views"));
+
 let files: string;
 const open: TestApp[] = [];
 
@@ -19,6 +21,7 @@ async function served(
   more: Parameters<typeof testApp>[0] = {},
 ): Promise<TestApp> {
   const service: ConsoleOptions["service"] = async () => ({
+    follow,
     call: async (name, request, { token }) => {
       if (name !== "echo") throw new EtcdError("console-unknown-call", GrpcCode.Unimplemented, "no such call");
       return { request, token };
@@ -126,7 +129,7 @@ describe("the page", () => {
   });
 
   test("is told about where anybody could reach it, and served to those who say who they are", async () => {
-    const service: ConsoleOptions["service"] = async () => ({ call: async () => ({}) });
+    const service: ConsoleOptions["service"] = async () => ({ follow, call: async () => ({}) });
     let authEnabled = false;
     const { app } = await served({ mode: "auto", service }, { authEnabled: () => authEnabled });
     // As if it listened on another address than this machine's own.
@@ -233,6 +236,7 @@ describe("calls", () => {
     const { port } = await served({
       mode: "on",
       service: async () => ({
+        follow,
         call: (_name, _request, { signal }) =>
           new Promise((_, reject) => {
             signal?.addEventListener("abort", () => {

@@ -112,7 +112,6 @@ export function useLiveFolder(prefix: ByteText, wanted: boolean, open: ByteText 
         }
         soon();
       },
-      missed,
       trouble: (error) => {
         setState((last) => ({ ...last, error }));
         if (error === undefined) missed();

@@ -36,8 +36,6 @@ export interface LiveListener {
   /** Connected, and what is newest. */
   readonly watching?: (revision: string) => void;
   readonly changes: (changes: LiveChanges) => void;
-  /** Changes in between are compacted and will never be told. */
-  readonly missed?: () => void;
   /** Not connected at the moment; undefined: again. */
   readonly trouble?: (error: CallError | undefined) => void;
 }
@@ -133,10 +131,6 @@ class LiveSocket {
     } else if (answer.type === "changes") {
       watch.seen = answer.revision;
       watch.listener.changes(answer);
-    } else if (answer.compactRevision !== undefined) {
-      watch.seen = undefined;
-      watch.listener.missed?.();
-      this.#begin(answer.id, watch);
     } else if (answer.error !== undefined) {
       watch.listener.trouble?.(new CallError(answer.error));
     }

@@ -1,5 +1,7 @@
 /** The member's side of the console, as whoever carries its calls sees it. What the calls are is in `src/console/contract.ts`. */
+import type { KeyString } from "../../base/bytes.ts";
 import type { SeriesAnswer } from "../../console/contract.ts";
+import type { MvccEvent } from "../../mvcc/index.ts";
 import type { CallContext } from "../services/services.contract.ts";
 
 export interface ConsoleContext extends CallContext {
@@ -20,7 +22,24 @@ export interface ConsoleMemory {
   series(after: number): Pick<SeriesAnswer, "everyMs" | "times" | "series">;
 }
 
+export type FollowedChange = MvccEvent;
+
+/** Somebody who is told what changes below a prefix. */
+export interface Follower {
+  readonly prefix: KeyString;
+  /** What has happened above this revision counts as missed. Undefined: nothing does. */
+  readonly after: number | undefined;
+  /** First of all, with the newest revision. */
+  readonly began: (revision: number) => void;
+  /** From within the applier: it must be quick, and must not throw. */
+  readonly hear: (revision: number, event: FollowedChange) => void;
+  /** So many changes up to that revision were not heard, or more if they are compacted. Later ones may have been heard already. */
+  readonly missed: (revision: number, count: number) => void;
+}
+
 export interface ConsoleService {
+  /** Until the context's signal ends it, or the member does. Rights are looked at in the beginning, as for a watch. @throws EtcdError, always: why it has ended */
+  follow(follower: Follower, context: ConsoleContext): Promise<never>;
   /** Answers one call. `request` is decoded JSON, and is checked here. @throws EtcdError; "console-unknown-call" if there is no such call */
   call(name: string, request: unknown, context: ConsoleContext): Promise<object>;
 }

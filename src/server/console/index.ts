@@ -8,6 +8,7 @@ import { keys, tree } from "./browse.ts";
 import { activity, changes } from "./changes.ts";
 import type { ConsoleContext, ConsoleService } from "./console.contract.ts";
 import type { ConsoleCore, ConsoleHandler, ConsoleParts } from "./console-core.ts";
+import { follow } from "./follow.ts";
 import { Gate } from "./gate.ts";
 import { locks } from "./locks.ts";
 import { membersCall } from "./members.ts";
@@ -40,6 +41,7 @@ export function createConsole(parts: ConsoleParts): ConsoleService {
   const work = (handler: ConsoleHandler, request: unknown, context: ConsoleContext): Promise<object> =>
     (handler === search ? searches : calls).pass(context.caller, context.signal, () => handler(core, request, context));
   return {
+    follow: (follower, context) => follow(core, calls, follower, context).catch((error) => Promise.reject(toldError(core, "live", error))),
     async call(name, request, context) {
       const handler = handlers.get(name);
       if (handler === undefined)

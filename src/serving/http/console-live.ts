@@ -6,23 +6,21 @@ import { randomUUID } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { type RawData, type WebSocket, WebSocketServer } from "ws";
-import * as api from "../../api/index.ts";
-import { base64BytesLenient, base64Text, type KeyString, keyStringOf } from "../../base/bytes.ts";
+import { rpcError } from "../../api/index.ts";
+import { base64BytesLenient, type KeyString, keyStringOf } from "../../base/bytes.ts";
 import type { Timer } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import type { ErrorAnswer, KeyChange, LiveAnswer, LiveRequest, TicketAnswer } from "../../console/contract.ts";
-import type { CallContext } from "../../server/services/services.contract.ts";
+import type { ErrorAnswer, LiveAnswer, LiveRequest, TicketAnswer } from "../../console/contract.ts";
+import type { ConsoleContext, Follower } from "../../server/console/console.contract.ts";
 import type { Disconnectable } from "./connections.ts";
 import type { ConsoleParts } from "./console.ts";
 import { Beat } from "./console-beat.ts";
-import { Feeds } from "./console-feeds.ts";
+import { LiveNews } from "./console-news.ts";
 
 const TICKET_MS = 10_000;
 const TICKETS_MAX = 1000;
 const MESSAGE_BYTES_MAX = 16 * 1024;
 const WATCHES_MAX = 64;
-/** Told with their fields; all are counted. */
-const CHANGES_MAX = 200;
 const RANGES_MAX = 4;
 /** Proxies cut off what is silent for a minute. */
 const PING_MS = 30_000;
@@ -32,6 +30,9 @@ const VALUE_BYTES_MAX = 4096;
 /** WebSocket's codes (RFC 6455, section 7.4.1). */
 const NORMAL = 1000;
 const WRONG = 1008;
+/** Coming again would not help. */
+const REFUSALS: ReadonlySet<GrpcCode> = new Set([GrpcCode.InvalidArgument, GrpcCode.PermissionDenied, GrpcCode.Unauthenticated]);
+const CANCELED = rpcError("canceled");
 
 export interface UpgradeRequest {
   readonly path: string;
@@ -42,13 +43,12 @@ export interface UpgradeRequest {
 }
 
 interface Ticket {
-  readonly context: CallContext;
+  readonly context: ConsoleContext;
   readonly untilMs: number;
 }
 
 /** What all sockets share. */
 interface LiveParts extends ConsoleParts {
-  readonly feeds: Feeds;
   readonly beat: Beat<LiveSocket>;
 }
 
@@ -63,12 +63,11 @@ export class LiveSockets {
   });
 
   constructor(parts: ConsoleParts) {
-    const feeds = new Feeds({ watch: parts.services.watch, clock: parts.clock, authEnabled: parts.authEnabled });
-    this.#parts = { ...parts, feeds, beat: new Beat(parts.clock) };
+    this.#parts = { ...parts, beat: new Beat(parts.clock) };
   }
 
   /** Good for one socket, in the name of whoever asks: browsers can give sockets no headers. @throws console-busy */
-  ticket({ token, commonName }: CallContext): TicketAnswer {
+  ticket({ token, commonName, caller }: ConsoleContext): TicketAnswer {
     const nowMs = this.#parts.clock.monotonicMs();
     // In the order of their ends.
     for (const [ticket, { untilMs }] of this.#tickets) {
@@ -78,7 +77,7 @@ export class LiveSockets {
     if (this.#tickets.size >= TICKETS_MAX)
       throw new EtcdError("console-busy", GrpcCode.ResourceExhausted, "too many tickets are waiting to be used; try again");
     const ticket = randomUUID();
-    this.#tickets.set(ticket, { context: { token, commonName }, untilMs: nowMs + TICKET_MS });
+    this.#tickets.set(ticket, { context: { token, commonName, caller }, untilMs: nowMs + TICKET_MS });
     return { ticket };
   }
 
@@ -93,37 +92,23 @@ export class LiveSockets {
   }
 }
 
-/** One watch, and what of it the page has not been told yet. */
 interface Watched {
-  readonly valueBytes: number;
-  leave: () => void;
-  /** What is on the screen; undefined: the newest changes are told. */
-  shown: readonly Range[] | undefined;
-  revision: number;
-  count: number;
-  moves: number;
-  /** By key, if something is shown; the newest last. */
-  readonly changes: Map<unknown, api.Event>;
-  cut: boolean;
-}
-
-interface Range {
-  readonly from: KeyString;
-  readonly to: KeyString;
+  readonly news: LiveNews;
+  readonly ending: AbortController;
 }
 
 class LiveSocket implements Disconnectable {
   readonly #parts: LiveParts;
   readonly #ws: WebSocket;
-  readonly #context: CallContext;
-  readonly #ending = new AbortController();
+  readonly #context: ConsoleContext;
   readonly #watched = new Map<number, Watched>();
+  #isOver = false;
   #ping: Timer;
 
-  constructor(parts: LiveParts, ws: WebSocket, context: CallContext) {
+  constructor(parts: LiveParts, ws: WebSocket, context: ConsoleContext) {
     this.#parts = parts;
     this.#ws = ws;
-    this.#context = { ...context, signal: this.#ending.signal };
+    this.#context = context;
     ws.on("message", (data: RawData) => this.#take(data as Buffer));
     ws.on("close", () => this.disconnected());
     ws.on("error", () => this.disconnected());
@@ -131,9 +116,9 @@ class LiveSocket implements Disconnectable {
   }
 
   disconnected(): void {
-    if (this.#ending.signal.aborted) return;
-    this.#ending.abort(api.rpcError("canceled"));
-    for (const { leave } of this.#watched.values()) leave();
+    if (this.#isOver) return;
+    this.#isOver = true;
+    for (const { ending } of this.#watched.values()) ending.abort(CANCELED);
     this.#watched.clear();
     this.#parts.beat.leave(this);
     this.#ping.cancel();
@@ -146,66 +131,49 @@ class LiveSocket implements Disconnectable {
   }
 
   #take(data: Buffer): void {
+    if (this.#isOver) return;
     const request = readRequest(data);
     if (request === undefined || (request.type === "watch" && (this.#watched.has(request.id) || this.#watched.size >= WATCHES_MAX))) {
       this.#ws.close(WRONG, "this is no request of the console's page");
       return;
     }
-    if (request.type === "watch") this.#watch(request);
+    if (request.type === "watch") void this.#watch(request);
     else if (request.type === "show") this.#show(request);
     else if (this.#watched.has(request.id)) this.#end(request.id);
   }
 
-  #watch({ id, prefix, revision, valueBytes = 0 }: Extract<LiveRequest, { type: "watch" }>): void {
-    const watched: Watched = {
-      valueBytes: Math.min(valueBytes, VALUE_BYTES_MAX),
-      leave: () => undefined,
-      shown: undefined,
-      revision: 0,
-      count: 0,
-      moves: 0,
-      changes: new Map(),
-      cut: false,
-    };
-    this.#watched.set(id, watched);
-    const request = {
-      prefix: keyStringOf(base64BytesLenient(prefix)),
-      startRevision: revision === undefined ? undefined : Number(revision),
-      context: this.#context,
-    };
-    const listener = {
-      hear: (response: api.WatchResponse, keys: readonly KeyString[]): void => this.#hear(id, watched, response, keys),
-      ended: (error: unknown): void => this.#fail(id, error),
+  async #watch({ id, prefix, revision, valueBytes = 0 }: Extract<LiveRequest, { type: "watch" }>): Promise<void> {
+    const news = new LiveNews(Math.min(valueBytes, VALUE_BYTES_MAX), () => this.#parts.beat.join(this));
+    const ending = new AbortController();
+    this.#watched.set(id, { news, ending });
+    const follower: Follower = {
+      prefix: keyOf(prefix),
+      after: revision === undefined ? undefined : Number(revision) - 1,
+      began: (newest) => {
+        this.#send({ type: "watching", id, revision: String(newest) });
+        news.began(newest);
+      },
+      hear: (at, event) => news.hear(at, event),
+      missed: (upTo, count) => void (ending.signal.aborted || news.missed(upTo, count)),
     };
     try {
-      const leave = this.#parts.feeds.join(request, listener);
-      if (this.#watched.get(id) === watched) watched.leave = leave;
-      else leave();
+      await (await this.#parts.service()).follow(follower, { ...this.#context, signal: ending.signal });
     } catch (error) {
-      this.#fail(id, error);
+      if (ending.signal.aborted) return;
+      this.#end(id, error);
+      // This member does not tell any more: the page comes again, perhaps to another one.
+      if (!EtcdError.is(error) || !REFUSALS.has(error.grpcCode)) this.#ws.close(NORMAL);
     }
   }
 
-  /** This member does not tell any more: the page comes again, perhaps to another one. */
-  #fail(id: number, error: unknown): void {
-    this.#end(id, error);
-    this.#ws.close(NORMAL);
-  }
-
-  /** What has happened meanwhile to keys that were not shown before is not known any more. */
   #show({ id, ranges, revision }: Extract<LiveRequest, { type: "show" }>): void {
-    const watched = this.#watched.get(id);
-    if (watched === undefined) return;
-    watched.shown = ranges.map(([from, to]) => ({ from: keyStringOf(base64BytesLenient(from)), to: keyStringOf(base64BytesLenient(to)) }));
-    watched.changes.clear();
-    if (watched.revision <= Number(revision)) return;
-    watched.cut = true;
-    this.#parts.beat.join(this);
+    const shown = ranges.map(([from, to]) => ({ from: keyOf(from), to: keyOf(to) }));
+    this.#watched.get(id)?.news.show(shown, Number(revision));
   }
 
   #end(id: number, error?: unknown): void {
     this.flush();
-    this.#watched.get(id)?.leave();
+    this.#watched.get(id)?.ending.abort(CANCELED);
     this.#watched.delete(id);
     this.#send({ type: "ended", id, ...(error === undefined ? {} : { error: this.#told(error) }) });
   }
@@ -216,42 +184,12 @@ class LiveSocket implements Disconnectable {
     return { code: GrpcCode.Internal, message: "internal error" };
   }
 
-  #hear(id: number, watched: Watched, response: api.WatchResponse, keys: readonly KeyString[]): void {
-    const { header, created, canceled, compactRevision, cancelReason, events } = response;
-    if (canceled) {
-      this.flush();
-      this.#watched.delete(id);
-      const isRefused = cancelReason.endsWith(api.rpcError("permission-denied").message);
-      const code = compactRevision > 0 ? GrpcCode.OutOfRange : isRefused ? GrpcCode.PermissionDenied : GrpcCode.Unknown;
-      this.#send({
-        type: "ended",
-        id,
-        ...(cancelReason === "" ? {} : { error: { code, message: cancelReason } }),
-        ...(compactRevision > 0 ? { compactRevision: String(compactRevision) } : {}),
-      });
-      return;
-    }
-    if (created) {
-      watched.revision = header?.revision ?? 0;
-      this.#send({ type: "watching", id, revision: String(watched.revision) });
-    }
-    if (events.length === 0) return;
-    for (let i = 0; i < events.length; i += 1) note(watched, events[i] as api.Event, keys[i] as KeyString);
-    this.#parts.beat.join(this);
-  }
-
   /** False while the page has not taken what it was told before. */
   flush(): boolean {
     if (this.#ws.bufferedAmount >= BUFFERED_BYTES_MAX) return false;
-    for (const [id, watched] of this.#watched) {
-      const { revision, count, moves, changes, cut, valueBytes } = watched;
-      if (count === 0 && !cut) continue;
-      const told = Array.from(changes.values(), (event) => changeOf(event, valueBytes));
-      this.#send({ type: "changes", id, revision: String(revision), count, moves, changes: told, cut });
-      watched.count = 0;
-      watched.moves = 0;
-      watched.cut = false;
-      changes.clear();
+    for (const [id, { news }] of this.#watched) {
+      const told = news.take();
+      if (told !== undefined) this.#send({ type: "changes", id, ...told });
     }
     return true;
   }
@@ -261,38 +199,8 @@ class LiveSocket implements Disconnectable {
   }
 }
 
-/** Counts it, and keeps it if it is to be told. */
-function note(watched: Watched, event: api.Event, key: KeyString): void {
-  const { kv } = event;
-  if (kv === undefined) return;
-  const { shown, changes } = watched;
-  watched.revision = kv.modRevision;
-  watched.count += 1;
-  if (event.type === api.EventType.DELETE || kv.version === 1) watched.moves += 1;
-  if (shown === undefined) changes.set(watched.count, event);
-  else if (shown.some(({ from, to }) => key >= from && key < to)) {
-    changes.delete(key);
-    changes.set(key, event);
-  }
-  if (changes.size <= CHANGES_MAX) return;
-  const [oldest] = changes.keys();
-  changes.delete(oldest);
-  watched.cut = true;
-}
-
-function changeOf({ type, kv }: api.Event, valueBytes: number): KeyChange {
-  const { key, modRevision, createRevision, version, lease, value } = kv ?? api.KeyValue.create();
-  const common = { key: base64Text(key), modRevision: String(modRevision) };
-  if (type === api.EventType.DELETE) return { type: "delete", ...common };
-  return {
-    type: "put",
-    ...common,
-    createRevision: String(createRevision),
-    version: String(version),
-    ...(lease === 0n ? {} : { lease: String(lease) }),
-    size: value.length,
-    ...(valueBytes === 0 ? {} : { value: base64Text(value.subarray(0, valueBytes)) }),
-  };
+function keyOf(base64: string): KeyString {
+  return keyStringOf(base64BytesLenient(base64));
 }
 
 /** Undefined for anything else. */

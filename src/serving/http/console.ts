@@ -8,7 +8,6 @@ import type { Socket } from "node:net";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ConsoleService } from "../../server/console/console.contract.ts";
-import type { Services } from "../../server/services/services.contract.ts";
 import type { FlatHeaders } from "./answers.ts";
 import type { Connection, Disconnectable } from "./connections.ts";
 import type { ConsoleApp } from "./console-app.ts";
@@ -25,7 +24,6 @@ export interface ConsoleOptions {
 }
 
 export interface ConsoleParts extends ConsoleOptions {
-  readonly services: Services;
   readonly logger: Logger;
   readonly authEnabled: () => boolean;
   readonly clientCertAuth: boolean;
