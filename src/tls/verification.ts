@@ -1,5 +1,5 @@
 /** The one place where it is decided whether somebody's certificate is good: for clients, peers and servers alike. */
-import { builtin } from "../base/builtin-system.ts";
+import { isSignedBy } from "./signatures.ts";
 import { type Certificate, readCertificate } from "./x509/certificate.ts";
 import { CertificatePool, findChain } from "./x509/chain.ts";
 import { DerError } from "./x509/der.ts";
@@ -42,16 +42,6 @@ function read(raw: Uint8Array): Certificate {
     throw error;
   }
   throw new VerificationError("CERT_REJECTED", `tls: a certificate contains an RSA key larger than ${RSA_BITS_MAX} bits`);
-}
-
-function isSignedBy(certificate: Uint8Array, issuer: Uint8Array): boolean {
-  const { X509Certificate } = builtin<typeof import("node:crypto")>("node:crypto") ?? {};
-  if (X509Certificate === undefined) return false;
-  try {
-    return new X509Certificate(certificate).verify(new X509Certificate(issuer).publicKey);
-  } catch {
-    return false; // One of them is beyond OpenSSL.
-  }
 }
 
 /** What came with the handshake, as it was shown. Node tells it once for each connection. */

@@ -1,0 +1,28 @@
+/**
+ * Whether a certificate is signed with the key of another. OpenSSL takes as long to read the two as for all the rest of a handshake, and the same clients come again and again,
+ * so what is found good is remembered. That depends on their bytes alone: dates, names and revocation are looked at each time, elsewhere.
+ */
+import { builtin } from "../base/builtin-system.ts";
+
+/** Of 44 bytes each. */
+const KNOWN_MAX = 4096;
+
+/** Digests of both certificates, oldest first. */
+const known = new Set<string>();
+
+/** Both in DER. */
+export function isSignedBy(certificate: Uint8Array, issuer: Uint8Array): boolean {
+  const crypto = builtin<typeof import("node:crypto")>("node:crypto");
+  if (crypto === undefined) return false;
+  const digest = crypto.createHash("sha256").update(`${certificate.length} `).update(certificate).update(issuer).digest("base64");
+  if (known.has(digest)) return true;
+  try {
+    if (!new crypto.X509Certificate(certificate).verify(new crypto.X509Certificate(issuer).publicKey)) return false;
+  } catch {
+    return false; // One of them is beyond OpenSSL.
+  }
+  const [oldest] = known;
+  if (oldest !== undefined && known.size >= KNOWN_MAX) known.delete(oldest);
+  known.add(digest);
+  return true;
+}
