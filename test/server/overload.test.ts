@@ -13,6 +13,21 @@ import { RequestIdGenerator } from "../../src/server/consensus/request-id.ts";
 const clock: Clock = { monotonicMs: () => 0, wallMs: () => 0, timer: () => ({ cancel: () => undefined }) };
 const ids = new RequestIdGenerator(1n as MemberId, seededRandom(1));
 
+/** Of a member that has committed and applied everything up to `index`; `asked` are its questions for the read index. */
+function barrierAt(index: number, waitersMax = 10): { reads: ReadBarrier; asked: bigint[] } {
+  const asked: bigint[] = [];
+  const reads = new ReadBarrier({
+    clock,
+    ids,
+    requestTimeoutMs: 1000,
+    waitersMax,
+    requestReadIndex: (context) => asked.push(context),
+    appliedIndex: () => index,
+    commitIndex: () => index,
+  });
+  return { reads, asked };
+}
+
 test("BL8: the end of a lease is proposed when clients are refused already, but not without bound", () => {
   let lag = 0;
   const proposed: string[] = [];
@@ -60,16 +75,7 @@ test("BL8: the end of a lease is proposed when clients are refused already, but 
 });
 
 test("BR16: a confirmation that comes together with a change of the leader answers nobody who was told of the change", async () => {
-  const asked: bigint[] = [];
-  const reads = new ReadBarrier({
-    clock,
-    ids,
-    requestTimeoutMs: 1000,
-    waitersMax: 10,
-    requestReadIndex: (context) => asked.push(context),
-    appliedIndex: () => 100,
-    commitIndex: () => 100,
-  });
+  const { reads, asked } = barrierAt(100);
   const outcome = (wait: Promise<void>): Promise<string> =>
     wait.then(
       () => "read",
@@ -95,16 +101,7 @@ test("BR16: a confirmation that comes together with a change of the leader answe
 });
 
 test("who waits for an index that a former leader had only vouched for asks the next one", async () => {
-  const asked: bigint[] = [];
-  const reads = new ReadBarrier({
-    clock,
-    ids,
-    requestTimeoutMs: 1000,
-    waitersMax: 10,
-    requestReadIndex: (context) => asked.push(context),
-    appliedIndex: () => 5,
-    commitIndex: () => 5,
-  });
+  const { reads, asked } = barrierAt(5);
   const read = reads.wait();
   reads.onReadStates([{ index: 8, context: asked[0] as bigint }]);
   reads.onLeaderChanged();
@@ -114,16 +111,7 @@ test("who waits for an index that a former leader had only vouched for asks the 
 });
 
 test("a proof of leadership waits for no applier, and has room when reads are refused", async () => {
-  const asked: bigint[] = [];
-  const reads = new ReadBarrier({
-    clock,
-    ids,
-    requestTimeoutMs: 1000,
-    waitersMax: 1,
-    requestReadIndex: (context) => asked.push(context),
-    appliedIndex: () => 4,
-    commitIndex: () => 4,
-  });
+  const { reads, asked } = barrierAt(4, 1);
   let isRead = false;
   const read = reads.wait().then(() => {
     isRead = true;

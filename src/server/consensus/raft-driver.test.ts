@@ -182,3 +182,23 @@ test("a member in which nobody waits for the commit index hears of it with the n
   fire();
   expect([member.told, member.timers.length]).toEqual([3, 0]);
 });
+
+test("while writes come one by one an acknowledgement is acted on at once, and else at the end of the turn", async () => {
+  const member = new Half();
+  member.lead();
+  let index = 1;
+  const isCommittedAtOnce = async (writes: number): Promise<boolean> => {
+    for (let n = 0; n < writes; n += 1) member.driver.propose(utf8Bytes("a"), undefined);
+    member.sync();
+    index += writes;
+    member.driver.step({ type: "append-response", from: OTHER, to: SELF, term: 1, rejected: false, index, hintIndex: 0, hintTerm: 0 });
+    await Promise.resolve();
+    const isCommitted = member.committed.at(-1) === index;
+    member.run();
+    return isCommitted;
+  };
+  expect(await isCommittedAtOnce(1)).toBe(false);
+  for (let n = 0; n < 10; n += 1) await isCommittedAtOnce(1);
+  expect(await isCommittedAtOnce(1)).toBe(true);
+  expect(await isCommittedAtOnce(3)).toBe(false);
+});

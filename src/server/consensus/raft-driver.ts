@@ -1,6 +1,7 @@
 /**
  * Moves work between the pure raft core and the world: messages to the transport, appends to the WAL, committed entries to the applier, time in as ticks.
- * It decides nothing. Pumping is deferred to a later turn of the event loop, so that everything that arrives in one turn shares one append and one sync.
+ * It decides nothing. Pumping is deferred to a later turn of the event loop, so that everything that arrives in one turn shares one append and one sync;
+ * only while writes come one by one is a message pumped at once.
  */
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";

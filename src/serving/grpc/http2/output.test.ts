@@ -80,3 +80,21 @@ it("a stream that is no socket may keep what it is given", async () => {
   const sent = await send(new Output(stream, new SlabPool(), () => undefined), seededRandom(1));
   expect(Buffer.concat(kept).equals(sent)).toBe(true);
 });
+
+it("an answer that is made behind a promise leaves in one write with the frames of its turn", async () => {
+  const writes: number[] = [];
+  const socket = new Duplex({
+    write: (chunk: Buffer, _encoding, done) => {
+      writes.push(chunk.length);
+      done();
+    },
+  });
+  const output = new Output(socket, new SlabPool(), () => undefined);
+  // As when a socket is read: not from within a promise.
+  setImmediate(() => {
+    output.frame(FrameType.WINDOW_UPDATE, 0, 0, new Uint8Array(4));
+    void Promise.resolve().then(() => output.frame(FrameType.DATA, 0, 1, new Uint8Array(20)));
+  });
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(writes).toEqual([2 * FRAME_HEADER_BYTES + 24]);
+});

@@ -1,0 +1,35 @@
+import { expect, test } from "vitest";
+import { EventType, KeyValue } from "../api/index.ts";
+import { Selection } from "./selection.ts";
+import { SharedEvent } from "./watch-event.ts";
+
+/** Of one event, in so many responses. */
+function selectionAt(modRevision: number, responses: number): Selection {
+  const selection = new Selection([new SharedEvent(EventType.PUT, KeyValue.create({ modRevision }), undefined)]);
+  for (let n = 0; n < responses; n += 1) selection.use();
+  return selection;
+}
+
+const revisionsOf = ({ events }: Selection): number[] => events.map(({ kv }) => kv.modRevision);
+
+test("what one response alone has grows where it is", () => {
+  const [first, next] = [selectionAt(1, 1), selectionAt(2, 0)];
+  const bytes = first.bytes + next.bytes;
+  expect(first.with(next)).toBe(first);
+  expect([revisionsOf(first), first.bytes]).toEqual([[1, 2], bytes]);
+});
+
+test("what several responses have stays as it is, and those that grow alike share one list again", () => {
+  const [first, next] = [selectionAt(1, 3), selectionAt(2, 0)];
+  const both = first.with(next);
+  expect(first.with(next)).toBe(both);
+  expect([revisionsOf(first), revisionsOf(both)]).toEqual([[1], [1, 2]]);
+});
+
+test("what was joined to a lone response does not grow for another one", () => {
+  const next = selectionAt(2, 0);
+  selectionAt(1, 1).with(next);
+  next.use();
+  expect(revisionsOf(next.with(selectionAt(3, 0)))).toEqual([2, 3]);
+  expect(revisionsOf(next)).toEqual([2]);
+});
