@@ -4,6 +4,7 @@
  */
 import type { KeyString } from "../base/bytes.ts";
 import type { Revision } from "../base/ids.ts";
+import { OPEN_END } from "../base/range-end.ts";
 import type { MvccEvent } from "../mvcc/index.ts";
 
 /** Called from within the applier: it must be quick, and must not throw. */
@@ -47,7 +48,9 @@ export class Taps {
   notify(revision: Revision, events: readonly MvccEvent[]): void {
     this.#revision = revision;
     for (const tap of this.#all) {
-      for (const event of events) if (event.key >= tap.from && event.key < tap.to) tap.hear(revision, event);
+      const { from, to } = tap;
+      // V8 compares slowly with the open end, which has a wide character.
+      for (const event of events) if ((from === "" || event.key >= from) && (to === OPEN_END || event.key < to)) tap.hear(revision, event);
     }
   }
 
