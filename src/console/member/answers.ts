@@ -5,7 +5,7 @@ import { type CallError, call, caller } from "./calls.ts";
 
 const RETRY_MS = 2000;
 /** News are read at most so often, and less often from a member that takes long to answer: it has other work. */
-const CALM_MS = 600;
+const CALM_MS = 1000;
 const CALM_MAX_MS = 5000;
 const SHARE = 5;
 

@@ -12,7 +12,7 @@ import { Loader, Target } from "../run/targets.ts";
 import { TurnWatch } from "../turns/probed.ts";
 import { liveView } from "./live.ts";
 import { opening } from "./opening.ts";
-import { calm, Person, SEARCHING, Visitors } from "./people.ts";
+import { calm, LOOKS, Person, SEARCHING, Visitors } from "./people.ts";
 import { record, type Visit } from "./visit.ts";
 import type { VisitorsJob, VisitorsResult } from "./visitors-process.ts";
 
@@ -25,6 +25,8 @@ const { values: options } = parseArgs({
     "load-rounds": { type: "string", default: "40" },
     /** How many put as fast as they can beside the people: a table for each. */
     callers: { type: "string", default: "64,256" },
+    /** For how long each person stays with a page or a search. */
+    "look-seconds": { type: "string", default: "3" },
     /** For how long one person browses, and then all of them, before the member's memory is looked at. */
     minutes: { type: "string", default: "1" },
     /** opening, moving, live, memory, others, with others neighbour, and browsers: default all. */
@@ -45,6 +47,7 @@ const WARM_UP_ROUNDS = 8;
 const WHOLE_LOAD = { durationMs: LOAD.warmUpMs + LOAD.durationMs };
 
 const keys = Number(options.keys);
+const lookMs = 1000 * Number(options["look-seconds"]);
 const valueBytes = Number(options["value-bytes"]);
 
 async function timesOf(rounds: number, one: () => Promise<number>): Promise<number> {
@@ -208,10 +211,11 @@ async function restart(kind: ServerKind | undefined): Promise<void> {
 async function recordVisits(url: string): Promise<readonly Visit[]> {
   const visits: Visit[] = [];
   for (const who of [SEARCHING, SEARCHING + 1]) {
-    await beside(STEADY, async (signal) => {
+    // Until they have been on all pages.
+    await beside({ ...STEADY, durationMs: Math.max(LOAD.durationMs, LOOKS.length * lookMs) }, async (signal) => {
       const person = await Person.come(browser, who);
       const end = record(person.page);
-      await person.browse(url, signal);
+      await person.browse(url, lookMs, signal);
       visits.push(end());
       await person.leave();
     });
@@ -255,7 +259,7 @@ async function others(visits: readonly Visit[], neighbour: Target | undefined): 
 async function besideBrowsers(url: string): Promise<void> {
   const browse = async (who: number, signal: AbortSignal): Promise<void> => {
     const person = await Person.come(browser, who);
-    await person.browse(url, signal);
+    await person.browse(url, lookMs, signal);
     await person.leave();
   };
   const table = report.table(`${STEADY.perSecond} puts a second, beside browsers on this machine`, ["browsers", "p50 ms", "p99 ms"]);

@@ -6,9 +6,7 @@ import { processorMs } from "../../support/server-process.ts";
 import { sleep } from "../../support/waiting.ts";
 import type { VisitorsJob, VisitorsResult } from "./visitors-process.ts";
 
-/** Each looks at something else after so long. */
-const LOOK_MS = 700;
-const LOOKS = ["#/keys/", "#/changes/", "#/storage/", "#/cluster/", "#/locks/"];
+export const LOOKS = ["#/keys/", "#/changes/", "#/storage/", "#/cluster/", "#/locks/"];
 /** Who of them searches. */
 export const SEARCHING = 0;
 
@@ -29,7 +27,8 @@ export class Person {
     return new Person(context, await context.newPage(), who);
   }
 
-  async browse(url: string, signal: AbortSignal): Promise<void> {
+  /** Looks at something else, or searches for it, every `lookMs`. */
+  async browse(url: string, lookMs: number, signal: AbortSignal): Promise<void> {
     const { page } = this;
     await page.goto(url);
     for (let turn = this.#who; !signal.aborted; turn += 1) {
@@ -39,7 +38,7 @@ export class Person {
       } else {
         await page.goto(`${url}${LOOKS[turn % LOOKS.length]}`);
       }
-      await page.waitForTimeout(LOOK_MS);
+      await page.waitForTimeout(lookMs);
       if (this.#who === SEARCHING) await page.keyboard.press("Escape");
     }
   }
