@@ -703,6 +703,7 @@ export class Server {
     this.#proposals.stop(error);
     this.#barrier.stop(error);
     this.services.stop(error);
+    this.#hub.taps.close();
     this.#settleReady.reject(error);
   }
 

@@ -34,8 +34,8 @@ export interface WatchHubFace {
    * bounded by the caller, who lets this resolve first.
    */
   readonly settled: Promise<void> | undefined;
-  /** For those who need less than a watcher gets. */
-  readonly taps: Pick<Taps, "revision" | "size" | "add" | "remove">;
+  /** For those who need less than a watcher gets. The owner closes them when it stops serving. */
+  readonly taps: Omit<Taps, "notify" | "skipTo">;
   openStream(onReadable: () => void): WatchStreamFace;
   /** After a snapshot was installed: watchers go on from the new store exactly where they were (or are cancelled as compacted). */
   restore(source: WatchSource): void;

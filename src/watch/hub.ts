@@ -243,7 +243,6 @@ export class WatchHub implements WatchHubFace {
     this.#closed = true;
     this.#generation += 1;
     for (const stream of [...this.#streams]) stream.close();
-    this.taps.close();
     this.#recent.clear(this.#notified + 1);
     this.#readableStreams = [];
   }
