@@ -199,25 +199,20 @@ export class NewestProbe {
     // What leaves say of themselves tells where it is worth looking. They may say too much, so there may be less than expected.
     const { after, upTo } = this.#span;
     const ofLeaves = new Greatest(this.#changesMax + Math.ceil(this.#changesMax / 4));
-    const leaves: Leaf[] = [];
-    this.#look(root, (leaf) => {
-      leaves.push(leaf);
-      this.#seen(ofLeaves, leaf.lastMain <= upTo ? leaf.lastMain : 0);
-    });
-    // The way through the tree takes longest, so it is not gone again where it has passed all that matters.
-    if (this.#gather(this.#left > 0 ? leaves : [root]) < this.#changesMax && this.#after > after) {
+    this.#look(root, ({ lastMain }) => this.#seen(ofLeaves, lastMain <= upTo ? lastMain : 0));
+    if (this.#gather(root) < this.#changesMax && this.#after > after) {
       this.#after = after;
-      this.#gather([root]);
+      this.#gather(root);
     }
     return this.#after;
   }
 
   /** Gives how many changes it has found. */
-  #gather(nodes: readonly Node[]): number {
+  #gather(root: Node): number {
     this.#found = [];
     this.#left = PROBED_CHANGES;
     const newest = new Greatest(this.#changesMax);
-    this.#lookInto(nodes, (leaf) => this.#gatherIn(newest, leaf));
+    this.#look(root, (leaf) => this.#gatherIn(newest, leaf));
     return this.#found.length;
   }
 
@@ -244,13 +239,9 @@ export class NewestProbe {
       const child = node.children[slot] as Node;
       if (child.lastMain > this.#after) newer.push(child);
     }
-    this.#lookInto(newer, visit);
-  }
-
-  #lookInto(nodes: readonly Node[], visit: (leaf: Leaf) => void): void {
-    for (const node of nodes.toSorted((a, b) => b.lastMain - a.lastMain)) {
-      if (this.#left <= 0 || node.lastMain <= this.#after) return;
-      this.#look(node, visit);
+    for (const child of newer.sort((a, b) => b.lastMain - a.lastMain)) {
+      if (this.#left <= 0 || child.lastMain <= this.#after) return;
+      this.#look(child, visit);
     }
   }
 

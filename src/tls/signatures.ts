@@ -1,10 +1,9 @@
 /**
- * Whether a certificate is signed with the key of another. OpenSSL takes as long to read the two as for all the rest of a handshake, and the same clients come again and again,
+ * Whether a certificate is signed with the key of another. OpenSSL is slow to read the two, and the same clients come again and again,
  * so what is found good is remembered. That depends on their bytes alone: dates, names and revocation are looked at each time, elsewhere.
  */
 import { builtin } from "../base/builtin-system.ts";
 
-/** Of 44 bytes each. */
 const KNOWN_MAX = 4096;
 
 /** Digests of both certificates, oldest first. */

@@ -179,6 +179,8 @@ test("there are not more live views than a member can ask about each change, and
   const sockets = await Promise.all(Array.from({ length: 5 }, () => Live.open()));
   for (const live of sockets) for (let id = 0; id < 60; id += 1) live.send({ type: "watch", id, prefix: "" });
   await eventually(() => sockets.some(({ heard }) => heard.some((one) => one.type === "ended" && one.error?.reason === "console-busy")));
+  // So that its page comes again.
+  await eventually(() => sockets.some(({ socket }) => socket.readyState === WebSocket.CLOSED));
   for (const live of sockets) live.socket.close();
   await eventually(async () => {
     const live = await Live.open();

@@ -130,7 +130,7 @@ interface Beside {
 type Puts = Partial<Pick<LoadJob, "callers" | "perSecond" | "warmUpMs" | "durationMs" | "tellsLatencies">>;
 type Others = (signal: AbortSignal) => Promise<VisitorsResult | undefined>;
 type Stay = Pick<VisitorsJob, "fromMs" | "durationMs">;
-type Company = readonly [name: string, come: (signal: AbortSignal, stay: Stay) => Promise<VisitorsResult | undefined>];
+type Company = readonly [name: string, come: (stay: Stay) => Promise<VisitorsResult | undefined>];
 
 /** Puts, while others do something until the signal ends it. */
 async function beside(puts: Puts, others: Others): Promise<Beside> {
@@ -153,7 +153,7 @@ async function compare(title: string, puts: Puts, companies: readonly Company[])
       const n = (round + WARM_UP_ROUNDS + place * (round % 2 === 0 ? 1 : companies.length - 1)) % companies.length;
       const [, people] = companies[n] as Company;
       const turn = { fromMs: (round + WARM_UP_ROUNDS) * TURN.durationMs, durationMs: TURN.warmUpMs + TURN.durationMs };
-      const run = await beside({ ...puts, ...TURN }, (signal) => people(signal, turn));
+      const run = await beside({ ...puts, ...TURN }, () => people(turn));
       if (round >= 0) runs[n]?.push(run);
     }
   }
@@ -187,7 +187,7 @@ async function longestTurns(companies: readonly Company[]): Promise<void> {
   const table = report.table("The longest turn of the member's event loop", ["", "ms", "work, ms"]);
   for (const [name, people] of [...companies, ...companies]) {
     await watch.take(pid());
-    await beside(STEADY, (signal) => people(signal, WHOLE_LOAD));
+    await beside(STEADY, () => people(WHOLE_LOAD));
     const { longestMs, busiestMs } = await watch.take(pid());
     table.row([name, longestMs, busiestMs]);
   }
@@ -239,10 +239,7 @@ async function memory(visits: readonly Visit[]): Promise<void> {
 /** `neighbour` has the same keys. What people ask of it tells what the machine does to the puts here, because their client needs a processor, too. */
 async function others(visits: readonly Visit[], neighbour: Target | undefined): Promise<void> {
   const nobody = async (): Promise<undefined> => undefined;
-  const asking = (name: string, whom: Target): Company => [
-    name,
-    (_, stay) => visitors.come({ url: whom.urls[0] as string, visits, ...stay }),
-  ];
+  const asking = (name: string, whom: Target): Company => [name, (stay) => visitors.come({ url: whom.urls[0] as string, visits, ...stay })];
   const companies: readonly Company[] = [
     ["nobody", nobody],
     asking("what they ask, without browsers", target),
