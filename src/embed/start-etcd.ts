@@ -562,6 +562,7 @@ class Member implements EtcdServer {
       clock: this.#clock,
       logger: this.#logger,
       http: () => this.#http,
+      authEnabled: () => this.#supervisor.life?.state.auth.enabled === true,
       onBug: (error) => this.server.fail(error),
     });
     return this.#clientThreads.listen();

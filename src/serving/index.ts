@@ -10,7 +10,7 @@ export {
   buildHttpApp,
   buildMetricsApp,
   buildPlainApp,
-  buildRelayedApp,
+  buildThreadApp,
   type HttpApp,
   type HttpAppOptions,
   onlyGet,

@@ -55,7 +55,7 @@ describe("threads: 1", () => {
     expect(await failureOf(client.get("a", { revision: 1_000_000 }))).toMatchObject({ reason: "future-revision" });
   });
 
-  it("passes on what is no gRPC, and counts what it has served", async () => {
+  it("answers JSON, passes on the endpoints, and counts what it has served", async () => {
     const url = server.clientUrls[0] as string;
     expect(await (await fetch(`${url}/health`)).json()).toMatchObject({ health: "true" });
     const long = Buffer.alloc(700_000, "x").toString("base64");
@@ -65,7 +65,25 @@ describe("threads: 1", () => {
     expect(((await range.json()) as { kvs: { value: string }[] }).kvs[0]?.value === long).toBe(true);
     const leases =
       'grpc_server_handled_total{grpc_code="OK",grpc_method="LeaseGrant",grpc_service="etcdserverpb.Lease",grpc_type="unary"} 1';
-    expect(await (await fetch(`${url}/metrics`)).text()).toContain(leases);
+    const metrics = await (await fetch(`${url}/metrics`)).text();
+    expect(metrics).toContain(leases);
+    // Twenty-one over gRPC, and the one above.
+    expect(metrics).toContain('{grpc_code="OK",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 22');
+  });
+
+  it("has every pair of a long range in JSON, and streams", async () => {
+    await using json = createClient({ endpoints: server.clientUrls });
+    const keys = Array.from({ length: 3000 }, (_, i) => `long/${String(i).padStart(4, "0")}`);
+    await Promise.all(keys.map((key) => server.client.put(key, key.repeat(100))));
+    const range = { key: btoa("long/"), range_end: btoa("long0"), limit: 2999 };
+    const answer = await fetch(`${server.clientUrls[0]}/v3/kv/range`, { method: "POST", body: JSON.stringify(range) });
+    const { kvs, ...rest } = (await answer.json()) as { kvs: { value: string }[] };
+    expect(kvs.map(({ value }) => atob(value))).toEqual(keys.slice(0, -1).map((key) => key.repeat(100)));
+    expect(rest).toMatchObject({ more: true, count: "3000", header: { revision: expect.any(String) } });
+    const watch = json.watch("json");
+    await watch.ready;
+    await json.put("json", "watched");
+    expect((await watch.next()).value?.events[0]?.key).toBe("json");
   });
 
   it("is replaced when it dies: its callers are told, and the next ones served", async () => {
@@ -126,6 +144,10 @@ describe("threads: 1", () => {
     await root.put("a", "1");
     expect((await alice.get("a"))?.value).toBe("1");
     expect(await failureOf(alice.put("a", "2"))).toMatchObject({ reason: "permission-denied" });
+    await using gateway = createClient({ endpoints: secure.clientUrls, tls });
+    await eventually("the gateway refuses a certificate with a name", async () =>
+      String(await failureOf(gateway.get("a"))).includes("CommonName of client"),
+    );
   });
 
   it("cannot take a port that somebody has", async () => {

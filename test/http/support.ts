@@ -3,12 +3,14 @@
 import { once } from "node:events";
 import { type IncomingHttpHeaders, request } from "node:http";
 import { connect, createServer, type Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import type { Clock, Timer } from "../../src/base/clock.ts";
 import { systemClock } from "../../src/base/clock-system.ts";
 import { type Logger, silentLogger } from "../../src/base/logger.ts";
 import { ServerMetrics } from "../../src/metrics/metrics.ts";
-import { buildHttpApp, type HttpApp, type HttpAppOptions } from "../../src/serving/http/http-app.ts";
+import { buildHttpApp, buildThreadApp, type HttpApp, type HttpAppOptions } from "../../src/serving/http/http-app.ts";
 import { buildMetricsApp } from "../../src/serving/http/metrics-app.ts";
+import { relayedConnection } from "../../src/serving/http/relayed-connection.ts";
 import { listening } from "../support/free-ports.ts";
 import { type StubOverrides, type StubServices, StubWatch, stubServices } from "../support/stub-services.ts";
 import { eventually } from "../support/waiting.ts";
@@ -24,9 +26,17 @@ export interface TestApp extends AsyncDisposable {
   /** Watch sessions in the order in which they were opened. */
   readonly watches: StubWatch[];
   readonly bugs: unknown[];
+  /** The connections that have crossed to the member's app, where there is a relay. */
+  readonly relayed: Duplex[];
 }
 
-export async function testApp(options: Partial<HttpAppOptions> & { overrides?: StubOverrides } = {}): Promise<TestApp> {
+export interface TestAppOptions extends Partial<HttpAppOptions> {
+  readonly overrides?: StubOverrides;
+  /** The port is served as by a thread for clients, with the member's app behind it. */
+  readonly relayed?: boolean;
+}
+
+export async function testApp(options: TestAppOptions = {}): Promise<TestApp> {
   const watches: StubWatch[] = [];
   const watch = {
     watch: (context: ConstructorParameters<typeof StubWatch>[0]): StubWatch => {
@@ -38,7 +48,7 @@ export async function testApp(options: Partial<HttpAppOptions> & { overrides?: S
   const services = stubServices({ watch, ...options.overrides });
   const metrics = new ServerMetrics({ extensive: true });
   const bugs: unknown[] = [];
-  const app = buildHttpApp({
+  const all: HttpAppOptions = {
     services,
     metrics,
     clock: systemClock({ unref: true }),
@@ -52,8 +62,18 @@ export async function testApp(options: Partial<HttpAppOptions> & { overrides?: S
     authEnabled: () => false,
     onBug: (error) => bugs.push(error),
     ...options,
+  };
+  const app = buildHttpApp(all);
+  const seen = { services, metrics, watches, bugs, relayed: [] as Duplex[] };
+  if (options.relayed !== true) return { ...(await serveApp(app)), ...seen };
+  const front = buildThreadApp(all, (connection, facts) => {
+    const { client, server } = relayedConnection(facts, all.clock);
+    seen.relayed.push(connection);
+    app.handle(server);
+    connection.pipe(client).pipe(connection);
+    connection.once("close", () => client.destroy());
   });
-  return { ...(await serveApp(app)), services, metrics, watches, bugs };
+  return { ...(await serveApp(front, app)), ...seen };
 }
 
 export async function testMetricsApp(): Promise<{ port: number; app: HttpApp } & AsyncDisposable> {
@@ -68,7 +88,7 @@ export async function testMetricsApp(): Promise<{ port: number; app: HttpApp } &
   return serveApp(app);
 }
 
-async function serveApp(app: HttpApp): Promise<{ port: number; app: HttpApp } & AsyncDisposable> {
+async function serveApp(app: HttpApp, behind?: HttpApp): Promise<{ port: number; app: HttpApp } & AsyncDisposable> {
   const server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => app.handle(socket));
   const port = await listening(server);
   return {
@@ -77,6 +97,7 @@ async function serveApp(app: HttpApp): Promise<{ port: number; app: HttpApp } & 
     [Symbol.asyncDispose]: async () => {
       server.close();
       await app.close({ graceMs: 0 });
+      await behind?.close({ graceMs: 0 });
     },
   };
 }

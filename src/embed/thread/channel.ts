@@ -2,6 +2,7 @@
 import * as api from "../../api/index.ts";
 import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/abort-listeners.ts";
 import { concatBytes } from "../../base/bytes.ts";
+import { nextTurn } from "../../base/next-turn-system.ts";
 import { type Channel, type CallContext as ClientContext, UnavailableError } from "../../client/index.ts";
 import { type CallContext as ServiceContext, type Services, servicesFrom, type WatchSession } from "../../server/index.ts";
 import type { ContextFacts } from "./crossed-call.ts";
@@ -22,6 +23,8 @@ interface OpenStream {
 }
 
 const METHODS = new Map<object, number>(api.ALL_METHODS.map((method, number) => [method, number]));
+/** Decoded in one turn of the event loop, about. */
+const TURN_BYTES = 256 * 1024;
 /** Every request is written here first. */
 const writer = new api.Writer();
 
@@ -67,17 +70,30 @@ class UnaryAnswer implements Waiting {
   /** The pairs lie between the header and the rest. Whoever sends them on wants them as they are. */
   range(end: Uint8Array, length: number): void {
     const [begin, ...pairs] = this.#parts as Uint8Array[];
-    if (this.context?.takesWire !== true || begin === undefined) this.last(end, 0);
-    else {
-      const { header } = api.RangeResponse.decode(begin);
-      const { more, count } = api.RangeResponse.decode(end);
-      this.#resolve(new api.EncodedRange(header as api.ResponseHeader, pairs, length, more, count));
-    }
+    const { header } = api.RangeResponse.decode(begin as Uint8Array);
+    const { more, count } = api.RangeResponse.decode(end);
+    if (this.context?.takesWire === true) this.#resolve(new api.EncodedRange(header as api.ResponseHeader, pairs, length, more, count));
+    else decodedPairs(pairs).then((kvs) => this.#resolve({ header, kvs, more, count }), this.reject);
   }
 
   over(): void {
     this.reject(new Error("a unary call has ended without an answer"));
   }
+}
+
+/** A million take a second, and this thread has other callers. */
+async function decodedPairs(pieces: readonly Uint8Array[]): Promise<api.KeyValue[]> {
+  const kvs: api.KeyValue[] = [];
+  let bytes = 0;
+  for (const piece of pieces) {
+    if (bytes >= TURN_BYTES) {
+      bytes = 0;
+      await nextTurn();
+    }
+    bytes += piece.length;
+    for (const kv of api.RangeResponse.decode(piece).kvs) kvs.push(kv);
+  }
+  return kvs;
 }
 
 class NextMessages implements Waiting {

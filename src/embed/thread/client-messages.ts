@@ -21,17 +21,17 @@ export interface ClientThreadStart {
   readonly shared: boolean;
 }
 
-/** What health checks over gRPC ask. */
-export type HealthState = {
+/** What health checks over gRPC ask, and whether the gateway has to mind certificates. */
+export type MemberState = {
   readonly [Question in "leader" | "isLearner" | "outage" | "defragmenting"]: ReturnType<HealthService[Question]>;
-};
+} & { readonly authEnabled: boolean };
 
 export type ToClientThread =
   | typeof BELL
   | { readonly to: "serve" }
   | { readonly to: "count" }
   | { readonly to: "close"; readonly graceMs: number }
-  | { readonly to: "health"; readonly state: HealthState };
+  | { readonly to: "know"; readonly state: MemberState };
 
 export type FromClientThread =
   | typeof BELL

@@ -6,7 +6,7 @@ import { settlesWithin } from "../../base/waiting.ts";
 import type { ServedCounts } from "../../metrics/index.ts";
 import type { Services } from "../../server/index.ts";
 import { type HttpApp, relayedConnection } from "../../serving/index.ts";
-import type { ClientThreadStart, FromClientThread, HealthState, ToClientThread } from "./client-messages.ts";
+import type { ClientThreadStart, FromClientThread, MemberState, ToClientThread } from "./client-messages.ts";
 import { errorFrom } from "./errors.ts";
 import { Link, linkMemory } from "./link.ts";
 import { LinkServer } from "./link-server.ts";
@@ -23,7 +23,7 @@ export interface ClientThreadOptions extends Omit<ClientThreadStart, "memory" | 
   readonly services: Services;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Answers what is no gRPC. */
+  /** Answers what is no call. */
   readonly http: () => HttpApp | undefined;
   readonly onCounts: (counts: ServedCounts) => void;
   readonly onBug: (error: unknown) => void;
@@ -94,8 +94,8 @@ export class ClientThread {
     this.#tell({ to: "serve" });
   }
 
-  setHealth(state: HealthState): void {
-    this.#tell({ to: "health", state });
+  setState(state: MemberState): void {
+    this.#tell({ to: "know", state });
   }
 
   /** Resolves when all that it has counted was told. */

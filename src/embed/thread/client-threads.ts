@@ -7,7 +7,7 @@ import type { Services } from "../../server/index.ts";
 import { type HttpApp, Listener } from "../../serving/index.ts";
 import { addressOf, boundUrl, byAddress } from "../client-ports.ts";
 import type { ListenUrl, ResolvedConfig } from "../config.ts";
-import type { HealthState } from "./client-messages.ts";
+import type { MemberState } from "./client-messages.ts";
 import { ClientThread } from "./client-thread.ts";
 
 /** Between a thread's end and the next one, and between tries. */
@@ -23,6 +23,7 @@ export interface ClientThreadsOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly http: () => HttpApp | undefined;
+  readonly authEnabled: () => boolean;
   readonly onBug: (error: unknown) => void;
 }
 
@@ -33,7 +34,7 @@ export class ClientThreads {
   #telling: NodeJS.Timeout | undefined;
   readonly #stopGathering: () => void;
   #places: readonly (readonly [ListenUrl, ...ListenUrl[]])[];
-  #health: HealthState | undefined;
+  #state: MemberState | undefined;
   #serves = false;
 
   constructor(options: ClientThreadsOptions) {
@@ -58,8 +59,8 @@ export class ClientThreads {
   /** Clients are answered from now on. */
   serve(): void {
     this.#serves = true;
-    this.#tellHealth();
-    this.#telling ??= setInterval(() => this.#tellHealth(), TELL_MS).unref();
+    this.#tellState();
+    this.#telling ??= setInterval(() => this.#tellState(), TELL_MS).unref();
     for (const thread of this.#threads) thread.serve();
   }
 
@@ -82,7 +83,7 @@ export class ClientThreads {
 
   /** Only the first listens on socket files, which cannot be shared. */
   async #begin(which: "first" | "other"): Promise<readonly number[]> {
-    const { config, count, logger, metrics, ...rest } = this.#options;
+    const { config, count, logger, metrics, authEnabled, ...rest } = this.#options;
     const { injected, ...plain } = config;
     const thread = new ClientThread({
       ...rest,
@@ -98,7 +99,7 @@ export class ClientThreads {
       this.#threads.delete(thread);
       throw error;
     });
-    if (this.#health !== undefined) thread.setHealth(this.#health);
+    if (this.#state !== undefined) thread.setState(this.#state);
     if (this.#serves) thread.serve();
     void thread.ended.then((error) => {
       this.#threads.delete(thread);
@@ -122,18 +123,19 @@ export class ClientThreads {
     }
   }
 
-  #tellHealth(): void {
+  #tellState(): void {
     const { health } = this.#options.services;
     const state = {
       leader: health.leader(),
       isLearner: health.isLearner(),
       outage: health.outage(),
       defragmenting: health.defragmenting(),
+      authEnabled: this.#options.authEnabled(),
     };
-    const before = this.#health;
-    if (before !== undefined && (Object.keys(state) as (keyof HealthState)[]).every((name) => state[name] === before[name])) return;
-    this.#health = state;
-    for (const thread of this.#threads) thread.setHealth(state);
+    const before = this.#state;
+    if (before !== undefined && (Object.keys(state) as (keyof MemberState)[]).every((name) => state[name] === before[name])) return;
+    this.#state = state;
+    for (const thread of this.#threads) thread.setState(state);
   }
 }
 

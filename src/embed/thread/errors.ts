@@ -33,7 +33,8 @@ export function factsOf(error: unknown): ErrorFacts {
 export function errorFrom({ name, message, reason, grpcCode, system, failure }: ErrorFacts): Error {
   if (failure !== undefined) return new ServerFailedError(failure, message);
   if (reason === undefined || grpcCode === undefined) return Object.assign(new Error(message), { name }, system);
-  // Most are of the API, whose errors have classes of their own.
-  if (RPC_ERRORS[reason as RpcErrorReason]?.[1] === message) return rpcError(reason as RpcErrorReason);
+  // Most are of the API, whose errors have classes of their own. Locks and elections pass them on with another code.
+  const [ownCode, ownMessage] = RPC_ERRORS[reason as RpcErrorReason] ?? [];
+  if (ownCode === grpcCode && ownMessage === message) return rpcError(reason as RpcErrorReason);
   return Object.assign(new EtcdError(reason, grpcCode, message), { name });
 }

@@ -6,11 +6,11 @@ import { silentLogger } from "../../base/logger.ts";
 import { systemRandom } from "../../base/random-system.ts";
 import { ServerMetrics } from "../../metrics/index.ts";
 import type { HealthService, Services } from "../../server/index.ts";
-import { buildRelayedApp, ClientDescriptors, createGrpcServer, createTracer, type GrpcServer, RequestLog } from "../../serving/index.ts";
+import { buildThreadApp, ClientDescriptors, createGrpcServer, createTracer, RequestLog } from "../../serving/index.ts";
 import { clientPort } from "../client-ports.ts";
 import { openTls } from "../tls/open.ts";
 import { linkedServices, ThreadChannel } from "./channel.ts";
-import type { ClientThreadStart, FromClientThread, HealthState, ToClientThread } from "./client-messages.ts";
+import type { ClientThreadStart, FromClientThread, MemberState, ToClientThread } from "./client-messages.ts";
 import { factsOf } from "./errors.ts";
 import { Link } from "./link.ts";
 import { BELL } from "./messages.ts";
@@ -27,7 +27,7 @@ export function serveClients(): void {
   const clock = systemClock();
   const logger = logs ? remoteLogger(tell) : silentLogger;
   const metrics = new ServerMetrics({ extensive: config.extensiveMetrics });
-  let health: HealthState = { leader: 0n, isLearner: false, outage: undefined, defragmenting: false };
+  let state: MemberState = { leader: 0n, isLearner: false, outage: undefined, defragmenting: false, authEnabled: false };
   const link = new Link(
     "caller",
     memory,
@@ -53,19 +53,18 @@ export function serveClients(): void {
   }
 
   const asked: Pick<HealthService, "leader" | "isLearner" | "outage" | "defragmenting"> = {
-    leader: () => health.leader,
-    isLearner: () => health.isLearner,
-    outage: () => health.outage,
-    defragmenting: () => health.defragmenting,
+    leader: () => state.leader,
+    isLearner: () => state.isLearner,
+    outage: () => state.outage,
+    defragmenting: () => state.defragmenting,
   };
 
   async function serve(): Promise<void> {
-    const { server, requests, tracing, grpc: limits } = config;
+    const { server, requests, tracing, cors, hostWhitelist, enableGrpcGateway: enableGateway, grpc: limits } = config;
     const tls = await openTls({ ...config, injected: {} }, logger, "client");
     const tracer = tracing === undefined ? undefined : await createTracer({ ...tracing, clock, random: systemRandom(), logger });
-    const http = await buildRelayedApp((connection, facts) => pipes.open(connection, facts), clock, logger);
-    const grpc: GrpcServer = await createGrpcServer({
-      // The others are asked over HTTP, which the member answers.
+    const calls = {
+      // The other questions about health come over HTTP, and the member answers them.
       services: { ...linkedServices(channel), health: asked } as Services,
       requestLog: logs ? new RequestLog({ ...requests, logger, clock }) : undefined,
       metrics,
@@ -73,10 +72,12 @@ export function serveClients(): void {
       logger,
       maxRequestBytes: server.maxRequestBytes,
       maxTxnOps: server.maxTxnOps,
-      limits,
       tracer,
-      onBug: (error) => tell({ is: "bug", error: factsOf(error) }),
-    });
+      onBug: (error: unknown) => tell({ is: "bug", error: factsOf(error) }),
+    };
+    const access = { cors, hostWhitelist, clientCertAuth: server.clientCertAuth, authEnabled: () => state.authEnabled };
+    const http = await buildThreadApp({ ...calls, ...access, enableGateway }, (connection, facts) => pipes.open(connection, facts));
+    const grpc = await createGrpcServer({ ...calls, limits });
     const descriptors = new ClientDescriptors({ clock, logger, limit: descriptorLimit(), countOpen: openDescriptors });
     const ports = places.map((place) =>
       clientPort(place, {
@@ -107,7 +108,7 @@ export function serveClients(): void {
       if (message === BELL) link.woken();
       else if (message.to === "serve") for (const one of ports) one.serve();
       else if (message.to === "count") count();
-      else if (message.to === "health") health = message.state;
+      else if (message.to === "know") state = message.state;
       else void close(message.graceMs);
     });
     tell({ is: "listening", ports: ports.map((one) => one.port) });

@@ -170,7 +170,7 @@ export class Connection {
   }
 
   /** Another protocol takes over. `call` is told when the client goes away. */
-  detach(call: Disconnectable): void {
+  detach(call: Disconnectable | undefined): void {
     this.#detached = true;
     this.#headersSince = undefined;
     this.#call = call;

@@ -18,7 +18,7 @@ import type { OpenCall } from "../grpc/index.ts";
 import type { ProfilePages } from "../profiling/pages.ts";
 import type { Tracer } from "../tracing/tracer.ts";
 import { AccessControl, type AccessOptions } from "./access.ts";
-import { answer, answerBadRequest, answerError, answerNotFound, answerRedirect, decideHeaders } from "./answers.ts";
+import { answer, answerBadRequest, answerError, answerNotFound, answerRedirect, decideHeaders, type FlatHeaders } from "./answers.ts";
 import { Connection, type ConnectionLimits, ConnectionTable, DEFAULT_LIMITS } from "./connections.ts";
 import { ConsoleDoor, type ConsoleOptions, consolePath } from "./console.ts";
 import { answerDebugVars, answerMetrics, answerVersion } from "./endpoints.ts";
@@ -27,6 +27,7 @@ import { gatewayLimits } from "./gateway-limits.ts";
 import { GatewayParts } from "./gateway-parts.ts";
 import { answerHealth, answerProbe, type HealthOptions, PROBES } from "./health.ts";
 import { HttpOverHttp2 } from "./over-http2.ts";
+import { Relay, type RelayConnection } from "./relay.ts";
 import { cleanPath, encodePath, parseTarget, type Target } from "./request-path.ts";
 
 const PROFILES = "/debug/pprof/";
@@ -34,21 +35,15 @@ const PROFILES = "/debug/pprof/";
 /** Longest header block of a request in bytes; tokens are the only thing in it that can be long. */
 const HEADER_BYTES_MAX = 64 * 1024;
 
-export interface HttpAppOptions extends AccessOptions {
+export interface GatewayAppOptions extends AccessOptions {
   readonly services: Services;
   readonly metrics: ServerMetrics;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly enableGateway: boolean;
-  /** Profiles below `/debug/pprof/`. */
-  readonly enableProfiling?: boolean;
   readonly maxRequestBytes: number;
   /** Operations that a transaction may have. */
   readonly maxTxnOps?: number | undefined;
-  /** How long the read behind `/health` may take: five seconds and two election timeouts, in ms. */
-  readonly requestTimeoutMs: number;
-  /** What `/debug/vars` shows as `raft.status`; ids may be bigints. */
-  readonly raftStatus?: () => unknown;
   /** A call failed with something that is no EtcdError: a bug. The owner stops the instance. */
   readonly onBug?: (error: unknown) => void;
   readonly limits?: Partial<ConnectionLimits>;
@@ -56,6 +51,15 @@ export interface HttpAppOptions extends AccessOptions {
   readonly tracer?: Tracer | undefined;
   /** Undefined: calls are not logged. */
   readonly requestLog?: RequestLog | undefined;
+}
+
+export interface HttpAppOptions extends GatewayAppOptions {
+  /** Profiles below `/debug/pprof/`. */
+  readonly enableProfiling?: boolean;
+  /** How long the read behind `/health` may take: five seconds and two election timeouts, in ms. */
+  readonly requestTimeoutMs: number;
+  /** What `/debug/vars` shows as `raft.status`; ids may be bigints. */
+  readonly raftStatus?: () => unknown;
   /** Undefined: there is none. */
   readonly console?: ConsoleOptions | undefined;
 }
@@ -77,17 +81,7 @@ export interface HttpApp {
 /** The app of the client port. */
 export function buildHttpApp(options: HttpAppOptions): HttpApp {
   const { services, metrics, clock, logger } = options;
-  const parts = new GatewayParts({
-    services,
-    metrics,
-    clock,
-    logger,
-    limits: gatewayLimits(options.maxRequestBytes, options.maxTxnOps),
-    tracer: options.tracer,
-    requestLog: options.requestLog,
-    onBug: options.onBug ?? (() => undefined),
-  });
-  const all = options.enableGateway || options.console !== undefined ? new Gateway(parts) : undefined;
+  const all = options.enableGateway || options.console !== undefined ? gatewayOf(options) : undefined;
   const gateway = options.enableGateway ? all : undefined;
   const access = new AccessControl(options);
   const door =
@@ -102,6 +96,19 @@ export function buildHttpApp(options: HttpAppOptions): HttpApp {
   app.route("/debug/vars", (req, res) => answerDebugVars(options.raftStatus ?? (() => null), metrics, req, res));
   if (options.enableProfiling === true) addProfiles(app, clock);
   return app;
+}
+
+/** The app of the client port in a thread that serves clients: it answers the calls of the gateway, and the member's thread everything else. */
+export function buildThreadApp(options: GatewayAppOptions, relay: RelayConnection): HttpApp {
+  const { clock, logger, limits } = options;
+  const gateway = options.enableGateway ? gatewayOf(options) : undefined;
+  return new App({ access: new AccessControl(options), gateway, relay: new Relay(relay, clock), clock, logger, limits });
+}
+
+function gatewayOf(options: GatewayAppOptions): Gateway {
+  const { services, metrics, clock, logger, tracer, requestLog, onBug = () => undefined } = options;
+  const limits = gatewayLimits(options.maxRequestBytes, options.maxTxnOps);
+  return new Gateway(new GatewayParts({ services, metrics, clock, logger, limits, tracer, requestLog, onBug }));
 }
 
 /** What takes profiles is loaded when somebody wants one. */
@@ -164,6 +171,8 @@ class App implements HttpApp {
   readonly #access: AccessControl | undefined;
   readonly #gateway: Gateway | undefined;
   readonly #console: ConsoleDoor | undefined;
+  /** Where everything goes that is no plain call of the gateway; undefined: it is answered here. */
+  readonly #relay: Relay | undefined;
   readonly #logger: Logger;
   readonly #table: ConnectionTable;
   /** By exact path. */
@@ -176,6 +185,7 @@ class App implements HttpApp {
     access: AccessControl | undefined;
     gateway: Gateway | undefined;
     console?: ConsoleDoor | undefined;
+    relay?: Relay;
     clock: Clock;
     logger: Logger;
     limits: Partial<ConnectionLimits> | undefined;
@@ -183,6 +193,7 @@ class App implements HttpApp {
     this.#access = options.access;
     this.#gateway = options.gateway;
     this.#console = options.console;
+    this.#relay = options.relay;
     this.#logger = options.logger;
     this.#table = new ConnectionTable(options.clock, { ...DEFAULT_LIMITS, ...options.limits }, (connection, req, res) =>
       this.#serve(connection, req, res),
@@ -255,12 +266,13 @@ class App implements HttpApp {
   #serve(connection: Connection, req: IncomingMessage, res: ServerResponse): void {
     if (req.method === "POST" && this.#gateway !== undefined && this.#access !== undefined) {
       const route = this.#gateway.routeOfTarget(req.url ?? "");
-      if (route !== undefined) {
-        if (this.#access.admit(req, res, true)) this.#gateway.call(route, connection, req, res, this.#access.corsHeaders(req));
+      if (route !== undefined && this.#access.refusal(req, true) === undefined) {
+        this.#gateway.call(route, connection, req, res, this.#access.corsHeaders(req));
         return;
       }
     }
-    this.#serveAny(connection, req, res);
+    if (this.#relay === undefined) this.#serveAny(connection, req, res);
+    else this.#relay.request(connection, req, res);
   }
 
   /** The long way: any method, any target. */
@@ -356,30 +368,35 @@ class App implements HttpApp {
       if (this.#console.upgrade(request, (call) => connection.detach(call))) return;
     }
     const forGateway = path.startsWith(GATEWAY_PREFIX) && cleanPath(escapedPath) === escapedPath;
-    if (
-      this.#gateway === undefined ||
-      this.#access === undefined ||
-      !forGateway ||
-      !isWebSocket(req) ||
-      this.#access.refusal(req, true, target.host) !== undefined
-    ) {
-      this.#withoutUpgrade(req, socket, head);
-      return;
+    if (!isWebSocket(req)) this.#withoutUpgrade(req, socket, head);
+    else if (forGateway && this.#gateway !== undefined && this.#access?.refusal(req, true, target.host) === undefined)
+      this.#gateway.upgrade(path, req, socket, head, (call) => connection.detach(call));
+    else if (this.#relay === undefined) this.#withoutUpgrade(req, socket, head);
+    else {
+      connection.detach(undefined);
+      putBack(req, req.rawHeaders, socket, head);
+      this.#relay.connection(socket);
     }
-    this.#gateway.upgrade(path, req, socket, head, (call) => connection.detach(call));
   }
 
   /** Offers to change the protocol that are not taken up are no reason to refuse the request: it is served as if it had none. */
   #withoutUpgrade(req: IncomingMessage, socket: Socket, head: Buffer): void {
-    let text = `${req.method ?? "GET"} ${req.url ?? "/"} HTTP/${req.httpVersion}\r\n`;
+    const headers: string[] = [];
     for (let i = 0; i + 1 < req.rawHeaders.length; i += 2) {
       const name = req.rawHeaders[i] ?? "";
       const value = req.rawHeaders[i + 1] ?? "";
-      if (!/^(upgrade|http2-settings)$/i.test(name)) text += `${name}: ${/^connection$/i.test(name) ? withoutOffers(value) : value}\r\n`;
+      if (!/^(upgrade|http2-settings)$/i.test(name)) headers.push(name, /^connection$/i.test(name) ? withoutOffers(value) : value);
     }
-    socket.unshift(Buffer.concat([Buffer.from(`${text}\r\n`, "latin1"), head]));
+    putBack(req, headers, socket, head);
     this.#server.emit("connection", socket);
   }
+}
+
+/** Whoever reads the socket next finds the request there again, with these headers. `head` had been read behind it. */
+function putBack(req: IncomingMessage, headers: FlatHeaders, socket: Socket, head: Buffer): void {
+  let text = `${req.method ?? "GET"} ${req.url ?? "/"} HTTP/${req.httpVersion}\r\n`;
+  for (let i = 0; i + 1 < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`;
+  socket.unshift(Buffer.concat([Buffer.from(`${text}\r\n`, "latin1"), head]));
 }
 
 /** The target as today's releases name it. */

@@ -1,7 +1,7 @@
 /** The HTTP side. It is loaded when a port is served: a member without one does not need it. */
-import type { HttpApp, HttpAppOptions, PlainAppOptions } from "./http-app.ts";
+import type { GatewayAppOptions, HttpApp, HttpAppOptions, PlainAppOptions } from "./http-app.ts";
 import type { MetricsAppOptions } from "./metrics-app.ts";
-import type * as relayed from "./relayed-app.ts";
+import type { RelayConnection } from "./relay.ts";
 
 export { answer, answerError, onlyGet } from "./answers.ts";
 export type { HttpApp, HttpAppOptions, PlainAppOptions } from "./http-app.ts";
@@ -22,7 +22,7 @@ export async function buildPlainApp(options: PlainAppOptions): Promise<HttpApp> 
   return (await import("./http-app.ts")).buildPlainApp(options);
 }
 
-/** See `relayed-app.ts`. */
-export async function buildRelayedApp(...options: Parameters<typeof relayed.buildRelayedApp>): Promise<HttpApp> {
-  return (await import("./relayed-app.ts")).buildRelayedApp(...options);
+/** See `http-app.ts`. */
+export async function buildThreadApp(options: GatewayAppOptions, relay: RelayConnection): Promise<HttpApp> {
+  return (await import("./http-app.ts")).buildThreadApp(options, relay);
 }

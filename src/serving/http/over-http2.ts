@@ -18,10 +18,9 @@ import {
   ReceiveBudget,
   type RequestHead,
 } from "../grpc/transport.ts";
+import { endToEndHeaders, isHopByHop } from "./hop-by-hop.ts";
 import { innerConnection } from "./inner-socket.ts";
 
-/** Of one connection only: they say nothing to the other side. */
-const HOP_BY_HOP: ReadonlySet<string> = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade", "te"]);
 /** With these a body is to be expected. */
 const WITH_BODY: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
 
@@ -98,7 +97,7 @@ class Http2Request implements CallHandler {
     this.#method = method;
     this.#path = path;
     const cookies = fields.filter(({ name }) => name === "cookie").map(({ value }) => value);
-    const others = fields.filter(({ name }) => !name.startsWith(":") && name !== "cookie" && name !== "expect" && !HOP_BY_HOP.has(name));
+    const others = fields.filter(({ name }) => !name.startsWith(":") && name !== "cookie" && name !== "expect" && !isHopByHop(name));
     const authority = fields.find(({ name }) => name === ":authority");
     const host = authority === undefined || others.some(({ name }) => name === "host") ? [] : ["host", authority.value];
     this.#headers = [
@@ -156,11 +155,7 @@ class Http2Request implements CallHandler {
 
   #answer(response: IncomingMessage): void {
     this.#response = response;
-    const fields: [string, string][] = [];
-    for (let i = 0; i + 1 < response.rawHeaders.length; i += 2) {
-      const name = (response.rawHeaders[i] ?? "").toLowerCase();
-      if (!HOP_BY_HOP.has(name)) fields.push([name, response.rawHeaders[i + 1] ?? ""]);
-    }
+    const fields = endToEndHeaders(response.rawHeaders).map(([name, value]): [string, string] => [name.toLowerCase(), value]);
     this.#call.answer(response.statusCode ?? 500, fields);
     response.on("data", (chunk: Buffer) => {
       if (!this.#call.send(chunk, true)) response.pause();

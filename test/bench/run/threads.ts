@@ -6,6 +6,7 @@ import { median } from "./samples.ts";
 import { Loader, Target } from "./targets.ts";
 
 const THREADS = [0, 1];
+const PROTOCOLS = ["grpc", "json"] as const;
 
 export async function clientThreads(options: BenchOptions, report: Report): Promise<void> {
   const [kind] = options.kinds;
@@ -17,8 +18,8 @@ export async function clientThreads(options: BenchOptions, report: Report): Prom
       await target.startAll();
       await loader.load(target.urls, 0, options.keys, options.valueBytes);
     }
-    const table = report.table("grpc, threads that serve clients", ["", "ops/s", "CPU us/op", "core us/op", "core's bound /s"]);
-    for (const operation of options.operations) {
+    const table = report.table("threads that serve clients", ["", "ops/s", "CPU us/op", "core us/op", "core's bound /s"]);
+    for (const [protocol, operation] of PROTOCOLS.flatMap((protocol) => options.operations.map((name) => [protocol, name] as const))) {
       for (const callers of options.callers) {
         const rounds = targets.map((): { perSecond: number; all: number; core: number }[] => []);
         // The first is for the compiler.
@@ -29,7 +30,7 @@ export async function clientThreads(options: BenchOptions, report: Report): Prom
             const { keys, valueBytes, seconds } = options;
             const times = { warmUpMs: seconds * 250, durationMs: seconds * 1000 };
             const { load, processorMs } = await loader.run(
-              { protocol: "grpc", operation, urls: target.urls, callers, keys, valueBytes, ...times },
+              { protocol, operation, urls: target.urls, callers, keys, valueBytes, ...times },
               () => {
                 all.push(target.processorMs());
                 return threadMs(pid, pid);
@@ -44,7 +45,7 @@ export async function clientThreads(options: BenchOptions, report: Report): Prom
         for (const [n, threads] of THREADS.entries()) {
           const of = (name: "perSecond" | "all" | "core"): number => median((rounds[n] ?? []).map((round) => round[name]));
           table.row([
-            `${operation} x${callers}, ${threads} threads`,
+            `${protocol} ${operation} x${callers}, ${threads} threads`,
             Math.round(of("perSecond")),
             of("all"),
             of("core"),

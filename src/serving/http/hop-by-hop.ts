@@ -1,0 +1,17 @@
+/** Headers that speak of one connection only, and say nothing to whom a message is passed on (RFC 9110, section 7.6.1). */
+
+const HOP_BY_HOP: ReadonlySet<string> = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade", "te"]);
+
+export function isHopByHop(name: string): boolean {
+  return HOP_BY_HOP.has(name.toLowerCase());
+}
+
+/** The others of Node's `rawHeaders`, in their order and spelling. */
+export function endToEndHeaders(raw: readonly string[]): [name: string, value: string][] {
+  const headers: [string, string][] = [];
+  for (let i = 0; i + 1 < raw.length; i += 2) {
+    const name = raw[i] as string;
+    if (!isHopByHop(name)) headers.push([name, raw[i + 1] as string]);
+  }
+  return headers;
+}
