@@ -1,5 +1,5 @@
 /** File descriptors of this process: each open file and each connection takes one. */
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 
 /** How many the process may have open; infinite where the system has no such limit. Node has raised the soft limit to the hard one when it started. */
@@ -12,7 +12,11 @@ export function descriptorLimit(): number {
 /** How many are open; undefined where the system does not tell. */
 export async function openDescriptors(): Promise<number | undefined> {
   if (process.platform === "win32") return undefined;
-  const open = await readdir(process.platform === "linux" ? "/proc/self/fd" : "/dev/fd");
+  const directory = process.platform === "linux" ? "/proc/self/fd" : "/dev/fd";
+  // Since Linux 6.2 that is the directory's size, and no name has to be read.
+  const counted = process.platform === "linux" ? statSync(directory).size : 0;
+  if (counted > 0) return counted;
+  const open = await readdir(directory);
   // One of them was open only for the listing.
   return open.length - 1;
 }

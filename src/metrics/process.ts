@@ -1,6 +1,7 @@
 /** Facts about the process and the machine: `process_*`, `os_fd_*` and `nodejs_*`. Read on a scrape; the same for all servers of a process. */
-import { readdir, readFile } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { performance } from "node:perf_hooks";
+import { openDescriptors } from "../base/descriptors-system.ts";
 import type { Gauge, MetricFamily } from "./text.ts";
 
 /** What is not in `/proc` on other systems stays 0. */
@@ -46,6 +47,21 @@ export class ProcessReader {
 
   async refresh(): Promise<void> {
     const facts = this.facts;
+    await this.refreshUsage();
+    const [limits, pages, netstat] = await Promise.all([
+      absentAs(readFile("/proc/self/limits", "latin1"), ""),
+      absentAs(readFile("/proc/self/statm", "latin1"), ""),
+      absentAs(readFile("/proc/self/net/netstat", "latin1"), ""),
+    ]);
+    facts.maxFds = limitOf(limits, "Max open files");
+    facts.virtualMaxBytes = limitOf(limits, "Max address space");
+    facts.virtualBytes = Number(pages.split(" ", 1)[0] ?? 0) * PAGE_BYTES;
+    [facts.networkReceivedBytes, facts.networkSentBytes] = ipOctets(netstat);
+  }
+
+  /** Processor, memory and open files only: each file of `/proc` that is read leaves 64 kB of garbage. */
+  async refreshUsage(): Promise<void> {
+    const facts = this.facts;
     const cpu = process.cpuUsage();
     facts.cpuSeconds = (cpu.user + cpu.system) / 1e6;
     const memory = process.memoryUsage();
@@ -56,18 +72,7 @@ export class ProcessReader {
     const loop = performance.eventLoopUtilization();
     facts.loopUtilization = performance.eventLoopUtilization(loop, this.#loop).utilization;
     this.#loop = loop;
-    const [fds, limits, pages, netstat] = await Promise.all([
-      absentAs(readdir("/proc/self/fd"), []),
-      absentAs(readFile("/proc/self/limits", "latin1"), ""),
-      absentAs(readFile("/proc/self/statm", "latin1"), ""),
-      absentAs(readFile("/proc/self/net/netstat", "latin1"), ""),
-    ]);
-    // One of them was open only for the listing.
-    facts.openFds = Math.max(0, fds.length - 1);
-    facts.maxFds = limitOf(limits, "Max open files");
-    facts.virtualMaxBytes = limitOf(limits, "Max address space");
-    facts.virtualBytes = Number(pages.split(" ", 1)[0] ?? 0) * PAGE_BYTES;
-    [facts.networkReceivedBytes, facts.networkSentBytes] = ipOctets(netstat);
+    facts.openFds = (await absentAs(openDescriptors(), 0)) ?? 0;
   }
 }
 

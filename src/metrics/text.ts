@@ -114,6 +114,14 @@ export class Histogram implements Series {
     this.#counts = new Float64Array(bounds.length + 1);
   }
 
+  get bounds(): ArrayLike<number> {
+    return this.#bounds;
+  }
+
+  get counts(): ArrayLike<number> {
+    return this.#counts;
+  }
+
   observe(value: number): void {
     const bounds = this.#bounds;
     let bucket = 0;

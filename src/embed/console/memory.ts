@@ -8,8 +8,9 @@ import type { Logger } from "../../base/logger.ts";
 import { ProcessReader, type ServerMetrics } from "../../metrics/index.ts";
 import type { ConsoleMemory, Server } from "../../server/index.ts";
 import { readSnapshotFile, writeSnapshotFile } from "../../wal/index.ts";
+import { instrumentsOf, readingOf } from "./readings.ts";
 import { RevisionTimes } from "./revision-times.ts";
-import { READING_MS, type Reading, type SeriesImage, SeriesRing } from "./series.ts";
+import { READING_MS, type SeriesImage, SeriesRing } from "./series.ts";
 
 const NOTE_MS = 1000;
 const SAVE_MS = 600_000;
@@ -28,7 +29,7 @@ export interface RememberOptions {
 export class MemberMemory implements ConsoleMemory {
   readonly #options: RememberOptions;
   readonly #process = new ProcessReader();
-  readonly #series = new SeriesRing();
+  readonly #series: SeriesRing;
   #times = new RevisionTimes();
   #timer: Timer | undefined;
   #readAtMs = Number.NEGATIVE_INFINITY;
@@ -40,6 +41,7 @@ export class MemberMemory implements ConsoleMemory {
 
   private constructor(options: RememberOptions) {
     this.#options = options;
+    this.#series = new SeriesRing(instrumentsOf(options.metrics));
     this.#savedAtMs = options.clock.monotonicMs();
   }
 
@@ -85,7 +87,7 @@ export class MemberMemory implements ConsoleMemory {
   }
 
   async #note(): Promise<void> {
-    const { clock, logger, member } = this.#options;
+    const { clock, logger, member, metrics } = this.#options;
     try {
       const server = member();
       if (server !== undefined) {
@@ -94,8 +96,8 @@ export class MemberMemory implements ConsoleMemory {
         // Half a note early is better than one late.
         if (nowMs - this.#readAtMs >= READING_MS - NOTE_MS / 2) {
           this.#readAtMs = nowMs;
-          await this.#process.refresh();
-          this.#series.add(readingOf(server, this.#options.metrics, this.#process.facts), clock.wallMs());
+          await this.#process.refreshUsage();
+          this.#series.add(readingOf({ server, metrics, process: this.#process.facts }), clock.wallMs());
         }
         if (nowMs - this.#savedAtMs >= SAVE_MS) await this.#save();
       }
@@ -147,47 +149,4 @@ function grown(image: unknown): unknown {
   };
   const { revisions, times } = Object(image) as Partial<Lists>;
   return { revisions: each(revisions), times: each(times) };
-}
-
-function readingOf(server: Server, metrics: ServerMetrics, facts: ProcessReader["facts"]): Reading {
-  const { stats } = server.hub;
-  const buckets = (histogram: ServerMetrics["walFsyncSeconds"]): [number, number][] => {
-    const samples: { value: number; labels: Readonly<Record<string, string | number>>; metricName?: string }[] = [];
-    histogram.samples("", {}, samples);
-    return samples
-      .filter(({ metricName }) => metricName === "_bucket")
-      .map(({ value, labels }) => [Number(labels.le === "+Inf" ? Number.POSITIVE_INFINITY : labels.le), value]);
-  };
-  return {
-    gauges: {
-      "proposals-pending": server.pendingProposals,
-      "leader-changes": metrics.leaderChanges.value,
-      "has-leader": server.leader === 0n ? 0 : 1,
-      watchers: stats.watchers,
-      "watch-streams": stats.streams,
-      "slow-watchers": stats.slowWatchers,
-      leases: server.state.lessor.size,
-      keys: server.store.keyCount,
-      revision: server.store.revision,
-      "applied-behind": Math.max(0, server.commitIndex - server.appliedIndex),
-      "event-loop-busy": facts.loopUtilization,
-      "memory-bytes": facts.residentBytes,
-      "heap-bytes": facts.heapUsedBytes,
-      "store-bytes": server.state.sizeAllocated,
-      "store-bytes-in-use": server.state.sizeInUse,
-      "open-files": facts.openFds,
-    },
-    counters: {
-      "writes-per-second": metrics.puts.value + metrics.deletes.value,
-      "reads-per-second": metrics.ranges.value,
-      "sent-bytes-per-second": metrics.clientSentBytes.value,
-      "received-bytes-per-second": metrics.clientReceivedBytes.value,
-      "proposals-failed-per-second": metrics.proposalsFailed.value,
-      "events-per-second": stats.eventsTotal,
-    },
-    histograms: [
-      { p50: "fsync-p50-seconds", p99: "fsync-p99-seconds", buckets: buckets(metrics.walFsyncSeconds) },
-      { p99: "commit-p99-seconds", buckets: buckets(metrics.backendCommitSeconds) },
-    ],
-  };
 }

@@ -1,26 +1,18 @@
 import { expect, test } from "vitest";
-import { type Reading, SeriesRing } from "./series.ts";
+import { type Instruments, type Reading, SeriesRing } from "./series.ts";
 
-function reading(n: number, fast: number, slow: number): Reading {
-  return {
-    gauges: { keys: n },
-    counters: { "writes-per-second": n * 10 },
-    histograms: [
-      {
-        p50: "fsync-p50-seconds",
-        p99: "fsync-p99-seconds",
-        buckets: [
-          [0.001, fast],
-          [0.002, fast + slow],
-          [Number.POSITIVE_INFINITY, fast + slow],
-        ],
-      },
-    ],
-  };
+const INSTRUMENTS: Instruments = {
+  gauges: ["keys"],
+  counters: ["writes-per-second"],
+  histograms: [{ quantiles: { "fsync-p50-seconds": 0.5, "fsync-p99-seconds": 0.99 }, bounds: [0.001, 0.002] }],
+};
+
+function reading(n: number, fast: number, slow: number, beyond = 0): Reading {
+  return { gauges: [n], counters: [n * 10], histograms: [[fast, slow, beyond]] };
 }
 
 test("a ring has the last hour: what stands, what grew in a second, and shares of what was measured meanwhile", () => {
-  const ring = new SeriesRing();
+  const ring = new SeriesRing(INSTRUMENTS);
   ring.add(reading(1, 0, 0), 5000);
   ring.add(reading(2, 98, 2), 10_000);
   ring.add(reading(4, 98, 2), 15_000);
@@ -36,8 +28,11 @@ test("a ring has the last hour: what stands, what grew in a second, and shares o
   for (let i = 4; i <= 1000; i += 1) ring.add(reading(i, 0, 0), i * 5000);
   const { times, series } = ring.after(0);
   expect([times.length, times[0], times.at(-1), series.keys?.[0]]).toEqual([720, 281 * 5000, 5_000_000, 281]);
+  expect(series["writes-per-second"]?.[0]).toBe(2);
   expect(ring.after(999 * 5000).times).toEqual([5_000_000]);
   // A process that began anew counts from nothing.
   ring.add(reading(1, 0, 0), 5_005_000);
   expect(ring.after(5_000_000).series["writes-per-second"]).toEqual([0]);
+  ring.add(reading(1, 1, 0, 9), 5_010_000);
+  expect(ring.after(5_005_000).series["fsync-p50-seconds"]).toEqual([0.002]);
 });

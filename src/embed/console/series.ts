@@ -1,21 +1,26 @@
-/** The last hour of a member in numbers: a ring of readings, which costs the same however long it runs. */
+/** The last hour of a member in numbers: a ring of readings, which costs the same however long it runs. Rates and quantiles are worked out when somebody asks. */
 import type { SeriesName } from "../../console/contract.ts";
 
 export const READING_MS = 5000;
-const PLACES = 720;
+/** An hour, and the reading before it. */
+const PLACES = 721;
 
-/** What grows is told by how fast it grew since the reading before. */
-export interface Reading {
+/** What a member's readings consist of. */
+export interface Instruments {
   /** As they stand. */
-  readonly gauges: Readonly<Partial<Record<SeriesName, number>>>;
+  readonly gauges: readonly SeriesName[];
   /** Since the start; told per second. */
-  readonly counters: Readonly<Partial<Record<SeriesName, number>>>;
-  /** Upper bounds, and how many were at or below each since the start. */
-  readonly histograms: readonly {
-    readonly p50?: SeriesName;
-    readonly p99?: SeriesName;
-    readonly buckets: readonly (readonly [number, number])[];
-  }[];
+  readonly counters: readonly SeriesName[];
+  /** Told by quantiles of what was measured since the reading before. `bounds` are the upper ones of the buckets but the last. */
+  readonly histograms: readonly { readonly quantiles: Readonly<Partial<Record<SeriesName, number>>>; readonly bounds: ArrayLike<number> }[];
+}
+
+/** In the order of the {@link Instruments}. */
+export interface Reading {
+  readonly gauges: ArrayLike<number>;
+  readonly counters: ArrayLike<number>;
+  /** How many fell into each bucket since the start. */
+  readonly histograms: readonly ArrayLike<number>[];
 }
 
 export interface SeriesImage {
@@ -24,67 +29,72 @@ export interface SeriesImage {
 }
 
 export class SeriesRing {
-  readonly #times = new Float64Array(PLACES);
-  readonly #values = new Map<SeriesName, Float64Array>();
+  readonly #instruments: Instruments;
+  /** Of one reading: its time, gauges, counters and buckets. */
+  readonly #width: number;
+  readonly #numbers: Float64Array;
   #count = 0;
-  #last: { readonly reading: Reading; readonly timeMs: number } | undefined;
 
-  add(reading: Reading, timeMs: number): void {
-    const place = this.#count % PLACES;
-    this.#times[place] = timeMs;
-    for (const values of this.#values.values()) values[place] = Number.NaN;
-    for (const [name, value] of entries(reading.gauges)) this.#set(name, place, value);
-    const last = this.#last;
-    const seconds = last === undefined ? 0 : (timeMs - last.timeMs) / 1000;
-    if (last !== undefined && seconds > 0) {
-      for (const [name, value] of entries(reading.counters))
-        this.#set(name, place, Math.max(0, value - (last.reading.counters[name] ?? value)) / seconds);
-      reading.histograms.forEach(({ p50, p99, buckets }, i) => {
-        const grown = buckets.map(
-          ([bound, count], at) => [bound, count - (last.reading.histograms[i]?.buckets[at]?.[1] ?? count)] as const,
-        );
-        if (p50 !== undefined) this.#set(p50, place, quantile(grown, 0.5));
-        if (p99 !== undefined) this.#set(p99, place, quantile(grown, 0.99));
-      });
+  constructor(instruments: Instruments) {
+    const { gauges, counters, histograms } = instruments;
+    this.#instruments = instruments;
+    this.#width = histograms.reduce((sum, { bounds }) => sum + bounds.length + 1, 1 + gauges.length + counters.length);
+    this.#numbers = new Float64Array(PLACES * this.#width);
+  }
+
+  add({ gauges, counters, histograms }: Reading, timeMs: number): void {
+    let at = (this.#count % PLACES) * this.#width;
+    for (const numbers of [[timeMs], gauges, counters, ...histograms]) {
+      this.#numbers.set(numbers, at);
+      at += numbers.length;
     }
-    this.#last = { reading, timeMs };
     this.#count += 1;
   }
 
   /** Readings after that time, oldest first. */
   after(timeMs: number): SeriesImage {
-    const places: number[] = [];
-    for (let i = Math.max(0, this.#count - PLACES); i < this.#count; i += 1)
-      if ((this.#times[i % PLACES] as number) > timeMs) places.push(i % PLACES);
-    const valuesOf = (values: Float64Array): (number | null)[] =>
-      places.map((place) => {
-        const value = values[place] as number;
-        return Number.isNaN(value) ? null : value;
-      });
-    return {
-      times: places.map((place) => this.#times[place] as number),
-      series: Object.fromEntries(Array.from(this.#values, ([name, values]) => [name, valuesOf(values)])),
+    const { gauges, counters, histograms } = this.#instruments;
+    const readings: number[] = [];
+    for (let n = Math.max(0, this.#count - PLACES + 1); n < this.#count; n += 1) if (this.#at(n, 0) > timeMs) readings.push(n);
+    const series: Partial<Record<SeriesName, (number | null)[]>> = {};
+    const tell = (name: SeriesName, of: (n: number) => number): void => {
+      series[name] = readings.map(of).map((value) => (Number.isFinite(value) ? value : null));
     };
-  }
-
-  #set(name: SeriesName, place: number, value: number): void {
-    let values = this.#values.get(name);
-    if (values === undefined) {
-      values = new Float64Array(PLACES).fill(Number.NaN);
-      this.#values.set(name, values);
+    let column = 1;
+    for (const name of gauges) {
+      tell(name, (n) => this.#at(n, column));
+      column += 1;
     }
-    values[place] = value;
+    for (const name of counters) {
+      tell(name, (n) => (1000 * this.#grown(n, column)) / this.#grown(n, 0));
+      column += 1;
+    }
+    for (const { quantiles, bounds } of histograms) {
+      for (const [name, share] of Object.entries(quantiles)) tell(name as SeriesName, (n) => this.#quantile(n, column, bounds, share));
+      column += bounds.length + 1;
+    }
+    return { times: readings.map((n) => this.#at(n, 0)), series };
   }
-}
 
-function entries(values: Readonly<Partial<Record<SeriesName, number>>>): [SeriesName, number][] {
-  return Object.entries(values) as [SeriesName, number][];
-}
+  #at(reading: number, column: number): number {
+    return this.#numbers[(reading % PLACES) * this.#width + column] as number;
+  }
 
-/** The bound below which that share lies; NaN if there was nothing. What is above all bounds counts as the last one. */
-function quantile(buckets: readonly (readonly [number, number])[], share: number): number {
-  const total = buckets.at(-1)?.[1] ?? 0;
-  if (total <= 0) return Number.NaN;
-  const found = buckets.find(([bound, count]) => Number.isFinite(bound) && count >= share * total);
-  return found?.[0] ?? buckets.at(-2)?.[0] ?? Number.NaN;
+  /** Since the reading before; NaN for the first. A member that began anew counts from nothing. */
+  #grown(reading: number, column: number): number {
+    return reading === 0 ? Number.NaN : Math.max(0, this.#at(reading, column) - this.#at(reading - 1, column));
+  }
+
+  /** The bound below which that share lies; NaN if there was nothing. What is above all bounds counts as the last one. */
+  #quantile(reading: number, column: number, bounds: ArrayLike<number>, share: number): number {
+    let total = 0;
+    for (let i = 0; i <= bounds.length; i += 1) total += this.#grown(reading, column + i);
+    if (!(total > 0)) return Number.NaN;
+    let bucket = 0;
+    for (let below = this.#grown(reading, column); below < share * total && bucket < bounds.length - 1; ) {
+      bucket += 1;
+      below += this.#grown(reading, column + bucket);
+    }
+    return bounds[bucket] as number;
+  }
 }
