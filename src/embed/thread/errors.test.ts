@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RpcError, rpcError, withUnknownCode } from "../../api/rpc-errors.ts";
+import { RpcError, rpcError, withUnknownCode } from "../../api/index.ts";
 import { errorFrom, factsOf } from "./errors.ts";
 
 test("an error of the API crosses with its class, and with another code where a lock or an election has given it one", () => {
