@@ -21,7 +21,10 @@ import { changeConf, isProblem, isWellFormedConf } from "./confchange/change.ts"
 import { decodeConfChange, encodeConfChange } from "./confchange/codec.ts";
 import type { RaftConfig } from "./config.ts";
 import type { ConfChange, ConfState, Entry, EntryType } from "./entry.ts";
+import { endOfMessage, HeldProposals, type Payload } from "./held-proposals.ts";
+import { LeaderLease } from "./leader-lease.ts";
 import { conflictWithCommitted, RaftLog } from "./log.ts";
+import { LoneWrites } from "./lone-writes.ts";
 import { payloadBytes } from "./memory-storage.ts";
 import type {
   AppendRequest,
@@ -66,15 +69,11 @@ const NOT_ADMITTED = { leader: NO_MEMBER, term: 0, fence: 0 } as const;
 const NO_BYTES = new Uint8Array(0);
 const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 
-interface Payload {
-  readonly type: EntryType;
-  readonly data: Uint8Array;
-}
-
 export class Raft {
   readonly id: MemberId;
   readonly log: RaftLog;
   readonly tracker: Tracker;
+  readonly loneWrites: LoneWrites;
   /** Never decreases (I1). */
   term: Term;
   /** Within a term it only changes from none to a member (I1). */
@@ -126,17 +125,6 @@ export class Raft {
   unhurried = false;
   /** Follower: nobody waits here for what others have proposed. Told in the same way. */
   unread = false;
-  /** Leader: it hears of nothing until its own append is durable, so that it is in every quorum that it learns of. */
-  syncsInline = false;
-  /** Leader: the follower that makes a quorum with it, and gets the newest entries before all others: see {@link #isSpared}. */
-  #soleFollower: Progress | undefined;
-  /** Leader: who was the first to have what went to all. Found out anew after each heartbeat. */
-  #quickest: Progress | undefined;
-  /** Leader: the follower that proposed to it when it was idle, and up to where: see {@link #vouch}. */
-  #waitingProposer: Progress | undefined;
-  #waitedFor: LogIndex = 0;
-  /** The leader of this term has vouched for the entries up to here: to anybody if it is this member, else to this member. */
-  #vouched: LogIndex = 0;
   /** Leader: there is somebody in no hurry who has not been told the commit index, or the entries up to it. */
   commitUntold = false;
   /** Leader: up to here it is told even to those. */
@@ -145,13 +133,8 @@ export class Raft {
   #openRound = 0;
   /** Leader: who was the first to answer such a round. Where its answer is enough, it alone is asked in between. */
   #witness: Progress | undefined;
-  /** Leader: ticks of the whole leadership, the clock of the lease. */
-  #leaderTicks = 0;
-  /** Lease mode: when the last confirmed round was sent, and when those under way were. */
-  #leaseStart = -1;
-  #roundsSent: { readonly round: number; readonly tick: number }[] = [];
-  /** Somebody was told to campaign at once, so that followers may break the lease. */
-  #leaseVoid = false;
+  /** Leader, and only where reads rest on it. */
+  #lease: LeaderLease | undefined;
   #transferElapsed = 0;
   /** Leader: it is not in the configuration any more and only hands over. */
   #resigning = false;
@@ -165,11 +148,9 @@ export class Raft {
   #quarantine: { readonly leader: MemberId; readonly term: Term; readonly fence: LogIndex } | undefined;
 
   /** Follower: proposals for the leader, sent as one message by `flush`. */
-  #forward: Payload[] = [];
-  #forwardBytes = 0;
+  readonly #forward: HeldProposals;
   /** Proposals for the log of any term that came while nobody could take them: for the next who leads. */
-  #late: Payload[] = [];
-  #lateBytes = 0;
+  readonly #late: HeldProposals;
   #lateTicks = 0;
 
   constructor(config: RaftConfig, storage: RaftStorage, random: Random) {
@@ -188,6 +169,9 @@ export class Raft {
     });
     this.log.commitTo(this.#committedByConfChanges());
     this.tracker = new Tracker(config.id, confState, this.log.last, config);
+    this.loneWrites = new LoneWrites(this.log, (peer) => this.#decidesWith(peer));
+    this.#forward = new HeldProposals(config.uncommittedBytesMax);
+    this.#late = new HeldProposals(config.uncommittedBytesMax);
     this.#appliedConf = confState;
     this.term = hardState.term;
     this.vote = hardState.vote;
@@ -204,9 +188,9 @@ export class Raft {
     assert(Number.isSafeInteger(ticks) && ticks >= 1, "ticks are a positive integer", { ticks });
     if (this.role === "leader") this.#tickLeader(ticks);
     else this.#tickFollower();
-    if (this.#late.length > 0) {
+    if (!this.#late.isEmpty) {
       this.#lateTicks += ticks;
-      if (this.#lateTicks > 2 * this.#config.electionTimeoutTicks) this.#dropProposals(this.#takeLate().length, "no-leader");
+      if (this.#lateTicks > 2 * this.#config.electionTimeoutTicks) this.#dropProposals(this.#late.take().length, "no-leader");
     }
   }
 
@@ -290,8 +274,7 @@ export class Raft {
     if (this.#overLimit(data.length)) return "over-limit";
     const wasIdle = this.log.committed === this.log.last;
     this.#push("normal", data, context);
-    const quickest = this.#quickest;
-    if (wasIdle && this.syncsInline && quickest !== undefined && this.#decidesWith(quickest.id)) this.#soleFollower = quickest;
+    if (wasIdle) this.loneWrites.proposedHere();
     return "accepted";
   }
 
@@ -491,7 +474,7 @@ export class Raft {
     if (this.role === "leader") {
       const own = this.tracker.progress(this.id);
       if (own?.acknowledged(this.log.durable) && this.#maybeCommit()) this.#appendsDue = true;
-      if (this.#waitingProposer !== undefined && this.log.durable >= this.#waitedFor) this.#vouch(this.#waitingProposer, this.#waitedFor);
+      this.#vouch();
     } else if (this.role === "follower") {
       this.#commitVouched();
     } else if (this.role === "candidate" && this.#hardStateDurable) {
@@ -514,8 +497,8 @@ export class Raft {
 
   /** Turns what has piled up into messages. To be called before collecting; calling it again changes nothing. */
   flush(): void {
-    if (this.#forward.length > 0) this.#sendForward();
-    if (this.#late.length > 0) this.#settleLate();
+    if (!this.#forward.isEmpty) this.#sendForward();
+    if (!this.#late.isEmpty) this.#settleLate();
     if (this.role === "leader") {
       if (this.#reads.hasWaiting && !this.#reads.roundUnderWay && this.#ownTermCommitted) this.#broadcastHeartbeat(false);
       if (this.#appendsDue) {
@@ -529,7 +512,7 @@ export class Raft {
 
   /** Whoever must see all that was answered, by any member that this one leads, waits for this index: a follower may know before its leader that it is committed. */
   get decided(): LogIndex {
-    return this.role === "leader" ? Math.max(this.log.committed, this.#vouched) : this.log.committed;
+    return this.role === "leader" ? Math.max(this.log.committed, this.loneWrites.vouched) : this.log.committed;
   }
 
   status(): RaftStatus {
@@ -604,7 +587,7 @@ export class Raft {
   }
 
   #tickLeader(ticks: number): void {
-    this.#leaderTicks += ticks;
+    this.#lease?.tick(ticks);
     this.#electionElapsed += ticks;
     this.#heartbeatElapsed += ticks;
     if (this.transferee !== NO_MEMBER) {
@@ -628,7 +611,7 @@ export class Raft {
     }
     if (this.#heartbeatElapsed >= this.#config.heartbeatTicks) {
       this.#heartbeatElapsed = 0;
-      this.#quickest = undefined;
+      this.loneWrites.forgetQuickest();
       this.#broadcastHeartbeat(true);
       // The first one may have been lost, or have come before the target had applied its promotion (BR27).
       const target = this.transferee === NO_MEMBER ? undefined : this.tracker.progress(this.transferee);
@@ -680,6 +663,7 @@ export class Raft {
     this.role = "leader";
     this.leader = this.id;
     this.#termStart = this.log.last + 1;
+    if (this.#config.readMode === "lease") this.#lease = new LeaderLease();
     // Changes of earlier terms may be in the log: none is proposed before all of it is applied.
     this.#pendingConfIndex = this.log.last;
     this.#traceRole();
@@ -701,7 +685,7 @@ export class Raft {
       // What was promised to somebody of an older term, and has not left, is of no use to him any more.
       if (this.promises.length > 0) this.promises = [];
       // These were taken in for the leader of the older term: see `#handlePropose`.
-      if (this.#forward.length > 0) this.#dropForward("stale-term");
+      if (!this.#forward.isEmpty) this.#dropProposals(this.#forward.take().length, "stale-term");
     }
     this.leader = NO_MEMBER;
     this.#electionElapsed = 0;
@@ -717,16 +701,10 @@ export class Raft {
     this.#uncommittedBytes = 0;
     this.commitUntold = false;
     this.#commitOverdue = 0;
-    this.#soleFollower = undefined;
-    this.#quickest = undefined;
-    this.#waitingProposer = undefined;
-    this.#vouched = 0;
+    this.loneWrites.reset();
     this.#openRound = 0;
     this.#witness = undefined;
-    this.#leaderTicks = 0;
-    this.#leaseStart = -1;
-    this.#roundsSent = [];
-    this.#leaseVoid = false;
+    this.#lease = undefined;
     this.#resigning = false;
     this.#appendsDue = false;
   }
@@ -993,7 +971,7 @@ export class Raft {
 
   #handleVouching(message: AppendResponse): StepOutcome {
     if (message.rejected || message.hintTerm !== COUNTS_ITSELF) return this.#ignore(message, "no-effect");
-    this.#vouched = Math.max(this.#vouched, message.index);
+    this.loneWrites.vouched = Math.max(this.loneWrites.vouched, message.index);
     this.#commitVouched();
     return "ok";
   }
@@ -1001,7 +979,7 @@ export class Raft {
   /** An entry of this term that is durable here and at the leader: the rule of `#maybeCommit`, by the other half of the quorum. */
   #commitVouched(): void {
     const { log } = this;
-    const index = this.#vouched;
+    const index = this.loneWrites.vouched;
     if (index <= log.committed || index > log.durable || log.term(index) !== this.term) return;
     log.commitTo(index);
     this.#traceCommit();
@@ -1012,40 +990,21 @@ export class Raft {
     // A member with no configuration at all is about to join; one that has a configuration without itself was removed.
     if (config.voters.length > 0 && !this.tracker.isMember(this.id)) return "not-member";
     if (this.leader === NO_MEMBER) return "no-leader";
-    if (this.#forward.length > 0 && this.#forwardBytes + data.length > this.#config.uncommittedBytesMax) return "over-limit";
-    this.#forward.push({ type, data });
-    this.#forwardBytes += data.length;
+    if (!this.#forward.hasRoomFor(data.length)) return "over-limit";
+    this.#forward.add({ type, data });
     return "accepted";
   }
 
-  #dropForward(reason: DropReason): void {
-    this.#dropProposals(this.#forward.length, reason);
-    this.#forward = [];
-    this.#forwardBytes = 0;
-  }
-
   #sendForward(): void {
+    const payloads = this.#forward.take();
     // The leader that they were taken in for is gone, and there is no other to send them to.
-    if (this.leader === NO_MEMBER) {
-      this.#dropForward("no-leader");
-      return;
-    }
-    const payloads = this.#forward;
-    this.#forward = [];
-    this.#forwardBytes = 0;
-    this.#sendProposals(payloads, this.term);
+    if (this.leader === NO_MEMBER) this.#dropProposals(payloads.length, "no-leader");
+    else this.#sendProposals(payloads, this.term);
   }
 
   #sendProposals(payloads: readonly Payload[], term: Term): void {
-    let start = 0;
-    while (start < payloads.length) {
-      let end = start;
-      let bytes = 0;
-      while (end < payloads.length) {
-        bytes += (payloads[end] as Payload).data.length;
-        if (bytes > this.#config.appendBytesMax && end > start) break;
-        end += 1;
-      }
+    for (let start = 0; start < payloads.length; ) {
+      const end = endOfMessage(payloads, start, this.#config.appendBytesMax);
       this.#send({ type: "propose", from: this.id, to: this.leader, term, entries: payloads.slice(start, end) });
       start = end;
     }
@@ -1072,7 +1031,7 @@ export class Raft {
   /**
    * Of this term: a proposal gets into a log in the term that it was made in, or never. So its proposer knows, as soon as it has applied an entry of a later term,
    * whether it took place, and may make it again if it did not. A former leader must not pass it on for the same reason. Term 0 is that of members which do not ask for this:
-   they would wait for an answer until their callers' time is up, so what they propose to one that hands over, or has just done so, is kept for the next leader.
+   * they would wait for an answer until their callers' time is up, so what they propose to one that hands over, or has just done so, is kept for the next leader.
    */
   #handlePropose(message: Propose): StepOutcome {
     if (message.term === 0 && (this.role !== "leader" || this.transferee !== NO_MEMBER)) return this.#keepLate(message);
@@ -1083,10 +1042,8 @@ export class Raft {
     if (!this.tracker.isMember(message.from)) return this.#ignore(message, "unknown-sender");
     const wasIdle = this.log.committed === this.log.last;
     for (const payload of message.entries) this.#proposeOnBehalf(payload);
-    if (!wasIdle || !this.#decidesWith(message.from)) return "ok";
-    this.#waitingProposer = this.tracker.progress(message.from);
-    this.#waitedFor = this.log.last;
-    if (this.syncsInline) this.#soleFollower = this.#waitingProposer;
+    const proposer = wasIdle ? this.tracker.progress(message.from) : undefined;
+    if (proposer !== undefined) this.loneWrites.proposedBy(proposer);
     return "ok";
   }
 
@@ -1095,46 +1052,32 @@ export class Raft {
     return this.#pendingConfIndex <= this.log.applied && this.tracker.isQuorumWith(peer);
   }
 
-  /**
-   * Tells a follower that what it has proposed is durable here. It then answers its caller as soon as it has that too, without the way here and back. Reads wait for
-   * these entries from now on ({@link decided}), which is why a leader that has much to do does not vouch.
-   */
-  #vouch(peer: Progress, index: LogIndex): void {
-    this.#waitingProposer = undefined;
-    if (index <= this.log.committed || index < this.log.last) return;
-    if (!peer.countsItself || peer.state !== "replicate" || !this.#decidesWith(peer.id)) return;
-    this.#vouched = index;
-    peer.vouched = index;
+  /** Tells a follower that what it has proposed is durable here, if one waits for that. */
+  #vouch(): void {
+    const peer = this.loneWrites.vouch();
+    if (peer === undefined) return;
     const { id: from, term } = this;
+    const index = this.loneWrites.vouched;
     this.#send({ type: "append-response", from, to: peer.id, term, rejected: false, index, hintIndex: 0, hintTerm: COUNTS_ITSELF });
   }
 
   /** It may come from who leads now, and followed this member when it left. Nothing goes in circles: each step is to a later term. */
   #keepLate({ from, entries }: Propose): StepOutcome {
-    const bytes = payloadBytes(entries);
-    const isOver = this.#late.length > 0 && this.#lateBytes + bytes > this.#config.uncommittedBytesMax;
+    const isOver = !this.#late.hasRoomFor(payloadBytes(entries));
     if (isOver || !this.tracker.isMember(from)) {
       this.#dropProposals(entries.length, isOver ? "over-limit" : "no-leader");
       return "ignored";
     }
-    if (this.#late.length === 0) this.#lateTicks = 0;
-    this.#late.push(...entries);
-    this.#lateBytes += bytes;
+    if (this.#late.isEmpty) this.#lateTicks = 0;
+    for (const payload of entries) this.#late.add(payload);
     return "ok";
-  }
-
-  #takeLate(): readonly Payload[] {
-    const payloads = this.#late;
-    this.#late = [];
-    this.#lateBytes = 0;
-    return payloads;
   }
 
   #settleLate(): void {
     if (this.role !== "leader") {
-      if (this.leader !== NO_MEMBER) this.#sendProposals(this.#takeLate(), 0);
+      if (this.leader !== NO_MEMBER) this.#sendProposals(this.#late.take(), 0);
     } else if (this.transferee === NO_MEMBER) {
-      for (const payload of this.#takeLate()) this.#proposeOnBehalf(payload);
+      for (const payload of this.#late.take()) this.#proposeOnBehalf(payload);
     }
   }
 
@@ -1150,7 +1093,7 @@ export class Raft {
   #push(type: EntryType, data: Uint8Array, context: unknown): void {
     this.log.push({ term: this.term, index: this.log.last + 1, type, data, context });
     this.#uncommittedBytes += data.length;
-    this.#soleFollower = undefined;
+    this.loneWrites.spareNobody();
     this.#appendsDue = true;
   }
 
@@ -1229,7 +1172,7 @@ export class Raft {
       default:
         return peer.state satisfies never;
     }
-    if (this.#maybeCommit() && this.#soleFollower === undefined) this.#quickest = peer;
+    if (this.#maybeCommit()) this.loneWrites.committedBy(peer);
     // It knows that much by itself.
     if (peer.countsItself && peer.vouched > peer.sentCommit && peer.vouched <= index) peer.sentCommit = peer.vouched;
     this.#appendsDue = true;
@@ -1262,7 +1205,7 @@ export class Raft {
   tellCommit(index: LogIndex): void {
     if (this.role !== "leader") return;
     this.#commitOverdue = index;
-    this.#soleFollower = undefined;
+    this.loneWrites.spareNobody();
     this.#appendsDue = true;
   }
 
@@ -1280,7 +1223,7 @@ export class Raft {
           break;
         }
         let entries = NO_ENTRIES;
-        if (next <= this.log.last && this.#isSpared(peer)) this.commitUntold = true;
+        if (next <= this.log.last && this.transferee === NO_MEMBER && this.loneWrites.spares(peer)) this.commitUntold = true;
         else if (next <= this.log.last && !(peer.state === "replicate" && peer.inflights.full())) {
           // Followers that are equally far share one list.
           if (sharedFrom !== next) {
@@ -1322,16 +1265,6 @@ export class Raft {
         if (entries.length === 0) break;
       }
     }
-  }
-
-  /**
-   * A lone write needs one follower: the one that proposed it, which answers its caller when it has the entries itself, or else the quickest. This member has them by
-   * then, too. Where nobody waits for them they come with the next entries, and share a sync with those; `tellCommit` ends that, also if the one does not answer.
-   */
-  #isSpared(peer: Progress): boolean {
-    const sole = this.#soleFollower;
-    if (sole?.state !== "replicate" || peer === sole || this.transferee !== NO_MEMBER) return false;
-    return peer.unread && peer.state === "replicate" && !peer.appendDue;
   }
 
   #sendSnapshot(peer: Progress): void {
@@ -1393,7 +1326,7 @@ export class Raft {
         this.#trace?.({ type: "read-round", round, index: started.index, requests: started.requests.length });
       }
     }
-    if (this.#config.readMode === "lease") this.#roundsSent.push({ round, tick: this.#leaderTicks });
+    this.#lease?.sent(round);
     const asked = periodic ? undefined : this.#askedAlone();
     if (asked === undefined) this.#openRound = round;
     for (const peer of this.tracker.peers) {
@@ -1415,28 +1348,17 @@ export class Raft {
   }
 
   #confirmReads(): void {
-    if (!this.#reads.roundUnderWay && this.#roundsSent.length === 0) return;
+    if (!this.#reads.roundUnderWay && this.#lease?.hasRoundsUnderWay !== true) return;
     const confirmed = this.tracker.confirmedRound(this.#round);
     for (const { round, index, requests } of this.#reads.confirm(confirmed)) {
       this.#trace?.({ type: "read-confirmed", round, index, requests: requests.length });
       for (const request of requests) this.#answerRead(request, index);
     }
-    let done = 0;
-    for (const { round, tick } of this.#roundsSent) {
-      if (round > confirmed) break;
-      this.#leaseStart = tick;
-      done += 1;
-    }
-    if (done > 0) this.#roundsSent.splice(0, done);
+    this.#lease?.confirmed(confirmed);
   }
 
-  /**
-   * A quorum answered a heartbeat that was sent at `#leaseStart` or later, and refuses votes for an election timeout since. Both ends
-   * count whole ticks, hence two less. Void once somebody was told to campaign regardless (thesis, 6.4.1).
-   */
   #leaseHeld(): boolean {
-    if (this.#config.readMode !== "lease" || this.#leaseVoid || !this.#ownTermCommitted || this.#leaseStart < 0) return false;
-    return this.#leaderTicks - this.#leaseStart <= this.#config.electionTimeoutTicks - 2;
+    return this.#lease !== undefined && this.#ownTermCommitted && this.#lease.isHeld(this.#config.electionTimeoutTicks);
   }
 
   // ---------------------------------------------------------------------------------------------------------------- transfer
@@ -1479,7 +1401,7 @@ export class Raft {
   /** Only when it has the whole log, so that it wins (thesis, 3.10). */
   #tellToCampaign(target: Progress): void {
     if (target.match < this.log.last) return;
-    this.#leaseVoid = true;
+    this.#lease?.giveUp();
     this.#send({ type: "timeout-now", from: this.id, to: target.id, term: this.term });
     this.#trace?.({ type: "transfer", phase: "timeout-now", to: target.id });
   }

@@ -194,11 +194,11 @@ export class RawNode implements RawNodeFace {
   }
 
   get syncsInline(): boolean {
-    return this.#raft.syncsInline;
+    return this.#raft.loneWrites.syncsInline;
   }
 
   set syncsInline(syncsInline: boolean) {
-    this.#raft.syncsInline = syncsInline;
+    this.#raft.loneWrites.syncsInline = syncsInline;
   }
 
   get decided(): LogIndex {

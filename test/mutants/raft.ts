@@ -1,6 +1,7 @@
 import type { Edit, Mutant } from "./mutant.ts";
 
 const RAFT = "src/raft/raft.ts";
+const LONE_WRITES = "src/raft/lone-writes.ts";
 const LOG = "src/raft/log.ts";
 const UNSTABLE = "src/raft/unstable.ts";
 const TRACKER = "src/raft/tracker/tracker.ts";
@@ -42,12 +43,15 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "read-behind-vouched",
     breaks: "a read waits for what its leader has vouched for, which a follower may have answered",
-    edits: [{ file: RAFT, from: "Math.max(this.log.committed, this.#vouched)", to: "this.log.committed" }],
+    edits: [{ file: RAFT, from: "Math.max(this.log.committed, this.loneWrites.vouched)", to: "this.log.committed" }],
   },
   {
     name: "vouch-before-durable",
     breaks: "a leader vouches only for what is durable there",
-    edits: [{ file: RAFT, from: "this.#waitedFor = this.log.last;", to: "this.#vouch(this.#waitingProposer as Progress, this.log.last);" }],
+    edits: [
+      { file: LONE_WRITES, from: " || log.durable < index", to: "" },
+      { file: RAFT, from: "this.loneWrites.proposedBy(proposer);", to: "this.loneWrites.proposedBy(proposer);\n    this.#vouch();" },
+    ],
   },
   {
     name: "vouch-without-quorum",
