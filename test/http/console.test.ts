@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { EtcdError, GrpcCode } from "../../src/base/errors.ts";
+import type { ConsoleService } from "../../src/server/console/console.contract.ts";
 import type { ConsoleOptions } from "../../src/serving/http/console.ts";
 import { listening } from "../support/free-ports.ts";
 import { type Answer, type Ask, ask, RawClient, type TestApp, testApp } from "./support.ts";
@@ -226,6 +227,25 @@ describe("calls", () => {
     expect([refused.status, (JSON.parse(refused.text) as { reason: string }).reason]).toEqual([403, "console-read-only"]);
     expect((await call(reading.port, { name: "call/kv/range", body: put.body })).status).toBe(200);
     expect(reading.services.calls.map(({ method }) => method)).toEqual(["/etcdserverpb.KV/Range"]);
+  });
+
+  test("that come together are begun, and answered, each in a turn of its own", async () => {
+    let turn = 0;
+    let counting = setImmediate(function count(): void {
+      turn += 1;
+      counting = setImmediate(count);
+    });
+    const turns: number[] = [];
+    const noted = { toJSON: () => turns.push(turn) };
+    const calls: (() => void)[] = [];
+    const together: ConsoleService["call"] = () =>
+      new Promise((resolve) => {
+        turns.push(turn);
+        if (calls.push(() => resolve({ noted })) === 5) for (const answer of calls) answer();
+      });
+    const { port } = await served({ mode: "on", service: async () => ({ follow, call: together }) });
+    await Promise.all(Array.from({ length: 5 }, () => call(port))).finally(() => clearImmediate(counting));
+    expect(new Set(turns).size).toBe(10);
   });
 
   test("end with their client", async () => {

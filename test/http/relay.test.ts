@@ -1,6 +1,8 @@
 /** The client port as a thread serves it: the gateway there, everything else relayed to the member's app. */
+import { once } from "node:events";
 import { describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
+import { rpcError } from "../../src/api/index.ts";
 import { LIVE_PATH } from "../../src/console/contract.ts";
 import type { ConsoleService } from "../../src/server/console/console.contract.ts";
 import { ask, eventually, RawClient, type TestApp, type TestAppOptions, testApp } from "./support.ts";
@@ -86,12 +88,19 @@ test("a client is cut off when the member's side is", async () => {
   expect(client.text).toBe("");
 });
 
-test("the console's socket crosses as a whole", async () => {
-  await using app = await served();
+test("the console's socket crosses as a whole, and outlasts a view that is refused", async () => {
+  const follow: ConsoleService["follow"] = (follower, context) =>
+    follower.prefix === "" ? ECHO.follow(follower, context) : Promise.reject(rpcError("permission-denied"));
+  await using app = await served({}, { ...ECHO, follow });
   const { ticket } = JSON.parse((await ask(app.port, { path: "/console/api/ticket", headers: PAGE, body: "{}" })).text);
   const socket = new WebSocket(`ws://127.0.0.1:${app.port}/console/${LIVE_PATH}?ticket=${ticket}`);
-  socket.on("open", () => socket.send('{"type":"watch","id":1,"prefix":""}'));
-  const told = await new Promise((resolve, reject) => socket.once("message", resolve).once("error", reject));
+  await once(socket, "open");
+  const watch = async (id: number, prefix: string): Promise<unknown> => {
+    socket.send(JSON.stringify({ type: "watch", id, prefix }));
+    const [told] = await Promise.race([once(socket, "message"), once(socket, "close")]);
+    return JSON.parse(String(told));
+  };
+  expect(await watch(1, "YQ==")).toMatchObject({ type: "ended", id: 1, error: { reason: "permission-denied" } });
+  expect(await watch(2, "")).toEqual({ type: "watching", id: 2, revision: "7" });
   socket.terminate();
-  expect(JSON.parse(String(told))).toEqual({ type: "watching", id: 1, revision: "7" });
 });

@@ -12,7 +12,7 @@ import { encoded } from "./request.ts";
 import type { Turns } from "./turns.ts";
 
 /** Without giving way. Everybody else's requests wait for as long. */
-const TURN_MS = 0.2;
+const TURN_MS = 0.1;
 /** Work for one call, without what it waits: then it answers with what it has, if it can go on from there. */
 const WORK_MS = 100;
 /** The same with what it waits: somebody looks at the page meanwhile. */

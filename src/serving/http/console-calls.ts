@@ -149,7 +149,7 @@ export class ConsoleCalls {
     return (await this.#parts.service()).call(name, parse(body), context);
   }
 
-  /** Answers are written one at a time, with the requests of others in between. The first wait may end in the turn in which the call was read. */
+  /** Calls are begun and answered one at a time, with the requests of others in between. The first wait may end in the turn in which the call was read. */
   #ownTurn(): Promise<void> {
     this.#lastTurn = this.#lastTurn.then(nextTurn).then(nextTurn);
     return this.#lastTurn;
@@ -161,6 +161,8 @@ export class ConsoleCalls {
     connection.running({ disconnected: () => ending.abort(rpcError("canceled")) });
     try {
       const context = contextOf(req, ending.signal);
+      await this.#ownTurn();
+      ending.signal.throwIfAborted();
       const answered = await this.#answerOf(name, body, context);
       await this.#ownTurn();
       const text = name === "about" ? JSON.stringify({ ...answered, ...this.#port }) : textOf(answered);

@@ -11,6 +11,7 @@ import { Latencies, type LoadResult, median } from "../run/samples.ts";
 import { Loader, Target } from "../run/targets.ts";
 import { TurnWatch } from "../turns/probed.ts";
 import { liveView } from "./live.ts";
+import { memory } from "./memory.ts";
 import { opening } from "./opening.ts";
 import { calm, LOOKS, Person, SEARCHING, Visitors } from "./people.ts";
 import { record, type Visit } from "./visit.ts";
@@ -27,8 +28,8 @@ const { values: options } = parseArgs({
     callers: { type: "string", default: "64,256" },
     /** For how long each person stays with a page or a search. */
     "look-seconds": { type: "string", default: "3" },
-    /** For how long one person browses, and then all of them, before the member's memory is looked at. */
-    minutes: { type: "string", default: "1" },
+    /** For how long people browse before the members' memory is looked at. */
+    minutes: { type: "string", default: "10" },
     /** opening, moving, live, memory, others, with others neighbour, and browsers: default all. */
     only: { type: "string" },
     port: { type: "string", default: "26400" },
@@ -110,10 +111,11 @@ if (CHROMIUM === undefined) {
 }
 
 const report = new Report();
-const watch = new TurnWatch();
 /** Only where turns are watched: the watcher takes time, too. */
-const flags = ["--console", "on", "--quota-backend-bytes", "32000000000"];
-const target = new Target(holdfastKind(options.server), 1, Number(options.port), flags);
+const watch = new TurnWatch();
+const member = (n: number, mode = "on"): Target =>
+  new Target(holdfastKind(options.server), 1, Number(options.port) + 8 * n, ["--console", mode, "--quota-backend-bytes", "32000000000"]);
+const target = member(0);
 const loader = new Loader();
 const visitors = new Visitors();
 const browser = await launch();
@@ -194,10 +196,10 @@ async function longestTurns(companies: readonly Company[]): Promise<void> {
   await restart(undefined);
 }
 
-async function startFilled(member: Target): Promise<void> {
-  await member.startAll();
-  await loader.load(member.urls, 0, keys, valueBytes);
-  await calm(member.first.process?.pid ?? 0);
+async function startFilled(one: Target): Promise<void> {
+  await one.startAll();
+  await loader.load(one.urls, 0, keys, valueBytes);
+  await calm(one.first.process?.pid ?? 0);
 }
 
 async function restart(kind: ServerKind | undefined): Promise<void> {
@@ -222,18 +224,6 @@ async function recordVisits(url: string): Promise<readonly Visit[]> {
   }
   const [searching, looking] = visits as [Visit, Visit];
   return Array.from({ length: PEOPLE }, (_, who) => (who === SEARCHING ? searching : looking));
-}
-
-async function memory(visits: readonly Visit[]): Promise<void> {
-  await restart(undefined);
-  const table = report.table("The member's resident memory", ["", "MB", "more"]);
-  const before = megabytes(target.residentBytes());
-  table.row(["nobody has looked", before]);
-  for (const some of [visits.slice(-1), visits]) {
-    await visitors.come({ url: target.urls[0] as string, visits: some, durationMs: 60_000 * Number(options.minutes) });
-    const now = megabytes(target.residentBytes());
-    table.row([`${some.length} of ${PEOPLE} have browsed`, now, now - before]);
-  }
 }
 
 /** `neighbour` has the same keys. What people ask of it tells what the machine does to the puts here, because their client needs a processor, too. */
@@ -271,12 +261,12 @@ async function besideBrowsers(url: string): Promise<void> {
 
 try {
   await startFilled(target);
-  const [member = ""] = target.urls;
-  const url = `${member}/console/`;
+  const [origin = ""] = target.urls;
+  const url = `${origin}/console/`;
   const page = report.table(`The console on ${keys.toLocaleString("en")} keys`, ["", "median"]);
   const tell = (what: string, value: number): void => page.row([what, value]);
   if (wants("opening")) {
-    const { bareMs, paintMs, foldersMs } = await opening(browser, member, Number(options.rounds));
+    const { bareMs, paintMs, foldersMs } = await opening(browser, origin, Number(options.rounds));
     tell("a line of text: first paint, ms", bareMs);
     tell("first paint, ms", paintMs);
     tell("first folders, ms", foldersMs);
@@ -284,16 +274,19 @@ try {
   if (wants("moving")) await moving(browser, url, tell);
   if (wants("live")) {
     const write = async (): Promise<void> => void (await beside(LIVE, async () => undefined));
-    const { framesPerSecond, longestFrameMs, counted, written } = await liveView(browser, member, write);
+    const { framesPerSecond, longestFrameMs, counted, written } = await liveView(browser, origin, write);
     tell("live: frames a second", framesPerSecond);
     tell("live: longest frame, ms", longestFrameMs);
     tell("live: changes written", written);
     tell("live: changes counted", counted);
   }
   const visits = wants("memory") || wants("others") ? await recordVisits(url) : [];
-  if (wants("memory")) await memory(visits);
+  if (wants("memory")) {
+    const durationMs = 60_000 * Number(options.minutes);
+    await memory({ member: (n, mode) => member(1 + n, mode), fill: startFilled, visits, durationMs }, report);
+  }
   if (wants("others")) {
-    await using neighbour = wants("neighbour") ? new Target(holdfastKind(options.server), 1, Number(options.port) + 8, flags) : undefined;
+    await using neighbour = wants("neighbour") ? member(1) : undefined;
     if (neighbour !== undefined) await startFilled(neighbour);
     await others(visits, neighbour);
   }
