@@ -83,3 +83,23 @@ test("on a disk that is short of room, no segment is kept that the log can do wi
   expect(contents.snapshot.index).toBe(20);
   await again.close();
 });
+
+test("no block is written in part for the first time, which would have to be read before", async () => {
+  const ends: number[] = [];
+  const disk = new ModelDisk({
+    onEvent: ({ path, kind, position = 0, bytes }: DiskEvent) => {
+      if (path.endsWith(".wal") && kind === "write") ends.push(position + bytes);
+    },
+  });
+  const segmentBytes = 100_000;
+  const wal = await Wal.create({ disk, directory: DIRECTORY, segmentBytes, metadata: TEST_METADATA });
+  for (let i = 1; i <= 60; i++) await appended(wal, { entries: entries(i, i, 1, i % 10 === 0 ? 9000 : 500) });
+  await wal.close();
+  // The first has the segment's head.
+  let reached = 4096;
+  for (const end of ends) {
+    if (end > reached) expect(end).toBe(Math.min(4096 * Math.ceil(end / 4096), segmentBytes));
+    reached = Math.max(reached, end);
+  }
+  expect(reached).toBeGreaterThan(80_000);
+});

@@ -12,6 +12,8 @@ import type { ClusterId, LogIndex, MemberId, Term } from "../base/ids.ts";
 import type { ConfState, Entry, HardState, SnapshotMetadata } from "../raft/entry.ts";
 
 export const HEADER_BYTES = 64;
+/** Of a file system, as a rule. */
+export const BLOCK_BYTES = 4096;
 /** "HFW1", little-endian: the format's version is the digit. */
 export const MAGIC = 0x31574648;
 /** Last word of a header, and last byte of a record: not zero, so that a sector that never reached the disk shows. */
@@ -129,7 +131,7 @@ interface RecordPlace {
 }
 
 /** Enough for one small request; a busy log has its larger one after a few records. */
-const FIRST_BYTES = 2 << 10;
+const FIRST_BYTES = 2 * BLOCK_BYTES;
 const KEPT_BYTES_MAX = 2 << 20;
 
 /** Builds one record at a time in a buffer that is reused: `start`, items, then `finish`, whose bytes are valid until the next `start`. */
@@ -141,7 +143,7 @@ export class RecordEncoder {
 
   /** `payloadBytes` must be the exact sum of the items' bytes. */
   start(payloadBytes: number): void {
-    const needed = recordBytes(payloadBytes);
+    const needed = recordBytes(payloadBytes) + BLOCK_BYTES;
     if (needed > this.#bytes.length || (this.#bytes.length > KEPT_BYTES_MAX && needed <= KEPT_BYTES_MAX)) {
       this.#bytes = new Uint8Array(2 ** Math.ceil(Math.log2(needed)));
       this.#view = new DataView(this.#bytes.buffer);
@@ -218,6 +220,11 @@ export class RecordEncoder {
     const crc = crc32In(bytes, 8, HEADER_BYTES, place.seed);
     view.setUint32(4, crc, true);
     return { bytes: bytes.subarray(0, total), crc };
+  }
+
+  /** The finished record with zeros behind it, so many bytes together: less than a block more. */
+  padded(record: Uint8Array, length: number): Uint8Array {
+    return this.#bytes.fill(0, record.length, length).subarray(0, length);
   }
 
   #rawHardState(state: HardState): void {

@@ -19,6 +19,7 @@ import type { Entry, HardState, SnapshotMetadata } from "../raft/entry.ts";
 import { WalClosedError, WalExistsError, WalFailedError } from "./errors.ts";
 import { closeQuietly, FILL_BYTES, FILL_ZEROS, NextSegment } from "./next-segment.ts";
 import {
+  BLOCK_BYTES,
   entryBytes,
   HEADER_BYTES,
   hardStateBytes,
@@ -534,12 +535,24 @@ export class Wal implements WalFace {
     });
     active.dirty = true;
     const startMs = this.#onWriteMs === undefined ? 0 : (this.#clock?.monotonicMs() ?? 0);
-    active.file.writeNow(active.offset, bytes);
+    active.file.writeNow(active.offset, this.#toEndOfBlock(bytes));
     if (this.#clock !== undefined) this.#onWriteMs?.(this.#clock.monotonicMs() - startMs);
     active.offset += bytes.length;
     this.#unclaimed = type === "group";
     this.#crc = crc;
     this.bytesWritten += bytes.length;
+  }
+
+  /**
+   * A record that begins a block is written with the zeros that follow it there. For a part of a block that is not in its cache the system first reads all of it, while this
+   * thread waits; and those of a prepared segment were written long ago.
+   */
+  #toEndOfBlock(record: Uint8Array): Uint8Array {
+    const { offset, sizeBytes } = this.#active;
+    const end = offset + record.length;
+    const blockEnd = Math.ceil(end / BLOCK_BYTES) * BLOCK_BYTES;
+    if (blockEnd - BLOCK_BYTES < offset || end >= sizeBytes) return record;
+    return this.#encoder.padded(record, Math.min(blockEnd, sizeBytes) - offset);
   }
 
   async #sync(): Promise<void> {

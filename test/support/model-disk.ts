@@ -37,6 +37,8 @@ export interface DiskEvent {
   readonly path: string;
   /** Only for reads and writes. */
   readonly bytes: number;
+  /** Only for writes. */
+  readonly position?: number;
 }
 
 /** May be changed at any time. */
@@ -527,7 +529,8 @@ export class ModelDisk implements Disk {
       this.#assertAlive(generation);
       if (!open) throw new DiskError("EBADF", file.path);
       // A write that the process dies in has stored a part.
-      this.#event("write", file.path, bytes.length, () => file.write(position, bytes.subarray(0, this.#random.below(bytes.length + 1))));
+      const dying = (): void => file.write(position, bytes.subarray(0, this.#random.below(bytes.length + 1)));
+      this.#event("write", file.path, bytes.length, { position, dying });
       const { faults } = this;
       if (this.#isFaulty(file.path)) {
         if (faults.freeBytes !== undefined) {
@@ -599,16 +602,16 @@ export class ModelDisk implements Disk {
     };
   }
 
-  #event(kind: DiskEventKind, path: string, bytes: number, dying?: () => void): DiskEvent {
+  #event(kind: DiskEventKind, path: string, bytes: number, write?: { position: number; dying: () => void }): DiskEvent {
     if (this.#dead) throw new DiskDeadError();
     this.events += 1;
     if (this.events >= this.#dieAt) {
       this.#dead = true;
-      dying?.();
+      write?.dying();
       this.#onDeath?.();
       throw new DiskDeadError();
     }
-    const event: DiskEvent = { sequence: this.events, kind, path, bytes };
+    const event: DiskEvent = { sequence: this.events, kind, path, bytes, ...(write && { position: write.position }) };
     this.#onEvent?.(event);
     return event;
   }
