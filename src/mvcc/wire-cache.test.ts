@@ -5,7 +5,7 @@ import { seededRandom } from "../base/random.ts";
 import { PlaceList } from "./place-list.ts";
 import { TreeIndex } from "./tree-index.ts";
 import { WireCache } from "./wire-cache.ts";
-import type { WireSlab } from "./wire-slab.ts";
+import { frameBytes, NOTED_BYTES, type WireSlab } from "./wire-slab.ts";
 
 const BYTES = 64_000;
 
@@ -56,6 +56,18 @@ describe("the cache of pairs in wire form", () => {
     // Most of 600 pairs of 190 bytes on average do not fit.
     expect(full).toBeLessThan(20);
     index.check();
+  });
+
+  test("counts what it notes beside each pair against its bound", () => {
+    const index = new TreeIndex();
+    const cache = new WireCache(BYTES, index);
+    for (let main = 1000; main < 9000; main += 1) {
+      index.put(`k${main}` as KeyString, main, 0);
+      index.placed(cache.add(wireOf(`k${main}`, main, 1), main));
+    }
+    const kept = read(index, cache, new PlaceList()).mains.length * (frameBytes(wireOf("k1000", 1000, 1).length) + NOTED_BYTES);
+    expect(kept).toBeLessThanOrEqual(BYTES);
+    expect(kept).toBeGreaterThan(0.8 * BYTES);
   });
 
   test("keeps what is read while others come and go", () => {

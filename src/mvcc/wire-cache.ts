@@ -13,7 +13,7 @@ import { assert } from "../base/assert.ts";
 import type { ByteArena } from "../base/byte-arena.ts";
 import { allocateBytes, type KeyString, keyStringIn } from "../base/bytes.ts";
 import { PLACES_MAX, type PlaceList } from "./place-list.ts";
-import { frameBytes, keyFromIn, keyLengthAt, messageFrom, WireSlab, writeFrame } from "./wire-slab.ts";
+import { frameBytes, keyFromIn, keyLengthAt, messageFrom, NOTED_BYTES, WireSlab, writeFrame } from "./wire-slab.ts";
 
 const SLAB_BYTES_MAX = 512 * 1024;
 /** A small cache has slabs, too, of which one can be forgotten. */
@@ -102,7 +102,7 @@ export class WireCache {
 
   /** Whether a pair of that length is kept when it is put. */
   keeps(pairBytes: number): boolean {
-    return frameBytes(pairBytes) * PAIRS_PER_SLAB_MIN <= this.#slabBytes;
+    return (frameBytes(pairBytes) + NOTED_BYTES) * PAIRS_PER_SLAB_MIN <= this.#slabBytes;
   }
 
   /** Keeps the wire form of a pair that was put at `main`. Returns its place; 0 if it is too large. */
@@ -207,7 +207,7 @@ export class WireCache {
   /** Puts pairs that are read together side by side, so that the next one copies them in one go. */
   #gather(list: PlaceList, bytes: Uint8Array): void {
     const { length, places, mains } = list;
-    if (length < RUN_PAIRS_LOW || bytes.length > this.#slabBytes) return;
+    if (length < RUN_PAIRS_LOW || !this.#fit(bytes.length, length)) return;
     // Before memory is used again that they lie in.
     const sizes = this.#runs;
     for (let i = 0; i < length; i += 1) {
@@ -221,6 +221,11 @@ export class WireCache {
     for (let i = 0; i < length; i += 1) slab.close(mains[i] as number, sizes[i] as number);
   }
 
+  /** Into one slab. What is noted beside them counts: as much of its memory is never touched. */
+  #fit(bytes: number, pairs: number): boolean {
+    return bytes + pairs * NOTED_BYTES <= this.#slabBytes && pairs <= SLAB_PLACES;
+  }
+
   #slabAt(place: number): WireSlab {
     return this.#slabs[Math.floor(place / SLAB_PLACES) % this.#slabs.length] as WireSlab;
   }
@@ -232,7 +237,7 @@ export class WireCache {
   #slabFor(size: number, pairs: number): WireSlab {
     const slabs = this.#slabs;
     let slab = this.#newest === 0 ? undefined : slabs[this.#newest % slabs.length];
-    for (let tries = 1; slab === undefined || slab.end + size > this.#slabBytes || slab.count + pairs > SLAB_PLACES; tries += 1) {
+    for (let tries = 1; slab === undefined || !this.#fit(slab.end + size, slab.count + pairs); tries += 1) {
       this.#newest += 1;
       const at = this.#newest % slabs.length;
       const former = slabs[at];

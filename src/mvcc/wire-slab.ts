@@ -3,6 +3,8 @@ import { allocateBytes } from "../base/bytes.ts";
 /** Field 2 of a RangeResponse, a message. */
 const TAG_KVS = 0x12;
 const ENTRIES_START = 256;
+/** Beside each pair: its revision, and where it begins. */
+export const NOTED_BYTES = Float64Array.BYTES_PER_ELEMENT + Uint32Array.BYTES_PER_ELEMENT;
 
 /** Memory for pairs, one behind the other, and beside it where each begins and what was put there. */
 export class WireSlab {
