@@ -6,6 +6,16 @@ import type { State } from "../../src/server/state/state.ts";
 import { IndexKeeper } from "../../src/server/upkeep/index-keeper.ts";
 import { SimClock } from "../../src/testing/simulation/sim-clock.ts";
 
+function keeperOf(state: object): IndexKeeper {
+  return new IndexKeeper({
+    clock: new SimClock(),
+    logger: silentLogger,
+    place: { disk: {}, directory: "db" } as unknown as IndexPlace,
+    state: () => state as State,
+    onFatal: () => undefined,
+  });
+}
+
 it("a damaged row ends the member also where the saved index cannot be removed", async () => {
   const damage = new RowCorruptError({ main: 2, sub: 0, problem: "is not as it was written" });
   const state = { store: { readUnread: () => Promise.reject(damage) }, writer: { failed: undefined } };
@@ -38,14 +48,9 @@ it("saves the index again when much was written since, in however few requests",
         },
       },
     };
-    const keeper = new IndexKeeper({
-      clock: new SimClock(),
-      logger: silentLogger,
-      place: { disk: {}, directory: "db" } as unknown as IndexPlace,
-      state: () => state as unknown as State,
-      onFatal: () => undefined,
-    });
+    const keeper = keeperOf(state);
     keeper.consider();
+    await new Promise((resolve) => setImmediate(resolve));
     await keeper.close(false);
     // What could not be saved is not tried again before as much has been written once more.
     if (saved) {
@@ -61,4 +66,26 @@ it("saves the index again when much was written since, in however few requests",
   expect(await saves(1100, 1.1e6)).toBe(false);
   expect(await saves(1000 + 6e4, 1.9e6)).toBe(true);
   expect(await saves(1100, 3e6)).toBe(true);
+});
+
+it.each([
+  ["the first", undefined],
+  ["a later one", { revision: 1000, compacted: -1, bytesInUse: 1e6 }],
+])("a saving that the end interrupts, %s, is made up for at the end", async (_which, savedIndex) => {
+  let begun = 0;
+  const state = {
+    savedIndex,
+    store: { revision: 1e5, keyCount: 1e5, compactRevision: -1, compactionPending: false, bytesInUse: 3e6 },
+    writer: {
+      failed: undefined,
+      checkpoint: () => {
+        begun += 1;
+        return Promise.reject(new Error("far enough"));
+      },
+    },
+  };
+  const keeper = keeperOf(state);
+  keeper.consider();
+  await keeper.close(true);
+  expect(begun).toBe(2);
 });

@@ -132,7 +132,8 @@ export class IndexKeeper {
         "saved the key index",
       );
     } catch (error) {
-      this.#failedAt = { revision, bytesInUse };
+      // One that was only interrupted is still due, at the end above all.
+      if (!signal.aborted) this.#failedAt = { revision, bytesInUse };
       logger.info({ reason: error instanceof Error ? error.message : String(error) }, "the key index is not saved now");
     } finally {
       this.#savedMs = clock.monotonicMs();
