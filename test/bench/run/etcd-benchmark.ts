@@ -16,7 +16,7 @@ import { Target } from "./targets.ts";
 const KEYS = 10_000;
 const READ_KEY = "some-key";
 const RUN_MS = 300_000;
-/** Runs that are not counted, in which our code is compiled. Some loads meet only one member of three each time. */
+/** Runs that are not counted, in which our code is compiled; for each member, because they share the calls of a run. */
 const WARM_UPS = 3;
 
 interface ToolLoad {
@@ -108,7 +108,7 @@ async function startFilled(program: string, target: Target, keys: number): Promi
 /** The rounds of each of them. */
 async function inTurns(program: string, targets: readonly Target[], load: ToolLoad, rounds: number): Promise<Run[][]> {
   for (const [n, target] of targets.entries())
-    for (let left = n === 0 ? WARM_UPS : 1; left > 0; left -= 1) await run(program, target, load);
+    for (let left = n === 0 ? WARM_UPS * target.list.length : 1; left > 0; left -= 1) await run(program, target, load);
   const runs = targets.map((): Run[] => []);
   for (let round = 0; round < rounds; round += 1)
     for (const [n, target] of targets.entries()) runs[n]?.push(await run(program, target, load));
