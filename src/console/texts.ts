@@ -246,6 +246,7 @@ export const texts = {
   waitsAt: (place: number) => `waits, ${place}.`,
   whoHeldIt: "Who held it when",
   neverHeld: "never held",
+  stillWaits: "still waits",
   noTimesYet: "Nothing is known of former holders.",
   leases: "Leases",
   leaseId: "Lease",
@@ -304,6 +305,7 @@ export const texts = {
   neverAnswered: "no answer yet",
   noAnswerSince: (age: string) => `last answer ${age}`,
   lastHour: (member: string) => `The last hour of ${member}`,
+  memberSince: (member: string, time: string) => `${member} since ${time}`,
   firstReadings: "The first readings come within ten seconds.",
   series: {
     "writes-per-second": "Writes",

@@ -1,8 +1,26 @@
 /** What a member with a console remembers although nobody has looked. */
 import { expect, test } from "vitest";
+import { silentLogger } from "../../src/base/logger.ts";
+import { MemberMemory } from "../../src/embed/console/memory.ts";
+import { ServerMetrics } from "../../src/metrics/index.ts";
+import type { Server } from "../../src/server/index.ts";
 import { startTestEtcd } from "../../src/testing/index.ts";
+import { SimClock } from "../../src/testing/simulation/sim-clock.ts";
 import { eventually } from "../support/waiting.ts";
 import { b64, consoleOf } from "./support.ts";
+
+test("the revision at the start is noted at once", async () => {
+  const member = () => ({ store: { revision: 7 } }) as Server;
+  const memory = await MemberMemory.open({
+    clock: new SimClock(),
+    logger: silentLogger,
+    metrics: new ServerMetrics(),
+    member,
+    file: undefined,
+  });
+  expect(memory.newest?.revision).toBe(7);
+  await memory.close();
+});
 
 test("changes have times, which outlast a restart, and there are figures", async () => {
   const etcd = await startTestEtcd({ onDisk: true, listen: true, config: { console: "on" } });

@@ -361,9 +361,12 @@ describe("the console's page", { timeout: 300_000 }, () => {
 
   inFull("shows who holds a lock and who waits", async () => {
     await withLock(client, "deploy", async () => {
+      await using waiter = await client.lease({ ttlSeconds: 600 });
+      await client.put(`deploy/${waiter.id.toString(16)}`, "", { lease: waiter.id });
       await use("#/locks/", async (page) => {
         await page.button("deploy");
         await page.sees("holds it");
+        await page.sees("waits, 1.");
         await page.sees("Who held it when");
       });
     });

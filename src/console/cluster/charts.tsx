@@ -1,5 +1,5 @@
 /** The last hour of this member. It has kept the numbers although nobody looked. */
-import { count, size } from "../bytes/amounts.ts";
+import { count, moment, size } from "../bytes/amounts.ts";
 import type { SeriesName } from "../contract.ts";
 import { about } from "../member/about.ts";
 import { useAnswer } from "../member/answers.ts";
@@ -36,9 +36,13 @@ const CHARTS: readonly Chart[] = [
 export function Charts() {
   const series = useAnswer("series", {}, { every: EVERY_MS });
   const { value } = series;
+  const member = about.value?.member.name ?? "";
+  // The lines fill their width however short the member has run.
+  const [first, last] = [value?.times[0], value?.times.at(-1) ?? 0];
+  const title = first === undefined ? texts.lastHour(member) : texts.memberSince(member, moment(first, last));
   return (
-    <section class="panel padded" aria-label={texts.lastHour(about.value?.member.name ?? "")}>
-      <h2>{texts.lastHour(about.value?.member.name ?? "")}</h2>
+    <section class="panel padded" aria-label={title}>
+      <h2>{title}</h2>
       <Trouble error={series.error} at={series.at} />
       {value !== undefined && value.times.length < 2 && <p class="muted">{texts.firstReadings}</p>}
       {value !== undefined && value.times.length >= 2 && (

@@ -52,7 +52,7 @@ export function LockHistory({ name }: { readonly name: ByteText }) {
                     )}
                   </div>
                 </td>
-                <td class="number muted">{one.held === undefined ? texts.neverHeld : duration(((one.ended ?? now) - one.held) / 1000)}</td>
+                <td class="number muted">{heldFor(one, now)}</td>
               </tr>
             ))}
           </tbody>
@@ -72,6 +72,11 @@ export function LockHistory({ name }: { readonly name: ByteText }) {
       )}
     </section>
   );
+}
+
+function heldFor({ held, ended }: Tenure, now: number): string {
+  if (held !== undefined) return duration(((ended ?? now) - held) / 1000);
+  return ended === undefined ? texts.stillWaits : texts.neverHeld;
 }
 
 /** Newest first. Whoever asked first among those that are there holds it. Changes without a time cannot be drawn. */

@@ -48,6 +48,9 @@ export class MemberMemory implements ConsoleMemory {
   static async open(options: RememberOptions): Promise<MemberMemory> {
     const memory = new MemberMemory(options);
     await memory.#load();
+    const server = options.member();
+    // At once, or what is written in the first second would have no time.
+    if (server !== undefined) memory.#times.note(server.store.revision, options.clock.wallMs());
     memory.#noteLater();
     return memory;
   }

@@ -43,7 +43,7 @@ export class SeriesRing {
   }
 
   add({ gauges, counters, histograms }: Reading, timeMs: number): void {
-    let at = (this.#count % PLACES) * this.#width;
+    let at = this.#placeOf(this.#count);
     for (const numbers of [[timeMs], gauges, counters, ...histograms]) {
       this.#numbers.set(numbers, at);
       at += numbers.length;
@@ -76,8 +76,12 @@ export class SeriesRing {
     return { times: readings.map((n) => this.#at(n, 0)), series };
   }
 
+  #placeOf(reading: number): number {
+    return (reading % PLACES) * this.#width;
+  }
+
   #at(reading: number, column: number): number {
-    return this.#numbers[(reading % PLACES) * this.#width + column] as number;
+    return this.#numbers[this.#placeOf(reading) + column] as number;
   }
 
   /** Since the reading before; NaN for the first. A member that began anew counts from nothing. */
@@ -87,14 +91,16 @@ export class SeriesRing {
 
   /** The bound below which that share lies; NaN if there was nothing. What is above all bounds counts as the last one. */
   #quantile(reading: number, column: number, bounds: ArrayLike<number>, share: number): number {
+    if (reading === 0) return Number.NaN;
+    const numbers = this.#numbers;
+    const now = this.#placeOf(reading) + column;
+    const before = this.#placeOf(reading - 1) + column;
+    const grown = (bucket: number): number => (numbers[now + bucket] as number) - (numbers[before + bucket] as number);
     let total = 0;
-    for (let i = 0; i <= bounds.length; i += 1) total += this.#grown(reading, column + i);
-    if (!(total > 0)) return Number.NaN;
+    for (let bucket = 0; bucket <= bounds.length; bucket += 1) total += grown(bucket);
+    if (total <= 0) return Number.NaN;
     let bucket = 0;
-    for (let below = this.#grown(reading, column); below < share * total && bucket < bounds.length - 1; ) {
-      bucket += 1;
-      below += this.#grown(reading, column + bucket);
-    }
+    for (let below = grown(0); below < share * total && bucket < bounds.length - 1; below += grown(bucket)) bucket += 1;
     return bounds[bucket] as number;
   }
 }
