@@ -244,7 +244,16 @@ describe("calls", () => {
         if (calls.push(() => resolve({ noted })) === 5) for (const answer of calls) answer();
       });
     const { port } = await served({ mode: "on", service: async () => ({ follow, call: together }) });
-    await Promise.all(Array.from({ length: 5 }, () => call(port))).finally(() => clearImmediate(counting));
+    const clients = Array.from({ length: 5 }, () => new RawClient(port));
+    try {
+      // Connections are accepted one after the other; what is written to those that are open is read in one turn.
+      for (const client of clients) await client.request("GET /console/").until("the page");
+      for (const client of clients) client.request("POST /console/api/echo", "{}", OURS);
+      for (const client of clients) await client.until("noted");
+    } finally {
+      clearImmediate(counting);
+      for (const client of clients) client.socket.destroy();
+    }
     expect(new Set(turns).size).toBe(10);
   });
 

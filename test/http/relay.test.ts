@@ -67,6 +67,24 @@ test("calls of the gateway do not cross, also behind a request that did", async 
   expect(app.relayed).toHaveLength(1);
 });
 
+test("the connection to the member ends with its answer, also where the client's stays", async () => {
+  await using app = await served();
+  await using client = new RawClient(app.port).request("GET /version");
+  await client.until("etcdserver");
+  await eventually(() => app.relayed[0]?.readableEnded === true || app.relayed[0]?.destroyed === true);
+  expect(client.ended).toBe(false);
+});
+
+test("an answer of the member that nobody takes is given up", async () => {
+  const call = async (): Promise<object> => ({ long: "x".repeat(40_000_000) });
+  await using app = await served({ limits: { answerPauseMs: 200 } }, { ...ECHO, call });
+  await using client = new RawClient(app.port);
+  client.socket.pause();
+  client.request("POST /console/api/long", "{}", PAGE);
+  await eventually(() => app.relayed.length === 1);
+  await eventually(() => app.app.connections === 0);
+});
+
 test("a client that goes away, or closes its side, cancels what it asked the member", async () => {
   const signals: (AbortSignal | undefined)[] = [];
   const call: ConsoleService["call"] = (_name, _request, { signal }) => new Promise(() => void signals.push(signal));
