@@ -7,14 +7,15 @@ import type { Revision } from "../base/ids.ts";
 import { OPEN_END } from "../base/range-end.ts";
 import type { HistoryParts } from "./history.ts";
 import {
-  type ChangedTogether,
   countChanges,
   type DeletedKey,
   deletedKeys,
   eachChange,
   type KnownChange,
+  type Newest,
   NewestChanges,
   NewestProbe,
+  newestRecent,
   oldVersionsAt,
   type Span,
 } from "./known-changes.ts";
@@ -211,14 +212,11 @@ export class Look {
   }
 
   /** The newest revisions that changed something in [from, to): as many as have `max` changes together, each whole, but no more than `listed` changes of it. */
-  async changes(
-    from: KeyString,
-    to: KeyString,
-    span: Span,
-    max: number,
-    listed: number,
-  ): Promise<{ groups: readonly ChangedTogether[]; reached: Revision }> {
+  async changes(from: KeyString, to: KeyString, span: Span, max: number, listed: number): Promise<Newest> {
     const within = this.#within(span);
+    const recent = newestRecent(this.#parts.rows.recent, [from, endIn(to)], within, max, listed);
+    await this.#turn();
+    if (recent !== undefined) return recent;
     const probe = new NewestProbe(from, endIn(to), within, max);
     const newest = new NewestChanges(within, probe.after(this.#parts.index.root), max, listed);
     for (const change of probe.found ?? []) newest.add(change);

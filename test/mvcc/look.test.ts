@@ -256,3 +256,29 @@ describe("a look", () => {
     expect(harness.store.readerCount).toBe(0);
   });
 });
+
+test("the newest changes are the same while they are in memory as when only the index knows them", async () => {
+  const own = await MvccHarness.open();
+  for (let n = 0; n < 60; n += 1) {
+    own.put(`${"acd"[n % 3]}/${n % 7}`);
+    if (n % 10 === 9) own.txn({ success: [putOp("f"), deleteOp("c/", "c0"), putOp("d/9"), putOp("c")] });
+  }
+  const upTo = own.store.revision;
+  const changes = async (): Promise<unknown[]> => {
+    const look = own.store.look(0, async () => undefined);
+    const found: unknown[] = [];
+    for (const range of RANGES) {
+      for (const [span, max] of [[{ after: 0, upTo }, 5] as const, [{ after: 30, upTo: upTo - 3 }, 1000] as const]) {
+        const { groups, reached } = await look.changes(...range, span, max, 100);
+        found.push(reached, ...groups.map((group) => ({ ...group, changes: group.changes.map((one) => ({ ...one, place: 0 })) })));
+      }
+    }
+    look.close();
+    return found;
+  };
+  const inMemory = await changes();
+  expect(inMemory.length).toBeGreaterThan(60);
+  await own.flush();
+  await own.restart();
+  expect(await changes()).toEqual(inMemory);
+});
