@@ -3,6 +3,7 @@
  *
  * **A call** is `POST console/api/NAME` with a JSON object as its body, `Content-Type: application/json`, {@link CONSOLE_HEADER} and, for users, `Authorization: TOKEN` as for
  * `/v3/`. A success is 200 with the answer; everything else has {@link ErrorAnswer} as its body, also what the member refuses before it looks at the call.
+ * A page that has a socket makes the same calls over that ({@link SocketCall}).
  *
  * **Forms.** Revisions, ids of leases and members, and raft's terms and indexes are decimal texts ({@link Int64}), as in `/v3/`. Counts, sizes in bytes and times are numbers.
  * Keys, values and parts of them are base64 ({@link Bytes}), as in `/v3/`. An absent field of a request has its default; unknown fields are refused.
@@ -30,8 +31,10 @@ export type Next = string;
 export const API_PATH = "api/";
 /** `…/console/api/call/kv/range` is `/v3/kv/range`, and so on for all of them: same bodies, same answers, same streams, but a client certificate names the user, too. */
 export const CALL_PATH = "api/call/";
-/** `…/console/api/live?ticket=TICKET`: a WebSocket, see {@link LiveRequest}. */
+/** `…/console/api/live?ticket=TICKET`: a WebSocket, see {@link SocketRequest}. */
 export const LIVE_PATH = "api/live";
+/** Calls of one socket that have no answer yet, at most: one more ends it. */
+export const SOCKET_CALLS_MAX = 16;
 /** With the value "1" in every call. Other pages cannot send it. */
 export const CONSOLE_HEADER = "x-holdfast-console";
 /** The newest revision that the page has heard of. With it a call may get what others got a moment ago, if that is not older; without it the answer is new. */
@@ -57,6 +60,7 @@ export interface ConsoleCalls {
   changes: [ChangesRequest, ChangesAnswer];
   activity: [ActivityRequest, ActivityAnswer];
   locks: [LocksRequest, LocksAnswer];
+  leases: [LeasesRequest, LeasesAnswer];
   members: [MembersRequest, MembersAnswer];
   series: [SeriesRequest, SeriesAnswer];
   times: [TimesRequest, TimesAnswer];
@@ -335,7 +339,7 @@ export interface ConsoleWrite {
   readonly count: number;
 }
 
-// -- live -------------------------------------------------------------------------------------------------------------------------------
+// -- the socket -------------------------------------------------------------------------------------------------------------------------
 
 export type TicketRequest = Record<string, never>;
 
@@ -344,7 +348,24 @@ export interface TicketAnswer {
   readonly ticket: string;
 }
 
-/** Sent by the page over the socket. Many watches share one: `id` is the page's, any number that is not in use. */
+/** Calls and watches share a socket: `id` is the page's, any number that is not in use. The socket ends when users are enabled or disabled. */
+export type SocketRequest = SocketCall | LiveRequest;
+
+/** Any call but `ticket`. It gets one `answer` or one `failure`, also when it is cancelled. */
+export interface SocketCall {
+  readonly type: "call";
+  readonly id: number;
+  readonly name: ConsoleCall;
+  readonly request: object;
+  /** As {@link SEEN_HEADER}. */
+  readonly seen?: number | undefined;
+}
+
+export type SocketAnswer =
+  | { readonly type: "answer"; readonly id: number; readonly answer: object }
+  | { readonly type: "failure"; readonly id: number; readonly error: ErrorAnswer }
+  | LiveAnswer;
+
 export type LiveRequest =
   | {
       readonly type: "watch";
@@ -415,6 +436,30 @@ export interface Claim {
   readonly left?: number;
 }
 
+export interface LeasesRequest {
+  /** 1 to 200, default 50. */
+  readonly limit?: number;
+  readonly from?: Next;
+}
+
+/** In the order of their ids, for those who may list leases by `/v3/`. */
+export interface LeasesAnswer extends Page {
+  /** Of all pages. */
+  readonly count: number;
+  /** How many stand before the first of these. */
+  readonly rank: number;
+  readonly leases: readonly LeaseRow[];
+}
+
+export interface LeaseRow {
+  readonly id: Int64;
+  /** Seconds; `left` is absent when the leader could not be asked. */
+  readonly grantedTtl: number;
+  readonly left?: number;
+  /** How many hang on it. */
+  readonly keys: number;
+}
+
 // -- the cluster ------------------------------------------------------------------------------------------------------------------------
 
 export type MembersRequest = Record<string, never>;
@@ -460,6 +505,8 @@ export interface MemberStatus {
 export interface SeriesRequest {
   /** Only what came after it. */
   readonly after?: Time;
+  /** Default: all. */
+  readonly names?: readonly SeriesName[];
 }
 
 /** Of this member: one reading every five seconds, an hour at most. */

@@ -249,6 +249,10 @@ export const texts = {
   stillWaits: "still waits",
   noTimesYet: "Nothing is known of former holders.",
   leases: "Leases",
+  previousLeases: "Previous",
+  nextLeases: "Next",
+  leasesShown: (before: number, shown: number, all: number) =>
+    shown === 0 ? `No more of ${count(all)}` : `${count(before + 1)} to ${count(before + shown)} of ${count(all)}`,
   leaseId: "Lease",
   leaseNamed: (id: string) => `lease ${id}`,
   timeLeft: "Time left",

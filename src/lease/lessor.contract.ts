@@ -44,6 +44,8 @@ export interface LessorFace {
   ids(): readonly LeaseId[];
   /** The same for many: those of the moment of the first step. */
   idsInSteps(): Steps<readonly LeaseId[]>;
+  /** For a walk that may pause: leases that come or go meanwhile may be met or not. */
+  unorderedIds(): Iterable<LeaseId>;
   /** Who may write all keys of the lease, if it has so many that looking at them takes time. */
   approvalsOf(id: LeaseId): Approvals | undefined;
   readonly size: number;

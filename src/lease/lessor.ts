@@ -192,6 +192,10 @@ export class Lessor implements LessorFace {
     return yield* mapInSteps(yield* sortedInSteps(this.#leases.allValues(), compare), ({ id }) => id);
   }
 
+  unorderedIds(): Iterable<LeaseId> {
+    return this.#leases.keys();
+  }
+
   approvalsOf(id: LeaseId): Approvals | undefined {
     const lease = this.#leases.get(id);
     if (lease === undefined || this.keyCountOf(id) < APPROVALS_FROM_KEYS) return undefined;

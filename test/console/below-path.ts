@@ -3,7 +3,11 @@ import { createServer, request } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 
 /** Serves what is at `target` below `path`, which ends with a slash. */
-export async function proxyBelow(path: string, target: string): Promise<{ readonly url: string } & AsyncDisposable> {
+export async function proxyBelow(
+  path: string,
+  target: string,
+  { sockets = true } = {},
+): Promise<{ readonly url: string } & AsyncDisposable> {
   const { hostname, port } = new URL(target);
   const inner = (url: string | undefined): string | undefined => (url?.startsWith(path) ? url.slice(path.length - 1) : undefined);
   const server = createServer((from, to) => {
@@ -21,7 +25,7 @@ export async function proxyBelow(path: string, target: string): Promise<{ readon
   });
   server.on("upgrade", (from, socket, head) => {
     const rest = inner(from.url);
-    if (rest === undefined) return void socket.destroy();
+    if (rest === undefined || !sockets) return void socket.destroy();
     const onward = connect(Number(port), hostname);
     const lines = Array.from({ length: from.rawHeaders.length / 2 }, (_, i) => `${from.rawHeaders[2 * i]}: ${from.rawHeaders[2 * i + 1]}`);
     onward.write(`GET ${rest} HTTP/1.1\r\n${lines.join("\r\n")}\r\n\r\n`);

@@ -1,6 +1,7 @@
 /** The console's page in a real Chromium, used with the keyboard alone. Whatever breaks its policy, calls another host or throws is kept, for the test to look at. */
 import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
 import { expect } from "vitest";
+import type { SocketRequest } from "../../src/console/contract.ts";
 import { CHROMIUM } from "../support/chromium.ts";
 
 declare const document: { readonly activeElement: unknown };
@@ -25,6 +26,8 @@ export class ConsolePage implements AsyncDisposable {
   readonly #context: BrowserContext;
   /** Must stay empty. */
   readonly faults: string[] = [];
+  /** The names of the console's calls that were made, whichever way they went. */
+  readonly calls: string[] = [];
 
   private constructor(context: BrowserContext, page: Page, origin: string) {
     this.#context = context;
@@ -40,6 +43,14 @@ export class ConsolePage implements AsyncDisposable {
     page.on("request", (request) => {
       const to = new URL(request.url());
       if (to.origin !== origin && !/^(blob|data):/.test(to.protocol)) this.faults.push(`asked ${to.origin}`);
+      if (request.method() === "POST") this.calls.push(to.pathname.replace(/^.*?\/api\//, ""));
+    });
+    page.on("websocket", (socket) => {
+      if (new URL(socket.url()).host !== new URL(origin).host) this.faults.push(`opened ${socket.url()}`);
+      socket.on("framesent", ({ payload }) => {
+        const said = JSON.parse(String(payload)) as SocketRequest;
+        if (said.type === "call") this.calls.push(said.name);
+      });
     });
   }
 

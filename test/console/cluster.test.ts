@@ -72,6 +72,29 @@ test("locks show who holds them and who waits, whichever member is asked", async
   expect(locks[0]?.claims.map((claim) => claim.lease)).toEqual([String(second)]);
 });
 
+test("leases are listed by their ids, a page at a time, whichever member is asked", async () => {
+  const { lease, kv } = cluster.member(leader).services;
+  for (const { id } of (await lease.leaseLeases(api.LeaseLeasesRequest.create({}), {})).leases)
+    await lease.leaseRevoke(api.LeaseRevokeRequest.create({ id }), {});
+  // In no order; programs may choose any id, also one below zero.
+  const ids = Array.from({ length: 300 }, (_, i) => BigInt(((i * 77) % 300) * 2 - 9) * 10n ** 15n);
+  await Promise.all(ids.map((id) => lease.leaseGrant(api.LeaseGrantRequest.create({ id, ttl: 900 }), {})));
+  const inOrder = ids.toSorted((a, b) => Number(a - b));
+  for (const key of ["leased/1", "leased/2"]) await kv.put(api.PutRequest.create({ key: utf8Bytes(key), lease: inOrder[1] ?? 0n }), {});
+  for (const member of [leader, followers[0] as string]) {
+    const ask = consoleOf(cluster.member(member));
+    await eventually(async () => (await ask("leases", {})).leases[1]?.keys === 2);
+    const pages = await allPages((from) => ask("leases", { limit: 100, ...(from === undefined ? {} : { from }) }));
+    expect(pages.map(({ rank, count }) => [rank, count])).toEqual([0, 100, 200].map((rank) => [rank, 300]));
+    const rows = pages.flatMap((page) => page.leases);
+    expect(rows.map(({ id }) => BigInt(id))).toEqual(inOrder);
+    expect(rows.filter(({ grantedTtl, left = 0 }) => grantedTtl !== 900 || left < 1 || left > 910)).toEqual([]);
+    const two = await ask("leases", { limit: 2 });
+    expect((await ask("leases", { limit: 1, from: two.next ?? "" })).leases[0]?.id).toBe(String(inOrder[2]));
+    expect(await refusal(ask("leases", { from: `2.${b64("no id")}` }))).toBe("console-wrong-request");
+  }
+});
+
 test("a live view ends when its member stops", async () => {
   const [name = ""] = followers;
   let hasBegun = false;

@@ -53,6 +53,7 @@ test("changes have times, which outlast a restart, and there are figures", async
     expect(series.series.keys?.at(-1)).toBe(1);
     expect(series.series["memory-bytes"]?.at(-1)).toBeGreaterThan(1_000_000);
     expect(Object.keys(series.series).length).toBe(25);
+    expect(Object.keys((await ask("series", { names: ["keys"] })).series)).toEqual(["keys"]);
 
     await etcd.restart();
     const again = await eventually(async () => {

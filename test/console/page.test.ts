@@ -114,6 +114,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     const { page } = opened;
     const asked = new Set<string>();
     // Whoever asks a second time gets no answer.
+    await page.routeWebSocket(/live/, (socket) => socket.close());
     await page.route(/api\/(tree|keys)$/, async (route) => {
       const { pathname } = new URL(route.request().url());
       if (asked.has(pathname)) return;
@@ -132,17 +133,16 @@ describe("the console's page", { timeout: 300_000 }, () => {
   inFull("shows a change of a row without asking for anything", async () => {
     await client.put("live/a", "");
     await use("#/keys/live/", async (page) => {
-      const asked: string[] = [];
-      page.page.on("request", (request) => asked.push(new URL(request.url()).pathname));
       await page.sees(page.page.getByRole("row", { name: /^a / }));
       await eventually("a change is shown, and nobody has asked for the list", async () => {
-        asked.length = 0;
+        page.calls.length = 0;
         const { revision } = await client.put("live/a", "");
         await page.sees(page.page.getByRole("row", { name: `a 0 B ${revision.toLocaleString("en")}` }));
-        return !asked.some((path) => /keys$|tree$/.test(path));
+        return !page.calls.includes("keys") && !page.calls.includes("tree");
       });
       await client.put("live/b", "");
       await page.sees(page.page.getByRole("row", { name: /^b / }));
+      expect(page.calls).toContain("keys");
     });
   });
 
@@ -181,7 +181,8 @@ describe("the console's page", { timeout: 300_000 }, () => {
     const count = 1_000_000;
     const name = (rank: number): string => `k${String(rank).padStart(6, "0")}`;
     await use("", async ({ page }) => {
-      // A member with so many takes long to fill: the list is what is tried here.
+      // A member with so many takes long to fill: the list is what is tried here, with answers that are made up. Without a socket it asks by HTTP.
+      await page.routeWebSocket(/live/, (socket) => socket.close());
       await page.route("**/api/keys", async (route) => {
         const { rank = 0, limit = 100 } = route.request().postDataJSON() as { rank?: number; limit?: number };
         const keys = Array.from({ length: Math.min(limit, count - rank) }, (_, i) => {
@@ -368,14 +369,57 @@ describe("the console's page", { timeout: 300_000 }, () => {
         await page.sees("holds it");
         await page.sees("waits, 1.");
         await page.sees("Who held it when");
+        await page.sees("still waits");
       });
     });
+  });
+
+  inFull("turns the pages of many leases, and opens one", async () => {
+    const own = await member();
+    try {
+      const leases = await Promise.all(Array.from({ length: 50 }, () => own.client.lease({ ttlSeconds: 600 })));
+      const [last = 0n] = leases.map(({ id }) => id).sort((a, b) => Number(b - a));
+      await own.client.put("hangs/here", "", { lease: last });
+      await use(`${consoleOf(own)}#/locks/`, async (page) => {
+        await page.sees("1 to 40 of 50");
+        await page.button("Next");
+        await page.sees("41 to 50 of 50");
+        await page.press("Shift+Tab", "Enter");
+        await page.sees("1 to 40 of 50");
+        await page.press("Tab", "Enter");
+        await page.button(last.toString(16));
+        await page.sees("hangs/here");
+      });
+    } finally {
+      await own.close();
+    }
+  });
+
+  inFull("asks over its socket once it has one, and without it where a proxy lets none through", async () => {
+    await client.put("ways/a", "1");
+    for (const hasSocket of [true, false]) {
+      await using proxy = await proxyBelow("/", server.clientUrls[0] as string, { sockets: hasSocket });
+      await use(`${proxy.url}console/#/locks/`, async (page) => {
+        const asked: string[] = [];
+        page.page.on("request", (request) => asked.push(request.url().split("/").at(-1) ?? ""));
+        const visit = async (): Promise<boolean> => {
+          asked.length = 0;
+          await page.go("#/storage/");
+          await page.sees(/^The store takes/);
+          await page.go("#/changes/ways/");
+          await page.sees(page.page.getByRole("button", { name: /^created/ }));
+          return asked.includes("storage");
+        };
+        await eventually(async () => (await visit()) !== hasSocket);
+      });
+    }
   });
 
   inFull("says how the cluster is, and what fills the disk", async () => {
     await client.put("heavy/a", "x".repeat(100_000));
     await use("#/cluster/", async (page) => {
       await page.sees("One member, and it serves");
+      await page.sees(page.page.getByRole("heading", { name: /^n1 since \d/ }));
       await page.go("#/storage/");
       await page.sees(/^The store takes/);
       await page.sees(page.page.getByRole("row", { name: /heavy\/.* 100 kB/ }));
@@ -426,6 +470,10 @@ describe("the console's page", { timeout: 300_000 }, () => {
         await page.press("Enter");
         await page.sees(page.page.getByRole("row", { name: /^color / }));
         expect(await page.page.getByText("payroll").count()).toBe(0);
+        // The live view is that of who has signed in.
+        await using root = createClient({ endpoints: guarded.clientUrls, credentials: { username: "root", password: "r" } });
+        await root.put("config/size", "3");
+        await page.sees(page.page.getByRole("row", { name: /^size / }));
         await page.go("#/access/");
         await page.sees("through the role <b>settings</b>");
         await page.tabTo(page.page.getByRole("textbox", { name: "Key" }));

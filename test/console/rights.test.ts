@@ -111,3 +111,13 @@ test("members are for those who say who they are, locks and storage for those wh
     expect(await refusal(ask(name, { prefix: b64("config/") }, anna))).toBe("answered");
   }
 });
+
+test("leases are listed for those who may read all keys that hang on one", async () => {
+  const { lease, kv } = etcd.server.services;
+  const { id } = await lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 900 }), root);
+  const hang = (key: string): Promise<unknown> => kv.put(api.PutRequest.create({ key: utf8Bytes(key), lease: id }), root);
+  await hang("config/leased");
+  expect([await refusal(ask("leases", {})), await refusal(ask("leases", {}, anna))]).toEqual(["user-empty", "answered"]);
+  await hang("secret/leased");
+  expect([await refusal(ask("leases", {}, anna)), await refusal(ask("leases", {}, root))]).toEqual(["permission-denied", "answered"]);
+});

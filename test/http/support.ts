@@ -21,6 +21,8 @@ export const LATE_MS = 16;
 export interface TestApp extends AsyncDisposable {
   readonly port: number;
   readonly app: HttpApp;
+  /** The one behind it, where there is a relay. */
+  readonly memberApp: HttpApp;
   readonly services: StubServices;
   readonly metrics: ServerMetrics;
   /** Watch sessions in the order in which they were opened. */
@@ -64,7 +66,7 @@ export async function testApp(options: TestAppOptions = {}): Promise<TestApp> {
     ...options,
   };
   const app = buildHttpApp(all);
-  const seen = { services, metrics, watches, bugs, relayed: [] as Duplex[] };
+  const seen = { memberApp: app, services, metrics, watches, bugs, relayed: [] as Duplex[] };
   if (options.relayed !== true) return { ...(await serveApp(app)), ...seen };
   const front = buildThreadApp(all, (connection, facts) => {
     const { client, server } = relayedConnection(facts, all.clock);

@@ -34,7 +34,7 @@ const CHARTS: readonly Chart[] = [
 ];
 
 export function Charts() {
-  const series = useAnswer("series", {}, { every: EVERY_MS });
+  const series = useAnswer("series", { names: CHARTS.map(({ name }) => name) }, { every: EVERY_MS });
   const { value } = series;
   const member = about.value?.member.name ?? "";
   // The lines fill their width however short the member has run.

@@ -14,10 +14,16 @@ import { Task } from "../parts/task.tsx";
 import { Trouble, Waiting } from "../parts/trouble.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
-import type { LeaseState } from "./leases.tsx";
 
 const EVERY_MS = 10_000;
 const SHOWN = 500;
+
+interface LeaseState {
+  /** Seconds; -1: it is gone. */
+  readonly TTL?: string;
+  readonly grantedTTL?: string;
+  readonly keys?: readonly string[];
+}
 
 export function LeaseView({ id }: { readonly id: string }) {
   const lease = useFresh(`lease ${id}`, (signal) => callV3<LeaseState>("lease/timetolive", { ID: id, keys: true }, signal), {

@@ -1,8 +1,8 @@
-/** All leases, each with its time left. They are read one by one, so only the first ones tell more than their name. */
-import { duration, hexId, plural } from "../bytes/amounts.ts";
+/** All leases, a page at a time, each with its time left. */
+import { useState } from "preact/hooks";
+import { count, duration, hexId } from "../bytes/amounts.ts";
 import { about, now } from "../member/about.ts";
-import { useFresh } from "../member/answers.ts";
-import { callV3 } from "../member/calls.ts";
+import { useAnswer } from "../member/answers.ts";
 import { go } from "../member/route.ts";
 import { Trouble } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
@@ -10,27 +10,17 @@ import { texts } from "../texts.ts";
 const SHOWN = 40;
 const EVERY_MS = 10_000;
 
-export interface LeaseState {
-  readonly ID: string;
-  /** Seconds; -1: it is gone. */
-  readonly TTL?: string;
-  readonly grantedTTL?: string;
-  readonly keys?: readonly string[];
-}
-
 export function Leases() {
-  const leases = useFresh(
+  /** Where each page begins that was turned to. Once there were any the buttons stay, and the keyboard with them. */
+  const [turned, setTurned] = useState<readonly string[]>();
+  const from = turned?.at(-1);
+  const leases = useAnswer(
     "leases",
-    async (signal) => {
-      const all = (await callV3<{ leases?: readonly { ID: string }[] }>("lease/leases", {}, signal)).leases ?? [];
-      const states = await Promise.all(
-        all.slice(0, SHOWN).map(({ ID }) => callV3<LeaseState>("lease/timetolive", { ID, keys: true }, signal)),
-      );
-      return { count: all.length, states: states.filter(({ TTL }) => TTL !== "-1") };
-    },
+    { limit: SHOWN, ...(from === undefined ? {} : { from }) },
     { every: EVERY_MS, changed: about.value?.revision },
   );
   const { value } = leases;
+  const next = value?.next;
   return (
     <section aria-label={texts.leases}>
       <h3>{texts.leases}</h3>
@@ -54,23 +44,39 @@ export function Leases() {
               </tr>
             </thead>
             <tbody>
-              {value.states.map((lease) => (
-                <tr key={lease.ID}>
+              {value.leases.map(({ id, left, grantedTtl, keys }) => (
+                <tr key={id}>
                   <td>
-                    <button type="button" class="link name" onClick={() => go({ view: lease.ID })}>
-                      {hexId(lease.ID)}
+                    <button type="button" class="link name" onClick={() => go({ view: id })}>
+                      {hexId(id)}
                     </button>
                   </td>
-                  <td class="number">{duration(Number(lease.TTL ?? 0) - Math.max(0, Math.floor((now.value - leases.at) / 1000)))}</td>
-                  <td class="number">{duration(Number(lease.grantedTTL ?? 0))}</td>
-                  <td class="number">{lease.keys?.length ?? 0}</td>
+                  <td class="number">
+                    {left === undefined ? "?" : duration(left - Math.max(0, Math.floor((now.value - leases.at) / 1000)))}
+                  </td>
+                  <td class="number">{duration(grantedTtl)}</td>
+                  <td class="number">{count(keys)}</td>
                 </tr>
               ))}
             </tbody>
           </table>
         </div>
       )}
-      {value !== undefined && value.count > SHOWN && <p class="muted">{texts.andMore(plural(value.count - SHOWN, "lease"))}</p>}
+      {(turned !== undefined || next !== undefined) && (
+        <p class="muted">
+          <button type="button" aria-disabled={from === undefined} onClick={() => setTurned(turned?.slice(0, -1))}>
+            {texts.previousLeases}
+          </button>{" "}
+          <button
+            type="button"
+            aria-disabled={next === undefined}
+            onClick={() => next !== undefined && setTurned([...(turned ?? []), next])}
+          >
+            {texts.nextLeases}
+          </button>{" "}
+          <span role="status">{value !== undefined && texts.leasesShown(value.rank, value.leases.length, value.count)}</span>
+        </p>
+      )}
     </section>
   );
 }

@@ -1,8 +1,18 @@
 /** Calls to the member that serves the page. All addresses are relative, so that any path before them is a proxy's business alone. */
 import { signal } from "@preact/signals";
-import { API_PATH, CALL_PATH, CONSOLE_HEADER, type ConsoleCall, type ConsoleCalls, type ErrorAnswer, SEEN_HEADER } from "../contract.ts";
+import {
+  API_PATH,
+  CALL_PATH,
+  CONSOLE_HEADER,
+  type ConsoleCall,
+  type ConsoleCalls,
+  type ErrorAnswer,
+  SEEN_HEADER,
+  type TicketAnswer,
+} from "../contract.ts";
 
 import { FIRST_QUESTIONS, type FirstAnswers } from "./first-questions.ts";
+import { PageSocket } from "./socket.ts";
 import { TOKEN } from "./stored.ts";
 
 const DEADLINE_MS = 30_000;
@@ -51,10 +61,22 @@ export async function call<Name extends ConsoleCall>(
   request: ConsoleCalls[Name][0],
   signal?: AbortSignal,
 ): Promise<ConsoleCalls[Name][1]> {
-  const known: Record<string, string> = performance.now() < newUntil ? {} : { [SEEN_HEADER]: String(seen) };
-  const answer = await post<ConsoleCalls[Name][1]>(`${API_PATH}${name}`, request, signal, known);
+  const known = performance.now() < newUntil ? undefined : seen;
+  const answer = (await ask(name, request, known, signal)) as ConsoleCalls[Name][1];
   if ("revision" in answer) see(answer.revision);
   return answer;
+}
+
+export const socket = new PageSocket(async () => (await post<TicketAnswer>(`${API_PATH}ticket`, {}, undefined)).ticket);
+
+/** Over the socket if there is one. These calls only look, so one that was lost with it can be made again. */
+async function ask(name: ConsoleCall, request: object, known: number | undefined, signal: AbortSignal | undefined): Promise<object> {
+  const used = token.peek();
+  const outcome = await socket.call({ name, request, seen: known }, signal);
+  if (outcome === undefined)
+    return post(`${API_PATH}${name}`, request, signal, known === undefined ? {} : { [SEEN_HEADER]: String(known) });
+  if (outcome.type === "failure") throw refused(new CallError(outcome.error), used);
+  return outcome.answer;
 }
 
 /** A call of etcd's JSON API, such as `kv/txn`. */
@@ -82,10 +104,13 @@ async function post<Answer>(path: string, request: object, signal: AbortSignal |
     throw new CallError({ code: UNREACHABLE, message: deadline.aborted ? "no answer within 30 seconds" : "this member cannot be reached" });
   }
   if (response.ok) return JSON.parse(text) as Answer;
-  const error = errorOf(response, text);
-  // Somebody may have signed in while this call was under way.
+  throw refused(errorOf(response, text), used);
+}
+
+/** `used` is the token of the call: somebody may have signed in while it was under way. */
+function refused(error: CallError, used: string): CallError {
   if ((error.code === SIGN_IN || NOBODY.test(error.message)) && used === token.peek()) signInWanted.value = true;
-  throw error;
+  return error;
 }
 
 const first = (globalThis as { [FIRST_QUESTIONS]?: FirstAnswers })[FIRST_QUESTIONS];
@@ -127,6 +152,7 @@ function remember(value: string): void {
   else sessionStorage.setItem(TOKEN, value);
   token.value = value;
   first?.clear();
+  socket.reopen();
   signInWanted.value = false;
   caller.value += 1;
 }

@@ -1,11 +1,9 @@
-/** Changes as they happen: all watches of the page share one socket, which comes back by itself and goes on behind the last revision that was seen. */
+/** Changes as they happen: when the socket has come back, each watch goes on behind the last revision that was seen. */
 import type { ByteText } from "../bytes/byte-text.ts";
 import { toBase64 } from "../bytes/byte-text.ts";
-import { type KeyChange, LIVE_PATH, type LiveAnswer, type LiveRequest } from "../contract.ts";
-import { CallError, call, see } from "./calls.ts";
-
-const PAUSE_MS = 1000;
-const PAUSE_MAX_MS = 10_000;
+import type { KeyChange, LiveAnswer } from "../contract.ts";
+import { CallError, see, socket } from "./calls.ts";
+import type { SocketListener } from "./socket.ts";
 
 export interface LiveChanges {
   readonly revision: string;
@@ -48,20 +46,19 @@ interface Watch {
   shown: Shown | undefined;
 }
 
-class LiveSocket {
+class Watches implements SocketListener {
   readonly #watches = new Map<number, Watch>();
-  #socket: WebSocket | undefined;
-  #connecting = false;
-  #pause = PAUSE_MS;
-  #ids = 0;
+
+  get isListening(): boolean {
+    return this.#watches.size > 0;
+  }
 
   watch(prefix: ByteText, listener: LiveListener, { valueBytes = 0 } = {}): LiveWatch {
-    this.#ids += 1;
-    const id = this.#ids;
+    const id = socket.nextId();
     const watch: Watch = { prefix, valueBytes, listener, seen: undefined, shown: undefined };
     this.#watches.set(id, watch);
-    if (this.#socket?.readyState === WebSocket.OPEN) this.#begin(id, watch);
-    else void this.#connect();
+    this.#begin(id, watch);
+    socket.open();
     return {
       show: (shown) => {
         watch.shown = shown;
@@ -69,59 +66,33 @@ class LiveSocket {
       },
       end: () => {
         this.#watches.delete(id);
-        this.#send({ type: "cancel", id });
-        if (this.#watches.size === 0) this.#socket?.close();
+        socket.send({ type: "cancel", id });
       },
     };
   }
 
-  #show(id: number, { ranges, revision }: Shown): void {
-    this.#send({ type: "show", id, ranges: ranges.map(([from, to]) => [toBase64(from), toBase64(to)]), revision });
+  opened(): void {
+    for (const [id, watch] of this.#watches) {
+      watch.listener.trouble?.(undefined);
+      this.#begin(id, watch);
+    }
   }
 
-  #send(request: LiveRequest): void {
-    if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(JSON.stringify(request));
+  failed(error: unknown): void {
+    for (const { listener } of this.#watches.values()) listener.trouble?.(error as CallError);
+  }
+
+  #show(id: number, { ranges, revision }: Shown): void {
+    socket.send({ type: "show", id, ranges: ranges.map(([from, to]) => [toBase64(from), toBase64(to)]), revision });
   }
 
   #begin(id: number, { prefix, valueBytes, seen, shown }: Watch): void {
     const from = seen === undefined ? {} : { revision: String(BigInt(seen) + 1n) };
-    this.#send({ type: "watch", id, prefix: toBase64(prefix), valueBytes, ...from });
+    socket.send({ type: "watch", id, prefix: toBase64(prefix), valueBytes, ...from });
     if (shown !== undefined) this.#show(id, shown);
   }
 
-  async #connect(): Promise<void> {
-    if (this.#connecting) return;
-    this.#connecting = true;
-    try {
-      const { ticket } = await call("ticket", {});
-      const address = new URL(`${LIVE_PATH}?ticket=${encodeURIComponent(ticket)}`, document.baseURI);
-      address.protocol = address.protocol.replace("http", "ws");
-      const socket = new WebSocket(address);
-      this.#socket = socket;
-      socket.onopen = () => {
-        this.#pause = PAUSE_MS;
-        for (const [id, watch] of this.#watches) {
-          watch.listener.trouble?.(undefined);
-          this.#begin(id, watch);
-        }
-      };
-      socket.onmessage = ({ data }) => this.#take(JSON.parse(data as string) as LiveAnswer);
-      socket.onclose = () => this.#again();
-    } catch (error) {
-      for (const { listener } of this.#watches.values()) listener.trouble?.(error as CallError);
-      this.#again();
-    }
-    this.#connecting = false;
-  }
-
-  #again(): void {
-    this.#socket = undefined;
-    if (this.#watches.size === 0) return;
-    setTimeout(() => void (this.#watches.size > 0 && this.#socket === undefined && this.#connect()), this.#pause);
-    this.#pause = Math.min(this.#pause * 2, PAUSE_MAX_MS);
-  }
-
-  #take(answer: LiveAnswer): void {
+  hear(answer: LiveAnswer): void {
     const watch = this.#watches.get(answer.id);
     if (watch === undefined) return;
     if (answer.type !== "ended") see(answer.revision);
@@ -137,4 +108,5 @@ class LiveSocket {
   }
 }
 
-export const live = new LiveSocket();
+export const live = new Watches();
+socket.listener = live;

@@ -79,7 +79,7 @@ function FileBar({ storage }: { readonly storage: StorageAnswer }) {
   const whole = Math.max(quotaBytes ?? storeBytes, storeBytes, 1);
   const share = (bytes: number): string => `${Math.max(0.4, (bytes / whole) * 100).toFixed(2)}%`;
   const free = Math.max(0, storeBytes - storeBytesInUse);
-  const { value: hour } = useAnswer("series", {}, { every: FORECAST_EVERY_MS });
+  const { value: hour } = useAnswer("series", { names: ["store-bytes"] }, { every: FORECAST_EVERY_MS });
   const fullIn = quotaBytes === undefined ? undefined : secondsUntilFull(hour?.times ?? [], hour?.series["store-bytes"] ?? [], quotaBytes);
   return (
     <>

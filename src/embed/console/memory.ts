@@ -71,8 +71,8 @@ export class MemberMemory implements ConsoleMemory {
     return this.#times.newest;
   }
 
-  series(after: number): SeriesImage & { readonly everyMs: number } {
-    return { everyMs: READING_MS, ...this.#series.after(after) };
+  series(after: number, names?: readonly unknown[]): SeriesImage & { readonly everyMs: number } {
+    return { everyMs: READING_MS, ...this.#series.after(after, names) };
   }
 
   async close(): Promise<void> {

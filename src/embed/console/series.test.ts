@@ -30,6 +30,7 @@ test("a ring has the last hour: what stands, what grew in a second, and shares o
   expect([times.length, times[0], times.at(-1), series.keys?.[0]]).toEqual([720, 281 * 5000, 5_000_000, 281]);
   expect(series["writes-per-second"]?.[0]).toBe(2);
   expect(ring.after(999 * 5000).times).toEqual([5_000_000]);
+  expect(ring.after(999 * 5000, ["keys", "no such series"]).series).toEqual({ keys: [1000] });
   // A process that began anew counts from nothing.
   ring.add(reading(1, 0, 0), 5_005_000);
   expect(ring.after(5_000_000).series["writes-per-second"]).toEqual([0]);

@@ -51,14 +51,14 @@ export class SeriesRing {
     this.#count += 1;
   }
 
-  /** Readings after that time, oldest first. */
-  after(timeMs: number): SeriesImage {
+  /** Readings after that time, oldest first: of those series, or of all. */
+  after(timeMs: number, names?: readonly unknown[]): SeriesImage {
     const { gauges, counters, histograms } = this.#instruments;
     const readings: number[] = [];
     for (let n = Math.max(0, this.#count - PLACES + 1); n < this.#count; n += 1) if (this.#at(n, 0) > timeMs) readings.push(n);
     const series: Partial<Record<SeriesName, (number | null)[]>> = {};
     const tell = (name: SeriesName, of: (n: number) => number): void => {
-      series[name] = readings.map(of).map((value) => (Number.isFinite(value) ? value : null));
+      if (names?.includes(name) !== false) series[name] = readings.map((n) => shortened(of(n)));
     };
     let column = 1;
     for (const name of gauges) {
@@ -103,4 +103,9 @@ export class SeriesRing {
     for (let below = grown(0); below < share * total && bucket < bounds.length - 1; below += grown(bucket)) bucket += 1;
     return bounds[bucket] as number;
   }
+}
+
+/** Writing all the digits of fractions is most of what an answer costs. */
+function shortened(value: number): number | null {
+  return Number.isFinite(value) ? Math.round(value * 1e6) / 1e6 : null;
 }

@@ -19,7 +19,8 @@ export interface ConsoleMemory {
   revisionAt(time: number): number | undefined;
   readonly oldest: { readonly revision: number; readonly time: number } | undefined;
   readonly newest: { readonly revision: number; readonly time: number } | undefined;
-  series(after: number): Pick<SeriesAnswer, "everyMs" | "times" | "series">;
+  /** Without `names` all of them; those that name none are passed over. */
+  series(after: number, names?: readonly unknown[]): Pick<SeriesAnswer, "everyMs" | "times" | "series">;
 }
 
 export type FollowedChange = MvccEvent;

@@ -10,6 +10,7 @@ import type { ConsoleContext, ConsoleService } from "./console.contract.ts";
 import type { ConsoleCore, ConsoleHandler, ConsoleParts } from "./console-core.ts";
 import { follow } from "./follow.ts";
 import { Gate } from "./gate.ts";
+import { leases } from "./leases.ts";
 import { locks } from "./locks.ts";
 import { membersCall } from "./members.ts";
 import { series, times } from "./memory-calls.ts";
@@ -19,17 +20,20 @@ import { SharedAnswers } from "./shared-answers.ts";
 import { storage } from "./storage.ts";
 import { Turns } from "./turns.ts";
 
-const HANDLERS = { about, tree, keys, search, history, deleted, changes, activity, locks, storage, access, times, series };
+const HANDLERS = { about, tree, keys, search, history, deleted, changes, activity, locks, leases, storage, access, times, series };
 
 /** More than browsers send by themselves, and few enough to be answered soon. */
 const CALLS = { running: 16, perCaller: 6, waiting: 200 };
 const SEARCHES = { running: 2, perCaller: 1, waiting: 20 };
 
 /** What is the same for everybody with the same rights, and is asked for again and again by whoever looks at a page. */
-const SHARED: ReadonlySet<ConsoleHandler> = new Set([about, tree, keys, search, changes, activity, locks, storage, series]);
+const SHARED: ReadonlySet<ConsoleHandler> = new Set([about, tree, keys, search, changes, activity, locks, leases, storage, series]);
 const FRESH_MS = 1000;
-/** Sizes are estimates, and cost the most. */
-const SIZES_FRESH_MS = 5000;
+/** These cost the most, and no revision makes them wrong: sizes are estimates, and readings are taken by the clock. */
+const LASTING_MS: ReadonlyMap<ConsoleHandler, number> = new Map<ConsoleHandler, number>([
+  [storage, 5000],
+  [series, 2500],
+]);
 
 export function createConsole(parts: ConsoleParts): ConsoleService {
   const core: ConsoleCore = { ...parts, turns: new Turns(parts.member) };
@@ -53,11 +57,11 @@ export function createConsole(parts: ConsoleParts): ConsoleService {
       try {
         const key = context.seen === undefined || !SHARED.has(handler) ? undefined : await questionOf(core, name, request, context);
         if (key === undefined) return await work(handler, request, context);
-        const isSizes = handler === storage;
+        const lastsMs = LASTING_MS.get(handler);
         const question = {
           key,
-          seen: isSizes ? 0 : (context.seen ?? 0),
-          freshMs: isSizes ? SIZES_FRESH_MS : FRESH_MS,
+          seen: lastsMs === undefined ? (context.seen ?? 0) : 0,
+          freshMs: lastsMs ?? FRESH_MS,
           signal: context.signal,
         };
         return await shared.ask(question, core.member.state.store.revision, (signal) => work(handler, request, { ...context, signal }));

@@ -2,26 +2,21 @@
  * Who holds what. A lock or an election is a name with keys `NAME/ID` below it, each on the lease whose id, in hexadecimal, is its end; who came first holds it. So they are
  * found by walking the leases, without reading the store, whoever made them: etcd's recipes and those of our client have the same form.
  */
-import * as api from "../../api/index.ts";
 import { base64Text, type KeyString } from "../../base/bytes.ts";
-import { EtcdError } from "../../base/errors.ts";
 import { hexId, type LeaseId } from "../../base/ids.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
-import { inSlices } from "../../base/steps.ts";
 import type { Claim, Lock, LocksAnswer } from "../../console/contract.ts";
+import type { Lessor } from "../../lease/index.ts";
 import type { KnownChange, Look } from "../../mvcc/index.ts";
-import { CallDeadline } from "../services/call-deadline.ts";
-import type { ConsoleContext } from "./console.contract.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { looking, type Pace } from "./looking.ts";
 import { timed } from "./past.ts";
 import { encoded, Fields, nextPage } from "./request.ts";
+import { TimesLeft } from "./times-left.ts";
 
 const CLAIMS_MAX = 100;
 const VALUE_BYTES = 1024;
-/** Asked of the leader for one answer; the others are without the time that is left. */
-const ASKED_MAX = 200;
-const ANSWER_MS = 1000;
+const NO_KEY = "" as KeyString;
 
 interface Found {
   readonly lease: LeaseId;
@@ -38,18 +33,25 @@ export const locks: ConsoleHandler = async (core, request, context) => {
   reader.require(prefix, endOfPrefix(prefix));
   return looking(core, context, undefined, async (look, pace): Promise<LocksAnswer> => {
     const names = new FirstNames(page?.key ?? prefix, prefix, limit);
-    const { lessor } = core.member.state;
-    for (const lease of await inSlices(lessor.idsInSteps(), core.member.state.slicer(context.signal))) {
-      const end = `/${hexId(lease)}`;
-      for (const key of lessor.attachedKeys(lease)) if (key.endsWith(end)) names.add(key.slice(0, -end.length) as KeyString, key, lease);
-      await pace.turn();
-    }
+    await pace.each(leasedKeys(core.member.state.lessor), ([key, lease, end]) => {
+      if (key.endsWith(end)) names.add(key.slice(0, -end.length) as KeyString, key, lease);
+    });
     const { found, next } = names.end();
     const told = await toldLocks(core, look, pace, found, new TimesLeft(core, context));
     reader.confirm();
     return { revision: String(look.revision), locks: told, ...(next === undefined ? {} : { next: nextPage(look.revision, next) }) };
   });
 };
+
+/** Each with its lease, and with how it ends if it is a claim. */
+function* leasedKeys(lessor: Lessor): Generator<readonly [KeyString, LeaseId, string], void, undefined> {
+  for (const lease of lessor.unorderedIds()) {
+    const end = `/${hexId(lease)}`;
+    // A lease without keys is a step of the walk as well.
+    yield [NO_KEY, lease, end];
+    for (const key of lessor.attachedKeys(lease)) yield [key, lease, end];
+  }
+}
 
 /** Gathers claims by name, for the first names from `from` on. */
 class FirstNames {
@@ -142,39 +144,4 @@ function claimsThere(look: Look, claims: readonly [KeyString, LeaseId][]): Found
 function since(core: ConsoleCore, revision: number): { readonly since?: number } {
   const { time } = timed(core, revision);
   return time === undefined ? {} : { since: time };
-}
-
-/** Seconds until leases end, which the leader knows alone. */
-class TimesLeft {
-  readonly #core: ConsoleCore;
-  readonly #context: ConsoleContext;
-  #asked = 0;
-  #unknown = false;
-
-  constructor(core: ConsoleCore, context: ConsoleContext) {
-    this.#core = core;
-    this.#context = context;
-  }
-
-  async of(lease: LeaseId): Promise<number | undefined> {
-    const { member, services } = this.#core;
-    if (member.isLeader) return member.state.lessor.remainingTtl(lease, member.clock.monotonicMs());
-    this.#asked += 1;
-    if (this.#unknown || this.#asked > ASKED_MAX) return undefined;
-    const deadline = new CallDeadline(member.clock, ANSWER_MS, this.#context.signal);
-    try {
-      const { ttl } = await services.lease.leaseTimeToLive(api.LeaseTimeToLiveRequest.create({ id: lease }), {
-        ...this.#context,
-        signal: deadline.signal,
-      });
-      return ttl < 0 ? undefined : ttl;
-    } catch (error) {
-      if (!EtcdError.is(error)) throw error;
-      // One wait for a leader that does not answer is enough.
-      this.#unknown = true;
-      return undefined;
-    } finally {
-      deadline.done();
-    }
-  }
 }

@@ -17,6 +17,8 @@ const TURN_MS = 0.1;
 const WORK_MS = 100;
 /** The same with what it waits: somebody looks at the page meanwhile. */
 const LASTS_MS = 1000;
+/** Looked at between two looks at the clock. */
+const ITEMS = 128;
 /** Of values in one answer: writing it is one piece of work. */
 const VALUE_BYTES_MAX = 1024 * 1024;
 
@@ -52,6 +54,16 @@ export class Pace {
     await this.#turns.next();
     this.#sinceMs = this.#clock.monotonicMs();
   };
+
+  /** Gives way while it goes through many things of which each is little work. */
+  async each<Item>(items: Iterable<Item>, visit: (item: Item) => void): Promise<void> {
+    let seen = 0;
+    for (const item of items) {
+      visit(item);
+      seen += 1;
+      if (seen % ITEMS === 0) await this.turn();
+    }
+  }
 }
 
 /** `revision` undefined: the newest. @throws compacted, future-revision */

@@ -36,9 +36,10 @@ export const times: ConsoleHandler = async (core, request, context): Promise<Tim
 export const series: ConsoleHandler = async (core, request, context): Promise<SeriesAnswer> => {
   const fields = new Fields(request);
   const after = fields.number("after", { least: 0, most: Number.MAX_SAFE_INTEGER, otherwise: 0 });
+  const names = fields.has("names") ? fields.list("names", ASKED_MAX) : undefined;
   fields.end();
   const { member, memory } = core;
   member.admit(context, { learnerMay: true, healingMay: true });
   await member.access.requireUser(context);
-  return { revision: String(member.state.store.revision), ...(memory?.()?.series(after) ?? { everyMs: 0, times: [], series: {} }) };
+  return { revision: String(member.state.store.revision), ...(memory?.()?.series(after, names) ?? { everyMs: 0, times: [], series: {} }) };
 };

@@ -144,7 +144,7 @@ export function createLeaseService(core: LeaseCore): LeaseService {
 }
 
 /** Whoever lists leases learns which keys live by them, so all keys that do must be readable. */
-async function requireAllLeases(core: LeaseCore, who: Identity | undefined, ids: readonly LeaseId[], slicer: Slicer): Promise<void> {
+export async function requireAllLeases(core: LeaseCore, who: Identity | undefined, ids: Iterable<LeaseId>, slicer: Slicer): Promise<void> {
   const rights = core.access.leaseRightsOf(who);
   if (rights.unlimited) return;
   const { revision } = core.access;
@@ -152,7 +152,7 @@ async function requireAllLeases(core: LeaseCore, who: Identity | undefined, ids:
   if (core.access.revision !== revision) throw rpcError("auth-old-revision");
 }
 
-function* checkLeases(rights: Rights, ids: readonly LeaseId[], lessor: Lessor): Steps<void> {
+function* checkLeases(rights: Rights, ids: Iterable<LeaseId>, lessor: Lessor): Steps<void> {
   let looked = 0;
   for (const id of ids) {
     yield* checkLeaseRead(rights, id, lessor);

@@ -20,7 +20,7 @@ import type { Tracer } from "../tracing/tracer.ts";
 import { AccessControl, type AccessOptions } from "./access.ts";
 import { answer, answerBadRequest, answerError, answerNotFound, answerRedirect, decideHeaders, type FlatHeaders } from "./answers.ts";
 import { Connection, type ConnectionLimits, ConnectionTable, DEFAULT_LIMITS } from "./connections.ts";
-import { ConsoleDoor, type ConsoleOptions, consolePath } from "./console.ts";
+import { ConsoleDoor, type ConsoleOptions, consolePath } from "./console/door.ts";
 import { answerDebugVars, answerMetrics, answerVersion } from "./endpoints.ts";
 import { BETA_PREFIX, GATEWAY_PREFIX, Gateway } from "./gateway.ts";
 import { gatewayLimits } from "./gateway-limits.ts";
@@ -231,6 +231,7 @@ class App implements HttpApp {
   }
 
   close({ graceMs }: { readonly graceMs: number }): Promise<void> {
+    this.#console?.closeSockets();
     this.#closed ??= Promise.all([this.#table.close(graceMs), this.#http2.close(graceMs)]).then(() => {
       this.#gateway?.close();
       this.#console?.close();

@@ -1,9 +1,9 @@
 /** Who has written what by the console: one line in the log for each, and the last ones for the page. Never a value. */
-import type * as api from "../../api/index.ts";
-import { base64Text, utf8Text } from "../../base/bytes.ts";
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/logger.ts";
-import type { ConsoleWrite } from "../../console/contract.ts";
+import type * as api from "../../../api/index.ts";
+import { base64Text, utf8Text } from "../../../base/bytes.ts";
+import type { Clock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/logger.ts";
+import type { ConsoleWrite } from "../../../console/contract.ts";
 
 const KEPT_MAX = 200;
 /** Of one request; all are counted. */

@@ -2,8 +2,8 @@
  * Tells all live views of the console at the same moments: whoever asks for something because of it asks together with the others, and gets the same answer (`SharedAnswers`).
  */
 
-import type { Clock, Timer } from "../../base/clock.ts";
-import { nextTurn } from "../../base/next-turn-system.ts";
+import type { Clock, Timer } from "../../../base/clock.ts";
+import { nextTurn } from "../../../base/next-turn-system.ts";
 
 const BEAT_MS = 100;
 

@@ -5,14 +5,14 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import type { Clock } from "../../base/clock.ts";
-import type { Logger } from "../../base/logger.ts";
-import type { ConsoleService } from "../../server/console/console.contract.ts";
-import type { FlatHeaders } from "./answers.ts";
-import type { Connection, Disconnectable } from "./connections.ts";
-import type { ConsoleApp } from "./console-app.ts";
-import type { UpgradeRequest } from "./console-live.ts";
-import type { Gateway } from "./gateway.ts";
+import type { Clock } from "../../../base/clock.ts";
+import type { Logger } from "../../../base/logger.ts";
+import type { ConsoleService } from "../../../server/console/console.contract.ts";
+import type { FlatHeaders } from "../answers.ts";
+import type { Connection, Disconnectable } from "../connections.ts";
+import type { Gateway } from "../gateway.ts";
+import type { ConsoleApp } from "./app.ts";
+import type { UpgradeRequest } from "./socket.ts";
 
 export interface ConsoleOptions {
   /** `off` is no console at all. */
@@ -97,7 +97,12 @@ export class ConsoleDoor {
    * when the client goes away.
    */
   upgrade(request: UpgradeRequest, attach: (call: Disconnectable) => void): boolean {
-    return this.#loaded?.upgrade(request, attach) ?? false;
+    return this.#refusal(request.socket) === undefined && this.#loaded?.upgrade(request, attach) === true;
+  }
+
+  /** Pages keep their sockets for as long as they are open: the end of the port does not wait for that. */
+  closeSockets(): void {
+    this.#loaded?.closeSockets();
   }
 
   /** No connection is left. */
@@ -106,7 +111,7 @@ export class ConsoleDoor {
   }
 
   #load(): Promise<ConsoleApp> {
-    this.#app ??= import("./console-app.ts").then(({ ConsoleApp: App }) => {
+    this.#app ??= import("./app.ts").then(({ ConsoleApp: App }) => {
       this.#loaded = new App(this.#parts);
       return this.#loaded;
     });

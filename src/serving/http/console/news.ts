@@ -1,7 +1,7 @@
 /** What a live view of the console has not been told yet: all changes counted, and the newest of those that it shows. */
-import { base64Text, type KeyString } from "../../base/bytes.ts";
-import type { KeyChange, LiveAnswer } from "../../console/contract.ts";
-import type { FollowedChange } from "../../server/console/console.contract.ts";
+import { base64Text, type KeyString } from "../../../base/bytes.ts";
+import type { KeyChange, LiveAnswer } from "../../../console/contract.ts";
+import type { FollowedChange } from "../../../server/console/console.contract.ts";
 
 /** Told with their fields. */
 const CHANGES_MAX = 200;

@@ -3,28 +3,22 @@
  * certificate that the browser shows by itself. So they take only what other pages may not send, a header of their own, which browsers ask about first and are not allowed to.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { abortError, httpStatusOf, rpcError } from "../../api/index.ts";
-import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { nextTurn } from "../../base/next-turn-system.ts";
-import { remoteAddressOf } from "../../base/remote-address.ts";
-import { type AboutAnswer, CONSOLE_HEADER, SEEN_HEADER, type WritesAnswer } from "../../console/contract.ts";
-import type { ConsoleContext } from "../../server/console/console.contract.ts";
-import { commonNameOf } from "./access.ts";
-import { answer, type FlatHeaders, JSON_TYPE } from "./answers.ts";
-import { BodyReader } from "./body-reader.ts";
-import { CONSOLE_HEADERS, type ConsoleParts } from "./console.ts";
-import type { ConsoleRequest } from "./console-app.ts";
-import type { LiveSockets } from "./console-live.ts";
-import { ConsoleWrites } from "./console-writes.ts";
-import { GATEWAY_PREFIX } from "./gateway.ts";
+import { httpStatusOf, rpcError } from "../../../api/index.ts";
+import { EtcdError, GrpcCode } from "../../../base/errors.ts";
+import { remoteAddressOf } from "../../../base/remote-address.ts";
+import { CONSOLE_HEADER, SEEN_HEADER } from "../../../console/contract.ts";
+import { commonNameOf } from "../access.ts";
+import { answer, type FlatHeaders, JSON_TYPE } from "../answers.ts";
+import { BodyReader } from "../body-reader.ts";
+import { GATEWAY_PREFIX } from "../gateway.ts";
+import { type Answering, type Caller, errorAnswerOf, REQUEST_BYTES_MAX } from "./answering.ts";
+import type { ConsoleRequest } from "./app.ts";
+import { CONSOLE_HEADERS, type ConsoleParts } from "./door.ts";
+import type { ConsoleWrites } from "./writes.ts";
 
 const NO_STORE: FlatHeaders = ["Cache-Control", "no-store"];
 const CALL = "call/";
-/** A request is a few keys. Values are written by `call/`, which has the gateway's limits. */
-const REQUEST_BYTES_MAX = 64 * 1024;
 const LIMITS = { messageBytes: REQUEST_BYTES_MAX, jsonBytes: REQUEST_BYTES_MAX, jsonValues: 10_000 };
-/** Every call works for a fraction of a second. What takes longer waits for somebody. */
-const CALL_MS = 10_000;
 
 /** What only looks. A transaction may write, and is refused without looking into it. */
 const READING: ReadonlySet<string> = new Set([
@@ -48,9 +42,9 @@ const READING: ReadonlySet<string> = new Set([
 ]);
 
 /** Every failure has the same form: `ErrorAnswer` of the contract. */
-export function answerFailure(req: IncomingMessage, res: ServerResponse, { grpcCode, message, reason }: EtcdError): void {
+export function answerFailure(req: IncomingMessage, res: ServerResponse, error: EtcdError): void {
   if (res.destroyed || res.headersSent) return;
-  answer(req, res, httpStatusOf(grpcCode), [...NO_STORE, ...JSON_TYPE], JSON.stringify({ code: grpcCode, message, reason }));
+  answer(req, res, httpStatusOf(error.grpcCode), [...NO_STORE, ...JSON_TYPE], JSON.stringify(errorAnswerOf(error)));
 }
 
 /** Why this request is not taken for one of our page. */
@@ -67,14 +61,13 @@ export function foreignness({ method, headers }: IncomingMessage): EtcdError | u
 
 export class ConsoleCalls {
   readonly #parts: ConsoleParts;
-  readonly #live: LiveSockets;
+  readonly #answering: Answering;
   readonly #writes: ConsoleWrites;
-  #lastTurn = Promise.resolve();
 
-  constructor(parts: ConsoleParts, live: LiveSockets) {
+  constructor(parts: ConsoleParts, answering: Answering, writes: ConsoleWrites) {
     this.#parts = parts;
-    this.#live = live;
-    this.#writes = new ConsoleWrites(parts);
+    this.#answering = answering;
+    this.#writes = writes;
   }
 
   serve(name: string, request: ConsoleRequest): void {
@@ -89,12 +82,6 @@ export class ConsoleCalls {
         if (body === undefined) answerFailure(req, res, tooLong ?? rpcError("request-too-large"));
         else void this.#answer(name, body, request);
       });
-  }
-
-  /** What the member's side does not know, or has told somebody else a moment ago. */
-  get #port(): Pick<AboutAnswer, "readOnly" | "openToPages" | "now"> {
-    const { mode, anyOrigin, authEnabled, clock } = this.#parts;
-    return { readOnly: mode === "read-only", openToPages: anyOrigin && !authEnabled(), now: clock.wallMs() };
   }
 
   /** To the services of `/v3/`, but here a certificate says who calls, as in gRPC. */
@@ -120,70 +107,26 @@ export class ConsoleCalls {
 
   /** For a call that may write. */
   #noting(req: IncomingMessage, method: string): (request: object, response: object | undefined) => void {
-    const who = this.#whoIs(contextOf(req, undefined));
+    const who = this.#answering.whoIs(callerOf(req));
     const address = remoteAddressOf(req.socket);
     return (request, response) => {
       void who.then(({ user }) => this.#writes.add({ user, address }, method, request, response));
     };
   }
 
-  /** Never rejects: who cannot be told has no name. */
-  async #whoIs(context: ConsoleContext): Promise<Partial<AboutAnswer["auth"]>> {
-    try {
-      const about = (await (await this.#parts.service()).call("about", {}, context)) as AboutAnswer;
-      return about.auth;
-    } catch (error) {
-      this.#parts.logger.debug({ error: String(error) }, "the console does not know who calls");
-      return {};
-    }
-  }
-
-  async #ownOf(context: ConsoleContext): Promise<WritesAnswer> {
-    const { user, isRoot = false } = await this.#whoIs(context);
-    return { writes: isRoot || user !== undefined ? this.#writes.by(user, isRoot) : [] };
-  }
-
-  async #answerOf(name: string, body: Uint8Array, context: ConsoleContext): Promise<object> {
-    if (name === "ticket") return this.#live.ticket(context);
-    if (name === "writes") return this.#ownOf(context);
-    return (await this.#parts.service()).call(name, parse(body), context);
-  }
-
-  /** Calls are begun and answered one at a time, with the requests of others in between. The first wait may end in the turn in which the call was read. */
-  #ownTurn(): Promise<void> {
-    this.#lastTurn = this.#lastTurn.then(nextTurn).then(nextTurn);
-    return this.#lastTurn;
-  }
-
   async #answer(name: string, body: Uint8Array, { req, res, connection }: ConsoleRequest): Promise<void> {
     const ending = new AbortController();
-    const deadline = this.#parts.clock.timer(CALL_MS, () => ending.abort(rpcError("timeout")));
     connection.running({ disconnected: () => ending.abort(rpcError("canceled")) });
     try {
-      const context = contextOf(req, ending.signal);
-      await this.#ownTurn();
-      ending.signal.throwIfAborted();
-      const answered = await this.#answerOf(name, body, context);
-      await this.#ownTurn();
-      const text = name === "about" ? JSON.stringify({ ...answered, ...this.#port }) : textOf(answered);
+      const text = await this.#answering.answer(name, parse(body), callerOf(req), ending);
       if (!res.destroyed) answer(req, res, 200, [...NO_STORE, ...JSON_TYPE], text);
       connection.awaitTaken();
     } catch (error) {
-      answerFailure(req, res, ending.signal.aborted ? abortError(ending.signal) : this.#parts.gateway.asEtcdError(error));
+      answerFailure(req, res, this.#parts.gateway.asEtcdError(error));
     } finally {
-      deadline.cancel();
       connection.finished();
     }
   }
-}
-
-/** Of answers that several people get: it is written once. */
-const texts = new WeakMap<object, string>();
-
-function textOf(answered: object): string {
-  const text = texts.get(answered) ?? JSON.stringify(answered);
-  texts.set(answered, text);
-  return text;
 }
 
 function parse(body: Uint8Array): unknown {
@@ -194,12 +137,10 @@ function parse(body: Uint8Array): unknown {
   }
 }
 
-/** Who calls, as the services see it. */
-export function contextOf(req: IncomingMessage, signal: AbortSignal | undefined): ConsoleContext {
+function callerOf(req: IncomingMessage): Caller {
   const token = req.headers.authorization?.replace(/^Bearer /, "");
   const seen = Number(req.headers[SEEN_HEADER] ?? Number.NaN);
   return {
-    signal,
     token,
     commonName: commonNameOf(req.socket),
     caller: req.socket.remoteAddress ?? "",

@@ -3,9 +3,9 @@ import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { join } from "node:path";
-import { installedFile } from "../../base/installed-system.ts";
-import { answer, answerError, answerNotFound, decideHeaders, type FlatHeaders } from "./answers.ts";
-import { consoleHeaders } from "./console.ts";
+import { installedFile } from "../../../base/installed-system.ts";
+import { answer, answerError, answerNotFound, decideHeaders, type FlatHeaders } from "../answers.ts";
+import { consoleHeaders } from "./door.ts";
 
 const PAGE: FlatHeaders = ["Content-Type", "text/html; charset=utf-8", "Cache-Control", "no-store", "Vary", "Accept-Encoding"];
 /** Their names change with what is in them. */

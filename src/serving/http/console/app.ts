@@ -1,13 +1,16 @@
 /** Serves what is below `/console/`: the page's files and its calls. Loaded with the first request. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { LIVE_PATH } from "../../console/contract.ts";
-import { answer, answerError, answerNotFound, decideHeaders } from "./answers.ts";
-import type { Connection, Disconnectable } from "./connections.ts";
-import { CONSOLE_HEADERS, type ConsoleParts, type ConsolePath, ROOT } from "./console.ts";
-import { answerFailure, ConsoleCalls } from "./console-calls.ts";
-import { ConsoleFiles } from "./console-files.ts";
-import { LiveSockets, type UpgradeRequest } from "./console-live.ts";
+import { EtcdError, GrpcCode } from "../../../base/errors.ts";
+import { LIVE_PATH } from "../../../console/contract.ts";
+import { answer, answerError, answerNotFound, decideHeaders } from "../answers.ts";
+import type { Connection, Disconnectable } from "../connections.ts";
+import { Answering } from "./answering.ts";
+import { answerFailure, ConsoleCalls } from "./calls.ts";
+import { CONSOLE_HEADERS, type ConsoleParts, type ConsolePath, ROOT } from "./door.ts";
+import { ConsoleFiles } from "./files.ts";
+import { PageSockets, type UpgradeRequest } from "./socket.ts";
+import { Tickets } from "./tickets.ts";
+import { ConsoleWrites } from "./writes.ts";
 
 export interface ConsoleRequest {
   /** Why the console is not served where this came in. */
@@ -23,17 +26,24 @@ const ASSETS = "assets/";
 export class ConsoleApp {
   readonly #files: ConsoleFiles;
   readonly #calls: ConsoleCalls;
-  readonly #live: LiveSockets;
+  readonly #sockets: PageSockets;
 
   constructor(parts: ConsoleParts) {
     this.#files = new ConsoleFiles(parts.files);
-    this.#live = new LiveSockets(parts);
-    this.#calls = new ConsoleCalls(parts, this.#live);
+    const tickets = new Tickets(parts);
+    const writes = new ConsoleWrites(parts);
+    const answering = new Answering(parts, tickets, writes);
+    this.#sockets = new PageSockets(parts, tickets, answering);
+    this.#calls = new ConsoleCalls(parts, answering, writes);
   }
 
   /** False if it may not become a socket. */
   upgrade(request: UpgradeRequest, attach: (call: Disconnectable) => void): boolean {
-    return request.path === `${ROOT}${LIVE_PATH}` && this.#live.open(request, attach);
+    return request.path === `${ROOT}${LIVE_PATH}` && this.#sockets.open(request, attach);
+  }
+
+  closeSockets(): void {
+    this.#sockets.close();
   }
 
   async serve(path: ConsolePath, request: ConsoleRequest): Promise<void> {

@@ -1,0 +1,78 @@
+/** The leases, a page at a time: there may be a million, and as many keys on one. */
+import type { KeyString } from "../../base/bytes.ts";
+import type { LeaseId } from "../../base/ids.ts";
+import type { LeaseRow, LeasesAnswer } from "../../console/contract.ts";
+import { requireAllLeases } from "../services/lease.ts";
+import type { ConsoleHandler } from "./console-core.ts";
+import { Pace } from "./looking.ts";
+import { Fields, nextPage, wrongRequest } from "./request.ts";
+import { TimesLeft } from "./times-left.ts";
+
+export const leases: ConsoleHandler = async (core, request, context): Promise<LeasesAnswer> => {
+  const fields = new Fields(request);
+  const limit = fields.number("limit", { least: 1, most: 200, otherwise: 50 });
+  const from = firstIdOf(fields.next()?.key);
+  fields.end();
+  const { member } = core;
+  member.admit(context, { learnerMay: true });
+  const who = await member.access.requireUser(context);
+  const { lessor, store } = member.state;
+  await requireAllLeases(member, who, lessor.unorderedIds(), member.state.slicer(context.signal));
+  // One more says where the next page begins.
+  const lowest = new LowestIds(limit + 1);
+  let [rank, count] = [0, 0];
+  await new Pace(core, context.signal).each(lessor.unorderedIds(), (id) => {
+    count += 1;
+    if (from !== undefined && id < from) rank += 1;
+    else lowest.add(id);
+  });
+  const ids = lowest.take();
+  const times = new TimesLeft(core, context);
+  const rows = await Promise.all(
+    ids.slice(0, limit).map(async (id): Promise<LeaseRow[]> => {
+      const left = await times.of(id);
+      const grantedTtl = lessor.grantedTtl(id);
+      if (grantedTtl === undefined) return [];
+      return [{ id: String(id), grantedTtl, keys: lessor.keyCountOf(id), ...(left === undefined ? {} : { left }) }];
+    }),
+  );
+  member.access.confirm(who);
+  const next = ids[limit];
+  return {
+    revision: String(store.revision),
+    count,
+    rank,
+    leases: rows.flat(),
+    ...(next === undefined ? {} : { next: nextPage(store.revision, String(next) as KeyString) }),
+  };
+};
+
+function firstIdOf(text: string | undefined): bigint | undefined {
+  if (text === undefined) return undefined;
+  if (!/^-?\d{1,19}$/.test(text)) throw wrongRequest('"from" must be the "next" of an answer');
+  return BigInt(text);
+}
+
+/** The lowest so many of all that are added. */
+class LowestIds {
+  readonly #most: number;
+  /** Ascending. */
+  readonly #ids: LeaseId[] = [];
+
+  constructor(most: number) {
+    this.#most = most;
+  }
+
+  add(id: LeaseId): void {
+    const ids = this.#ids;
+    if (ids.length === this.#most && id > (ids.at(-1) as LeaseId)) return;
+    const before = ids.findLastIndex((other) => other <= id);
+    if (ids[before] === id) return;
+    ids.splice(before + 1, 0, id);
+    if (ids.length > this.#most) ids.pop();
+  }
+
+  take(): readonly LeaseId[] {
+    return this.#ids;
+  }
+}

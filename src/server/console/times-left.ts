@@ -1,0 +1,46 @@
+/** Seconds until leases end, which the leader knows alone. */
+import * as api from "../../api/index.ts";
+import { EtcdError } from "../../base/errors.ts";
+import type { LeaseId } from "../../base/ids.ts";
+import { CallDeadline } from "../services/call-deadline.ts";
+import type { ConsoleContext } from "./console.contract.ts";
+import type { ConsoleCore } from "./console-core.ts";
+
+/** Asked of the leader for one answer; the others are without the time that is left. */
+const ASKED_MAX = 200;
+const ANSWER_MS = 1000;
+
+/** For one answer. */
+export class TimesLeft {
+  readonly #core: ConsoleCore;
+  readonly #context: ConsoleContext;
+  #asked = 0;
+  #unknown = false;
+
+  constructor(core: ConsoleCore, context: ConsoleContext) {
+    this.#core = core;
+    this.#context = context;
+  }
+
+  async of(lease: LeaseId): Promise<number | undefined> {
+    const { member, services } = this.#core;
+    if (member.isLeader) return member.state.lessor.remainingTtl(lease, member.clock.monotonicMs());
+    this.#asked += 1;
+    if (this.#unknown || this.#asked > ASKED_MAX) return undefined;
+    const deadline = new CallDeadline(member.clock, ANSWER_MS, this.#context.signal);
+    try {
+      const { ttl } = await services.lease.leaseTimeToLive(api.LeaseTimeToLiveRequest.create({ id: lease }), {
+        ...this.#context,
+        signal: deadline.signal,
+      });
+      return ttl < 0 ? undefined : ttl;
+    } catch (error) {
+      if (!EtcdError.is(error)) throw error;
+      // One wait for a leader that does not answer is enough.
+      this.#unknown = true;
+      return undefined;
+    } finally {
+      deadline.done();
+    }
+  }
+}
