@@ -145,9 +145,9 @@ function spentMs(file: string): number {
 }
 
 /** Resident memory of a process in bytes; 0 if it is gone or the system does not tell. */
-export function residentBytes(pid: number): number {
+export function residentBytes(pid: number, part: "VmRSS" | "RssAnon" = "VmRSS"): number {
   try {
-    const kilobytes = /^VmRSS:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "latin1"))?.[1];
+    const kilobytes = new RegExp(`^${part}:\\s+(\\d+) kB$`, "m").exec(readFileSync(`/proc/${pid}/status`, "latin1"))?.[1];
     return Number(kilobytes ?? 0) * 1024;
   } catch {
     return 0;

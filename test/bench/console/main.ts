@@ -5,6 +5,7 @@ import type { Browser } from "playwright-core";
 import { launch } from "../../console/browser.ts";
 import { CHROMIUM } from "../../support/chromium.ts";
 import { holdfastKind, processorMs, type ServerKind } from "../../support/server-process.ts";
+import { calm } from "../run/calm.ts";
 import type { LoadJob } from "../run/load-process.ts";
 import { Report } from "../run/report.ts";
 import { Latencies, type LoadResult, median } from "../run/samples.ts";
@@ -13,8 +14,8 @@ import { TurnWatch } from "../turns/probed.ts";
 import { liveView } from "./live.ts";
 import { memory } from "./memory.ts";
 import { opening } from "./opening.ts";
-import { calm, LOOKS, Person, SEARCHING, Visitors } from "./people.ts";
-import { record, type Visit } from "./visit.ts";
+import { LOOKS, Person, SEARCHING, Visitors } from "./people.ts";
+import { recorder, type Visit } from "./visit.ts";
 import type { VisitorsJob, VisitorsResult } from "./visitors-process.ts";
 
 const { values: options } = parseArgs({
@@ -214,10 +215,10 @@ async function recordVisits(url: string): Promise<readonly Visit[]> {
   const visits: Visit[] = [];
   for (const who of [SEARCHING, SEARCHING + 1]) {
     // Until they have been on all pages.
-    await beside({ ...STEADY, durationMs: Math.max(LOAD.durationMs, LOOKS.length * lookMs) }, async (signal) => {
+    await beside({ ...STEADY, durationMs: Math.max(LOAD.durationMs, (LOOKS.length + 1) * lookMs - LOAD.warmUpMs) }, async (signal) => {
       const person = await Person.come(browser, who);
-      const end = record(person.page);
-      await person.browse(url, lookMs, signal);
+      const { begin, end } = recorder(person.page);
+      await person.browse(url, lookMs, signal, begin);
       visits.push(end());
       await person.leave();
     });

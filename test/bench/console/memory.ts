@@ -1,5 +1,6 @@
 /** What the console costs a member in memory. Members of the same age stand side by side: what a start has used is given back over minutes. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { residentBytes } from "../../support/server-process.ts";
 import type { Report } from "../run/report.ts";
 import { median } from "../run/samples.ts";
 import type { Target } from "../run/targets.ts";
@@ -8,6 +9,7 @@ import type { Visit } from "./visit.ts";
 
 /** Of each kind of empty member: the difference is smaller than that between two of them. */
 const EMPTY = 3;
+const PARTS = ["VmRSS", "RssAnon"] as const;
 
 export interface MemoryOptions {
   /** Makes the `n`th member, with that `--console`. */
@@ -33,14 +35,19 @@ export async function memory({ member, fill, visits, durationMs }: MemoryOptions
     for (const one of all) await one.startAll();
     const browsing = companies.map((some, n) => visitors[n]?.come({ url: filled[n]?.urls[0] as string, visits: some, durationMs }));
     await Promise.all([sleep(durationMs), ...browsing]);
-    const megabytes = (some: readonly Target[]): number => median(some.map((one) => one.residentBytes())) / 1e6;
-    const table = report.table(`Resident memory after ${durationMs / 60_000} minutes`, ["", "MB", "more"]);
-    table.row(["empty, --console off", megabytes(off)]);
-    table.row(["empty, nobody looks", megabytes(on), megabytes(on) - megabytes(off)]);
-    for (const [n, one] of filled.entries())
-      table.row([`filled, ${companies[n]?.length} browse`, megabytes([one]), megabytes([one]) - megabytes(filled.slice(0, 1))]);
+    // The rest is mapped files: LevelDB's tables, which stay resident for as long as the system has no other use for the memory.
+    const table = report.table(`Memory after ${durationMs / 60_000} minutes, MB`, ["", "resident", "more", "not of files", "more"]);
+    const row = (name: string, some: readonly Target[], others: readonly Target[]): void =>
+      table.row([name, ...PARTS.flatMap((part) => [megabytes(some, part), megabytes(some, part) - megabytes(others, part)])]);
+    row("empty, --console off", off, off);
+    row("empty, nobody looks", on, off);
+    for (const [n, one] of filled.entries()) row(`filled, ${companies[n]?.length} browse`, [one], filled.slice(0, 1));
   } finally {
     for (const one of visitors) one.close();
     for (const one of all) await one.close();
   }
+}
+
+function megabytes(members: readonly Target[], part: (typeof PARTS)[number]): number {
+  return median(members.map(({ first }) => residentBytes(first.process?.pid ?? 0, part))) / 1e6;
 }

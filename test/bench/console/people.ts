@@ -2,8 +2,6 @@
 import { type ChildProcess, fork, spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import type { Browser, BrowserContext, Page } from "playwright-core";
-import { processorMs } from "../../support/server-process.ts";
-import { sleep } from "../../support/waiting.ts";
 import type { VisitorsJob, VisitorsResult } from "./visitors-process.ts";
 
 export const LOOKS = ["#/keys/", "#/changes/", "#/storage/", "#/cluster/", "#/locks/"];
@@ -27,10 +25,11 @@ export class Person {
     return new Person(context, await context.newPage(), who);
   }
 
-  /** Looks at something else, or searches for it, every `lookMs`. */
-  async browse(url: string, lookMs: number, signal: AbortSignal): Promise<void> {
+  /** Looks at something else, or searches for it, every `lookMs`. `opened` is called when the page has been there for as long. */
+  async browse(url: string, lookMs: number, signal: AbortSignal, opened?: () => void): Promise<void> {
     const { page } = this;
     await page.goto(url);
+    if (opened !== undefined) await page.waitForTimeout(lookMs).then(opened);
     for (let turn = this.#who; !signal.aborted; turn += 1) {
       if (this.#who === SEARCHING) {
         await page.keyboard.press("/");
@@ -68,18 +67,5 @@ export class Visitors {
 
   close(): void {
     this.#child.kill();
-  }
-}
-
-const CALM_MS = 2000;
-const CALM_SHARE = 0.04;
-const CALM_LOOKS = 15;
-
-/** A member that has just started, or was filled, has work of its own for some time. */
-export async function calm(pid: number): Promise<void> {
-  for (let look = 0; look < CALM_LOOKS; look += 1) {
-    const before = processorMs(pid);
-    await sleep(CALM_MS);
-    if (processorMs(pid) - before < CALM_SHARE * CALM_MS) return;
   }
 }

@@ -3,6 +3,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { postJson, type ServerKind } from "../../support/server-process.ts";
+import { calm } from "./calm.ts";
 import { LOOP_WORK } from "./embedded-process.ts";
 import type { BenchOptions } from "./options.ts";
 import type { Report } from "./report.ts";
@@ -113,6 +114,8 @@ async function measureKeys(kind: ServerKind, n: number, keys: number, options: B
     await target.startAll();
     const restartMs = performance.now() - restarting;
     await count(target, keys);
+    // A member that serves has yet to look at its rows, and to fill its cache with them.
+    await calm(target.first.process?.pid ?? 0);
     return {
       loadPerSecond,
       smallPutMs,
