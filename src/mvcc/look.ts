@@ -34,11 +34,14 @@ const SEARCHED_LEAVES = 16;
 /** Loaded together: each may be as large as a request. */
 const ROWS = 16;
 
+/** Undefined: the next step may follow at once. */
+export type Turn = () => Promise<void> | undefined;
+
 export interface LookOptions {
   readonly revision: Revision;
   readonly compacted: Revision;
   /** Gives way if it is time, and throws when it is enough. */
-  readonly turn: () => Promise<void>;
+  readonly turn: Turn;
 }
 
 /** As far as a search has come. */
@@ -54,7 +57,7 @@ export class Look {
   readonly compacted: Revision;
   readonly #parts: HistoryParts;
   readonly #readers: Readers;
-  readonly #turn: () => Promise<void>;
+  readonly #turn: Turn;
   #open = true;
 
   constructor(parts: HistoryParts, readers: Readers, { revision, compacted, turn }: LookOptions) {
@@ -76,13 +79,12 @@ export class Look {
   async count(from: KeyString, to: KeyString): Promise<number> {
     const { index } = this.#parts;
     let count = 0;
-    let next: KeyString | undefined = from;
-    while (next !== undefined) {
+    await this.#inSlices(from, (begin) => {
       index.counted = 0;
-      next = index.countSlice(next, endIn(to), this.revision, LEAVES);
+      const next = index.countSlice(begin, endIn(to), this.revision, LEAVES);
       count += index.counted;
-      await this.#turn();
-    }
+      return next;
+    });
     return count;
   }
 
@@ -139,10 +141,10 @@ export class Look {
       eachWith(leaf, begin, end, part, take);
       return stopped !== undefined;
     };
-    do {
-      next = walkLeaves(index.root, next, endIn(to), SEARCHED_LEAVES, searchIn) ?? stopped;
-      await this.#turn();
-    } while (next !== undefined && keys.length < max && !enough());
+    await this.#inSlices(from, (begin) => {
+      next = walkLeaves(index.root, begin, endIn(to), SEARCHED_LEAVES, searchIn) ?? stopped;
+      return keys.length < max && !enough() ? next : undefined;
+    });
     return { keys, next };
   }
 
@@ -182,15 +184,11 @@ export class Look {
   /** How many changes of [from, to) are kept that are not what a key is now: old versions, and deletions. */
   async oldVersions(from: KeyString, to: KeyString): Promise<number> {
     let count = 0;
-    let next: KeyString | undefined = from;
-    while (next !== undefined) {
-      next = walkLeaves(this.#parts.index.root, next, endIn(to), LEAVES, (leaf, begin, end) => {
-        if (leaf.histories === undefined && leaf.live === leaf.size) return undefined;
-        for (let slot = begin; slot < end; slot += 1) count += oldVersionsAt(leaf, slot);
-        return undefined;
-      });
-      await this.#turn();
-    }
+    const countIn = (leaf: Leaf, begin: number, end: number): undefined => {
+      if (leaf.histories === undefined && leaf.live === leaf.size) return;
+      for (let slot = begin; slot < end; slot += 1) count += oldVersionsAt(leaf, slot);
+    };
+    await this.#inSlices(from, (begin) => walkLeaves(this.#parts.index.root, begin, endIn(to), LEAVES, countIn));
     return count;
   }
 
@@ -221,11 +219,7 @@ export class Look {
     const newest = new NewestChanges(within, probe.after(this.#parts.index.root), max, listed);
     for (const change of probe.found ?? []) newest.add(change);
     await this.#turn();
-    let next = probe.found === undefined ? from : undefined;
-    while (next !== undefined) {
-      next = newest.look(this.#parts.index.root, next, endIn(to), LEAVES);
-      await this.#turn();
-    }
+    if (probe.found === undefined) await this.#inSlices(from, (begin) => newest.look(this.#parts.index.root, begin, endIn(to), LEAVES));
     const { groups, reached } = newest;
     return { groups, reached };
   }
@@ -234,11 +228,7 @@ export class Look {
   async activity(from: KeyString, to: KeyString, span: Span, width: number): Promise<number[]> {
     const within = this.#within(span);
     const bars = new Array<number>(Math.ceil((within.upTo - within.after) / width)).fill(0);
-    let next: KeyString | undefined = from;
-    while (next !== undefined) {
-      next = countChanges(this.#parts.index.root, next, endIn(to), LEAVES, within, width, bars);
-      await this.#turn();
-    }
+    await this.#inSlices(from, (begin) => countChanges(this.#parts.index.root, begin, endIn(to), LEAVES, within, width, bars));
     return bars;
   }
 
@@ -257,6 +247,15 @@ export class Look {
         visit(pair, from + i);
       });
       await this.#turn();
+    }
+  }
+
+  /** `slice` says where to go on. A walk has thousands of them, so one that need not give way makes no promise. */
+  async #inSlices(from: KeyString, slice: (from: KeyString) => KeyString | undefined): Promise<void> {
+    for (let next: KeyString | undefined = from; next !== undefined; ) {
+      next = slice(next);
+      const turn = this.#turn();
+      if (turn !== undefined) await turn;
     }
   }
 

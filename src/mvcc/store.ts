@@ -42,7 +42,7 @@ import { CompactionHashes, HistoryHash, type RevisionHash } from "./hash.ts";
 import { type HistoryLimits, type HistoryPage, type HistoryParts, hashHistory, readHistory } from "./history.ts";
 import { HistoryView } from "./history-view.ts";
 import { LongTxn } from "./long-txn.ts";
-import { Look } from "./look.ts";
+import { Look, type Turn } from "./look.ts";
 import { FIRST_REVISION, type Opened, readAll, type UnreadRows } from "./open.ts";
 import { PlaceList } from "./place-list.ts";
 import { Needs, type Prefetched } from "./prefetch.ts";
@@ -313,7 +313,7 @@ export class MvccStore {
    * To look around in the store at a revision (0: the newest), in slices with `turn` between them. What there is to see stays until the look is closed.
    * @throws FutureRevisionError, CompactedError
    */
-  look(revision: Revision, turn: () => Promise<void>): Look {
+  look(revision: Revision, turn: Turn): Look {
     return new Look(this.#history, this.#readers, { revision: this.#readRevision(revision), compacted: this.#compactRevision, turn });
   }
 

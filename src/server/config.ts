@@ -1,6 +1,7 @@
 import type { PasswordHasher, TokenProvider } from "../auth/index.ts";
 import type { Backend } from "../backend/backend.ts";
 import type { DirectoryLock, MemberDirectories } from "../backend/index.ts";
+import type { Ending } from "../base/abort-listeners.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Disk } from "../base/disk.ts";
 import type { Logger } from "../base/logger.ts";
@@ -110,5 +111,5 @@ export interface ServerPorts {
   /** Closed with the member. Default: a worker thread of its own, started by the first password. */
   readonly passwords?: PasswordHasher | undefined;
   /** Default: simple tokens. */
-  readonly tokens?: TokenProvider<AbortSignal> | undefined;
+  readonly tokens?: TokenProvider<Ending> | undefined;
 }

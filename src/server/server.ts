@@ -8,6 +8,7 @@ import { type MemberChange, toMessage } from "../api/member-change.ts";
 import { rpcError } from "../api/rpc-errors.ts";
 import { CLUSTER_VERSION, SERVER_VERSION, STORAGE_VERSION } from "../api/versions.ts";
 import { type PasswordHasher, passwordWorker, SimpleTokens, type TokenProvider } from "../auth/index.ts";
+import type { Ending } from "../base/abort-listeners.ts";
 import { endingOf } from "../base/abort-listeners.ts";
 import { InvariantError } from "../base/assert.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
@@ -112,7 +113,7 @@ export class Server {
   readonly #snapshots: Snapshots;
   readonly #ids: RequestIdGenerator;
   readonly #passwords: PasswordHasher;
-  readonly #tokens: TokenProvider<AbortSignal>;
+  readonly #tokens: TokenProvider<Ending>;
   readonly #access: Access;
   readonly #core: ServiceCore;
   readonly #requestTimeoutMs: number;

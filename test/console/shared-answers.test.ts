@@ -14,8 +14,8 @@ class Asked {
   revision = 10;
 
   ask(seen: number, signal = NEVER, key = "what"): Promise<object> {
-    return this.#shared.ask({ key, seen, freshMs: 1000, signal }, this.revision, (ending) => {
-      this.signals.push(ending);
+    return this.#shared.ask({ key, seen, freshMs: 1000, context: { caller: "", signal } }, this.revision, (context) => {
+      this.signals.push(context.signal as AbortSignal);
       return new Promise((resolve) => this.ends.push(resolve));
     });
   }
@@ -61,7 +61,7 @@ test("who leaves does not end it for the others; when all have left, nobody work
 
 test("a failure is not kept", async () => {
   const shared = new SharedAnswers(new StepClock());
-  const question = { key: "what", seen: 0, freshMs: 1000, signal: NEVER };
+  const question = { key: "what", seen: 0, freshMs: 1000, context: { caller: "" } };
   await expect(shared.ask(question, 1, () => Promise.reject(new Error("failed")))).rejects.toThrow("failed");
   await settle();
   expect(await shared.ask(question, 1, () => Promise.resolve({ revision: "1" }))).toEqual({ revision: "1" });

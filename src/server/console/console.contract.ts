@@ -1,5 +1,6 @@
 /** The member's side of the console, as whoever carries its calls sees it. What the calls are is in `src/console/contract.ts`. */
 import type { KeyString } from "../../base/bytes.ts";
+import { LightAbort } from "../../base/light-abort.ts";
 import type { SeriesAnswer } from "../../console/contract.ts";
 import type { MvccEvent } from "../../mvcc/index.ts";
 import type { CallContext } from "../services/services.contract.ts";
@@ -9,6 +10,25 @@ export interface ConsoleContext extends CallContext {
   readonly caller: string;
   /** The newest revision that they know of: an answer that others got a moment ago will do if it is not older. Absent: they want a new one. */
   readonly seen?: number | undefined;
+}
+
+/** Who calls, without what ends the call. */
+export type Caller = Pick<ConsoleContext, "token" | "commonName" | "caller" | "seen">;
+
+/** The context of a call that can be ended. An AbortSignal is made only for whoever needs one: each leaves garbage that only a full collection takes. */
+export class RunningCall extends LightAbort implements ConsoleContext {
+  readonly token: string | undefined;
+  readonly commonName: string | undefined;
+  readonly caller: string;
+  readonly seen: number | undefined;
+
+  constructor({ token, commonName, caller, seen }: Caller) {
+    super();
+    this.token = token;
+    this.commonName = commonName;
+    this.caller = caller;
+    this.seen = seen;
+  }
 }
 
 /** What is only known to those who have watched. It outlives the member that serves at present. */

@@ -1,6 +1,6 @@
 /** How many calls may work at a time, altogether and for one caller. The others wait in order, and too many are refused. */
 import { abortError } from "../../api/rpc-errors.ts";
-import { addAbortListener, removeAbortListener } from "../../base/abort-listeners.ts";
+import { addAbortListener, type Ending, removeAbortListener } from "../../base/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
 export interface GateLimits {
@@ -25,7 +25,7 @@ export class Gate {
   }
 
   /** Runs `work` when it is its turn. @throws console-busy; the signal's reason when it is aborted before */
-  async pass<Result>(caller: string, signal: AbortSignal | undefined, work: () => Promise<Result>): Promise<Result> {
+  async pass<Result>(caller: string, signal: Ending | undefined, work: () => Promise<Result>): Promise<Result> {
     if (this.#mayRun(caller)) this.#begin(caller);
     else await this.#wait(caller, signal);
     try {
@@ -44,14 +44,14 @@ export class Gate {
     this.#running.set(caller, (this.#running.get(caller) ?? 0) + 1);
   }
 
-  #wait(caller: string, signal: AbortSignal | undefined): Promise<void> {
+  #wait(caller: string, signal: Ending | undefined): Promise<void> {
     if (signal?.aborted === true) throw abortError(signal);
     if (this.#waiting.length >= this.#limits.waiting)
       throw new EtcdError("console-busy", GrpcCode.ResourceExhausted, "too many people ask the console at the same time; try again");
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         this.#waiting.splice(this.#waiting.indexOf(waiter), 1);
-        reject(abortError(signal as AbortSignal));
+        reject(abortError(signal as Ending));
       };
       const waiter: Waiter = {
         caller,

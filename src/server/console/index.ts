@@ -1,4 +1,5 @@
 /** The member's side of the console. It is loaded with the first call, and knows the member as the services do. */
+import { endingOf } from "../../base/abort-listeners.ts";
 import { InvariantError } from "../../base/assert.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { RowCorruptError } from "../../mvcc/index.ts";
@@ -43,7 +44,7 @@ export function createConsole(parts: ConsoleParts): ConsoleService {
   const searches = new Gate(SEARCHES);
   const shared = new SharedAnswers(core.member.clock);
   const work = (handler: ConsoleHandler, request: unknown, context: ConsoleContext): Promise<object> =>
-    (handler === search ? searches : calls).pass(context.caller, context.signal, () => handler(core, request, context));
+    (handler === search ? searches : calls).pass(context.caller, endingOf(context), () => handler(core, request, context));
   return {
     follow: (follower, context) => follow(core, calls, follower, context).catch((error) => Promise.reject(toldError(core, "live", error))),
     async call(name, request, context) {
@@ -62,9 +63,9 @@ export function createConsole(parts: ConsoleParts): ConsoleService {
           key,
           seen: lastsMs === undefined ? (context.seen ?? 0) : 0,
           freshMs: lastsMs ?? FRESH_MS,
-          signal: context.signal,
+          context,
         };
-        return await shared.ask(question, core.member.state.store.revision, (signal) => work(handler, request, { ...context, signal }));
+        return await shared.ask(question, core.member.state.store.revision, (call) => work(handler, request, call));
       } catch (error) {
         throw toldError(core, name, error);
       }

@@ -1,4 +1,5 @@
 /** The leases, a page at a time: there may be a million, and as many keys on one. */
+import { endingOf } from "../../base/abort-listeners.ts";
 import type { KeyString } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { LeaseRow, LeasesAnswer } from "../../console/contract.ts";
@@ -17,11 +18,11 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
   member.admit(context, { learnerMay: true });
   const who = await member.access.requireUser(context);
   const { lessor, store } = member.state;
-  await requireAllLeases(member, who, lessor.unorderedIds(), member.state.slicer(context.signal));
+  await requireAllLeases(member, who, lessor.unorderedIds(), member.state.slicer(endingOf(context)));
   // One more says where the next page begins.
   const lowest = new LowestIds(limit + 1);
   let [rank, count] = [0, 0];
-  await new Pace(core, context.signal).each(lessor.unorderedIds(), (id) => {
+  await new Pace(core, endingOf(context)).each(lessor.unorderedIds(), (id) => {
     count += 1;
     if (from !== undefined && id < from) rank += 1;
     else lowest.add(id);

@@ -1,5 +1,6 @@
 /** How the console's calls look into the store: a little at a time, and not for long. */
 import { abortError } from "../../api/rpc-errors.ts";
+import { type Ending, endingOf } from "../../base/abort-listeners.ts";
 import { base64Text } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Revision } from "../../base/ids.ts";
@@ -27,15 +28,12 @@ export class Pace {
   valueBytesLeft = VALUE_BYTES_MAX;
   readonly #clock: Clock;
   readonly #turns: Turns;
-  readonly #signal: AbortSignal | undefined;
+  readonly #signal: Ending | undefined;
   readonly #beganMs: number;
   #sinceMs: number;
   #workedMs = 0;
 
-  constructor(
-    { member, turns }: Pick<ConsoleCore, "turns"> & { readonly member: Pick<ServiceCore, "clock"> },
-    signal: AbortSignal | undefined,
-  ) {
+  constructor({ member, turns }: Pick<ConsoleCore, "turns"> & { readonly member: Pick<ServiceCore, "clock"> }, signal: Ending | undefined) {
     this.#clock = member.clock;
     this.#turns = turns;
     this.#signal = signal;
@@ -46,12 +44,16 @@ export class Pace {
   /** True when the call has worked for long enough. */
   readonly enough = (): boolean => this.#workedMs >= WORK_MS || this.#sinceMs - this.#beganMs >= LASTS_MS;
 
-  readonly turn = async (): Promise<void> => {
+  /** Undefined while it may go on: most steps need no promise. @throws the signal's reason */
+  readonly turn = (): Promise<void> | undefined => {
     if (this.#signal?.aborted === true) throw abortError(this.#signal);
     const workedMs = this.#clock.monotonicMs() - this.#sinceMs;
-    if (workedMs < TURN_MS) return;
+    if (workedMs < TURN_MS) return undefined;
     this.#workedMs += workedMs;
-    await this.#turns.next();
+    return this.#turns.next().then(this.#resumed);
+  };
+
+  readonly #resumed = (): void => {
     this.#sinceMs = this.#clock.monotonicMs();
   };
 
@@ -75,8 +77,8 @@ export async function looking<Result>(
 ): Promise<Result> {
   // A page asks several things at once.
   await core.turns.next();
-  return core.member.reading(context.signal, async ({ store }) => {
-    const pace = new Pace(core, context.signal);
+  return core.member.reading(endingOf(context), async ({ store }) => {
+    const pace = new Pace(core, endingOf(context));
     const look = store.look(revision ?? 0, pace.turn);
     try {
       return await work(look, pace);

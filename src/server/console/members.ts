@@ -1,6 +1,8 @@
 /** How the members are, by their own words: this one asks the others over the connections that members have with each other. */
+
 import * as api from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
+import { endingOf } from "../../base/abort-listeners.ts";
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -43,7 +45,7 @@ export function membersCall(): ConsoleHandler {
 async function ask({ member }: ConsoleCore, id: MemberId, context: ConsoleContext): Promise<Heard> {
   if (id === member.memberId) return { status: statusHere(member), tookMs: 0 };
   const startMs = member.clock.monotonicMs();
-  const deadline = new CallDeadline(member.clock, ANSWER_MS, context.signal);
+  const deadline = new CallDeadline(member.clock, ANSWER_MS, endingOf(context));
   try {
     const status = api.StatusResponse.decode(await member.askPeer(id, "status", EMPTY_BYTES, deadline));
     return { status, tookMs: member.clock.monotonicMs() - startMs };

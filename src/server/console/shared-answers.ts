@@ -3,18 +3,21 @@
  * who does not say what that is gets a new one.
  */
 import { abortError } from "../../api/rpc-errors.ts";
-import { addAbortListener, removeAbortListener } from "../../base/abort-listeners.ts";
+import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/abort-listeners.ts";
 import type { Clock } from "../../base/clock.ts";
+import type { ConsoleContext } from "./console.contract.ts";
+import { RunningCall } from "./console.contract.ts";
 
 const ANSWERS_MAX = 64;
 
 interface Shared {
-  readonly answer: Promise<object>;
+  /** Taken away when it is dropped: a Map leaves its former tables behind, and what they point to would outlive the young generation. */
+  answer: Promise<object> | undefined;
   readonly untilMs: number;
   /** Of the store, at least. */
   revision: number;
   /** Nobody waits for it any more: it need not be finished. */
-  readonly ending: AbortController;
+  readonly ending: RunningCall;
   waiting: number;
 }
 
@@ -25,8 +28,11 @@ export interface Question {
   readonly seen: number;
   /** For how long the answer may be given to others. */
   readonly freshMs: number;
-  readonly signal: AbortSignal | undefined;
+  /** Of who asks. An answer is made in the name of the first. */
+  readonly context: ConsoleContext;
 }
+
+type Make = (context: ConsoleContext) => Promise<object>;
 
 export class SharedAnswers {
   readonly #clock: Clock;
@@ -37,20 +43,21 @@ export class SharedAnswers {
   }
 
   /** @param revision the newest, from which `make` begins */
-  async ask({ key, seen, freshMs, signal }: Question, revision: number, make: (signal: AbortSignal) => Promise<object>): Promise<object> {
+  async ask(question: Question, revision: number, make: Make): Promise<object> {
+    const { key, seen, context } = question;
     this.#forgetOld();
     let shared = this.#answers.get(key);
     if (shared === undefined || shared.revision < seen) {
-      shared = this.#begin(key, freshMs, revision, make);
+      if (shared !== undefined) this.#drop(key, shared);
+      shared = this.#begin(question, revision, make);
     }
-    return this.#wait(key, shared, signal);
+    return this.#wait(key, shared, endingOf(context));
   }
 
-  #begin(key: string, freshMs: number, revision: number, make: (signal: AbortSignal) => Promise<object>): Shared {
-    const ending = new AbortController();
-    const answer = make(ending.signal);
+  #begin({ key, freshMs, context }: Question, revision: number, make: Make): Shared {
+    const ending = new RunningCall(context);
+    const answer = make(ending);
     const shared: Shared = { answer, untilMs: this.#clock.monotonicMs() + freshMs, revision, ending, waiting: 0 };
-    this.#answers.delete(key);
     this.#answers.set(key, shared);
     answer.then(
       (made) => {
@@ -62,15 +69,15 @@ export class SharedAnswers {
     return shared;
   }
 
-  async #wait(key: string, shared: Shared, signal: AbortSignal | undefined): Promise<object> {
+  async #wait(key: string, shared: Shared, signal: Ending | undefined): Promise<object> {
     shared.waiting += 1;
     let leave: (() => void) | undefined;
     try {
       const left = new Promise<never>((_, reject) => {
-        leave = () => reject(abortError(signal as AbortSignal));
+        leave = () => reject(abortError(signal as Ending));
         addAbortListener(signal, leave);
       });
-      return await Promise.race([shared.answer, left]);
+      return await Promise.race([shared.answer as Promise<object>, left]);
     } finally {
       if (leave !== undefined) removeAbortListener(signal, leave);
       shared.waiting -= 1;
@@ -83,11 +90,12 @@ export class SharedAnswers {
 
   #drop(key: string, shared: Shared): void {
     if (this.#answers.get(key) === shared) this.#answers.delete(key);
+    shared.answer = undefined;
   }
 
   #forgetOld(): void {
     const nowMs = this.#clock.monotonicMs();
-    for (const [key, { untilMs }] of this.#answers) if (untilMs <= nowMs || this.#answers.size >= ANSWERS_MAX) this.#answers.delete(key);
+    for (const [key, shared] of this.#answers) if (shared.untilMs <= nowMs || this.#answers.size >= ANSWERS_MAX) this.#drop(key, shared);
   }
 }
 

@@ -1,5 +1,7 @@
 /** Seconds until leases end, which the leader knows alone. */
+
 import * as api from "../../api/index.ts";
+import { endingOf } from "../../base/abort-listeners.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
@@ -27,10 +29,12 @@ export class TimesLeft {
     if (member.isLeader) return member.state.lessor.remainingTtl(lease, member.clock.monotonicMs());
     this.#asked += 1;
     if (this.#unknown || this.#asked > ASKED_MAX) return undefined;
-    const deadline = new CallDeadline(member.clock, ANSWER_MS, this.#context.signal);
+    const deadline = new CallDeadline(member.clock, ANSWER_MS, endingOf(this.#context));
+    const { token, commonName } = this.#context;
     try {
       const { ttl } = await services.lease.leaseTimeToLive(api.LeaseTimeToLiveRequest.create({ id: lease }), {
-        ...this.#context,
+        token,
+        commonName,
         signal: deadline.signal,
       });
       return ttl < 0 ? undefined : ttl;

@@ -2,15 +2,17 @@
  * Who calls, and whether they may: the part of the checks that comes before replication and around reads (docs/SEMANTICS.md, "Users and rights"). What changes
  * keys is checked again, and decided, when it is applied. With authentication off everything here passes and no token is looked at.
  */
+
 import { rpcError } from "../../api/rpc-errors.ts";
 import type { AuthStore, Identity, Rights, TokenProvider } from "../../auth/index.ts";
+import { type Ending, endingOf } from "../../base/abort-listeners.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { CallContext } from "./services.contract.ts";
 
 export interface AccessOptions {
   /** The current one: a snapshot from the leader replaces it. */
   auth(): AuthStore;
-  readonly tokens: TokenProvider<AbortSignal>;
+  readonly tokens: TokenProvider<Ending>;
   /** The names of verified client certificates count. */
   readonly clientCertAuth: boolean;
 }
@@ -34,7 +36,7 @@ export class Access {
     const { tokens, clientCertAuth } = this.#options;
     const auth = this.#options.auth();
     if (!auth.enabled) return undefined;
-    if (context.token !== undefined) return tokens.identify(context.token, context.signal);
+    if (context.token !== undefined) return tokens.identify(context.token, endingOf(context));
     if (clientCertAuth && context.commonName !== undefined && context.commonName !== "")
       return { username: context.commonName, revision: auth.revision };
     return undefined;

@@ -1,6 +1,7 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { checkPassword, impossibleHash, newSalt, type PasswordHasher, type TokenProvider } from "../../auth/index.ts";
+import type { Ending } from "../../base/abort-listeners.ts";
 import { endingOf } from "../../base/abort-listeners.ts";
 import { base64Text, utf8Bytes } from "../../base/bytes.ts";
 import type { Random } from "../../base/random.ts";
@@ -15,7 +16,7 @@ export type AuthCore = Pick<ServiceCore, "access" | "state" | "byEtcdRules" | "a
 
 export interface AuthPorts {
   readonly passwords: PasswordHasher;
-  readonly tokens: TokenProvider<AbortSignal>;
+  readonly tokens: TokenProvider<Ending>;
   readonly random: Random;
   readonly bcryptCost: number;
 }

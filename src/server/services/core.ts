@@ -1,4 +1,5 @@
 /** What the services need of the member they serve. One object, made by the assembly; services never see the member itself. */
+
 import type * as api from "../../api/index.ts";
 import type { MemberChange, MemberRecord } from "../../api/member-change.ts";
 import type { Ending } from "../../base/abort-listeners.ts";
@@ -87,7 +88,7 @@ export interface ServiceCore {
    * Runs `read` on the present state, and once more on the new one when a state from the leader has taken its place meanwhile. Waits for that as long as a request
    * may take; then rejects with timeout-waiting-applied. Rejects with auth-old-revision when the new state has other users or rights: the caller was let in by the old.
    */
-  reading<Result>(signal: AbortSignal | undefined, read: (state: State) => Promise<Result>): Promise<Result>;
+  reading<Result>(signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result>;
   header(revision: Revision): api.ResponseHeader;
   raiseNoSpace(): void;
   /** Resolves in a later turn of the event loop. */

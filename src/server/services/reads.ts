@@ -54,7 +54,7 @@ export class Reads {
    * Runs `read` on the present state, and once more on the new one when a state from the leader has taken its place meanwhile. Waits for that as long as a request
    * may take; then rejects with timeout-waiting-applied. Rejects with auth-old-revision when the new state has other users or rights: the caller was let in by the old.
    */
-  async reading<Result>(signal: AbortSignal | undefined, read: (state: State) => Promise<Result>): Promise<Result> {
+  async reading<Result>(signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result> {
     const { clock, applyLoop, requestTimeoutMs } = this.#options;
     const end = clock.monotonicMs() + requestTimeoutMs;
     for (;;) {
@@ -74,7 +74,7 @@ export class Reads {
   }
 
   /** A token of a login that is not applied here yet: it may be good. */
-  async waitForToken(index: LogIndex, signal: AbortSignal | undefined): Promise<void> {
+  async waitForToken(index: LogIndex, signal: Ending | undefined): Promise<void> {
     if (signal?.aborted === true) throw abortError(signal);
     if (this.#pendingTokens >= PENDING_TOKENS_MAX) throw rpcError("too-many-requests");
     this.#pendingTokens += 1;

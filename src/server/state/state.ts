@@ -7,7 +7,7 @@ import { type Backend, type BackendBatch, type BackendRange, type BackendRow, se
 import { copyBytes, EMPTY_BYTES, equalBytes, type KeyString, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LeaseId, LogIndex, MemberId, Term } from "../../base/ids.ts";
-import { Slicer } from "../../base/slicer.ts";
+import { type CancelSignal, Slicer } from "../../base/slicer.ts";
 import { inSlices } from "../../base/steps.ts";
 import { CorruptLeaseRowError, decodeLeaseRow, LEASE_ROWS, type LeaseRow, Lessor } from "../../lease/index.ts";
 import { type MvccOptions, MvccStore, type SavedIndex } from "../../mvcc/index.ts";
@@ -167,7 +167,7 @@ export class State {
   }
 
   /** For work that is cut into slices. */
-  slicer(signal?: AbortSignal): Slicer {
+  slicer(signal?: CancelSignal): Slicer {
     return new Slicer({ ...this.#turns, signal });
   }
 

@@ -3,7 +3,7 @@ import { abortError, rpcError } from "../../../api/index.ts";
 import type { EtcdError } from "../../../base/errors.ts";
 import { nextTurn } from "../../../base/next-turn-system.ts";
 import type { AboutAnswer, ErrorAnswer, WritesAnswer } from "../../../console/contract.ts";
-import type { ConsoleContext } from "../../../server/console/console.contract.ts";
+import type { ConsoleContext, RunningCall } from "../../../server/console/console.contract.ts";
 import type { ConsoleParts } from "./door.ts";
 import type { Tickets } from "./tickets.ts";
 import type { ConsoleWrites } from "./writes.ts";
@@ -12,9 +12,6 @@ import type { ConsoleWrites } from "./writes.ts";
 export const REQUEST_BYTES_MAX = 64 * 1024;
 /** Every call works for a fraction of a second. What takes longer waits for somebody. */
 const CALL_MS = 10_000;
-
-/** Who calls, without what ends the call. */
-export type Caller = Omit<ConsoleContext, "signal">;
 
 export function errorAnswerOf({ grpcCode, message, reason }: EtcdError): ErrorAnswer {
   return { code: grpcCode, message, reason };
@@ -33,17 +30,16 @@ export class Answering {
   }
 
   /** The answer as JSON, in a turn of its own in which to send it. @throws EtcdError */
-  async answer(name: string, request: unknown, caller: Caller, ending: AbortController): Promise<string> {
-    const { signal } = ending;
-    const deadline = this.#parts.clock.timer(CALL_MS, () => ending.abort(rpcError("timeout")));
+  async answer(name: string, request: unknown, call: RunningCall): Promise<string> {
+    const deadline = this.#parts.clock.timer(CALL_MS, () => call.abort(rpcError("timeout")));
     try {
       await this.#ownTurn();
-      signal.throwIfAborted();
-      const answered = await this.#answerOf(name, request, { ...caller, signal });
+      if (call.aborted) throw call.reason;
+      const answered = await this.#answerOf(name, request, call);
       await this.#ownTurn();
       return name === "about" ? JSON.stringify({ ...answered, ...this.#port }) : textOf(answered);
     } catch (error) {
-      throw signal.aborted ? abortError(signal) : this.#parts.gateway.asEtcdError(error);
+      throw call.aborted ? abortError(call) : this.#parts.gateway.asEtcdError(error);
     } finally {
       deadline.cancel();
     }
@@ -84,11 +80,10 @@ export class Answering {
   }
 }
 
-/** Of answers that several people get: it is written once. */
-const texts = new WeakMap<object, string>();
+/** An answer that several people get is written once. The text hangs on it: in a WeakMap it would outlive the collections of the young generation. */
+const TEXT = Symbol("text");
 
-function textOf(answered: object): string {
-  const text = texts.get(answered) ?? JSON.stringify(answered);
-  texts.set(answered, text);
-  return text;
+function textOf(answered: { [TEXT]?: string }): string {
+  answered[TEXT] ??= JSON.stringify(answered);
+  return answered[TEXT];
 }

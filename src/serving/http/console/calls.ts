@@ -7,11 +7,13 @@ import { httpStatusOf, rpcError } from "../../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import { remoteAddressOf } from "../../../base/remote-address.ts";
 import { CONSOLE_HEADER, SEEN_HEADER } from "../../../console/contract.ts";
+import type { Caller } from "../../../server/console/console.contract.ts";
+import { RunningCall } from "../../../server/console/console.contract.ts";
 import { commonNameOf } from "../access.ts";
 import { answer, type FlatHeaders, JSON_TYPE } from "../answers.ts";
 import { BodyReader } from "../body-reader.ts";
 import { GATEWAY_PREFIX } from "../gateway.ts";
-import { type Answering, type Caller, errorAnswerOf, REQUEST_BYTES_MAX } from "./answering.ts";
+import { type Answering, errorAnswerOf, REQUEST_BYTES_MAX } from "./answering.ts";
 import type { ConsoleRequest } from "./app.ts";
 import { CONSOLE_HEADERS, type ConsoleParts } from "./door.ts";
 import type { ConsoleWrites } from "./writes.ts";
@@ -115,10 +117,10 @@ export class ConsoleCalls {
   }
 
   async #answer(name: string, body: Uint8Array, { req, res, connection }: ConsoleRequest): Promise<void> {
-    const ending = new AbortController();
-    connection.running({ disconnected: () => ending.abort(rpcError("canceled")) });
+    const call = new RunningCall(callerOf(req));
+    connection.running({ disconnected: () => call.abort(rpcError("canceled")) });
     try {
-      const text = await this.#answering.answer(name, parse(body), callerOf(req), ending);
+      const text = await this.#answering.answer(name, parse(body), call);
       if (!res.destroyed) answer(req, res, 200, [...NO_STORE, ...JSON_TYPE], text);
       connection.awaitTaken();
     } catch (error) {

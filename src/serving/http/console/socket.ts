@@ -6,6 +6,7 @@ import { rpcError } from "../../../api/index.ts";
 import type { Timer } from "../../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import { SOCKET_CALLS_MAX, type SocketAnswer, type SocketCall } from "../../../console/contract.ts";
+import { RunningCall } from "../../../server/console/console.contract.ts";
 import type { Disconnectable } from "../connections.ts";
 import { type Answering, errorAnswerOf, REQUEST_BYTES_MAX } from "./answering.ts";
 import { Beat } from "./beat.ts";
@@ -71,7 +72,7 @@ class PageSocket implements Disconnectable {
   readonly #ticket: Ticket;
   readonly #views: LiveViews;
   /** Until their answers have left: who takes none can ask for no more. */
-  readonly #calls = new Map<number, AbortController>();
+  readonly #calls = new Map<number, RunningCall>();
   #ping: Timer;
 
   constructor(parts: SocketParts, ws: WebSocket, ticket: Ticket) {
@@ -91,7 +92,7 @@ class PageSocket implements Disconnectable {
 
   disconnected(): void {
     this.#views.close();
-    for (const ending of this.#calls.values()) ending.abort(CANCELED);
+    for (const call of this.#calls.values()) call.abort(CANCELED);
     this.#ping.cancel();
     this.#ws.terminate();
   }
@@ -126,13 +127,13 @@ class PageSocket implements Disconnectable {
   }
 
   async #call({ id, name, request, seen }: SocketCall): Promise<void> {
-    const ending = new AbortController();
-    this.#calls.set(id, ending);
+    const call = new RunningCall({ ...this.#ticket.caller, seen });
+    this.#calls.set(id, call);
     let text: string;
     try {
       // Or a socket could get its successors past the checks that requests have to pass.
       if (name === "ticket") throw new EtcdError("console-unknown-call", GrpcCode.Unimplemented, "tickets are not given over a socket");
-      const answer = await this.#parts.answering.answer(name, request, { ...this.#ticket.caller, seen }, ending);
+      const answer = await this.#parts.answering.answer(name, request, call);
       text = `{"type":"answer","id":${id},"answer":${answer}}`;
     } catch (error) {
       text = JSON.stringify({ type: "failure", id, error: errorAnswerOf(error as EtcdError) } satisfies SocketAnswer);

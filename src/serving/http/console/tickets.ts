@@ -2,14 +2,14 @@
 import { randomUUID } from "node:crypto";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import type { TicketAnswer } from "../../../console/contract.ts";
-import type { ConsoleContext } from "../../../server/console/console.contract.ts";
+import type { Caller } from "../../../server/console/console.contract.ts";
 import type { ConsoleParts } from "./door.ts";
 
 const TICKET_MS = 10_000;
 const TICKETS_MAX = 1000;
 
 export interface Ticket {
-  readonly caller: Pick<ConsoleContext, "token" | "commonName" | "caller">;
+  readonly caller: Caller;
   /** Whether users were enabled. Who is let in at all depends on it (`--console auto`, `--host-whitelist`), so a socket ends when it changes. */
   readonly withUsers: boolean;
   readonly untilMs: number;
@@ -25,7 +25,7 @@ export class Tickets {
   }
 
   /** @throws console-busy */
-  give({ token, commonName, caller }: ConsoleContext): TicketAnswer {
+  give({ token, commonName, caller }: Caller): TicketAnswer {
     const nowMs = this.#parts.clock.monotonicMs();
     for (const [name, { untilMs }] of this.#tickets) {
       if (untilMs > nowMs) break;
