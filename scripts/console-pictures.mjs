@@ -33,6 +33,7 @@ const PICTURES = [
         .first()
         .click(),
   ],
+  ["bin", "#/keys/offers/?view=bin"],
   ["past", ({ revision }) => `#/keys/features/?key=features/new-basket&at=${revision}`],
   ["locks", "#/locks/deploy/shop"],
   ["cluster", "#/cluster/"],

@@ -30,6 +30,7 @@ export async function* tell(client) {
     if (step === 8) revision = await client.revision();
     if (step === 10) await client.put("features/new-basket", "on for everybody");
     if (step === 11) await client.delete("features/old-search");
+    if (step === 12) await client.delete("offers/spring/", { prefix: true });
     yield;
   }
   runners.push(await claim(client, "deploy/shop", "runner-21"));
@@ -53,6 +54,9 @@ async function settings(client) {
   await client.put("features/new-basket", "off");
   await client.put("features/old-search", "on");
   await client.put("features/gift-cards", "on");
+  for (const [season, codes] of Object.entries({ spring: 14, summer: 9 }))
+    for (let code = 1; code <= codes; code++)
+      await client.put(`offers/${season}/${cart(code * codes).slice(6)}`, json({ percent: 5 * (1 + (code % 4)) }));
 }
 
 async function carts(client) {

@@ -456,8 +456,9 @@ export interface LeaseRow {
   /** Seconds; `left` is absent when the leader could not be asked. */
   readonly grantedTtl: number;
   readonly left?: number;
-  /** How many hang on it. */
+  /** How many hang on it, and the first 256 bytes of one of them. */
   readonly keys: number;
+  readonly key?: Bytes;
 }
 
 // -- the cluster ------------------------------------------------------------------------------------------------------------------------
@@ -466,6 +467,15 @@ export type MembersRequest = Record<string, never>;
 
 export interface MembersAnswer extends Answer {
   readonly members: readonly MemberRow[];
+  /** Those of the member that answers. */
+  readonly certificates: readonly CertificateTimes[];
+}
+
+export interface CertificateTimes {
+  /** Which names the file, such as "--peer-cert-file". */
+  readonly flag: string;
+  readonly from: Time;
+  readonly until: Time;
 }
 
 export interface MemberRow {

@@ -234,7 +234,7 @@ export const texts = {
   locksAndElections: "Locks and elections",
   lockName: "Name",
   heldBy: "Held by",
-  since: "Since",
+  since: "Asked for it",
   forSoLong: (time: string) => `(${time})`,
   waitingCount: "Waiting",
   firstLocksOnly: (locks: number) => `The first ${locks} are shown.`,
@@ -243,7 +243,7 @@ export const texts = {
   chooseALock: "Choose a lock to see who waits for it and who held it when, or a lease to see its keys.",
   lockIsFree: "Nobody holds this now.",
   holds: "holds it",
-  waitsAt: (place: number) => `waits, ${place}.`,
+  waitsAt: (place: number) => (place === 1 ? "is next" : `${place}${ordinalEnd(place)} in line`),
   whoHeldIt: "Who held it when",
   neverHeld: "never held",
   stillWaits: "still waits",
@@ -253,6 +253,7 @@ export const texts = {
   nextLeases: "Next",
   leasesShown: (before: number, shown: number, all: number) =>
     shown === 0 ? `No more of ${count(all)}` : `${count(before + 1)} to ${count(before + shown)} of ${count(all)}`,
+  otherKeys: (all: number) => (all === 0 ? "none" : `and ${count(all - 1)} more`),
   leaseId: "Lease",
   leaseNamed: (id: string) => `lease ${id}`,
   timeLeft: "Time left",
@@ -287,6 +288,13 @@ export const texts = {
   behind: (name: string, entries: number) => `${name} is ${count(entries)} entries behind.`,
   behindAdvice: "Its disk or its network is too slow for the writes, or it has just started.",
   nearlyFull: (name: string) => `The store of ${name} has used most of its quota.`,
+  slowDisk: (name: string) => `The disk of ${name} is slow.`,
+  slowDiskAdvice:
+    "Again and again in the last minute its log has waited more than 100 ms for fsync. Writes wait as long, and leaders may change: give it a faster disk, or one of its own.",
+  certificateEnds: (name: string, flag: string, time: string | undefined) =>
+    `The certificate of ${name} (${flag}) ${time === undefined ? "has expired" : `expires in ${time}`}.`,
+  certificateAdvice: "New connections fail from then on. Replace the file: it is used without a restart.",
+  ownCertificateAdvice: "Delete the folder fixtures in its data directory and restart it: it makes a new one.",
   evenMembers: (members: number) => `${members} voting members bear no more failures than ${members - 1}.`,
   evenAdvice: "Add one or remove one.",
   openToPages: "Any web page may read and write here.",
@@ -316,9 +324,9 @@ export const texts = {
     "reads-per-second": "Reads",
     "sent-bytes-per-second": "Sent",
     "received-bytes-per-second": "Received",
-    "fsync-p50-seconds": "Log on disk, half of all",
-    "fsync-p99-seconds": "Log on disk, 99 of 100",
-    "commit-p99-seconds": "Store on disk, 99 of 100",
+    "fsync-p50-seconds": "Log fsync, median",
+    "fsync-p99-seconds": "Log fsync, p99",
+    "commit-p99-seconds": "Store commit, p99",
     "proposals-pending": "Writes waiting",
     "proposals-failed-per-second": "Writes failed",
     "leader-changes": "Changes of leader",
@@ -350,6 +358,8 @@ export const texts = {
   clearAlarm: (name: string) => `Clear the alarm ${name}`,
   clearAlarmEffect: "Writes go on afterwards. It comes back if its reason is still there.",
   backup: "Take a backup",
+  downloadBackup: "Download",
+  stopBackup: (percent: number) => `Stop, at ${percent} %`,
   addMember: "Add a member",
 
   // Storage.
@@ -449,3 +459,7 @@ export const texts = {
     ["?", "this list"],
   ],
 } as const;
+
+function ordinalEnd(place: number): string {
+  return (Math.floor(place / 10) % 10 === 1 ? undefined : ["th", "st", "nd", "rd"][place % 10]) ?? "th";
+}

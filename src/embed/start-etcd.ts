@@ -696,7 +696,10 @@ class Member implements EtcdServer {
 
   #consoleOptions(): HttpAppOptions["console"] {
     const mode = consoleMode(this.#config);
-    return mode === "off" ? undefined : { mode, service: () => this.server.console(() => this.#memory) };
+    if (mode === "off") return undefined;
+    const certificates = async () =>
+      (await import("./console/certificate-times.ts")).certificateTimes(this.#clientIdentity, this.#peerIdentity);
+    return { mode, service: () => this.server.console(() => this.#memory, certificates) };
   }
 
   #answerClients(): void {

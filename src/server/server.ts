@@ -31,7 +31,7 @@ import { raftRequest } from "./consensus/raft-request.ts";
 import { ReadBarrier } from "./consensus/read-barrier.ts";
 import { RecentCalls } from "./consensus/recent-calls.ts";
 import { RequestIdGenerator } from "./consensus/request-id.ts";
-import type { ConsoleMemory, ConsoleService } from "./console/console.contract.ts";
+import type { ConsoleCertificates, ConsoleMemory, ConsoleService } from "./console/console.contract.ts";
 import type { ServerObserver } from "./observer.ts";
 import { type FailureReason, ServerFailedError } from "./server-failed.ts";
 import { Access } from "./services/access.ts";
@@ -553,10 +553,10 @@ export class Server {
     return this.#driver.status();
   }
 
-  /** What the console's page asks. Loaded when somebody opens it; `memory` of the first call stays. */
-  console(memory?: () => ConsoleMemory | undefined): Promise<ConsoleService> {
+  /** What the console's page asks. Loaded when somebody opens it; what the first call gives stays. */
+  console(memory?: () => ConsoleMemory | undefined, certificates?: ConsoleCertificates): Promise<ConsoleService> {
     this.#console ??= import("./console/index.ts").then(({ createConsole }) =>
-      createConsole({ member: this.#core, services: this.services, memory }),
+      createConsole({ member: this.#core, services: this.services, memory, certificates }),
     );
     return this.#console;
   }

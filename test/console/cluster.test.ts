@@ -89,6 +89,7 @@ test("leases are listed by their ids, a page at a time, whichever member is aske
     const rows = pages.flatMap((page) => page.leases);
     expect(rows.map(({ id }) => BigInt(id))).toEqual(inOrder);
     expect(rows.filter(({ grantedTtl, left = 0 }) => grantedTtl !== 900 || left < 1 || left > 910)).toEqual([]);
+    expect(rows.flatMap(({ key }) => (key === undefined ? [] : text(key)))).toEqual(["leased/1"]);
     const two = await ask("leases", { limit: 2 });
     expect((await ask("leases", { limit: 1, from: two.next ?? "" })).leases[0]?.id).toBe(String(inOrder[2]));
     expect(await refusal(ask("leases", { from: `2.${b64("no id")}` }))).toBe("console-wrong-request");

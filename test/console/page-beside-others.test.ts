@@ -1,4 +1,7 @@
 /** The console of a cluster, in a real browser: members that come and go, compactions under an open slider, certificates. Run with everything; one member alone is tried more often. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { op } from "../../src/client/index.ts";
@@ -7,6 +10,7 @@ import { IS_FULL } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { CHROMIUM } from "../support/chromium.ts";
+import { secureMember } from "../tls/support.ts";
 import { ConsolePage, launch } from "./browser.ts";
 import { memberWithUsers } from "./users.ts";
 
@@ -115,6 +119,29 @@ describe("the console's page", { timeout: 300_000 }, () => {
       const { kvs } = await cluster.client.range("trash/", { prefix: true });
       expect(kvs.filter(({ key, value }) => value === `value of ${key}`)).toHaveLength(TRASH);
     });
+  });
+
+  it("warns of a certificate that is about to expire, until it is replaced", async () => {
+    const authority = new TestAuthority();
+    const place = mkdtempSync(join(tmpdir(), "holdfast-console-"));
+    const files = { certFile: join(place, "server.crt"), keyFile: join(place, "server.key") };
+    const issue = (hours: number): void => {
+      const { cert, key } = authority.issue({ from: -1000, to: hours });
+      writeFileSync(files.certFile, cert);
+      writeFileSync(files.keyFile, key);
+    };
+    try {
+      issue(72.5);
+      await using member = await secureMember({ ...files, console: "on" });
+      const work = async (page: ConsolePage): Promise<void> => {
+        await page.sees("The certificate of secure (--cert-file) expires in 3 d.");
+        issue(2000);
+        await page.sees("One member, and it serves");
+      };
+      await ConsolePage.use(browser, `${member.url}/console/#/cluster/`, work, { ignoreHTTPSErrors: true });
+    } finally {
+      rmSync(place, { recursive: true, force: true });
+    }
   });
 
   it("takes the name of who asks from a client certificate", async () => {

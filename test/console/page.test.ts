@@ -1,4 +1,5 @@
 /** What people do with the console, each by keyboard alone, in a real browser against a real member. */
+import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import type { AxeResults } from "axe-core";
@@ -6,6 +7,7 @@ import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { withLock } from "../../src/client/concurrency/index.ts";
 import { createClient, type EtcdClient, op } from "../../src/client/index.ts";
+import { snapshotStatus } from "../../src/embed/offline.ts";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
 import { amount, inFull } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
@@ -367,7 +369,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await use("#/locks/", async (page) => {
         await page.button("deploy");
         await page.sees("holds it");
-        await page.sees("waits, 1.");
+        await page.sees("is next");
         await page.sees("Who held it when");
         await page.sees("still waits");
       });
@@ -424,6 +426,36 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.sees(/^The store takes/);
       await page.sees(page.page.getByRole("row", { name: /heavy\/.* 100 kB/ }));
     });
+  });
+
+  inFull("downloads a backup, and none that has not come whole", async () => {
+    const own = await member();
+    try {
+      for (let n = 0; n < 10; n++) await own.client.put(`large/${n}`, randomBytes(1_000_000));
+      await use(`${consoleOf(own)}#/cluster/`, async (page) => {
+        const downloaded = page.page.waitForEvent("download");
+        await page.button("Download");
+        const file = await downloaded;
+        expect(file.suggestedFilename()).toMatch(/^backup-\d{4}-\d\d-\d\dT\d{6}Z\.db$/);
+        const bytes = readFileSync(await file.path());
+        expect(createHash("sha256").update(bytes.subarray(0, -32)).digest()).toEqual(bytes.subarray(-32));
+        expect(await snapshotStatus(await file.path(), { lockTimeoutMs: 1000 })).toMatchObject({ revision: 11 });
+
+        const result = `${JSON.stringify({ result: { blob: btoa("x".repeat(1024)) } })}\n`;
+        const failed = `${JSON.stringify({ error: { code: 14, message: "etcdserver: server stopped" } })}\n`;
+        for (const [status, body, told] of [
+          [200, result, "the backup has not come whole"],
+          [200, result + failed, "etcdserver: server stopped"],
+          [403, failed.replace("server stopped", "permission denied"), /^etcdserver: permission denied$/],
+        ] as const) {
+          await page.page.route("**/maintenance/snapshot", (route) => route.fulfill({ status, body }));
+          await page.button("Download");
+          await page.sees(told);
+        }
+      });
+    } finally {
+      await own.close();
+    }
   });
 
   it("shows whatever is stored as text", async () => {

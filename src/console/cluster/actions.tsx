@@ -9,6 +9,7 @@ import { Copyable } from "../parts/copy.tsx";
 import { Task } from "../parts/task.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
+import { Backup } from "./backup.tsx";
 
 interface Action {
   readonly title: string;
@@ -53,10 +54,7 @@ export function Actions({ rows }: { readonly rows: readonly MemberRow[] }) {
         ))}
       </div>
       <div class="ways">
-        <div>
-          <h3>{texts.backup}</h3>
-          <Copyable text={commands.any("snapshot", "save", "backup.db")} />
-        </div>
+        <Backup />
         <div>
           <h3>{texts.addMember}</h3>
           <Copyable text={commands.any("member", "add", "NAME", "--peer-urls=http://HOST:2380")} />

@@ -1,8 +1,8 @@
 /** The last hour of this member. It has kept the numbers although nobody looked. */
 import { count, moment, size } from "../bytes/amounts.ts";
-import type { SeriesName } from "../contract.ts";
+import type { SeriesAnswer, SeriesName } from "../contract.ts";
 import { about } from "../member/about.ts";
-import { useAnswer } from "../member/answers.ts";
+import { type Fresh, useAnswer } from "../member/answers.ts";
 import { Sparkline } from "../parts/sparkline.tsx";
 import { Trouble } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
@@ -33,8 +33,11 @@ const CHARTS: readonly Chart[] = [
   { name: "store-bytes", show: size },
 ];
 
-export function Charts() {
-  const series = useAnswer("series", { names: CHARTS.map(({ name }) => name) }, { every: EVERY_MS });
+export function useSeries(): Fresh<SeriesAnswer> {
+  return useAnswer("series", { names: CHARTS.map(({ name }) => name) }, { every: EVERY_MS });
+}
+
+export function Charts({ series }: { readonly series: Fresh<SeriesAnswer> }) {
   const { value } = series;
   const member = about.value?.member.name ?? "";
   // The lines fill their width however short the member has run.

@@ -4,7 +4,7 @@ import { useAnswer } from "../member/answers.ts";
 import { Trouble, Waiting } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 import { Actions } from "./actions.tsx";
-import { Charts } from "./charts.tsx";
+import { Charts, useSeries } from "./charts.tsx";
 import { Members } from "./members.tsx";
 import { troublesOf } from "./troubles.ts";
 
@@ -12,8 +12,9 @@ const EVERY_MS = 3000;
 
 export function ClusterPage() {
   const members = useAnswer("members", {}, { every: EVERY_MS });
+  const series = useSeries();
   const rows = [...(members.value?.members ?? [])].sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
-  const troubles = troublesOf(rows, about.value);
+  const troubles = troublesOf({ members: rows, certificates: members.value?.certificates ?? [] }, about.value, series.value?.series);
   return (
     <div class="page">
       <section class="panel padded" aria-label={texts.health}>
@@ -36,7 +37,7 @@ export function ClusterPage() {
         </ul>
         <Members rows={rows} />
       </section>
-      <Charts />
+      <Charts series={series} />
       <Actions rows={rows} />
     </div>
   );

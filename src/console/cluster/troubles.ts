@@ -1,5 +1,6 @@
 /** What is wrong with a cluster, the worst first, each with what to do about it. */
-import type { AboutAnswer, MemberRow } from "../contract.ts";
+import { duration } from "../bytes/amounts.ts";
+import type { AboutAnswer, CertificateTimes, MemberRow, MembersAnswer, SeriesAnswer } from "../contract.ts";
 import { texts } from "../texts.ts";
 
 export interface ClusterTrouble {
@@ -12,17 +13,31 @@ export interface ClusterTrouble {
 /** More entries than a follower is behind while it keeps up. */
 const BEHIND = 5000;
 const QUOTA_SHARE = 0.8;
+/** A heartbeat's time, by default: a leader that waits so long for its disk is soon taken for gone. */
+const SLOW_SECONDS = 0.1;
+/** The readings of a minute, and how many of them must be slow. */
+const READINGS = 12;
+const SLOW_READINGS = 4;
+/** A certificate is about to end in the last fifth of its time, and not earlier than this: some are made for a day, and renewed by a program. */
+const LAST_SHARE = 0.2;
+const LAST_MS = 30 * 24 * 3600_000;
 
-export function troublesOf(rows: readonly MemberRow[], about: AboutAnswer | undefined): ClusterTrouble[] {
+export function troublesOf(
+  { members: rows, certificates }: Pick<MembersAnswer, "members" | "certificates">,
+  about: AboutAnswer | undefined,
+  series: SeriesAnswer["series"] = {},
+): ClusterTrouble[] {
   if (about === undefined) return [];
+  const { name } = about.member;
+  const slow = (series["fsync-p99-seconds"] ?? []).slice(-READINGS).filter((seconds) => (seconds ?? 0) > SLOW_SECONDS);
   const voters = rows.filter((row) => !row.isLearner);
   const silent = rows.filter((row) => row.status === undefined);
   const lost = voters.filter((row) => row.status === undefined).length;
   const spare = Math.floor((voters.length - 1) / 2) - lost;
   const bad = (what: string, advice: string): ClusterTrouble => ({ what, advice, isBad: true });
-  const alarmed = (name: string): string[] =>
+  const alarmed = (kind: string): string[] =>
     about.alarms
-      .filter(({ alarm }) => alarm === name)
+      .filter(({ alarm }) => alarm === kind)
       .map(({ member }) => rows.find((row) => row.id === member)?.name || BigInt(member).toString(16));
   const [corrupt, full] = [alarmed("CORRUPT"), alarmed("NOSPACE")];
   return [
@@ -36,6 +51,15 @@ export function troublesOf(rows: readonly MemberRow[], about: AboutAnswer | unde
       .filter((row) => (row.status?.behind ?? 0) > BEHIND)
       .map((row) => bad(texts.behind(row.name, row.status?.behind ?? 0), texts.behindAdvice)),
     ...rows.filter(isNearlyFull).map((row) => bad(texts.nearlyFull(row.name), texts.fullAdvice)),
+    ...(slow.length >= SLOW_READINGS ? [bad(texts.slowDisk(name), texts.slowDiskAdvice)] : []),
+    ...certificates
+      .filter((one) => isEnding(one, about.now))
+      .map(({ flag, until }) =>
+        bad(
+          texts.certificateEnds(name, flag, until > about.now ? duration((until - about.now) / 1000) : undefined),
+          flag.endsWith("auto-tls") ? texts.ownCertificateAdvice : texts.certificateAdvice,
+        ),
+      ),
     ...(voters.length % 2 === 0 && voters.length > 0
       ? [{ what: texts.evenMembers(voters.length), advice: texts.evenAdvice, isBad: false }]
       : []),
@@ -45,4 +69,8 @@ export function troublesOf(rows: readonly MemberRow[], about: AboutAnswer | unde
 
 function isNearlyFull({ status }: MemberRow): boolean {
   return status?.quotaBytes !== undefined && status.storeBytes > status.quotaBytes * QUOTA_SHARE;
+}
+
+function isEnding({ from, until }: CertificateTimes, now: number): boolean {
+  return until - now < Math.min(LAST_MS, (until - from) * LAST_SHARE);
 }

@@ -1,6 +1,6 @@
 /** All versions of a key that can still be read, deletions too; each can be compared with what is there now, and put back. */
 import { useState } from "preact/hooks";
-import { count, moment } from "../bytes/amounts.ts";
+import { moment } from "../bytes/amounts.ts";
 import type { ByteText } from "../bytes/byte-text.ts";
 import type { HistoryAnswer, KeyChange } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
@@ -53,7 +53,7 @@ export function History({ bytes, current, history }: HistoryProps) {
 function Change({ change, isCurrent }: { readonly change: KeyChange; readonly isCurrent: boolean }) {
   return (
     <>
-      <span class="number">{count(change.modRevision)}</span>
+      <span>{texts.atRevision(change.modRevision)}</span>
       <span class="muted">{change.time === undefined ? texts.timeUnknown : moment(change.time, memberNow.value)}</span>
       {change.type === "put" ? <Size bytes={change.size} /> : <span class="removed">{texts.wasDeleted}</span>}
       <span class="muted">{isCurrent ? (past.value === undefined ? texts.isNow : texts.isShown) : ""}</span>

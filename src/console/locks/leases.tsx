@@ -1,9 +1,11 @@
 /** All leases, a page at a time, each with its time left. */
 import { useState } from "preact/hooks";
-import { count, duration, hexId } from "../bytes/amounts.ts";
+import { duration, hexId } from "../bytes/amounts.ts";
+import { fromBase64 } from "../bytes/byte-text.ts";
 import { about, now } from "../member/about.ts";
 import { useAnswer } from "../member/answers.ts";
 import { go } from "../member/route.ts";
+import { KeyName } from "../parts/key-name.tsx";
 import { Trouble } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 
@@ -32,30 +34,35 @@ export function Leases() {
             <thead>
               <tr>
                 <th scope="col">{texts.leaseId}</th>
+                <th scope="col">{texts.pages.keys}</th>
                 <th scope="col" class="number">
                   {texts.timeLeft}
                 </th>
                 <th scope="col" class="number">
                   {texts.granted}
                 </th>
-                <th scope="col" class="number">
-                  {texts.pages.keys}
-                </th>
               </tr>
             </thead>
             <tbody>
-              {value.leases.map(({ id, left, grantedTtl, keys }) => (
+              {value.leases.map(({ id, left, grantedTtl, keys, key }) => (
                 <tr key={id}>
                   <td>
                     <button type="button" class="link name" onClick={() => go({ view: id })}>
                       {hexId(id)}
                     </button>
                   </td>
+                  <td>
+                    {key !== undefined && (
+                      <span class="name">
+                        <KeyName bytes={fromBase64(key)} />
+                      </span>
+                    )}{" "}
+                    {keys !== 1 && <span class="muted">{texts.otherKeys(keys)}</span>}
+                  </td>
                   <td class="number">
                     {left === undefined ? "?" : duration(left - Math.max(0, Math.floor((now.value - leases.at) / 1000)))}
                   </td>
                   <td class="number">{duration(grantedTtl)}</td>
-                  <td class="number">{count(keys)}</td>
                 </tr>
               ))}
             </tbody>

@@ -88,20 +88,51 @@ export async function callV3<Answer>(path: string, request: object, signal?: Abo
   }
 }
 
-async function post<Answer>(path: string, request: object, signal: AbortSignal | undefined, more = {}): Promise<Answer> {
-  const headers: Record<string, string> = { "content-type": "application/json", [CONSOLE_HEADER]: "1", ...more };
+/** The messages of a call of etcd's JSON API that streams its answer. @throws CallError, the signal's reason */
+export async function* streamV3<Message>(path: string, signal: AbortSignal): AsyncGenerator<Message, void, undefined> {
   const used = token.peek();
-  if (used !== "") headers.authorization = used;
+  const ending = new AbortController();
+  let silence = setTimeout(() => ending.abort(), DEADLINE_MS);
+  try {
+    const response = await fetch(`${CALL_PATH}${path}`, requestOf({}, used, AbortSignal.any([signal, ending.signal])));
+    if (!response.ok || response.body === null) throw refused(errorOf(response, await response.text()), used);
+    const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+    for (let read = await reader.read(), rest = ""; !read.done; read = await reader.read()) {
+      clearTimeout(silence);
+      silence = setTimeout(() => ending.abort(), DEADLINE_MS);
+      const lines = (rest + read.value).split("\n");
+      rest = lines.pop() ?? "";
+      for (const line of lines) yield JSON.parse(line) as Message;
+    }
+  } catch (error) {
+    throw signal.aborted || error instanceof CallError ? error : unreachable(ending.signal.aborted);
+  } finally {
+    clearTimeout(silence);
+    ending.abort();
+  }
+}
+
+function requestOf(request: object, used: string, signal: AbortSignal, more = {}): RequestInit {
+  const headers = { "content-type": "application/json", [CONSOLE_HEADER]: "1", ...more, ...(used === "" ? {} : { authorization: used }) };
+  return { method: "POST", headers, body: JSON.stringify(request), signal, cache: "no-store" };
+}
+
+function unreachable(isLate: boolean): CallError {
+  return new CallError({ code: UNREACHABLE, message: isLate ? "no answer within 30 seconds" : "this member cannot be reached" });
+}
+
+async function post<Answer>(path: string, request: object, signal: AbortSignal | undefined, more = {}): Promise<Answer> {
+  const used = token.peek();
   const deadline = AbortSignal.timeout(DEADLINE_MS);
   let response: Response;
   let text: string;
   try {
     const until = signal === undefined ? deadline : AbortSignal.any([signal, deadline]);
-    response = await send(path, { method: "POST", headers, body: JSON.stringify(request), signal: until, cache: "no-store" });
+    response = await send(path, requestOf(request, used, until, more));
     text = await response.text();
   } catch (error) {
     if (signal?.aborted) throw error;
-    throw new CallError({ code: UNREACHABLE, message: deadline.aborted ? "no answer within 30 seconds" : "this member cannot be reached" });
+    throw unreachable(deadline.aborted);
   }
   if (response.ok) return JSON.parse(text) as Answer;
   throw refused(errorOf(response, text), used);
@@ -124,13 +155,15 @@ function send(path: string, request: RequestInit): Promise<Response> {
 }
 
 function errorOf(response: Response, text: string): CallError {
-  const answer = parsed(text);
+  const whole = parsed(text);
+  // A stream that is refused says so in its first message.
+  const answer = typeof whole?.error === "object" ? whole.error : whole;
   if (typeof answer?.message === "string") return new CallError({ code: 2, ...answer, message: answer.message });
   return new CallError({ code: UNREACHABLE, message: `${response.status} ${response.statusText} ${text.slice(0, 200)}`.trim() });
 }
 
 /** Undefined if this is not the member's: a proxy answers in its own way, and what it says is shown. */
-function parsed(text: string): Partial<ErrorAnswer> | undefined {
+function parsed(text: string): (Partial<ErrorAnswer> & { readonly error?: Partial<ErrorAnswer> | string }) | undefined {
   try {
     return JSON.parse(text) as Partial<ErrorAnswer>;
   } catch {

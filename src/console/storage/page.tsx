@@ -90,7 +90,7 @@ function FileBar({ storage }: { readonly storage: StorageAnswer }) {
       </h1>
       <div class="file-bar" aria-hidden="true">
         <span class="used" style={{ width: share(storeBytesInUse) }} />
-        {free > 0 && <span class="free" style={{ width: share(free) }} />}
+        {free > storeBytes / 20 && <span class="free" style={{ width: share(free) }} />}
       </div>
       <p class="legend">
         <span>

@@ -4,7 +4,7 @@ import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes.ts";
 import { OPEN_END } from "../../base/range-end.ts";
 import type { ServiceCore } from "../services/core.ts";
 import type { CallContext, Services } from "../services/services.contract.ts";
-import type { ConsoleContext, ConsoleMemory } from "./console.contract.ts";
+import type { ConsoleCertificates, ConsoleContext, ConsoleMemory } from "./console.contract.ts";
 import type { Turns } from "./turns.ts";
 
 /** What a console is made of. */
@@ -13,6 +13,7 @@ export interface ConsoleParts {
   readonly services: Services;
   /** Gives undefined until there is something to remember. */
   readonly memory?: (() => ConsoleMemory | undefined) | undefined;
+  readonly certificates?: ConsoleCertificates | undefined;
 }
 
 export interface ConsoleCore extends ConsoleParts {

@@ -1,7 +1,7 @@
 /** The member's side of the console, as whoever carries its calls sees it. What the calls are is in `src/console/contract.ts`. */
 import type { KeyString } from "../../base/bytes.ts";
 import { LightAbort } from "../../base/light-abort.ts";
-import type { SeriesAnswer } from "../../console/contract.ts";
+import type { CertificateTimes, SeriesAnswer } from "../../console/contract.ts";
 import type { MvccEvent } from "../../mvcc/index.ts";
 import type { CallContext } from "../services/services.contract.ts";
 
@@ -42,6 +42,9 @@ export interface ConsoleMemory {
   /** Without `names` all of them; those that name none are passed over. */
   series(after: number, names?: readonly unknown[]): Pick<SeriesAnswer, "everyMs" | "times" | "series">;
 }
+
+/** Those that the member uses at present. */
+export type ConsoleCertificates = () => Promise<readonly CertificateTimes[]>;
 
 export type FollowedChange = MvccEvent;
 

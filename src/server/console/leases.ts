@@ -1,13 +1,15 @@
 /** The leases, a page at a time: there may be a million, and as many keys on one. */
 import { endingOf } from "../../base/abort-listeners.ts";
-import type { KeyString } from "../../base/bytes.ts";
+import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { LeaseRow, LeasesAnswer } from "../../console/contract.ts";
 import { requireAllLeases } from "../services/lease.ts";
 import type { ConsoleHandler } from "./console-core.ts";
 import { Pace } from "./looking.ts";
-import { Fields, nextPage, wrongRequest } from "./request.ts";
+import { encoded, Fields, nextPage, wrongRequest } from "./request.ts";
 import { TimesLeft } from "./times-left.ts";
+
+const KEY_BYTES = 256;
 
 export const leases: ConsoleHandler = async (core, request, context): Promise<LeasesAnswer> => {
   const fields = new Fields(request);
@@ -34,7 +36,14 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
       const left = await times.of(id);
       const grantedTtl = lessor.grantedTtl(id);
       if (grantedTtl === undefined) return [];
-      return [{ id: String(id), grantedTtl, keys: lessor.keyCountOf(id), ...(left === undefined ? {} : { left }) }];
+      const [key] = lessor.attachedKeys(id);
+      // It may have come to hang there after the rights were looked at.
+      if (key !== undefined) member.access.leaseRightsOf(who).requireRead(bytesOfKey(key), EMPTY_BYTES);
+      const known = {
+        ...(left === undefined ? {} : { left }),
+        ...(key === undefined ? {} : { key: encoded(key.slice(0, KEY_BYTES) as KeyString) }),
+      };
+      return [{ id: String(id), grantedTtl, keys: lessor.keyCountOf(id), ...known }];
     }),
   );
   member.access.confirm(who);

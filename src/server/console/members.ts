@@ -38,7 +38,7 @@ export function membersCall(): ConsoleHandler {
     });
     for (const id of answeredAt.keys()) if (!records.some((record) => record.id === id)) answeredAt.delete(id);
     const members = records.map((record, i) => rowOf(core, record, heard[i] as Heard, applied, answeredAt.get(record.id)));
-    return { revision: String(member.state.store.revision), members };
+    return { revision: String(member.state.store.revision), members, certificates: (await core.certificates?.()) ?? [] };
   };
 }
 

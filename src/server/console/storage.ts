@@ -53,7 +53,8 @@ export const storage: ConsoleHandler = async (core, request, context) => {
 async function usageOf(look: Look, prefix: KeyString, sampledMax: number): Promise<Usage> {
   const to = endOfPrefix(prefix);
   const keys = await look.count(prefix, to);
-  const sampled = Math.min(keys, sampledMax);
+  // An exact figure is worth reading a few more.
+  const sampled = keys <= 2 * sampledMax ? keys : sampledMax;
   const drawn: KnownChange[] = [];
   // Each is looked for from the last one on: one way through all of them together.
   let [from, passed] = [prefix, 0];
