@@ -31,6 +31,8 @@ const LEAVES = 8;
 const KEYS = 1024;
 /** Searched without a pause: a megabyte at most, and some forty kilobytes as a rule. */
 const SEARCHED_LEAVES = 16;
+/** Of which only the lengths of histories are looked at, and as a rule nothing. */
+const COUNTED_LEAVES = 32;
 /** Loaded together: each may be as large as a request. */
 const ROWS = 16;
 
@@ -188,7 +190,7 @@ export class Look {
       if (leaf.histories === undefined && leaf.live === leaf.size) return;
       for (let slot = begin; slot < end; slot += 1) count += oldVersionsAt(leaf, slot);
     };
-    await this.#inSlices(from, (begin) => walkLeaves(this.#parts.index.root, begin, endIn(to), LEAVES, countIn));
+    await this.#inSlices(from, (begin) => walkLeaves(this.#parts.index.root, begin, endIn(to), COUNTED_LEAVES, countIn));
     return count;
   }
 

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { EMPTY_BYTES, keyStringOf, utf8Bytes } from "../../src/base/bytes.ts";
+import { op } from "../../src/client/index.ts";
 import { startTestCluster, type TestCluster } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";
 import { allPages, b64, consoleOf, refusal, text } from "./support.ts";
@@ -129,4 +130,25 @@ test("storage says what fills the store", async () => {
   expect(storage.all.keys).toBe((await ask("tree", {})).count);
   expect(storage.storeBytesInUse).toBeGreaterThan(20_000);
   expect((await storagePages(1)).flatMap((page) => page.folders)).toEqual(told);
+});
+
+test("the sizes of large folders are estimated, each from keys of its own, and those of small ones beside them are exact", async () => {
+  const folders = { few: [12, 3000], many: [2000, 10], some: [20, 500] } as const;
+  const name = (folder: string, n: number): string => `sizes/${folder}/`.padEnd(12, "-") + String(n).padStart(4, "0");
+  const puts = Object.entries(folders).flatMap(([folder, [keys, bytes]]) =>
+    Array.from({ length: keys }, (_, n) => op.put(name(folder, n), "x".repeat(bytes))),
+  );
+  for (let at = 0; at < puts.length; at += 100)
+    await cluster.client
+      .txn()
+      .do(...puts.slice(at, at + 100))
+      .commit();
+  await cluster.member(leader).services.kv.range(api.RangeRequest.create({ key: utf8Bytes("sizes") }), {});
+  const ask = consoleOf(cluster.member(leader));
+  const pages = await allPages((from) => ask("storage", { prefix: b64("sizes/"), ...(from === undefined ? {} : { from }) }));
+  expect(pages.flatMap((page) => page.folders).map(({ bytes, sampled }) => [bytes, sampled])).toEqual([
+    [12 * 3016, 12],
+    [2000 * 26, 394],
+    [20 * 516, 8],
+  ]);
 });

@@ -57,7 +57,9 @@ export function Actions({ rows }: { readonly rows: readonly MemberRow[] }) {
         <Backup />
         <div>
           <h3>{texts.addMember}</h3>
-          <Copyable text={commands.any("member", "add", "NAME", "--peer-urls=http://HOST:2380")} />
+          <div class="beside">
+            <Copyable text={commands.any("member", "add", "NAME", "--peer-urls=http://HOST:2380")} />
+          </div>
         </div>
       </div>
       {action !== undefined && (

@@ -87,32 +87,33 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
       <section class="panel list" aria-label={texts.keysBelow(prefix)}>
         <div class="tools">
           <Path prefix={prefix} />
-          <span class="space" />
-          {isNow && (
-            <button type="button" aria-pressed={isLive} onClick={() => setLive(!isLive)} title={texts.liveLong}>
-              <span class={isLive ? "pulse" : "pulse off"} aria-hidden="true" /> {texts.live}
-              {live.count > 0 && <span class="muted"> {count(live.count)}</span>}
-            </button>
-          )}
-          <button
-            type="button"
-            aria-pressed={view === "bin"}
-            onClick={() => go({ view: view === "bin" ? undefined : "bin", key: undefined })}
-          >
-            {texts.bin}
-          </button>
-          {allowWriting.value && (
-            <>
-              {prefix !== "" && (
-                <button type="button" onClick={() => whenUnlocked(() => setTask("delete"))}>
-                  {texts.deleteFolder}
-                </button>
-              )}
-              <button type="button" class="main" onClick={create}>
-                {texts.newKey}
+          <span class="tools at-end">
+            {isNow && (
+              <button type="button" aria-pressed={isLive} onClick={() => setLive(!isLive)} title={texts.liveLong}>
+                <span class={isLive ? "pulse" : "pulse off"} aria-hidden="true" /> {texts.live}
+                {live.count > 0 && <span class="muted"> {count(live.count)}</span>}
               </button>
-            </>
-          )}
+            )}
+            <button
+              type="button"
+              aria-pressed={view === "bin"}
+              onClick={() => go({ view: view === "bin" ? undefined : "bin", key: undefined })}
+            >
+              {texts.bin}
+            </button>
+            {allowWriting.value && (
+              <>
+                {prefix !== "" && (
+                  <button type="button" onClick={() => whenUnlocked(() => setTask("delete"))}>
+                    {texts.deleteFolder}
+                  </button>
+                )}
+                <button type="button" class="main" onClick={create}>
+                  {texts.newKey}
+                </button>
+              </>
+            )}
+          </span>
         </div>
         <Trouble error={live.error} />
         <KeyList prefix={prefix} chosen={key} live={{ ...live, moved }} />

@@ -9,7 +9,7 @@ import { foldersBelow } from "./folders.ts";
 import { looking } from "./looking.ts";
 import { encoded, Fields, nextPage, wrongRequest } from "./request.ts";
 
-/** Keys that are read to estimate the size of all, and of each folder at least. */
+/** Keys that are read to estimate the size of all, and of a folder that has too few of those. */
 const SAMPLED = 400;
 const SAMPLED_LEAST = 8;
 
@@ -24,14 +24,17 @@ export const storage: ConsoleHandler = async (core, request, context) => {
   const reader = await Reader.of(core, context);
   reader.require(prefix, endOfPrefix(prefix));
   return looking(core, context, undefined, async (look, pace): Promise<StorageAnswer> => {
-    const all = await usageOf(look, prefix, SAMPLED);
+    const keys = await look.count(prefix, endOfPrefix(prefix));
+    const sample = await draw(look, prefix, keys, SAMPLED);
+    const all = await usageOf(look, prefix, keys, sample);
     const begin = page !== undefined && page.key > prefix ? page.key : prefix;
     const { folders, next } = await foldersBelow(look, pace, prefix, separator, begin, limit);
     const told: StorageAnswer["folders"][number][] = [];
     for (const folder of folders) {
-      const keys = await look.count(folder, endOfPrefix(folder));
-      const share = Math.ceil((SAMPLED * keys) / Math.max(1, all.keys));
-      told.push({ prefix: encoded(folder), ...(await usageOf(look, folder, Math.max(SAMPLED_LEAST, share))) });
+      const inside = await look.count(folder, endOfPrefix(folder));
+      const share = sample.filter(({ key }) => key.startsWith(folder));
+      const own = share.length >= sampledOf(inside, SAMPLED_LEAST) ? share : await draw(look, folder, inside, SAMPLED_LEAST);
+      told.push({ prefix: encoded(folder), ...(await usageOf(look, folder, inside, own)) });
     }
     reader.confirm();
     const { state, config } = core.member;
@@ -49,30 +52,48 @@ export const storage: ConsoleHandler = async (core, request, context) => {
   });
 };
 
-/** Keys are drawn evenly, by their places in the list. */
-async function usageOf(look: Look, prefix: KeyString, sampledMax: number): Promise<Usage> {
+/** A key, and what it takes with its value. */
+interface Drawn {
+  readonly key: KeyString;
+  readonly bytes: number;
+}
+
+async function usageOf(look: Look, prefix: KeyString, keys: number, sample: readonly Drawn[]): Promise<Usage> {
+  const bytes = sample.reduce((sum, one) => sum + one.bytes, 0);
+  return {
+    keys,
+    bytes: Math.round((bytes / Math.max(1, sample.length)) * keys),
+    sampled: sample.length,
+    oldVersions: await look.oldVersions(prefix, endOfPrefix(prefix)),
+  };
+}
+
+/** An exact figure is worth reading a few more. */
+function sampledOf(keys: number, wanted: number): number {
+  return keys <= 2 * wanted ? keys : wanted;
+}
+
+/** Evenly, by their places in the list of all `keys` below the prefix. */
+async function draw(look: Look, prefix: KeyString, keys: number, wanted: number): Promise<Drawn[]> {
   const to = endOfPrefix(prefix);
-  const keys = await look.count(prefix, to);
-  // An exact figure is worth reading a few more.
-  const sampled = keys <= 2 * sampledMax ? keys : sampledMax;
-  const drawn: KnownChange[] = [];
+  const sampled = sampledOf(keys, wanted);
+  const changes: KnownChange[] = [];
   // Each is looked for from the last one on: one way through all of them together.
-  let [from, passed] = [prefix, 0];
+  let from = prefix;
+  let passed = 0;
   for (let i = 0; i < sampled; i += 1) {
     const rank = Math.floor(((i + 0.5) * keys) / sampled);
     const key = await look.keyAt(from, to, rank - passed);
-    if (key !== undefined) [from, passed] = [key, rank];
-    const change = key === undefined ? undefined : look.find(key);
-    if (change !== undefined) drawn.push(change);
+    if (key === undefined) continue;
+    from = key;
+    passed = rank;
+    const change = look.find(key);
+    if (change !== undefined) changes.push(change);
   }
-  let bytes = 0;
-  await look.pairs(drawn, (pair, at) => {
-    bytes += (drawn[at] as KnownChange).key.length + (pair?.valueBytes.length ?? 0);
+  const drawn: Drawn[] = [];
+  await look.pairs(changes, (pair, at) => {
+    const { key } = changes[at] as KnownChange;
+    drawn.push({ key, bytes: key.length + (pair?.valueBytes.length ?? 0) });
   });
-  return {
-    keys,
-    bytes: drawn.length === keys ? bytes : Math.round((bytes / Math.max(1, drawn.length)) * keys),
-    sampled: drawn.length,
-    oldVersions: await look.oldVersions(prefix, to),
-  };
+  return drawn;
 }
