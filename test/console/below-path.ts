@@ -5,10 +5,10 @@ import { type AddressInfo, connect } from "node:net";
 /** Serves what is at `target` below `path`, which ends with a slash. */
 export async function proxyBelow(
   path: string,
-  target: string,
+  target: string | (() => string),
   { sockets = true } = {},
 ): Promise<{ readonly url: string } & AsyncDisposable> {
-  const { hostname, port } = new URL(target);
+  const where = (): URL => new URL(typeof target === "string" ? target : target());
   const inner = (url: string | undefined): string | undefined => (url?.startsWith(path) ? url.slice(path.length - 1) : undefined);
   const server = createServer((from, to) => {
     const rest = inner(from.url);
@@ -16,6 +16,7 @@ export async function proxyBelow(
       to.writeHead(404).end("not below this path");
       return;
     }
+    const { hostname, port } = where();
     const onward = request({ hostname, port, path: rest, method: from.method, headers: from.headers }, (answer) => {
       to.writeHead(answer.statusCode ?? 502, answer.rawHeaders);
       answer.pipe(to);
@@ -26,6 +27,7 @@ export async function proxyBelow(
   server.on("upgrade", (from, socket, head) => {
     const rest = inner(from.url);
     if (rest === undefined || !sockets) return void socket.destroy();
+    const { hostname, port } = where();
     const onward = connect(Number(port), hostname);
     const lines = Array.from({ length: from.rawHeaders.length / 2 }, (_, i) => `${from.rawHeaders[2 * i]}: ${from.rawHeaders[2 * i + 1]}`);
     onward.write(`GET ${rest} HTTP/1.1\r\n${lines.join("\r\n")}\r\n\r\n`);

@@ -54,6 +54,10 @@ test("changes have times, which outlast a restart, and there are figures", async
     expect(series.series["memory-bytes"]?.at(-1)).toBeGreaterThan(1_000_000);
     expect(Object.keys(series.series).length).toBe(25);
     expect(Object.keys((await ask("series", { names: ["keys"] })).series)).toEqual(["keys"]);
+    // A write changes no reading.
+    const service = await etcd.server.server.console();
+    const shared = (seen: number): Promise<object> => service.call("series", {}, { caller: "", seen });
+    await eventually(async () => (await shared(0)) === (await shared((await etcd.client.put("b", "")).revision)));
 
     await etcd.restart();
     const again = await eventually(async () => {

@@ -11,6 +11,7 @@ import { prepareBuild } from "../support/built.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { CHROMIUM } from "../support/chromium.ts";
 import { secureMember } from "../tls/support.ts";
+import { proxyBelow } from "./below-path.ts";
 import { ConsolePage, launch } from "./browser.ts";
 import { memberWithUsers } from "./users.ts";
 
@@ -82,6 +83,26 @@ describe("the console's page", { timeout: 300_000 }, () => {
         expect((await cluster.client.get("config/color"))?.value).toBe("blue");
       });
       await cluster.start(old);
+    });
+
+    it("follows changes again when its member is back, and shows those that it has missed", async () => {
+      const asked = cluster.names[0] ?? "";
+      await cluster.client.put("again/before", "");
+      // It comes back on another port.
+      let place = consoleOf(asked);
+      await using proxy = await proxyBelow("/", () => place);
+      await ConsolePage.use(browser, `${proxy.url}console/#/keys/again/`, async (page) => {
+        const row = (name: string) => page.sees(page.page.getByRole("row", { name: new RegExp(`^${name} `) }));
+        await row("before");
+        await cluster.stop(asked);
+        await page.sees("this member cannot be reached");
+        await cluster.member(await cluster.leader()).client.put("again/meanwhile", "");
+        await cluster.start(asked);
+        place = consoleOf(asked);
+        await row("meanwhile");
+        await cluster.client.put("again/after", "");
+        await row("after");
+      });
     });
 
     it("says so when the moment that is looked at has been compacted", async () => {

@@ -49,10 +49,6 @@ interface Watch {
 class Watches implements SocketListener {
   readonly #watches = new Map<number, Watch>();
 
-  get isListening(): boolean {
-    return this.#watches.size > 0;
-  }
-
   watch(prefix: ByteText, listener: LiveListener, { valueBytes = 0 } = {}): LiveWatch {
     const id = socket.nextId();
     const watch: Watch = { prefix, valueBytes, listener, seen: undefined, shown: undefined };

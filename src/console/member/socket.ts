@@ -1,4 +1,4 @@
-/** The page's one socket to the member. It is opened when somebody could use it, and again after a pause when it has ended. */
+/** The page's one socket to the member. Any call opens it, but not within a pause after it has ended; the frame makes one every few seconds. */
 import { LIVE_PATH, type LiveAnswer, SOCKET_CALLS_MAX, type SocketAnswer, type SocketCall, type SocketRequest } from "../contract.ts";
 
 const PAUSE_MS = 1000;
@@ -12,8 +12,6 @@ export type Outcome = Exclude<SocketAnswer, LiveAnswer>;
 
 /** Who uses the socket for longer than a call. */
 export interface SocketListener {
-  /** While this is true, a socket that has ended is opened again unasked. */
-  readonly isListening: boolean;
   opened(): void;
   hear(answer: LiveAnswer): void;
   /** Why no ticket was given. */
@@ -113,7 +111,6 @@ export class PageSocket {
     this.#drop();
     this.#resting = window.setTimeout(() => {
       this.#resting = undefined;
-      if (this.listener?.isListening === true) this.open();
     }, this.#pause);
     this.#pause = Math.min(this.#pause * 2, PAUSE_MAX_MS);
   }
