@@ -15,17 +15,20 @@ test("one piece of work at a time, whoever it is for, and a pause while others h
     for (const resolve of yields.splice(0)) resolve();
     await settle();
   };
-  await loop();
+  await settle();
   expect(done).toEqual([]);
   await loop();
   expect(done).toEqual(["a"]);
-  await loop(5);
+  // What a slice takes itself is no work of others.
+  clock.nowMs += 5;
+  void turns.next().then(() => done.push("a again"));
   await loop();
   expect(done).toEqual(["a", "b"]);
-  await loop();
   await loop(5);
-  expect(done).toEqual(["a", "b"]);
+  expect([done, yields]).toEqual([["a", "b"], []]);
   expect(await clock.fire()).toBeGreaterThan(0);
   expect(done).toEqual(["a", "b", "c"]);
-  expect(yields).toEqual([]);
+  await loop();
+  await loop();
+  expect([done.at(-1), yields]).toEqual(["a again", []]);
 });

@@ -4,8 +4,8 @@
  */
 import type { ServiceCore } from "../services/core.ts";
 
-/** A turn in which others did so much, or in which the machine gave us no processor for as long. */
-const BUSY_MS = 0.25;
+/** A turn in which others did so much, or in which the machine gave us no processor for as long. To read one request takes about that, and its work follows. */
+const BUSY_MS = 0.06;
 /** After a slice, on a busy member. */
 const PAUSE_MS = 2;
 
@@ -13,6 +13,8 @@ export class Turns {
   readonly #core: Pick<ServiceCore, "clock" | "yieldNow">;
   readonly #waiting: (() => void)[] = [];
   #isRunning = false;
+  /** Since when no slice is known to have worked. One that was the last of its call says nothing, and is taken for the work of others. */
+  #sinceMs = 0;
 
   constructor(core: Pick<ServiceCore, "clock" | "yieldNow">) {
     this.#core = core;
@@ -20,6 +22,7 @@ export class Turns {
 
   /** Resolves when it is the caller's turn, in the order of the calls. */
   next(): Promise<void> {
+    this.#sinceMs = this.#core.clock.monotonicMs();
     return new Promise((resolve) => {
       this.#waiting.push(resolve);
       if (!this.#isRunning) void this.#run();
@@ -29,14 +32,16 @@ export class Turns {
   async #run(): Promise<void> {
     const { clock } = this.#core;
     this.#isRunning = true;
-    while (this.#waiting.length > 0) {
-      // What was let in before has done its slice when this resolves: it is not counted below.
-      await this.#core.yieldNow();
-      const fromMs = clock.monotonicMs();
-      await this.#core.yieldNow();
-      if (clock.monotonicMs() - fromMs > BUSY_MS) await new Promise<void>((resolve) => void clock.timer(PAUSE_MS, resolve));
+    // Goes round once more after the last: that one has its slice yet to do, and may ask for another.
+    for (await this.#core.yieldNow(); this.#waiting.length > 0; await this.#core.yieldNow()) {
+      if (clock.monotonicMs() - this.#sinceMs > BUSY_MS) await this.#pause();
+      this.#sinceMs = clock.monotonicMs();
       this.#waiting.shift()?.();
     }
     this.#isRunning = false;
+  }
+
+  #pause(): Promise<void> {
+    return new Promise((resolve) => void this.#core.clock.timer(PAUSE_MS, resolve));
   }
 }
