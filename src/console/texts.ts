@@ -387,7 +387,7 @@ export const texts = {
   allOfIt: "All of it",
   about: "about ",
   lookAtKeys: (prefix: ByteText) => `Keys below ${shown(prefix)}`,
-  howItIsKnown: (member: string) => `Counted by ${member}; sizes marked "about" are estimated from a sample.`,
+  howItIsKnown: (member: string) => `Counted by the member ${member}; sizes marked "about" are estimated from a sample.`,
 
   // Access.
   everybodyMay: "Everybody who reaches this port may do everything",

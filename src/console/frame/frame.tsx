@@ -75,7 +75,7 @@ export function Frame() {
         <WriteLock />
         <WhoIsIt />
         <ThemeSwitch />
-        <button type="button" class="quiet" aria-label={texts.help} title={texts.help} onClick={() => setOpen("help")}>
+        <button type="button" class="quiet keyboard" aria-label={texts.help} title={texts.help} onClick={() => setOpen("help")}>
           ?
         </button>
       </header>

@@ -186,7 +186,9 @@ function Row({ rank, row, prefix, isActive, chosen, live, open }: RowProps) {
             {row.lease !== undefined && (
               <span class="sign" title={texts.hasLease}>
                 {" "}
-                ⧖
+                <svg viewBox="0 0 10 12" width="9" height="11" role="img" aria-label={texts.hasLease}>
+                  <path d="M1 .8h8L1 11.2h8z" fill="none" stroke="currentColor" stroke-width="1.3" stroke-linejoin="round" />
+                </svg>
               </span>
             )}
           </td>

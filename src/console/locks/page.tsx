@@ -86,7 +86,7 @@ function LockRow({ lock, isChosen }: { readonly lock: Lock; readonly isChosen: b
         </button>
       </td>
       <td>{holder !== undefined && <Who claim={holder} />}</td>
-      <td>{holder !== undefined && <Since claim={holder} />}</td>
+      <td class="one-line">{holder !== undefined && <Since claim={holder} />}</td>
       <td class="number">{lock.count - 1}</td>
     </tr>
   );
