@@ -384,7 +384,7 @@ export type LiveRequest =
 export type LiveAnswer =
   /** It watches; `revision` is the newest. */
   | { readonly type: "watching"; readonly id: number; readonly revision: Int64 }
-  /** What happened since the last one, about ten times a second at most. */
+  /** What happened since the last one, five times a second at most. */
   | {
       readonly type: "changes";
       readonly id: number;

@@ -5,7 +5,8 @@
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { nextTurn } from "../../../base/next-turn-system.ts";
 
-const BEAT_MS = 100;
+/** A page shows news no more often. */
+const BEAT_MS = 200;
 
 interface Flushing {
   /** False: it could not, and wants to be asked again. */
