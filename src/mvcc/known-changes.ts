@@ -1,8 +1,6 @@
 /** What the index knows of the changes of keys, newest and earlier ones, for those who ask for the past: by key, by range, by time. Each function does one slice. */
 import type { KeyString } from "../base/bytes.ts";
-import type { ChangeEvent } from "./change-event.ts";
 import { QUAD } from "./key-index.ts";
-import type { RecentChanges } from "./recent-changes.ts";
 import { childSlot, firstKey, keyAt, type Leaf, lowerBound, MAIN, type Node, PLACE, VERSION } from "./tree-node.ts";
 import { walkLeaves } from "./tree-walks.ts";
 
@@ -136,35 +134,6 @@ export interface Newest {
   readonly groups: readonly ChangedTogether[];
   /** Revisions at or below it have not been gathered. */
   readonly reached: number;
-}
-
-/** Events that are looked through in one go. */
-const RECENT_EVENTS = 1024;
-
-/** What {@link NewestChanges} gathers, without a way through the index: on a busy store the changes that are still in memory are enough. Undefined if they are not. */
-export function newestRecent(
-  recent: Pick<RecentChanges, "events">,
-  [from, to]: readonly [KeyString, KeyString | undefined],
-  { after, upTo }: Span,
-  changesMax: number,
-  listedMax: number,
-): Newest | undefined {
-  const groups: ChangedTogether[] = [];
-  let [count, looked, main] = [0, 0, upTo];
-  for (; main > after && count < changesMax; main -= 1) {
-    const events = recent.events(main);
-    looked += events?.length ?? 0;
-    if (events === undefined || looked > RECENT_EVENTS) return undefined;
-    const changes: KnownChange[] = [];
-    for (let sub = 0; sub < events.length; sub += 1) {
-      const { key, pair } = events.at(sub) as ChangeEvent;
-      if (key >= from && (to === undefined || key < to))
-        changes.push({ key, main, sub, create: pair?.createRevision ?? 0, version: pair?.version ?? 0 });
-    }
-    if (changes.length > 0) groups.push({ main, count: changes.length, changes: changes.slice(0, listedMax) });
-    count += changes.length;
-  }
-  return { groups, reached: main };
 }
 
 /** The first leaf with keys at or above `from` that has changed after that revision; undefined if there is none before `to`. */

@@ -15,10 +15,10 @@ import {
   type Newest,
   NewestChanges,
   NewestProbe,
-  newestRecent,
   oldVersionsAt,
   type Span,
 } from "./known-changes.ts";
+import { newestRecent } from "./newest-recent.ts";
 import { PositionList } from "./position-list.ts";
 import type { Readers } from "./readers.ts";
 import type { StoredPair } from "./row.ts";
@@ -112,11 +112,10 @@ export class Look {
   /** The first keys of [from, to), `max` at most. */
   async keys(from: KeyString, to: KeyString, max: number): Promise<readonly KnownChange[]> {
     const list = new PositionList();
-    let next: KeyString | undefined = from;
-    while (next !== undefined && list.length < max) {
-      next = this.#parts.index.collectSlice(next, endIn(to), this.revision, list, max, KEYS);
-      await this.#turn();
-    }
+    await this.#inSlices(from, (begin) => {
+      const next = this.#parts.index.collectSlice(begin, endIn(to), this.revision, list, max, KEYS);
+      return list.length < max ? next : undefined;
+    });
     return Array.from({ length: list.length }, (_, i) => ({
       key: list.keyAt(i),
       main: list.mainAt(i),
@@ -204,10 +203,10 @@ export class Look {
     const keys: DeletedKey[] = [];
     const span = { after: this.compacted, upTo: this.revision };
     let next: KeyString | undefined = from;
-    do {
-      next = deletedKeys(this.#parts.index.root, next, endIn(to), LEAVES, span, keys, max);
-      await this.#turn();
-    } while (next !== undefined && keys.length < max && !enough());
+    await this.#inSlices(from, (begin) => {
+      next = deletedKeys(this.#parts.index.root, begin, endIn(to), LEAVES, span, keys, max);
+      return keys.length < max && !enough() ? next : undefined;
+    });
     return { keys, next };
   }
 

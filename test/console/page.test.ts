@@ -37,10 +37,10 @@ let client: EtcdClient;
 let url: string;
 
 /** One that nobody else uses. */
-async function member(): Promise<EtcdServer> {
+async function member(name = "n1"): Promise<EtcdServer> {
   const started = await startEtcd({
     inMemory: true,
-    name: "n1",
+    name,
     listenClientUrls: ["http://127.0.0.1:0"],
     listenPeerUrls: [],
     console: "on",
@@ -470,6 +470,39 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.go("#/changes/markup/");
       await page.sees(MARKUP[0] as string);
       expect(await page.page.locator("main script, main iframe, main img").count()).toBe(0);
+    });
+  });
+
+  inFull("shows the name of a member as text", async () => {
+    const name = MARKUP[0] as string;
+    const named = await member(name);
+    try {
+      await use(`${consoleOf(named)}#/cluster/`, async (page) => {
+        await page.sees(page.page.getByRole("banner").getByText(name, { exact: true }));
+        await page.sees(page.page.getByRole("row", { name }));
+        await page.sees(page.page.getByRole("button", { name: `Defragment ${name}` }));
+        await page.go("#/storage/");
+        await page.sees(`Counted by the member ${name}`);
+      });
+    } finally {
+      await named.close();
+    }
+  });
+
+  inFull("tells who has written by the console, and of no other write", async () => {
+    await client.put("authors/a", "by a program");
+    await use("#/keys/authors/?key=authors/a", async (page) => {
+      await page.sees("by a program");
+      await edit(page);
+      await page.type("by hand, ");
+      await page.press("Control+s");
+      await page.sees("1 line added");
+      await page.press("Enter");
+      await page.sees("authors/a changed");
+      await page.go("#/changes/authors/");
+      const author = /^by 127\.0\.0\.1.*, in this console$/;
+      await page.sees(page.page.locator(".groups > li").first().getByText(author));
+      expect([await page.page.locator(".groups > li").count(), await page.page.getByText(author).count()]).toEqual([2, 1]);
     });
   });
 

@@ -17,7 +17,10 @@ export const fromBase64 = (text: string): ByteText => atob(text);
 export const toBase64 = (bytes: ByteText): string => btoa(bytes);
 
 export function toArray(bytes: ByteText): Uint8Array<ArrayBuffer> {
-  return Uint8Array.from(bytes, (character) => character.charCodeAt(0));
+  // A loop: a backup passes here, and `Uint8Array.from` makes a text of each byte.
+  const array = new Uint8Array(bytes.length);
+  for (let at = 0; at < bytes.length; at++) array[at] = bytes.charCodeAt(at);
+  return array;
 }
 
 export function fromArray(array: Uint8Array): ByteText {

@@ -1,5 +1,5 @@
 /** Fetches a backup: the same file that `snapshot save` writes. */
-import { fromBase64 } from "../bytes/byte-text.ts";
+import { fromBase64, toArray } from "../bytes/byte-text.ts";
 import type { ErrorAnswer } from "../contract.ts";
 import { CallError, streamV3, UNREACHABLE } from "./calls.ts";
 
@@ -21,7 +21,7 @@ export async function fetchBackup(signal: AbortSignal, onProgress: (share: numbe
   let [bytes, handedOver] = [0, 0];
   for await (const { result, error } of streamV3<Line>("maintenance/snapshot", signal)) {
     if (error !== undefined) throw new CallError(error);
-    const piece = bytesOf(fromBase64(result?.blob ?? ""));
+    const piece = toArray(fromBase64(result?.blob ?? ""));
     pieces.push(piece);
     bytes += piece.length;
     if (bytes - handedOver < PART_BYTES) continue;
@@ -32,10 +32,4 @@ export async function fetchBackup(signal: AbortSignal, onProgress: (share: numbe
   // A proxy may have ended the stream as if all was well.
   if (bytes % SECTOR_BYTES !== CHECKSUM_BYTES) throw new CallError({ code: UNREACHABLE, message: "the backup has not come whole" });
   return new Blob([...parts, ...pieces]);
-}
-
-function bytesOf(text: string): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(text.length);
-  for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
-  return bytes;
 }

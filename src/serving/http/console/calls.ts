@@ -50,7 +50,7 @@ export function answerFailure(req: IncomingMessage, res: ServerResponse, error: 
 }
 
 /** Why this request is not taken for one of our page. */
-export function foreignness({ method, headers }: IncomingMessage): EtcdError | undefined {
+function foreignness({ method, headers }: IncomingMessage): EtcdError | undefined {
   const refuse = (message: string): EtcdError => new EtcdError("console-foreign-page", GrpcCode.PermissionDenied, message);
   const site = headers["sec-fetch-site"];
   if (site !== undefined && site !== "same-origin") return refuse("calls of the console are taken from its own page only");

@@ -1,4 +1,4 @@
-/** The one WebSocket of a page. It carries the live views, and the calls that only look: a message costs the member a fraction of what a request of HTTP does. */
+/** The one WebSocket of a page. It carries the live views, and the console's own calls: a message costs the member a fraction of what a request of HTTP does. */
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { type RawData, type WebSocket, WebSocketServer } from "ws";
