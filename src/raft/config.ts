@@ -22,12 +22,6 @@ export interface RaftConfig {
   /** Payload bytes of committed entries handed out per ready (one entry always). Nothing more while twice as much is not applied yet. */
   readonly committedBytesMax: number;
   /**
-   * How the leader makes sure that it still leads when it answers a read: by a quorum round (default), or by its lease, that is by a
-   * quorum round of less than an election timeout ago (needs checkQuorum on every member, clocks of nearly equal rate, and a driver
-   * that hands in passed ticks before a read; a member in this mode gives no vote for an election timeout after a restart).
-   */
-  readonly readMode: "quorum" | "lease";
-  /**
    * Index up to which the state machine already is when starting; entries at or below are not handed out again. When it is
    * above the stored commit index, the commit index starts there: what is applied was committed.
    */

@@ -38,7 +38,6 @@ export type {
   VoteRequest,
   VoteResponse,
 } from "./message.ts";
-export { UNHURRIED } from "./message.ts";
 export { READS_PENDING_MAX, type ResetOutcome } from "./raft.ts";
 export { type AppendTicket, type AppendWork, RawNode, type RawNodeFace, type Ready } from "./raw-node.ts";
 export type {

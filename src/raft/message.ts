@@ -37,24 +37,17 @@ export interface AppendRequest extends Header<"append-request"> {
   readonly entries: readonly Entry[];
 }
 
-/** From a leader to a follower it says that the leader has the entries up to `index`, and that the two are a quorum: see {@link COUNTS_ITSELF}. */
 export interface AppendResponse extends Header<"append-response"> {
   readonly rejected: boolean;
   /** Accepted: last index covered by the request (never more, catalogue I9). Rejected: the request's prevIndex. */
   readonly index: LogIndex;
-  /** Rejected: where the sender may find agreement (index and term of the follower's best guess). Accepted: 0, {@link UNHURRIED} or {@link UNREAD}. */
+  /**
+   * Rejected: the index and term at which the follower guesses that the logs agree.
+   * Accepted: sent as 0 and ignored on receipt, because older releases put flags here.
+   */
   readonly hintIndex: LogIndex;
-  /** Accepted: 0 or {@link COUNTS_ITSELF}. */
   readonly hintTerm: Term;
 }
-
-/** Nobody waits for the commit index where that comes from: the next append may bring it. Members of earlier releases neither say nor mind it. */
-export const UNHURRIED: LogIndex = 1;
-/** Only those wait there who have proposed something: nobody for what others write. Who does not know it takes it for 0. */
-export const UNREAD: LogIndex = 2;
-
-/** A follower that has an entry for which its leader vouches takes it for committed. Those of earlier releases, and etcd's, neither say nor mind it. */
-export const COUNTS_ITSELF: Term = 1;
 
 export interface Heartbeat extends Header<"heartbeat"> {
   readonly commit: LogIndex;

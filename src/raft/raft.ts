@@ -22,9 +22,7 @@ import { decodeConfChange, encodeConfChange } from "./confchange/codec.ts";
 import type { RaftConfig } from "./config.ts";
 import type { ConfChange, ConfState, Entry, EntryType } from "./entry.ts";
 import { endOfMessage, HeldProposals, type Payload } from "./held-proposals.ts";
-import { LeaderLease } from "./leader-lease.ts";
 import { conflictWithCommitted, RaftLog } from "./log.ts";
-import { LoneWrites } from "./lone-writes.ts";
 import { payloadBytes } from "./memory-storage.ts";
 import type {
   AppendRequest,
@@ -36,7 +34,6 @@ import type {
   VoteRequest,
   VoteResponse,
 } from "./message.ts";
-import { COUNTS_ITSELF, UNHURRIED, UNREAD } from "./message.ts";
 import { isWellFormed } from "./message-check.ts";
 import { ReadOnly, type ReadRequest } from "./read-only.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome, RaftStatus, ReadState, Role, StepOutcome } from "./status.ts";
@@ -73,7 +70,6 @@ export class Raft {
   readonly id: MemberId;
   readonly log: RaftLog;
   readonly tracker: Tracker;
-  readonly loneWrites: LoneWrites;
   /** Never decreases (I1). */
   term: Term;
   /** Within a term it only changes from none to a member (I1). */
@@ -110,8 +106,6 @@ export class Raft {
   #heartbeatElapsed = 0;
   /** In [electionTimeoutTicks, 2 electionTimeoutTicks - 1], drawn anew at every change of role or term. */
   #electionTimeout = 0;
-  /** Ticks during which no vote is given after a restart, counted down. See `readMode`. */
-  #voteHold: number;
 
   /** Leader: index of the first entry of its term. Reads and configuration changes wait until it is committed (I11, I12, BR14, BM1). */
   #termStart: LogIndex = 0;
@@ -121,20 +115,10 @@ export class Raft {
   #uncommittedBytes = 0;
   /** Leader: number of the last heartbeat broadcast; the token of read requests (BR15). */
   #round = 0;
-  /** Follower: nobody waits here for the commit index. Told with each acknowledgement. */
-  unhurried = false;
-  /** Follower: nobody waits here for what others have proposed. Told in the same way. */
-  unread = false;
-  /** Leader: there is somebody in no hurry who has not been told the commit index, or the entries up to it. */
-  commitUntold = false;
-  /** Leader: up to here it is told even to those. */
-  #commitOverdue: LogIndex = 0;
   /** Leader: the latest round that went to all voters, until one of them has answered it; then 0. */
   #openRound = 0;
   /** Leader: who was the first to answer such a round. Where its answer is enough, it alone is asked in between. */
-  #witness: Progress | undefined;
-  /** Leader, and only where reads rest on it. */
-  #lease: LeaderLease | undefined;
+  #fastestFollower: Progress | undefined;
   #transferElapsed = 0;
   /** Leader: it is not in the configuration any more and only hands over. */
   #resigning = false;
@@ -169,7 +153,6 @@ export class Raft {
     });
     this.log.commitTo(this.#committedByConfChanges());
     this.tracker = new Tracker(config.id, confState, this.log.last, config);
-    this.loneWrites = new LoneWrites(this.log, (peer) => this.#decidesWith(peer));
     this.#forward = new HeldProposals(config.uncommittedBytesMax);
     this.#late = new HeldProposals(config.uncommittedBytesMax);
     this.#appliedConf = confState;
@@ -178,7 +161,6 @@ export class Raft {
     this.#durableTerm = hardState.term;
     this.#durableVote = hardState.vote;
     if (config.quarantined === true) this.#quarantine = NOT_ADMITTED;
-    this.#voteHold = config.readMode === "lease" && hardState.term > 0 ? config.electionTimeoutTicks : 0;
     this.#drawElectionTimeout();
   }
 
@@ -244,7 +226,6 @@ export class Raft {
       case "heartbeat-response":
       case "read-index-request":
       case "transfer-leader": {
-        if (message.type === "append-response" && message.from === this.leader) return this.#handleVouching(message);
         if (this.role !== "leader") return this.#ignore(message, "no-effect");
         const peer = this.tracker.progress(message.from);
         if (peer === undefined) return this.#ignore(message, "unknown-sender");
@@ -272,9 +253,7 @@ export class Raft {
     if (this.role !== "leader") return this.#forwardProposal("normal", data);
     if (this.transferee !== NO_MEMBER) return "transferring";
     if (this.#overLimit(data.length)) return "over-limit";
-    const wasIdle = this.log.committed === this.log.last;
     this.#push("normal", data, context);
-    if (wasIdle) this.loneWrites.proposedHere();
     return "accepted";
   }
 
@@ -343,8 +322,8 @@ export class Raft {
   reportUnreachable(id: MemberId): void {
     const peer = this.role === "leader" ? this.tracker.progress(id) : undefined;
     if (peer === undefined || id === this.id) return;
-    if (peer === this.#witness) {
-      this.#witness = undefined;
+    if (peer === this.#fastestFollower) {
+      this.#fastestFollower = undefined;
       // The others can confirm what it was asked alone.
       if (this.#reads.roundUnderWay) this.#broadcastHeartbeat(false);
     }
@@ -355,10 +334,10 @@ export class Raft {
 
   /**
    * A follower whose leader has ended need not wait for its heartbeats. The voters that are left campaign one after the other, so that they do not split the votes.
-   * If the news is wrong, whoever still hears the leader refuses its pre-vote, and the next heartbeat is followed again. Leases rest on followers that wait.
+   * If the news is wrong, whoever still hears the leader refuses its pre-vote, and the next heartbeat is followed again.
    */
   reportEnded(id: MemberId): void {
-    if (this.role !== "follower" || this.leader !== id || !this.#config.preVote || this.#config.readMode === "lease") return;
+    if (this.role !== "follower" || this.leader !== id || !this.#config.preVote) return;
     if (this.#quarantine !== undefined) return;
     this.leader = NO_MEMBER;
     const first = this.tracker.peers.filter((peer) => peer.id !== id && peer.id < this.id && this.tracker.isVoter(peer.id)).length;
@@ -474,9 +453,6 @@ export class Raft {
     if (this.role === "leader") {
       const own = this.tracker.progress(this.id);
       if (own?.acknowledged(this.log.durable) && this.#maybeCommit()) this.#appendsDue = true;
-      this.#vouch();
-    } else if (this.role === "follower") {
-      this.#commitVouched();
     } else if (this.role === "candidate" && this.#hardStateDurable) {
       // The vote for itself counts when a crash cannot forget it (BR2, BR4).
       this.tracker.recordVote(this.id, true);
@@ -509,11 +485,6 @@ export class Raft {
   }
 
   // ---------------------------------------------------------------------------------------------------------------- state
-
-  /** Whoever must see all that was answered, by any member that this one leads, waits for this index: a follower may know before its leader that it is committed. */
-  get decided(): LogIndex {
-    return this.role === "leader" ? Math.max(this.log.committed, this.loneWrites.vouched) : this.log.committed;
-  }
 
   status(): RaftStatus {
     const leading = this.role === "leader";
@@ -574,7 +545,6 @@ export class Raft {
   #tickFollower(): void {
     // One tick, however many have passed: a stalled process must not campaign on a backlog before it has read what is waiting.
     this.#electionElapsed += 1;
-    if (this.#voteHold > 0) this.#voteHold -= 1;
     if (this.#electionElapsed < this.#electionTimeout) return;
     this.#electionElapsed = 0;
     if (this.tracker.isVoter(this.id) && this.#quarantine === undefined) {
@@ -587,7 +557,6 @@ export class Raft {
   }
 
   #tickLeader(ticks: number): void {
-    this.#lease?.tick(ticks);
     this.#electionElapsed += ticks;
     this.#heartbeatElapsed += ticks;
     if (this.transferee !== NO_MEMBER) {
@@ -611,7 +580,6 @@ export class Raft {
     }
     if (this.#heartbeatElapsed >= this.#config.heartbeatTicks) {
       this.#heartbeatElapsed = 0;
-      this.loneWrites.forgetQuickest();
       this.#broadcastHeartbeat(true);
       // The first one may have been lost, or have come before the target had applied its promotion (BR27).
       const target = this.transferee === NO_MEMBER ? undefined : this.tracker.progress(this.transferee);
@@ -628,7 +596,6 @@ export class Raft {
   /** Heard from a leader less than an election timeout ago: an election now would only disturb it (thesis, 4.2.3). */
   #refusesVotes(request: VoteRequest): boolean {
     if (request.transfer) return false;
-    if (this.#voteHold > 0) return true;
     // Who asks for votes of a higher term has ceased to lead, even if it is the leader we heard of (BR11).
     if (!this.#config.checkQuorum || this.leader === NO_MEMBER || this.leader === request.from) return false;
     return this.#electionElapsed < this.#config.electionTimeoutTicks;
@@ -663,7 +630,6 @@ export class Raft {
     this.role = "leader";
     this.leader = this.id;
     this.#termStart = this.log.last + 1;
-    if (this.#config.readMode === "lease") this.#lease = new LeaderLease();
     // Changes of earlier terms may be in the log: none is proposed before all of it is applied.
     this.#pendingConfIndex = this.log.last;
     this.#traceRole();
@@ -699,12 +665,8 @@ export class Raft {
     this.#termStart = 0;
     this.#pendingConfIndex = 0;
     this.#uncommittedBytes = 0;
-    this.commitUntold = false;
-    this.#commitOverdue = 0;
-    this.loneWrites.reset();
     this.#openRound = 0;
-    this.#witness = undefined;
-    this.#lease = undefined;
+    this.#fastestFollower = undefined;
     this.#resigning = false;
     this.#appendsDue = false;
   }
@@ -962,27 +924,11 @@ export class Raft {
       term: this.term,
       rejected: false,
       index,
-      hintIndex: this.unhurried ? UNHURRIED : this.unread ? UNREAD : 0,
-      hintTerm: COUNTS_ITSELF,
+      hintIndex: 0,
+      hintTerm: 0,
     };
     if (index <= this.log.durable) this.#send(response);
     else this.promises.push(response);
-  }
-
-  #handleVouching(message: AppendResponse): StepOutcome {
-    if (message.rejected || message.hintTerm !== COUNTS_ITSELF) return this.#ignore(message, "no-effect");
-    this.loneWrites.vouched = Math.max(this.loneWrites.vouched, message.index);
-    this.#commitVouched();
-    return "ok";
-  }
-
-  /** An entry of this term that is durable here and at the leader: the rule of `#maybeCommit`, by the other half of the quorum. */
-  #commitVouched(): void {
-    const { log } = this;
-    const index = this.loneWrites.vouched;
-    if (index <= log.committed || index > log.durable || log.term(index) !== this.term) return;
-    log.commitTo(index);
-    this.#traceCommit();
   }
 
   #forwardProposal(type: EntryType, data: Uint8Array): ProposeOutcome {
@@ -1040,25 +986,8 @@ export class Raft {
       return "ignored";
     }
     if (!this.tracker.isMember(message.from)) return this.#ignore(message, "unknown-sender");
-    const wasIdle = this.log.committed === this.log.last;
     for (const payload of message.entries) this.#proposeOnBehalf(payload);
-    const proposer = wasIdle ? this.tracker.progress(message.from) : undefined;
-    if (proposer !== undefined) this.loneWrites.proposedBy(proposer);
     return "ok";
-  }
-
-  /** The two are a quorum, and no entry in the log changes that. */
-  #decidesWith(peer: MemberId): boolean {
-    return this.#pendingConfIndex <= this.log.applied && this.tracker.isQuorumWith(peer);
-  }
-
-  /** Tells a follower that what it has proposed is durable here, if one waits for that. */
-  #vouch(): void {
-    const peer = this.loneWrites.vouch();
-    if (peer === undefined) return;
-    const { id: from, term } = this;
-    const index = this.loneWrites.vouched;
-    this.#send({ type: "append-response", from, to: peer.id, term, rejected: false, index, hintIndex: 0, hintTerm: COUNTS_ITSELF });
   }
 
   /** It may come from who leads now, and followed this member when it left. Nothing goes in circles: each step is to a later term. */
@@ -1093,7 +1022,6 @@ export class Raft {
   #push(type: EntryType, data: Uint8Array, context: unknown): void {
     this.log.push({ term: this.term, index: this.log.last + 1, type, data, context });
     this.#uncommittedBytes += data.length;
-    this.loneWrites.spareNobody();
     this.#appendsDue = true;
   }
 
@@ -1146,9 +1074,6 @@ export class Raft {
     }
     const { index } = response;
     if (index > this.log.last) return this.#ignore(response, "malformed");
-    peer.unhurried = response.hintIndex === UNHURRIED;
-    peer.unread = peer.unhurried || response.hintIndex === UNREAD;
-    peer.countsItself = response.hintTerm === COUNTS_ITSELF;
     const news = peer.acknowledged(index);
     if (!news && !(peer.state === "probe" && index === peer.match)) return "ok";
     switch (peer.state) {
@@ -1172,9 +1097,7 @@ export class Raft {
       default:
         return peer.state satisfies never;
     }
-    if (this.#maybeCommit()) this.loneWrites.committedBy(peer);
-    // It knows that much by itself.
-    if (peer.countsItself && peer.vouched > peer.sentCommit && peer.vouched <= index) peer.sentCommit = peer.vouched;
+    this.#maybeCommit();
     this.#appendsDue = true;
     if (peer.id === this.transferee) this.#tellToCampaign(peer);
     return "ok";
@@ -1185,7 +1108,7 @@ export class Raft {
     peer.recentActive = true;
     if (response.round > peer.ackedRound) peer.ackedRound = response.round;
     if (response.round === this.#openRound && !peer.learner) {
-      this.#witness = peer;
+      this.#fastestFollower = peer;
       this.#openRound = 0;
     }
     if (peer.heartbeatDue) {
@@ -1201,16 +1124,7 @@ export class Raft {
     return "ok";
   }
 
-  /** Leader: whoever has not heard of the commit index `index` by now is told, hurry or not, and whoever was spared entries gets them. */
-  tellCommit(index: LogIndex): void {
-    if (this.role !== "leader") return;
-    this.#commitOverdue = index;
-    this.loneWrites.spareNobody();
-    this.#appendsDue = true;
-  }
-
   #broadcastAppends(): void {
-    this.commitUntold = false;
     let sharedFrom = 0;
     let shared: readonly Entry[] = NO_ENTRIES;
     for (const peer of this.tracker.peers) {
@@ -1223,8 +1137,7 @@ export class Raft {
           break;
         }
         let entries = NO_ENTRIES;
-        if (next <= this.log.last && this.transferee === NO_MEMBER && this.loneWrites.spares(peer)) this.commitUntold = true;
-        else if (next <= this.log.last && !(peer.state === "replicate" && peer.inflights.full())) {
+        if (next <= this.log.last && !(peer.state === "replicate" && peer.inflights.full())) {
           // Followers that are equally far share one list.
           if (sharedFrom !== next) {
             const sliced = this.log.slice(next, this.log.last + 1, this.#config.appendBytesMax);
@@ -1240,10 +1153,6 @@ export class Raft {
         if (entries.length === 0 && !peer.appendDue) {
           const { committed } = this.log;
           if (!peer.canTellCommit(committed)) break;
-          if (peer.unhurried && peer.sentCommit >= this.#commitOverdue) {
-            this.commitUntold = true;
-            break;
-          }
           // Whoever is known to have all of it need not answer. (One that began anew hears a commit index from appends alone.)
           if (peer.state === "replicate" && peer.match >= committed && peer.fence === 0) {
             this.#send({ type: "heartbeat", from: this.id, to: peer.id, term: this.term, commit: committed, round: 0 });
@@ -1292,25 +1201,13 @@ export class Raft {
 
   #addRead(from: MemberId, context: bigint, confirmed: boolean): void {
     if (this.#resigning) this.#trace?.({ type: "reads-dropped", count: 1 });
-    else if (confirmed || this.#leaseHeld()) this.#answerRead({ from, context }, this.decided);
+    else if (confirmed) this.#answerRead({ from, context }, this.log.committed);
     else if (!this.#reads.add(from, context)) this.#trace?.({ type: "reads-dropped", count: 1 });
   }
 
   #answerRead({ from, context }: ReadRequest, index: LogIndex): void {
     if (from === this.id) this.readStates.push({ context, index });
-    else {
-      this.#send({ type: "read-index-response", from: this.id, to: from, term: this.term, context, index });
-      this.#hurry(from);
-    }
-  }
-
-  /** Somebody waits there until everything is applied that is committed now. */
-  #hurry(id: MemberId): void {
-    const peer = this.tracker.progress(id);
-    if (peer?.unread !== true) return;
-    peer.unread = false;
-    peer.unhurried = false;
-    this.#appendsDue = true;
+    else this.#send({ type: "read-index-response", from: this.id, to: from, term: this.term, context, index });
   }
 
   /**
@@ -1321,12 +1218,11 @@ export class Raft {
     this.#round += 1;
     const round = this.#round;
     if (this.#ownTermCommitted) {
-      const started = this.#reads.start(round, this.decided);
+      const started = this.#reads.start(round, this.log.committed);
       if (started !== undefined) {
         this.#trace?.({ type: "read-round", round, index: started.index, requests: started.requests.length });
       }
     }
-    this.#lease?.sent(round);
     const asked = periodic ? undefined : this.#askedAlone();
     if (asked === undefined) this.#openRound = round;
     for (const peer of this.tracker.peers) {
@@ -1342,23 +1238,18 @@ export class Raft {
 
   /** Who has not answered the last one may have a reason to be slow. */
   #askedAlone(): Progress | undefined {
-    const witness = this.#witness;
-    if (witness === undefined || witness.ackedRound !== witness.sentRound) return undefined;
-    return this.tracker.progress(witness.id) === witness && this.tracker.isQuorumWith(witness.id) ? witness : undefined;
+    const fastest = this.#fastestFollower;
+    if (fastest === undefined || fastest.ackedRound !== fastest.sentRound) return undefined;
+    return this.tracker.progress(fastest.id) === fastest && this.tracker.isQuorumWith(fastest.id) ? fastest : undefined;
   }
 
   #confirmReads(): void {
-    if (!this.#reads.roundUnderWay && this.#lease?.hasRoundsUnderWay !== true) return;
+    if (!this.#reads.roundUnderWay) return;
     const confirmed = this.tracker.confirmedRound(this.#round);
     for (const { round, index, requests } of this.#reads.confirm(confirmed)) {
       this.#trace?.({ type: "read-confirmed", round, index, requests: requests.length });
       for (const request of requests) this.#answerRead(request, index);
     }
-    this.#lease?.confirmed(confirmed);
-  }
-
-  #leaseHeld(): boolean {
-    return this.#lease !== undefined && this.#ownTermCommitted && this.#lease.isHeld(this.#config.electionTimeoutTicks);
   }
 
   // ---------------------------------------------------------------------------------------------------------------- transfer
@@ -1401,7 +1292,6 @@ export class Raft {
   /** Only when it has the whole log, so that it wins (thesis, 3.10). */
   #tellToCampaign(target: Progress): void {
     if (target.match < this.log.last) return;
-    this.#lease?.giveUp();
     this.#send({ type: "timeout-now", from: this.id, to: target.id, term: this.term });
     this.#trace?.({ type: "transfer", phase: "timeout-now", to: target.id });
   }
@@ -1449,5 +1339,4 @@ function assertConfig(config: RaftConfig): void {
   });
   assert(config.appendBytesMax >= 1 && config.committedBytesMax >= 1, "byte limits are positive");
   assert(config.uncommittedBytesMax >= 1, "byte limits are positive");
-  assert(config.readMode === "quorum" || config.checkQuorum, "lease reads need check-quorum");
 }

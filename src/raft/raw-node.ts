@@ -47,7 +47,7 @@ export interface AppendWork {
 export interface RawNodeFace {
   /**
    * `ticks` logical ticks have passed (default 1). The driver derives them from a monotonic clock, so a stalled event loop hands in several
-   * at once; a leader counts them all (check-quorum, lease), a follower must not campaign on a backlog: it counts at most one.
+   * at once; a leader counts them all (check-quorum), a follower must not campaign on a backlog: it counts at most one.
    */
   tick(ticks?: number): void;
   /** Throws InvariantError only when the message proves that this member or the leader has lost committed entries. */
@@ -63,18 +63,6 @@ export interface RawNodeFace {
   applyConfChange(change: ConfChange | undefined): ConfState;
   /** The answer comes as a ReadState with the same context, or never (leader lost): the caller retries with a new context. */
   readIndex(context: bigint): void;
-  /** Follower: nobody here waits for the commit index, so that the leader may tell it with its next append. To be set before each append is stepped; false at first. */
-  unhurried: boolean;
-  /** Follower: nobody here waits for what others propose, so that the leader may send it a little later. Set as {@link unhurried} is. */
-  unread: boolean;
-  /** Leader: nothing is stepped while its own appends are made durable. To be set before each proposal; false at first. */
-  syncsInline: boolean;
-  /** The commit index; for a leader, what a follower may take for it by now. Nothing behind it was answered to anybody. */
-  readonly decided: LogIndex;
-  /** Leader: members that are in no hurry have not been told the commit index, or the newest entries. Soon after, call {@link tellCommit}. */
-  readonly commitUntold: boolean;
-  /** Leader: tells the commit index to everybody who has not heard of `index` yet. */
-  tellCommit(index: LogIndex): void;
   /** This member leads in `term`, and a question that `peer` passes on in that term needs no other confirmation: see Raft. */
   isConfirmedBy(peer: MemberId, term: Term): boolean;
   /** Ignored when `to` is this leader, a learner or unknown. `status().transferee` tells whether one is under way. */
@@ -175,42 +163,6 @@ export class RawNode implements RawNodeFace {
 
   readIndex(context: bigint): void {
     this.#raft.readIndex(context);
-  }
-
-  get unhurried(): boolean {
-    return this.#raft.unhurried;
-  }
-
-  set unhurried(unhurried: boolean) {
-    this.#raft.unhurried = unhurried;
-  }
-
-  get unread(): boolean {
-    return this.#raft.unread;
-  }
-
-  set unread(unread: boolean) {
-    this.#raft.unread = unread;
-  }
-
-  get syncsInline(): boolean {
-    return this.#raft.loneWrites.syncsInline;
-  }
-
-  set syncsInline(syncsInline: boolean) {
-    this.#raft.loneWrites.syncsInline = syncsInline;
-  }
-
-  get decided(): LogIndex {
-    return this.#raft.decided;
-  }
-
-  get commitUntold(): boolean {
-    return this.#raft.commitUntold;
-  }
-
-  tellCommit(index: LogIndex): void {
-    this.#raft.tellCommit(index);
   }
 
   isConfirmedBy(peer: MemberId, term: Term): boolean {

@@ -29,7 +29,6 @@ import { Proposals } from "./consensus/proposals.ts";
 import { RaftDriver } from "./consensus/raft-driver.ts";
 import { raftRequest } from "./consensus/raft-request.ts";
 import { ReadBarrier } from "./consensus/read-barrier.ts";
-import { RecentCalls } from "./consensus/recent-calls.ts";
 import { RequestIdGenerator } from "./consensus/request-id.ts";
 import type { ConsoleCertificates, ConsoleMemory, ConsoleService } from "./console/console.contract.ts";
 import type { ServerObserver } from "./observer.ts";
@@ -121,7 +120,6 @@ export class Server {
   readonly #leadership: Leadership;
   readonly #ownRemoval: OwnRemoval;
   readonly #joining: Joining;
-  readonly #calls = new RecentCalls();
   readonly #reads: Reads;
   readonly #writes: Writes;
   readonly #catchUp: WatchCatchUp;
@@ -242,7 +240,6 @@ export class Server {
         inflightBytesMax: limits.inflightBytesMax ?? INFLIGHT_BYTES_MAX,
         uncommittedBytesMax: limits.uncommittedBytesMax ?? UNCOMMITTED_BYTES_MAX,
         committedBytesMax: limits.committedBytesMax ?? COMMITTED_BYTES_MAX,
-        readMode: "quorum",
         applied: booted.state.appliedIndex,
         quarantined: booted.healing !== undefined,
       },
@@ -267,14 +264,9 @@ export class Server {
         sendSnapshot: (message) => this.#snapshots.send(message),
         onFatal: (error) => this.#failStorage(error),
         onLateHeartbeat: () => this.#observer.onLateHeartbeat?.(),
-        whoWaits: () => {
-          if (this.#calls.any || this.#hub.stats.watchers > 0) return "readers";
-          return this.#proposals.pending > 0 ? "proposers" : "nobody";
-        },
         onTick: () => {
           // A member that is not written to must notice, too: a lone one answers reads by itself.
           booted.lock.confirm();
-          this.#calls.tick();
           if (options.transport.kindOf !== undefined)
             this.#etcdPeers = this.#peerIds().some((id) => options.transport.kindOf?.(id) === "etcd");
         },
@@ -321,7 +313,6 @@ export class Server {
       waitersMax: PENDING_READS_MAX,
       requestReadIndex: (context) => this.#driver.readIndex(context),
       appliedIndex: () => this.#state.appliedIndex,
-      commitIndex: () => this.#driver.commit,
       onSlow: () => this.#observer.onSlowRead?.(),
       onFailed: () => this.#observer.onReadFailed?.(),
     });
@@ -910,9 +901,6 @@ export class Server {
       get commitIndex() {
         return server.#driver.commit;
       }
-      get decidedIndex() {
-        return server.#driver.decided;
-      }
     }
     const fixed: Omit<ServiceCore, keyof Present> = {
       config: this.config,
@@ -928,10 +916,7 @@ export class Server {
       requestTimeoutMs: this.#requestTimeoutMs,
       isConfirmedBy: (peer, term) => this.#driver.isConfirmedBy(peer, term),
       raftStatus: () => this.#driver.status(),
-      admit: (context, options) => {
-        if (options?.onlyWrites !== true) this.#calls.note();
-        this.#admit(context, options?.learnerMay ?? false, options?.healingMay ?? false);
-      },
+      admit: (context, options) => this.#admit(context, options?.learnerMay ?? false, options?.healingMay ?? false),
       linearizable: (signal) => this.#reads.linearizable(signal),
       propose: (request, context) => this.#writes.propose(request, context),
       proposeMemberChange: (change, context) => this.#writes.proposeMemberChange(change, context),

@@ -89,8 +89,6 @@ export interface WalFace {
   readonly bytesWritten: number;
   /** Bytes of appends whose `done` has not been called. Unbounded here: whoever appends holds back above a bound of its own. */
   readonly queuedBytes: number;
-  /** A small append would now be synced on this thread. */
-  readonly syncsInline: boolean;
 }
 
 export interface WalOptions {
@@ -325,10 +323,6 @@ export class Wal implements WalFace {
     const recovered = await recover(options.disk, options.directory, options.logger ?? silentLogger);
     await recovered.reader.close();
     return contentsOf(recovered);
-  }
-
-  get syncsInline(): boolean {
-    return this.#loop === undefined && this.#pace.isQuick;
   }
 
   append(append: WalAppend, done: (error?: Error) => void): void {

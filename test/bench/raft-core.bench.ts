@@ -35,7 +35,6 @@ function makeCluster(size: number): Member[] {
       inflightBytesMax: 64 * 1024 * 1024,
       uncommittedBytesMax: 1024 * 1024 * 1024,
       committedBytesMax: 64 * 1024 * 1024,
-      readMode: "quorum",
       applied: 0,
     };
     return { id, node: new RawNode(config, storage, seededRandom(id)), storage, applied: 0 };

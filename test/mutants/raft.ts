@@ -1,7 +1,6 @@
 import type { Edit, Mutant } from "./mutant.ts";
 
 const RAFT = "src/raft/raft.ts";
-const LONE_WRITES = "src/raft/lone-writes.ts";
 const LOG = "src/raft/log.ts";
 const UNSTABLE = "src/raft/unstable.ts";
 const TRACKER = "src/raft/tracker/tracker.ts";
@@ -38,30 +37,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "read-without-round",
     breaks: "a leader answers a read only after a quorum has confirmed that it still leads",
-    edits: [{ file: RAFT, from: "else if (confirmed || this.#leaseHeld())", to: "else if (true)" }],
-  },
-  {
-    name: "read-behind-vouched",
-    breaks: "a read waits for what its leader has vouched for, which a follower may have answered",
-    edits: [{ file: RAFT, from: "Math.max(this.log.committed, this.loneWrites.vouched)", to: "this.log.committed" }],
-  },
-  {
-    name: "vouch-before-durable",
-    breaks: "a leader vouches only for what is durable there",
-    edits: [
-      { file: LONE_WRITES, from: " || log.durable < index", to: "" },
-      { file: RAFT, from: "this.loneWrites.proposedBy(proposer);", to: "this.loneWrites.proposedBy(proposer);\n    this.#vouch();" },
-    ],
-  },
-  {
-    name: "vouch-without-quorum",
-    breaks: "a leader vouches only to a follower with which it is a quorum",
-    edits: [{ file: RAFT, from: "this.log.applied && this.tracker.isQuorumWith(peer)", to: "this.log.applied" }],
-  },
-  {
-    name: "vouched-before-durable",
-    breaks: "a follower commits what its leader vouches for only when it is durable there, too",
-    edits: [{ file: RAFT, from: " || index > log.durable || log.term(index)", to: " || log.term(index)" }],
+    edits: [{ file: RAFT, from: "else if (confirmed)", to: "else if (true)" }],
   },
   {
     name: "confirmed-by-successors",
@@ -266,9 +242,9 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
         file: RAFT,
         from: `if (this.transferee !== NO_MEMBER) return "transferring";
     if (this.#overLimit(data.length)) return "over-limit";
-    const wasIdle`,
+    this.#push("normal", data, context);`,
         to: `if (this.#overLimit(data.length)) return "over-limit";
-    const wasIdle`,
+    this.#push("normal", data, context);`,
       },
       {
         file: RAFT,

@@ -45,12 +45,6 @@ test(`members that lose their disks heal and no promise is broken (BW20), seeds 
   expect(healed / (TO - FROM + 1)).toBeGreaterThan(1);
 }, 120_000);
 
-test(`followers that commit what their leader vouches for break no promise, seeds ${FROM} to ${TO}`, () => {
-  let vouched = 0;
-  for (let seed = FROM; seed <= TO; seed++) vouched += run({ seed, steps: STEPS, loneWrites: true, lostDisks: seed % 2 === 0 }).vouched;
-  expect(vouched / (TO - FROM + 1)).toBeGreaterThan(1);
-}, 120_000);
-
 test("equal seeds give equal runs, different seeds different ones (E8)", () => {
   const digest = (seed: number): number => runCluster({ seed, steps: 2000 }).digest;
   expect(digest(5)).toBe(digest(5));

@@ -26,8 +26,6 @@ export interface ClusterOptions {
   readonly steps: number;
   /** Members also lose their whole disks, and heal from the others. */
   readonly lostDisks?: boolean;
-  /** Three members in calmer weather, to any of which something is proposed now and then: their leader is often idle. */
-  readonly loneWrites?: boolean;
   /** Called with every line of a trace; costly, for looking at one seed. */
   readonly log?: (line: string) => void;
 }
@@ -42,8 +40,6 @@ export interface ClusterReport {
   readonly snapshots: number;
   readonly lostDisks: number;
   readonly healed: number;
-  /** Times that a follower knew before its leader that something is committed. */
-  readonly vouched: number;
   /** Of everything that was sent, in order: equal seeds give equal digests. */
   readonly digest: number;
 }
@@ -110,14 +106,12 @@ export class Cluster {
   readonly #votes = new Map<string, MemberId>();
   readonly #entries = new Map<string, { text: string; prevTerm: Term }>();
   readonly #applied: string[] = [];
-  /** Highest position that a leader has committed, or a follower to which one had vouched. */
+  /** Highest position that a leader has committed. */
   #committed: { index: LogIndex; term: Term } = { index: 0, term: 0 };
   readonly #seen = new Map<MemberId, { role: Role; term: Term; commit: LogIndex }>();
-  /** By index and term: the configuration of the leader that vouched for it. */
-  readonly #vouchedUnder = new Map<string, ConfState>();
   readonly #reads = new Map<bigint, ReadAsked>();
   #contexts = 0n;
-  #counts = { reads: 0, confChanges: 0, crashes: 0, snapshots: 0, lostDisks: 0, healed: 0, vouched: 0 };
+  #counts = { reads: 0, confChanges: 0, crashes: 0, snapshots: 0, lostDisks: 0, healed: 0 };
   #digest = 0x811c9dc5;
 
   constructor(options: ClusterOptions) {
@@ -125,8 +119,7 @@ export class Cluster {
     const random = seededRandom(options.seed);
     this.#random = random;
     this.#fates = seededRandom(options.seed * 7919 + 17);
-    const calm = options.loneWrites === true ? 4 : 1;
-    const sometimes = (max: number): number => (random.chance({ of: 1, outOf: 2 }) ? Math.floor(random.below(max + 1) / calm) : 0);
+    const sometimes = (max: number): number => (random.chance({ of: 1, outOf: 2 }) ? random.below(max + 1) : 0);
     this.#dials = {
       loss: sometimes(30),
       duplication: sometimes(20),
@@ -137,12 +130,12 @@ export class Cluster {
       compaction: sometimes(30),
       campaign: sometimes(15),
       lostDisk: options.lostDisks === true ? 1 + this.#fates.below(20) : 0,
-      ticks: Math.floor((60 + random.below(250)) / calm),
+      ticks: 60 + random.below(250),
       diskSpeed: 3 + random.below(98),
       applySpeed: 3 + random.below(98),
     };
     // With less than three nobody can heal.
-    const size = options.loneWrites === true ? 3 : Math.max(options.lostDisks === true ? 3 : 1, 1 + random.below(POOL));
+    const size = Math.max(options.lostDisks === true ? 3 : 1, 1 + random.below(POOL));
     const voters = Array.from({ length: size }, (_, i) => BigInt(i + 1) as MemberId);
     const electionTimeoutTicks = 3 + random.below(8);
     const config = {
@@ -155,7 +148,6 @@ export class Cluster {
       inflightBytesMax: 1 + random.below(100),
       uncommittedBytesMax: 20 + random.below(200),
       committedBytesMax: 1 + random.below(60),
-      readMode: "quorum",
     } satisfies Omit<RaftConfig, "id" | "applied">;
     for (let n = 1; n <= POOL; n++) {
       const id = BigInt(n) as MemberId;
@@ -196,7 +188,6 @@ export class Cluster {
     const member = this.#members[random.below(POOL)] as SimulatedMember;
     const dice = random.below(1000);
     const { crash, partition, confChange, transfer, compaction, ticks, campaign } = this.#dials;
-    const isLone = this.#options.loneWrites === true;
     let border = 0;
     const within = (perMille: number): boolean => {
       border += perMille;
@@ -207,7 +198,7 @@ export class Cluster {
     else if (within(confChange)) this.#changeConf(member);
     else if (within(transfer)) this.#guard(member, () => member.node?.transferLeader(BigInt(1 + random.below(POOL)) as MemberId));
     else if (within(compaction)) this.#compact(member);
-    else if (within(isLone ? 20 : 50)) this.#propose(isLone ? member : this.#leaderOr(member));
+    else if (within(50)) this.#propose(this.#leaderOr(member));
     else if (within(25)) this.#read(random.chance({ of: 1, outOf: 2 }) ? this.#leaderOr(member) : member);
     else if (within(campaign)) this.#guard(member, () => member.node?.campaign());
     else if (within(5)) this.#report(member, BigInt(1 + random.below(POOL)) as MemberId);
@@ -504,13 +495,7 @@ export class Cluster {
       if (!voters.includes(id) && !votersOutgoing.includes(id)) throw new Violation("I7", `${id} is ${role} without being a voter`);
     }
     this.#checkVoteOrder(member);
-    if (role !== "leader") {
-      const confState = commit > this.#committed.index ? this.#vouchedUnder.get(`${commit}/${term}`) : undefined;
-      if (confState === undefined) return;
-      this.#counts.vouched += 1;
-      this.#checkQuorumHolds(confState, commit, term, true);
-      return;
-    }
+    if (role !== "leader") return;
     if (before?.role !== "leader" || before.term !== term) {
       const other = this.#leaders.get(term);
       if (other !== undefined && other !== id) throw new Violation("J1", `${other} and ${id} lead in term ${term}`);
@@ -616,8 +601,6 @@ export class Cluster {
       if (member.storage.lastIndex() < index) {
         throw new Violation("I9", `${member.id} acknowledges ${index}, its disk ends at ${member.storage.lastIndex()}`);
       }
-      if (this.#leaders.get(message.term) === member.id && member.node !== undefined)
-        this.#vouchedUnder.set(`${index}/${message.term}`, member.node.confState());
       const leader = this.#member(message.to);
       const seen = this.#seen.get(message.to);
       const wanted = seen?.role === "leader" && seen.term === message.term ? leader.logTerm(index) : undefined;

@@ -9,11 +9,11 @@ const SEEDS = 25;
 const STEPS = 4000;
 
 /** A seed at which the random cluster notices, and what it says. `first` is tried first. */
-export function noticedByCluster(first = 1, loneWrites = false): { readonly seed: number; readonly check: string } | undefined {
+export function noticedByCluster(first = 1): { readonly seed: number; readonly check: string } | undefined {
   const seeds = Array.from({ length: SEEDS }, (_, i) => i + 1);
   for (const seed of new Set([first, ...seeds])) {
     try {
-      runCluster({ seed, steps: STEPS, loneWrites });
+      runCluster({ seed, steps: STEPS });
     } catch (error) {
       if (!(error instanceof Violation)) throw error;
       return { seed, check: error.check };

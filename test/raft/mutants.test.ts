@@ -39,7 +39,7 @@ const QUICK: Readonly<Record<string, number>> = {
 };
 
 test("the sound core passes the same probes and seeds", () => {
-  expect([noticedByProbe(), noticedByCluster(), noticedByCluster(1, true)]).toEqual([undefined, undefined, undefined]);
+  expect([noticedByProbe(), noticedByCluster()]).toEqual([undefined, undefined]);
 });
 
 test("every mutant is noticed", async () => {
@@ -48,7 +48,7 @@ test("every mutant is noticed", async () => {
   for (const { name } of someOf(RAFT_MUTANTS)) {
     const judge = await importFaulty<typeof import("./judge.ts")>([name], "test/raft/judge.ts");
     // All seeds for nothing take long.
-    const noticed = BY_PROBE.has(name) ? judge.noticedByProbe() : judge.noticedByCluster(QUICK[name], name.includes("vouch"));
+    const noticed = BY_PROBE.has(name) ? judge.noticedByProbe() : judge.noticedByCluster(QUICK[name]);
     rows.push(`${name.padEnd(32)} ${typeof noticed === "object" ? `seed ${noticed.seed}, ${noticed.check}` : (noticed ?? "-")}`);
     if (noticed === undefined) missed.push(name);
   }

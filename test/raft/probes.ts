@@ -60,7 +60,6 @@ export function makeHand(
     inflightBytesMax: 10_000,
     uncommittedBytesMax: 10_000,
     committedBytesMax: 10_000,
-    readMode: "quorum",
     applied: 0,
     ...options.config,
   };

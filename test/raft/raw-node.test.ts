@@ -304,7 +304,6 @@ test("odd configurations are refused", () => {
     { committedBytesMax: 0 },
     { uncommittedBytesMax: 0 },
     { inflightMessagesMax: 0 },
-    { readMode: "lease", checkQuorum: false },
   ] as const) {
     expect(() => makeHand({ config })).toThrow(InvariantError);
   }

@@ -11,7 +11,7 @@
  * The trace is compared as a whole; running the tests with UPDATE=1 rewrites it, and the difference is reviewed.
  *
  * Commands (members are numbers; `a->b` names a link, `*` anything):
- *   add-nodes N [voters=1,2] [learners=3] [election=10] [heartbeat=1] [no-prevote] [no-checkquorum] [lease] [inflight=N]
+ *   add-nodes N [voters=1,2] [learners=3] [election=10] [heartbeat=1] [no-prevote] [no-checkquorum] [inflight=N]
  *             [inflight-bytes=N] [append-bytes=N] [uncommitted=N] [committed=N]     a new world of nodes 1..N, not started
  *   preset ID terms=1,1,2 [term=T] [vote=V] [commit=C]   its disk before the first start
  *   node ID                        a fresh member with an empty disk, started; it knows the configuration that the log begins with
@@ -27,8 +27,6 @@
  *   crash ID [kept=N] [lose-commit] · restart ID [applied=N]
  *   lose-disk ID                   crashes and comes back with an empty disk, in quarantine
  *   reset L ID                     leader L hears that ID began anew, and answers · admit ID takes in that answer · leave-quarantine ID
- *   unhurried ID yes|no            whether anybody there waits for the commit index · tell-commit ID INDEX
- *   unread ID yes|no               whether anybody there waits for what others propose · syncs-inline ID yes|no
  *   snapshot ID · compact ID INDEX · unreachable ID PEER · ended ID PEER · report-snapshot ID PEER received|failed
  *   status [IDS] · log ID · disk ID · progress ID · applied ID · quiet · loud · check-logs
  */
@@ -245,18 +243,6 @@ export class Scenario {
       case "compact":
         member().compact(Number(words[1]));
         return;
-      case "unhurried":
-        node().unhurried = words[1] === "yes";
-        return;
-      case "unread":
-        node().unread = words[1] === "yes";
-        return;
-      case "syncs-inline":
-        node().syncsInline = words[1] === "yes";
-        return;
-      case "tell-commit":
-        node().tellCommit(Number(words[1]));
-        return;
       case "unreachable":
         node().reportUnreachable(idOf(words[1]));
         return;
@@ -316,7 +302,6 @@ export class Scenario {
       inflightBytesMax: number("inflight-bytes", 1024 * 1024),
       uncommittedBytesMax: number("uncommitted", 1024 * 1024),
       committedBytesMax: number("committed", 1024 * 1024),
-      readMode: words.includes("lease") ? "lease" : "quorum",
     };
     const learners = list(options.get("learners")).map(idOf);
     const all = Array.from({ length: count }, (_, i) => BigInt(i + 1) as MemberId);

@@ -23,7 +23,6 @@ function barrierAt(index: number, waitersMax = 10): { reads: ReadBarrier; asked:
     waitersMax,
     requestReadIndex: (context) => asked.push(context),
     appliedIndex: () => index,
-    commitIndex: () => index,
   });
   return { reads, asked };
 }
@@ -98,16 +97,6 @@ test("BR16: a confirmation that comes together with a change of the leader answe
   reads.onReadStates([{ index: 8, context: asked[2] as bigint }]);
   reads.onLeaderChanged();
   expect(await third).toBe("read");
-});
-
-test("who waits for an index that a former leader had only vouched for asks the next one", async () => {
-  const { reads, asked } = barrierAt(5);
-  const read = reads.wait();
-  reads.onReadStates([{ index: 8, context: asked[0] as bigint }]);
-  reads.onLeaderChanged();
-  expect(asked).toHaveLength(2);
-  reads.onReadStates([{ index: 5, context: asked[1] as bigint }]);
-  await read;
 });
 
 test("a proof of leadership waits for no applier, and has room when reads are refused", async () => {

@@ -34,14 +34,6 @@ export class Progress {
   heartbeatDue = false;
   /** Highest commit index told by an append; not above what those appends covered. */
   sentCommit: LogIndex = 0;
-  /** Nobody waits there for the commit index, as far as it has said. */
-  unhurried = false;
-  /** Nobody waits there for what others have proposed. */
-  unread = false;
-  /** It has said that it commits what the leader vouches for. */
-  countsItself = false;
-  /** Up to here the leader has vouched to it. */
-  vouched: LogIndex = 0;
   /** Highest heartbeat rounds sent and answered in this leadership; 0 for none. */
   sentRound = 0;
   ackedRound = 0;
@@ -72,10 +64,6 @@ export class Progress {
     this.appendDue = false;
     this.heartbeatDue = false;
     this.sentCommit = 0;
-    this.unhurried = false;
-    this.unread = false;
-    this.countsItself = false;
-    this.vouched = 0;
     this.sentRound = 0;
     this.ackedRound = 0;
     this.fence = 0;

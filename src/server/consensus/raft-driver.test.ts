@@ -5,7 +5,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { LogIndex, MemberId } from "../../base/ids.ts";
 import { seededRandom } from "../../base/random.ts";
 import type { PeerTransport } from "../../peer/index.ts";
-import { EMPTY_CONF, type Message, RawNode, UNHURRIED } from "../../raft/index.ts";
+import { EMPTY_CONF, type Message, RawNode } from "../../raft/index.ts";
 import type { WalAppend, WalFace } from "../../wal/index.ts";
 import { RaftDriver } from "./raft-driver.ts";
 import { ServerStorage } from "./raft-storage.ts";
@@ -23,7 +23,6 @@ class Half {
   readonly driver: RaftDriver;
   readonly #deferred: (() => void)[] = [];
   /** Timers that nobody has cancelled. */
-  readonly timers: { readonly ms: number; readonly fn: () => void }[] = [];
 
   constructor() {
     const storage = new ServerStorage();
@@ -40,7 +39,6 @@ class Half {
         inflightBytesMax: 10_000,
         uncommittedBytesMax: 10_000,
         committedBytesMax: 1000,
-        readMode: "quorum",
         applied: 0,
       },
       storage,
@@ -49,11 +47,7 @@ class Half {
     const clock: Clock = {
       monotonicMs: () => 0,
       wallMs: () => 0,
-      timer: (ms, fn) => {
-        const timer = { ms, fn };
-        this.timers.push(timer);
-        return { cancel: () => void this.timers.splice(this.timers.indexOf(timer), 1) };
-      },
+      timer: () => ({ cancel: () => undefined }),
     };
     const wal: Partial<WalFace> = { append: (append, done) => void this.appends.push({ append, done }) };
     const transport: Partial<PeerTransport> = { send: (messages) => void this.sent.push(...messages) };
@@ -114,8 +108,8 @@ class Half {
     this.run();
   }
 
-  acknowledge(index: LogIndex, hintIndex = 0): void {
-    this.hear({ type: "append-response", from: OTHER, to: SELF, term: 1, rejected: false, index, hintIndex, hintTerm: 0 });
+  acknowledge(index: LogIndex): void {
+    this.hear({ type: "append-response", from: OTHER, to: SELF, term: 1, rejected: false, index, hintIndex: 0, hintTerm: 0 });
   }
 
   /** The highest commit index that the other one was told. */
@@ -155,32 +149,6 @@ test("what clients write does not wait for the commit index", () => {
   member.acknowledge(2);
   expect(member.appends.map(({ append }) => append.mustSync)).toEqual([false]);
   expect([member.committed, member.told]).toEqual([[1, 2], 2]);
-});
-
-test("a member in which nobody waits for the commit index hears of it with the next append, or a moment later", () => {
-  const member = new Half();
-  member.lead();
-  const write = (index: LogIndex): void => {
-    member.driver.propose(utf8Bytes("a"), undefined);
-    member.sync();
-    member.acknowledge(index, UNHURRIED);
-    expect(member.committed.at(-1)).toBe(index);
-  };
-  write(2);
-  expect(member.told).toBe(1);
-  write(3);
-  expect(member.told).toBe(2);
-  const [timer, ...more] = member.timers;
-  expect([timer?.ms, more]).toEqual([5, []]);
-  const fire = (): void => {
-    member.timers.shift()?.fn();
-    member.run();
-  };
-  // What was committed when it was set has been told; what came since then has its own.
-  fire();
-  expect([member.told, member.timers.length]).toEqual([2, 1]);
-  fire();
-  expect([member.told, member.timers.length]).toEqual([3, 0]);
 });
 
 test("while writes come one by one an acknowledgement is acted on at once, and else at the end of the turn", async () => {

@@ -42,8 +42,6 @@ export interface RaftDriverHooks {
   onFatal(error: Error): void;
   /** With each heartbeat interval, before anything else; what it throws is fatal. */
   onTick?(): void;
-  /** Follower: who waits here for what the leader commits: readers for all of it, proposers for their own. Without it: readers. */
-  whoWaits?(): "readers" | "proposers" | "nobody";
   /** More than two heartbeat intervals passed between two heartbeats. */
   onLateHeartbeat?(milliseconds: number): void;
 }
@@ -60,11 +58,8 @@ export interface RaftDriverOptions {
   readonly hooks: RaftDriverHooks;
 }
 
-/** Within it members in which nobody waits for the commit index hear of it, and get the entries that they were spared. In a steady load an append brings it sooner. */
-const TELL_COMMIT_MS = 5;
-/** Behind so many appends in a row of at most so many entries, writes are taken to come one by one. The second entry is one that this member was spared. */
+/** After this many consecutive appends of one entry, writes are assumed to arrive sequentially. */
 const LONE_APPENDS = 8;
-const LONE_ENTRIES = 2;
 
 /** What waits for the commit index of a configuration change to be durable. */
 interface Held {
@@ -88,7 +83,6 @@ export class RaftDriver {
   readonly #heartbeatMs: number;
   readonly #electionTicks: number;
   #ticker: Timer | undefined;
-  #teller: Timer | undefined;
   #lastTickMs: number;
   readonly #stallMs: number;
   #aliveMs: number;
@@ -157,11 +151,6 @@ export class RaftDriver {
     return this.#commit;
   }
 
-  /** See `RawNodeFace.decided`. */
-  get decided(): LogIndex {
-    return this.#raft.decided;
-  }
-
   /** See `RawNodeFace.isConfirmedBy`. */
   isConfirmedBy(peer: MemberId, term: Term): boolean {
     return !this.#stopped && this.#raft.isConfirmedBy(peer, term);
@@ -190,7 +179,6 @@ export class RaftDriver {
     // What cannot leave would be lost, and its outcome unknown. This way it is offered again.
     if (this.#role !== "leader" && this.#leader !== NO_MEMBER && this.#transport.activeSince(this.#leader) === undefined)
       return "unreachable";
-    this.#raft.syncsInline = this.#wal.syncsInline;
     const outcome = this.#raft.propose(data, context);
     if (outcome === "accepted") this.#schedulePump();
     return outcome;
@@ -205,8 +193,6 @@ export class RaftDriver {
 
   step(message: Message): void {
     if (this.#stopped) return;
-    if (message.type === "append-request") this.#tellWhoWaits(message.entries);
-    else if (message.type === "propose") this.#raft.syncsInline = this.#wal.syncsInline;
     try {
       this.#raft.step(message);
     } catch (error) {
@@ -214,14 +200,6 @@ export class RaftDriver {
     }
     // Where writes come one by one, nothing would join this message by the end of the turn.
     this.#schedulePump(this.#smallAppends === LONE_APPENDS ? soon : this.#defer);
-  }
-
-  #tellWhoWaits(entries: readonly Entry[]): void {
-    const waiting = this.#hooks.whoWaits?.() ?? "readers";
-    // Whoever changes the members looks next at what the others make of it.
-    const unread = waiting !== "readers" && !entries.some(({ type }) => type === "conf-change");
-    this.#raft.unread = unread;
-    this.#raft.unhurried = unread && waiting === "nobody";
   }
 
   readIndex(context: bigint): void {
@@ -327,8 +305,6 @@ export class RaftDriver {
     this.#stopped = true;
     this.#ticker?.cancel();
     this.#ticker = undefined;
-    this.#teller?.cancel();
-    this.#teller = undefined;
   }
 
   #onTimer(): void {
@@ -384,16 +360,6 @@ export class RaftDriver {
       this.#broken(error);
     }
     this.#pumping = false;
-    if (this.#raft.commitUntold && this.#teller === undefined && !this.#stopped) this.#tellCommitSoon();
-  }
-
-  #tellCommitSoon(): void {
-    const commit = this.#commit;
-    this.#teller = this.#clock.timer(TELL_COMMIT_MS, () => {
-      this.#teller = undefined;
-      this.#guard(() => this.#raft.tellCommit(commit));
-      this.#pump();
-    });
   }
 
   #postpone(ready: Ready): void {
@@ -466,7 +432,7 @@ export class RaftDriver {
 
   #append(append: NonNullable<Ready["append"]>): void {
     const { length } = append.entries;
-    if (length > 0) this.#smallAppends = length > LONE_ENTRIES ? 0 : Math.min(LONE_APPENDS, this.#smallAppends + 1);
+    if (length > 0) this.#smallAppends = length > 1 ? 0 : Math.min(LONE_APPENDS, this.#smallAppends + 1);
     this.#wal.append({ hardState: append.hardState, entries: append.entries, mustSync: append.mustSync }, (error) => {
       if (this.#stopped) return;
       if (error !== undefined) {

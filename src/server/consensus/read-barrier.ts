@@ -19,7 +19,6 @@ export interface ReadBarrierOptions {
   readonly waitersMax: number;
   requestReadIndex(context: bigint): void;
   appliedIndex(): LogIndex;
-  commitIndex(): LogIndex;
   onSlow?: () => void;
   onFailed?: () => void;
 }
@@ -131,19 +130,7 @@ export class ReadBarrier {
       this.#options.onFailed?.();
       for (const waiter of round.waiters) this.#finish(waiter, rpcError("leader-changed"));
     }
-    this.#reopenUncommitted();
     if (this.#next.length > 0) this.#begin();
-  }
-
-  /** A leader may have named an index that it had only vouched for, and the log of the next one may end before that. Those who wait for it ask again. */
-  #reopenUncommitted(): void {
-    const commit = this.#options.commitIndex();
-    this.#confirmed = this.#confirmed.filter((round) => {
-      if ((round.index as LogIndex) <= commit) return true;
-      round.timer?.cancel();
-      for (const waiter of round.waiters) if (!waiter.done) this.#next.push(waiter);
-      return false;
-    });
   }
 
   /** The leader can answer now (it has committed in its term): ask again without waiting for the retry. */

@@ -60,14 +60,12 @@ export interface ServiceCore {
   readonly isLeader: boolean;
   readonly isLearner: boolean;
   readonly commitIndex: LogIndex;
-  /** At least that: a follower may have answered up to here. */
-  readonly decidedIndex: LogIndex;
   raftStatus(): RaftStatus;
   /**
    * Refuses what this member must not serve now: stopped, being healed (unless `healingMay`), learner (unless `learnerMay`), no leader for a call that requires
-   * one. A call that `onlyWrites` sees nothing of the state but through its own entry in the log.
+   * one.
    */
-  admit(context: CallContext, options?: { learnerMay?: boolean; healingMay?: boolean; onlyWrites?: boolean }): void;
+  admit(context: CallContext, options?: { learnerMay?: boolean; healingMay?: boolean }): void;
   /** Why this member serves nobody although it runs; undefined when it serves. */
   readonly outage: string | undefined;
   /** Undefined when local state may be read at once, else resolves when it may. */

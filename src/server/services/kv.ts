@@ -104,7 +104,7 @@ export function createKvService(core: KvCore): KvService {
   /** Not async: the most frequent write is spared what that allocates. */
   function put(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
     try {
-      core.admit(context, { onlyWrites: true });
+      core.admit(context);
       checkQuota(putCost(request));
       core.state.store.checkPut(request);
       return core.propose<Applied<api.PutResponse>>(raftRequest("put", request), context).then(withHeader);

@@ -21,7 +21,7 @@ function follower(parts: Partial<LeaseCore>): LeaseCore {
     admit: () => undefined,
     access: { enabled: false },
     state: { store: { revision: 1 }, appliedIndex: 9 },
-    decidedIndex: 9,
+    commitIndex: 9,
     header: () => undefined,
     deadline: () => ({ signal: new AbortController().signal, done: () => undefined }),
     config: { electionMs: 1000, heartbeatMs: 100 },
@@ -71,7 +71,7 @@ test("the leader renews at once for a follower that confirms it, and for nobody 
   // As members of earlier releases, and etcd's, pass it on.
   expect(renewAtOnce(core, NEXT, api.LeaseKeepAliveRequest.encode(asked))).toBeUndefined();
   expect(renewed).toEqual([ID]);
-  expect(renewAtOnce({ ...core, decidedIndex: 10 }, NEXT, passed)).toBeUndefined();
+  expect(renewAtOnce({ ...core, commitIndex: 10 }, NEXT, passed)).toBeUndefined();
   expect(renewed).toEqual([ID]);
   // There is more to it than to move its end.
   expect(renewAtOnce(core, NEXT, encodePassedRenewal({ id: 8n as LeaseId, term: 5 }))).toBeUndefined();

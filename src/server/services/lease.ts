@@ -33,7 +33,7 @@ export type LeaseCore = Pick<
   | "askPeer"
   | "deadline"
   | "caughtUp"
-  | "decidedIndex"
+  | "commitIndex"
   | "header"
   | "raiseNoSpace"
 >;
@@ -174,7 +174,7 @@ function* checkKeys(rights: Rights, keys: readonly Uint8Array[]): Steps<void> {
 
 /** There may be an entry that is committed, and known to others, by which a lease began or ended. The leader may be the last to apply it: its own disk has to have it before. */
 function isBehind(core: LeaseCore): boolean {
-  return core.state.appliedIndex < core.decidedIndex;
+  return core.state.appliedIndex < core.commitIndex;
 }
 
 /**

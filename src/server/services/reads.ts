@@ -16,7 +16,7 @@ const CAUGHT_UP_MS = 1000;
 export interface ReadsOptions {
   readonly clock: Clock;
   readonly memberId: MemberId;
-  readonly driver: Pick<RaftDriver, "isLeader" | "decided">;
+  readonly driver: Pick<RaftDriver, "isLeader" | "commit">;
   readonly barrier: ReadBarrier;
   readonly applyLoop: Pick<ApplyLoop, "waitFor">;
   readonly requestTimeoutMs: number;
@@ -43,9 +43,9 @@ export class Reads {
     return this.#options.driver.isLeader && this.#isLoneVoter() && this.#options.state().lessor.primary;
   }
 
-  /** Resolves when the applied index has reached what is decided now; rejects after a second. */
+  /** Resolves when the applied index has reached the current commit index; rejects after a second. */
   async caughtUp(signal: AbortSignal | undefined): Promise<void> {
-    const target = this.#options.driver.decided;
+    const target = this.#options.driver.commit;
     if (this.#options.state().appliedIndex >= target) return;
     await this.#options.applyLoop.waitFor(target, CAUGHT_UP_MS, signal);
   }

@@ -4,7 +4,6 @@ import type { WalAppend, WalFace } from "../../wal/index.ts";
 export class MemoryWal implements WalFace {
   readonly bytesWritten = 0;
   readonly queuedBytes = 0;
-  readonly syncsInline = false;
   readonly #defer: (fn: () => void) => void;
   #queue: ((error?: Error) => void)[] = [];
 

@@ -47,7 +47,6 @@ const HUNTS: readonly Hunt[] = [
     name: "read-without-round",
     plan: { ...storm, durationMs: 60_000 },
   },
-  { name: "read-behind-vouched", plan: { ...three, durationMs: 60_000, faults: PARTS } },
   { name: "reuse-read-token", plan: { ...three, busy: true, faults: PARTS, network: LATE } },
   { name: "ack-full-log", part: "strange-leader" },
   { name: "no-conflict-truncation", plan: { ...three, faults: PARTS } },
