@@ -25,6 +25,13 @@ test("without a time of grace no sync succeeds once the lock is lost", async () 
   await expect(file.sync()).rejects.toThrow(DirectoryLostError);
 });
 
+test("without a grace period no write succeeds once the lock is lost, even if the clock has stopped", async () => {
+  const { file } = await withLostLock(0);
+  expect(() => file.writeNow(0, Uint8Array.of(1))).toThrow(DirectoryLostError);
+  await expect(file.write(0, Uint8Array.of(1))).rejects.toThrow(DirectoryLostError);
+  await expect(file.truncate(0)).rejects.toThrow(DirectoryLostError);
+});
+
 test("with one, inline syncs alone do, and none that ends when the next holder may have begun to read", async () => {
   const { file, time } = await withLostLock(5);
   time.ms = 4;

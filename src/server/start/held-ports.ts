@@ -7,9 +7,6 @@ import type { Clock } from "../../base/clock.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import type { ServerPorts } from "../config.ts";
 
-/** Nobody comes, finds the lock, reads the log and begins to write in so short a time. */
-const CONFIRMED_FOR_MS = 2;
-
 export function heldPorts(ports: ServerPorts, lock: DirectoryLock): ServerPorts {
   const hold = recentlyConfirmed(lock, ports.clock);
   return {
@@ -24,10 +21,12 @@ export function heldPorts(ports: ServerPorts, lock: DirectoryLock): ServerPorts 
 }
 
 interface Hold extends Pick<DirectoryLock, "confirm"> {
-  /** What a write asks: it often follows right behind a sync of the log. */
+  /**
+   * For writes and inline fsyncs: relies on a confirmation that is younger than the lock's grace
+   * period. A lock on a shared disk has none, because the clock of a suspended machine stops while
+   * another machine can take the directory. There every call confirms the lock.
+   */
   confirmLately(): void;
-  /** What an inline sync asks, beside which a confirmation takes long: nobody else has begun to read. */
-  confirmUnread(): void;
 }
 
 function recentlyConfirmed(lock: DirectoryLock, clock: Clock): Hold {
@@ -37,15 +36,11 @@ function recentlyConfirmed(lock: DirectoryLock, clock: Clock): Hold {
     lock.confirm();
     confirmedMs = beganMs;
   };
-  const confirmWithin = (ms: number): void => {
-    if (clock.monotonicMs() - confirmedMs >= ms) confirm();
-  };
   const { graceMs = 0 } = lock;
-  return {
-    confirm,
-    confirmLately: () => confirmWithin(Math.max(CONFIRMED_FOR_MS, graceMs)),
-    confirmUnread: () => confirmWithin(graceMs),
+  const confirmLately = (): void => {
+    if (clock.monotonicMs() - confirmedMs >= graceMs) confirm();
   };
+  return { confirm, confirmLately };
 }
 
 function heldDisk(disk: Disk, lock: Hold): Disk {
@@ -90,7 +85,7 @@ function heldFile(file: DiskFile, lock: Hold): DiskFile {
     },
     syncNow: () => {
       file.syncNow();
-      lock.confirmUnread();
+      lock.confirmLately();
     },
     sizeBytes: () => file.sizeBytes(),
     truncate: async (sizeBytes) => {
