@@ -3,6 +3,7 @@
  * fails is made smaller and stored among the regressions; `--seed S` runs one seed again and tells what happens in it.
  */
 import { spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
 import { relative } from "node:path";
@@ -18,6 +19,7 @@ import { type PlainReport, plainReport } from "./worker.ts";
 const USAGE = `npm run sim -- [options]
   --seeds N         so many seeds; without it as many as fit into --seconds (of the first 500, without any option)
   --from S          the first seed, 1 otherwise
+  --fresh           begin at a random seed, which is printed, to run seeds that have never been run
   --seconds N       begin no seed after so many seconds of real time; 120 without --seeds
   --minutes M       simulated length of each run's faults, chosen by the seed otherwise
   --members K       members at the beginning, 1 to 7, chosen by the seed otherwise
@@ -54,6 +56,8 @@ interface Options {
 const SEEDS_DEFAULT = 500;
 /** Real seconds without any option: CI waits for it. */
 const SECONDS_DEFAULT = 120;
+/** Far above the seeds that people type, and so wide that two hunts practically never overlap. */
+const FRESH_SEEDS = { from: 10 ** 9, to: 10 ** 13 } as const;
 const SHRINK_RUNS_MAX = 200;
 /** Real time for making all failing seeds of a hunt smaller, together; without a limit of `--seconds` ten times as much. */
 const SHRINK_MS_MAX = 60_000;
@@ -85,6 +89,7 @@ function readOptions(words: readonly string[]): Options | string {
   const rest = [...words];
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     if (word === "--no-shrink") options.shrink = false;
+    else if (word === "--fresh") options.from = randomInt(FRESH_SEEDS.from, FRESH_SEEDS.to);
     else if (word === "--quiet") options.quiet = true;
     else if (word === "--node") {
       options.node = rest.shift();
@@ -157,6 +162,7 @@ async function hunt(options: Options): Promise<{ passed: number; failed: number 
   const left = (): number => seconds * 1000 - (performance.now() - started);
   let shrinkMsLeft = Number.isFinite(seconds) ? SHRINK_MS_MAX : 10 * SHRINK_MS_MAX;
   let next = options.from;
+  console.log(`first seed ${options.from}`);
   let passed = 0;
   let failed = 0;
   const progress = setInterval(() => {
@@ -222,6 +228,7 @@ async function hunt(options: Options): Promise<{ passed: number; failed: number 
   pool.close();
   second.close();
   console.log(summary.text(performance.now() - started, options.jobs));
+  console.log(`the same seeds again: --from ${options.from} --seeds ${next - options.from}`);
   return { passed, failed };
 }
 

@@ -237,7 +237,7 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
     // Such syncs take no simulated time, in which nothing can go wrong: most seeds do without.
     ...(seed % 7 === 6 ? { walInlineSyncMs: 20 } : {}),
   });
-  return {
+  const plan: Plan = {
     version: 1,
     seed,
     members: count,
@@ -275,6 +275,14 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
       calmTimeouts: 100,
     },
   };
+  return withOneLearnerLimit(plan);
+}
+
+/** etcd's log entries do not carry `--max-learners`, so etcd requires one value on all members. */
+function withOneLearnerLimit(plan: Plan): Plan {
+  const { etcd, settings, otherSettings } = plan;
+  if (etcd === undefined || otherSettings === undefined) return plan;
+  return { ...plan, otherSettings: { ...otherSettings, maxLearners: settings.maxLearners } };
 }
 
 /** One entry at a time over a slow network is less than a steady load asks for: members that are never idle would then never be ready either. */
