@@ -111,6 +111,8 @@ export class Raft {
   #termStart: LogIndex = 0;
   /** Leader: no configuration change may be proposed before this index is applied. */
   #pendingConfIndex: LogIndex = 0;
+  /** Leader: the last index when the configuration last changed. A removed member got no later entry. */
+  #sharedIndex: LogIndex = 0;
   /** Leader: payload of own-term entries that are not handed out for applying yet. */
   #uncommittedBytes = 0;
   /** Leader: number of the last heartbeat broadcast; the token of read requests (BR15). */
@@ -282,6 +284,7 @@ export class Raft {
     this.#trace?.({ type: "conf-applied", confState: after });
     const voter = this.tracker.isVoter(this.id);
     if (this.role === "leader") {
+      this.#sharedIndex = this.log.last;
       if (this.transferee !== NO_MEMBER && !this.tracker.isVoter(this.transferee)) this.#endTransfer();
       if (!voter) {
         this.#resign();
@@ -664,6 +667,7 @@ export class Raft {
     if (unanswered > 0) this.#trace?.({ type: "reads-dropped", count: unanswered });
     this.#termStart = 0;
     this.#pendingConfIndex = 0;
+    this.#sharedIndex = 0;
     this.#uncommittedBytes = 0;
     this.#openRound = 0;
     this.#fastestFollower = undefined;
@@ -1035,7 +1039,19 @@ export class Raft {
     if (!this.#ownTermCommitted) return true;
     if (this.#pendingConfIndex > this.log.applied) return true;
     const leaving = change.steps.length === 0;
-    return leaving !== this.tracker.isJoint();
+    return leaving !== this.tracker.isJoint() || this.#dependsOnHealing(change);
+  }
+
+  /**
+   * The new voters would have no quorum without members that are healing. Those do not vote, so the
+   * cluster could never elect a leader again. The server checks this before it proposes a change;
+   * this check covers changes that were checked concurrently against the same configuration.
+   */
+  #dependsOnHealing(change: ConfChange): boolean {
+    const after = changeConf(this.tracker.config, change);
+    if (isProblem(after)) return false;
+    const healing = after.voters.filter((id) => this.tracker.progress(id)?.healing === true);
+    return 2 * healing.length >= after.voters.length;
   }
 
   /** A joint configuration that is applied and was to be left by itself. A leader elected in between takes over, too. */
@@ -1190,6 +1206,19 @@ export class Raft {
   }
 
   // ---------------------------------------------------------------------------------------------------------------- reads
+
+  /**
+   * Whether the applied state may serve a linearizable read without a ReadIndex round.
+   *
+   * Invariant: while this is true, no other member has applied an entry that this member has not.
+   * That takes a leader with no other member. A learner counts: it can apply its own promotion, and
+   * acknowledge writes, before the leader does. The leader must also have applied every entry that
+   * a former member may have received, in an earlier term or before its removal.
+   */
+  get readsLocally(): boolean {
+    if (this.role !== "leader" || this.#resigning || this.tracker.peers.length > 1) return false;
+    return this.log.applied >= Math.max(this.#termStart, this.#sharedIndex);
+  }
 
   /**
    * Leader: who passes on a question in `term` has followed nobody of a later term since it was put, and neither has this member. Where the two are a quorum nobody else

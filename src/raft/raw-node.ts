@@ -63,6 +63,8 @@ export interface RawNodeFace {
   applyConfChange(change: ConfChange | undefined): ConfState;
   /** The answer comes as a ReadState with the same context, or never (leader lost): the caller retries with a new context. */
   readIndex(context: bigint): void;
+  /** The applied state may serve a linearizable read now, without {@link readIndex}. */
+  readonly readsLocally: boolean;
   /** This member leads in `term`, and a question that `peer` passes on in that term needs no other confirmation: see Raft. */
   isConfirmedBy(peer: MemberId, term: Term): boolean;
   /** Ignored when `to` is this leader, a learner or unknown. `status().transferee` tells whether one is under way. */
@@ -163,6 +165,10 @@ export class RawNode implements RawNodeFace {
 
   readIndex(context: bigint): void {
     this.#raft.readIndex(context);
+  }
+
+  get readsLocally(): boolean {
+    return this.#raft.readsLocally;
   }
 
   isConfirmedBy(peer: MemberId, term: Term): boolean {

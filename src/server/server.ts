@@ -442,7 +442,6 @@ export class Server {
     });
     this.#reads = new Reads({
       clock,
-      memberId: booted.memberId,
       driver: this.#driver,
       barrier: this.#barrier,
       applyLoop: this.#applyLoop,

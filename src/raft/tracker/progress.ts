@@ -71,6 +71,11 @@ export class Progress {
     this.muted = false;
   }
 
+  /** The member lost its log and has not caught up to its fence. */
+  get healing(): boolean {
+    return this.match < this.fence;
+  }
+
   /** A snapshot has to be at or behind this index. */
   get snapshotFrom(): LogIndex {
     return Math.max(this.fence, this.unsendable);

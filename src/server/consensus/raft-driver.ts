@@ -151,6 +151,11 @@ export class RaftDriver {
     return this.#commit;
   }
 
+  /** See `RawNodeFace.readsLocally`. */
+  get readsLocally(): boolean {
+    return !this.#stopped && this.#raft.readsLocally;
+  }
+
   /** See `RawNodeFace.isConfirmedBy`. */
   isConfirmedBy(peer: MemberId, term: Term): boolean {
     return !this.#stopped && this.#raft.isConfirmedBy(peer, term);

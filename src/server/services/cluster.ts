@@ -9,8 +9,10 @@ import { pause } from "../../base/waiting.ts";
 import { memberIdOf } from "../start/identity.ts";
 import { CallDeadline } from "./call-deadline.ts";
 import type { ServiceCore } from "./core.ts";
+import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
 import { checkMemberUrls } from "./member-urls.ts";
 import { type LeaderCall, onLeader } from "./on-leader.ts";
+import { checkAdd, checkPromote, checkRemove } from "./reconfiguration-check.ts";
 import type { CallContext, ClusterService } from "./services.contract.ts";
 
 /** What this service uses of its member. */
@@ -36,8 +38,6 @@ export type ClusterCore = Pick<
   | "onPromotion"
 >;
 
-/** How long a peer must have been connected to count as healthy. */
-const HEALTH_MS = 5000;
 const PROMOTE_SHARE = 0.9;
 /** How long the answer to a promotion waits for the promoted member to know of it. */
 const PROMOTED_THERE_MS = 1000;
@@ -48,8 +48,7 @@ export function createClusterService(core: ClusterCore): ClusterService {
   async function memberAdd(request: api.MemberAddRequest, context: CallContext): Promise<api.MemberAddResponse> {
     core.admit(context);
     const peerUrls = checkMemberUrls(request.peerUrls);
-    await core.access.requireRoot(context);
-    if (core.config.strictReconfigCheck) checkAdd(core, request.isLearner);
+    await checkChange(context, () => checkAdd(core, request.isLearner, context));
     const id = memberIdOf(peerUrls, String(Math.floor(core.clock.wallMs() / 1000)));
     const member: MemberRecord = { id, name: "", peerUrls, clientUrls: [], isLearner: request.isLearner };
     const members = await core.proposeMemberChange({ action: "add", member, learnersMax: core.config.maxLearners }, context);
@@ -58,9 +57,8 @@ export function createClusterService(core: ClusterCore): ClusterService {
 
   async function memberRemove(request: api.MemberRemoveRequest, context: CallContext): Promise<api.MemberRemoveResponse> {
     core.admit(context);
-    await core.access.requireRoot(context);
     const id = request.id as MemberId;
-    if (core.config.strictReconfigCheck) checkRemove(core, id);
+    await checkChange(context, () => checkRemove(core, id, context));
     refuseNobody(id);
     const members = await core.proposeMemberChange({ action: "remove", member: bare(id) }, context);
     return api.MemberRemoveResponse.create({ header: core.header(0), members: members.map(toMessage) });
@@ -68,7 +66,7 @@ export function createClusterService(core: ClusterCore): ClusterService {
 
   async function memberUpdate(request: api.MemberUpdateRequest, context: CallContext): Promise<api.MemberUpdateResponse> {
     core.admit(context);
-    await core.access.requireRoot(context);
+    await requireCurrentRoot(core, context);
     refuseNobody(request.id as MemberId);
     // Any strings are stored as they are: etcd checks no syntax here.
     const member = { ...bare(request.id as MemberId), peerUrls: request.peerUrls };
@@ -91,12 +89,21 @@ export function createClusterService(core: ClusterCore): ClusterService {
 
   async function memberPromote(request: api.MemberPromoteRequest, context: CallContext): Promise<api.MemberPromoteResponse> {
     core.admit(context);
-    await core.access.requireRoot(context);
+    await requireCurrentRoot(core, context);
     const response = await onLeader(core, MEMBER_PROMOTE, request, context, ({ reason }) =>
       reason === "member-not-learner" ? memberList(api.MemberListRequest.create({ linearizable: true }), context) : undefined,
     );
     response.header = core.header(0);
     return response;
+  }
+
+  /** `check` first runs on the local state, because its error is more useful than a timeout when there is no quorum. */
+  async function checkChange(context: CallContext, check: () => Promise<void>): Promise<void> {
+    await core.access.requireRoot(context);
+    const checked = core.state.confState;
+    await check();
+    await requireCurrentRoot(core, context);
+    if (core.state.confState !== checked) await check();
   }
 
   return { memberAdd, memberRemove, memberUpdate, memberList, memberPromote };
@@ -130,17 +137,15 @@ export const MEMBER_PROMOTE: LeaderCall<api.MemberPromoteRequest, api.MemberProm
 };
 
 async function promote(core: ClusterCore, id: MemberId, context: CallContext): Promise<readonly MemberRecord[]> {
+  await awaitCurrentState(core, context);
+  if (!core.isLeader) throw rpcError("not-leader");
   const member = core.state.membership.get(id);
   if (member === undefined) throw rpcError("member-not-found");
   const { progress } = core.raftStatus();
   const own = progress.find((peer) => peer.id === core.memberId)?.match ?? 0;
   const theirs = progress.find((peer) => peer.id === id);
   if (member.isLearner && (theirs === undefined || theirs.match < own * PROMOTE_SHARE)) throw rpcError("learner-not-ready");
-  if (core.config.strictReconfigCheck) {
-    const voters = core.state.membership.voters();
-    const started = voters.filter(isStarted).length + 1;
-    if (started < quorum(voters.length + 1)) throw rpcError("not-enough-started-members");
-  }
+  await checkPromote(core, member, context);
   const members = await core.proposeMemberChange({ action: "promote", member: bare(id) }, context);
   await untilPromotedThere(core, id, context.signal);
   return members;
@@ -166,42 +171,4 @@ async function untilPromotedThere(core: ClusterCore, id: MemberId, signal: Abort
   } finally {
     deadline.done();
   }
-}
-
-function isStarted(member: MemberRecord): boolean {
-  return member.name !== "";
-}
-
-function quorum(voters: number): number {
-  return Math.floor(voters / 2) + 1;
-}
-
-/** Voters, this member included, that have been connected for the health interval. */
-function activeVoters(core: ClusterCore): number {
-  const now = core.clock.monotonicMs();
-  return core.state.membership.voters().filter((member) => {
-    if (member.id === core.memberId) return true;
-    const since = core.activeSince(member.id);
-    return since !== undefined && now - since >= HEALTH_MS;
-  }).length;
-}
-
-function checkAdd(core: ClusterCore, isLearner: boolean): void {
-  const voters = core.state.membership.voters();
-  const started = voters.filter(isStarted).length;
-  const lone = voters.length === 1 && started === 1;
-  if (!isLearner && !lone && started < quorum(voters.length + 1)) throw rpcError("not-enough-started-members");
-  if (voters.length > 1 && activeVoters(core) < quorum(voters.length + 1)) throw rpcError("unhealthy-cluster");
-}
-
-function checkRemove(core: ClusterCore, id: MemberId): void {
-  const member = core.state.membership.get(id);
-  // Unknown ids are refused when the change is applied; learners may always go.
-  if (member === undefined || member.isLearner) return;
-  const voters = core.state.membership.voters();
-  const startedOthers = voters.filter((one) => one.id !== id && isStarted(one)).length;
-  if (startedOthers < quorum(voters.length - 1)) throw rpcError("not-enough-started-members");
-  // A victim that is not connected costs nothing.
-  if (id !== core.memberId && core.activeSince(id) === undefined) return;
-  if (activeVoters(core) - 1 < quorum(voters.length - 1)) throw rpcError("unhealthy-cluster");
 }

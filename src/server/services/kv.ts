@@ -7,6 +7,7 @@ import { raftRequest } from "../consensus/raft-request.ts";
 import { type Applied, txnHasPut } from "../state/state-machine.ts";
 import { requireSameEverywhere } from "./among-etcd.ts";
 import type { ServiceCore } from "./core.ts";
+import { requireCurrentRoot } from "./current-state.ts";
 import { plainDeletion, plainRange, plainTxn } from "./plain-pairs.ts";
 import type { CallContext, KvService } from "./services.contract.ts";
 import { Swaps, swappedKey } from "./swaps.ts";
@@ -23,6 +24,7 @@ export type KvCore = Pick<
   | "admit"
   | "linearizable"
   | "propose"
+  | "deadline"
   | "reading"
   | "header"
   | "raiseNoSpace"
@@ -203,7 +205,7 @@ export function createKvService(core: KvCore): KvService {
 
   async function compact(request: api.CompactionRequest, context: CallContext): Promise<api.CompactionResponse> {
     core.admit(context);
-    await core.access.requireRoot(context);
+    await requireCurrentRoot(core, context);
     const { revision } = await core.propose<Applied<undefined>>(raftRequest("compaction", request), context);
     if (request.physical) await core.compaction.finished(context.signal);
     return api.CompactionResponse.create({ header: core.header(revision) });

@@ -10,6 +10,7 @@ import { raftRequest } from "../consensus/raft-request.ts";
 import type { ActiveAlarm } from "../state/alarms.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
+import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
 import { QUOTA_DEFAULT_BYTES } from "./kv.ts";
 import type { CallContext, MaintenanceService } from "./services.contract.ts";
 
@@ -30,6 +31,8 @@ export type MaintenanceCore = Pick<
   | "outage"
   | "linearizable"
   | "propose"
+  | "deadline"
+  | "leader"
   | "transferLeader"
   | "reading"
   | "header"
@@ -53,7 +56,7 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
   async function alarm(request: api.AlarmRequest, context: CallContext): Promise<api.AlarmResponse> {
     core.admit(context);
     if (request.action === api.AlarmAction.GET) await core.access.requireUser(context);
-    else await core.access.requireRoot(context);
+    else await requireCurrentRoot(core, context);
     // The reference crashes on an unknown action.
     if (request.action < 0 || request.action > api.AlarmAction.DEACTIVATE) throw rpcError("unknown-method");
     const { response, revision } = await core.propose<Applied<readonly ActiveAlarm[]>>(raftRequest("alarm", request), context);
@@ -113,6 +116,9 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
   async function* snapshot(_request: api.SnapshotRequest, context: CallContext): AsyncGenerator<api.SnapshotResponse> {
     core.admit(context, { learnerMay: true });
     await core.access.requireRoot(context);
+    // A backup should have every acknowledged write, but it must be possible without a quorum too.
+    if (core.leader !== NO_MEMBER) await core.linearizable(endingOf(context))?.catch(() => undefined);
+    await core.access.requireRoot(context);
     for await (const { blob, remainingBytes } of ports.backup(context.signal)) {
       yield api.SnapshotResponse.create({ blob, remainingBytes, version: STORAGE_VERSION });
     }
@@ -121,6 +127,7 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
   async function moveLeader(request: api.MoveLeaderRequest, context: CallContext): Promise<api.MoveLeaderResponse> {
     core.admit(context);
     await core.access.requireRoot(context);
+    if (core.isLeader) await awaitCurrentState(core, context);
     if (!core.isLeader) throw rpcError("not-leader");
     const target = core.state.membership.get(request.targetId as MemberId);
     if (target === undefined || target.isLearner) throw rpcError("bad-leader-transferee");

@@ -3,7 +3,7 @@ import { abortError, isRpcError, rpcError } from "../../api/rpc-errors.ts";
 import type { Ending } from "../../base/abort-listeners.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
-import type { LogIndex, MemberId } from "../../base/ids.ts";
+import type { LogIndex } from "../../base/ids.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import type { ReadBarrier } from "../consensus/read-barrier.ts";
 import type { ApplyLoop } from "../state/apply-loop.ts";
@@ -15,8 +15,7 @@ const CAUGHT_UP_MS = 1000;
 
 export interface ReadsOptions {
   readonly clock: Clock;
-  readonly memberId: MemberId;
-  readonly driver: Pick<RaftDriver, "isLeader" | "commit">;
+  readonly driver: Pick<RaftDriver, "readsLocally" | "commit">;
   readonly barrier: ReadBarrier;
   readonly applyLoop: Pick<ApplyLoop, "waitFor">;
   readonly requestTimeoutMs: number;
@@ -38,9 +37,9 @@ export class Reads {
     return this.leadsAlone ? undefined : this.#options.barrier.wait(signal);
   }
 
-  /** A lone voter that leads is its own quorum, and has applied everything it ever acknowledged. */
+  /** See `Raft.readsLocally`. */
   get leadsAlone(): boolean {
-    return this.#options.driver.isLeader && this.#isLoneVoter() && this.#options.state().lessor.primary;
+    return this.#options.driver.readsLocally;
   }
 
   /** Resolves when the applied index has reached the current commit index; rejects after a second. */
@@ -85,10 +84,5 @@ export class Reads {
     } finally {
       this.#pendingTokens -= 1;
     }
-  }
-
-  #isLoneVoter(): boolean {
-    const { voters, votersOutgoing } = this.#options.state().confState;
-    return voters.length === 1 && votersOutgoing.length === 0 && voters[0] === this.#options.memberId;
   }
 }

@@ -1,0 +1,108 @@
+/**
+ * Decides whether the cluster can afford a membership change.
+ *
+ * With `--strict-reconfig-check` the rules are etcd's: the voters that have started, and those that
+ * are healthy, must be a quorum of the new configuration.
+ *
+ * One rule applies without the flag too: the voters that are not healing must be a quorum of the new
+ * configuration. A healing member does not vote, and needs a quorum of the others to finish
+ * (docs/adr/0004-healing.md). A configuration that depends on it may never elect a leader again.
+ */
+import type { MemberRecord } from "../../api/member-change.ts";
+import { rpcError } from "../../api/rpc-errors.ts";
+import { endingOf } from "../../base/abort-listeners.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EtcdError } from "../../base/errors.ts";
+import type { MemberId } from "../../base/ids.ts";
+import { CallDeadline } from "./call-deadline.ts";
+import type { ServiceCore } from "./core.ts";
+import type { CallContext } from "./services.contract.ts";
+
+export type ReconfigurationCore = Pick<ServiceCore, "config" | "clock" | "memberId" | "state" | "askPeer" | "activeSince">;
+
+/** How long a peer must have been connected to count as healthy. */
+const HEALTH_MS = 5000;
+/** How long a connected peer may take to report its status. */
+const PROBE_MS = 2000;
+
+type Condition = "healthy" | "healing" | "unavailable";
+
+/** @throws not-enough-started-members, unhealthy-cluster */
+export async function checkAdd(core: ReconfigurationCore, isLearner: boolean, context: CallContext): Promise<void> {
+  if (!core.config.strictReconfigCheck) return;
+  const voters = core.state.membership.voters();
+  const started = voters.filter(isStarted).length;
+  const needed = quorum(voters.length + 1);
+  const isSingleNode = voters.length === 1 && started === 1;
+  if (!isLearner && !isSingleNode && started < needed) throw rpcError("not-enough-started-members");
+  if (voters.length > 1 && count(await probeAll(core, voters, context), "healthy") < needed) throw rpcError("unhealthy-cluster");
+}
+
+/** @throws not-enough-started-members, unhealthy-cluster */
+export async function checkRemove(core: ReconfigurationCore, id: MemberId, context: CallContext): Promise<void> {
+  const { membership } = core.state;
+  // An unknown id is rejected when the change is applied. A learner may always leave.
+  if (membership.get(id)?.isLearner !== false) return;
+  const remaining = membership.voters().filter((member) => member.id !== id);
+  const needed = quorum(remaining.length);
+  const { strictReconfigCheck } = core.config;
+  if (strictReconfigCheck && remaining.filter(isStarted).length < needed) throw rpcError("not-enough-started-members");
+  const conditions = await probeAll(core, remaining, context);
+  if (dependsOnHealing(conditions)) throw rpcError("unhealthy-cluster");
+  // Removing a member that is not connected takes nothing from the quorum.
+  const isConnected = core.activeSince(id) !== undefined;
+  if (strictReconfigCheck && isConnected && count(conditions, "healthy") < needed) throw rpcError("unhealthy-cluster");
+}
+
+/** @throws not-enough-started-members, learner-not-ready, unhealthy-cluster */
+export async function checkPromote(core: ReconfigurationCore, learner: MemberRecord, context: CallContext): Promise<void> {
+  const voters = core.state.membership.voters();
+  const started = voters.filter(isStarted).length + 1;
+  if (core.config.strictReconfigCheck && started < quorum(voters.length + 1)) throw rpcError("not-enough-started-members");
+  // The promotion of a voter is rejected when the change is applied.
+  if (!learner.isLearner) return;
+  const conditions = await probeAll(core, [learner, ...voters], context);
+  if (conditions[0] === "healing") throw rpcError("learner-not-ready");
+  if (dependsOnHealing(conditions)) throw rpcError("unhealthy-cluster");
+}
+
+function dependsOnHealing(voters: readonly Condition[]): boolean {
+  const healing = count(voters, "healing");
+  return healing > 0 && voters.length - healing < quorum(voters.length);
+}
+
+function probeAll(core: ReconfigurationCore, members: readonly MemberRecord[], context: CallContext): Promise<readonly Condition[]> {
+  return Promise.all(members.map(({ id }) => probe(core, id, context)));
+}
+
+/** An open connection does not show that a member votes, so the member is asked for its status. */
+async function probe(core: ReconfigurationCore, id: MemberId, context: CallContext): Promise<Condition> {
+  // This member would have rejected the call if it were healing.
+  if (id === core.memberId) return "healthy";
+  const since = core.activeSince(id);
+  if (since === undefined) return "unavailable";
+  const deadline = new CallDeadline(core.clock, PROBE_MS, endingOf(context));
+  try {
+    await core.askPeer(id, "status", EMPTY_BYTES, deadline);
+  } catch (error) {
+    if (!EtcdError.is(error)) throw error;
+    if (error.reason === "healing") return "healing";
+    // An etcd member has no such request. It never heals either, so its connection is enough.
+    if (error.reason !== "unserved-by-etcd") return "unavailable";
+  } finally {
+    deadline.done();
+  }
+  return core.clock.monotonicMs() - since >= HEALTH_MS ? "healthy" : "unavailable";
+}
+
+function count(conditions: readonly Condition[], wanted: Condition): number {
+  return conditions.filter((condition) => condition === wanted).length;
+}
+
+function isStarted(member: MemberRecord): boolean {
+  return member.name !== "";
+}
+
+function quorum(voters: number): number {
+  return Math.floor(voters / 2) + 1;
+}
