@@ -2,20 +2,23 @@
  * What the released commit stored opens in this build, whole: every revision that could be read, hashes, leases, members, alarms, users. It goes on from there, and
  * is all there again after the next start. `make/main.ts` says how the samples came about.
  */
-import { rmSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { systemClock } from "../../src/base/clock-system.ts";
 import { runTool } from "../../src/cli/cobra/command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
+import { startInCluster } from "../../src/embed/start-in-cluster.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
 import { recordingFace } from "../ctl/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
-import { base64, call } from "./json-api.ts";
-import { memberConfig } from "./member-config.ts";
+import { base64, call, oldestRevisionTime } from "./json-api.ts";
+import { joiningConfig, memberConfig } from "./member-config.ts";
 import { Members, observed, rootToken, urlOf } from "./members.ts";
 import type { Observed } from "./observe.ts";
 import { ReleasedLeader } from "./released-leader.ts";
+import { RELEASES, releasesFrom } from "./releases.ts";
 import { type DirectoryHolds, sampleOf } from "./samples.ts";
 
 let members: Members;
@@ -71,9 +74,9 @@ async function expectWhole(name: string, config: EtcdConfig & { dataDir: string 
   await members.stop(again);
 }
 
-describe("a released member's data", () => {
+describe.each(RELEASES)("a released member's data of %s", (release) => {
   it("open whole: everything that a store can hold, and the tools for files", async () => {
-    const { sample, holds } = sampleOf("lone");
+    const { sample, holds } = sampleOf("lone", release);
     const dataDir = members.unpack("lone", sample);
     const store = join(dataDir, "member/snap/db");
     const { revision, compacted } = holds.data;
@@ -89,7 +92,7 @@ describe("a released member's data", () => {
   });
 
   it("are there again from the log alone", async () => {
-    const { sample, holds } = sampleOf("lone");
+    const { sample, holds } = sampleOf("lone", release);
     const dataDir = members.unpack("lone", sample);
     rmSync(join(dataDir, "member/snap"), { recursive: true });
     const server = await members.start("lone", dataDir);
@@ -97,7 +100,7 @@ describe("a released member's data", () => {
   });
 
   it("open after a kill in the middle of a write", async () => {
-    const { sample, holds } = sampleOf("torn");
+    const { sample, holds } = sampleOf("torn", release);
     const dataDir = members.unpack("torn", sample);
     const log = (await utl("wal", "inspect", dataDir, "--entries", "-w", "json")) as { tornTailBytes: number };
     expect(log).toMatchObject(holds.logs[""] as object);
@@ -106,19 +109,19 @@ describe("a released member's data", () => {
   });
 
   inFull("open with a log that lies apart and has several segments", async () => {
-    const { sample, holds } = sampleOf("apart");
+    const { sample, holds } = sampleOf("apart", release);
     const place = members.unpack("apart", sample);
     expect(await utl("wal", "inspect", join(place, "wal"), "--entries", "-w", "json")).toMatchObject(holds.logs.wal as object);
     await expectWhole("apart", { dataDir: join(place, "data"), walDir: join(place, "wal") }, holds);
   });
 
   inFull("open where the released tool restored a backup, with revisions that were skipped", async () => {
-    const { sample, holds } = sampleOf("restored");
+    const { sample, holds } = sampleOf("restored", release);
     await expectWhole("restored", { dataDir: members.unpack("restored", sample) }, holds);
   });
 
   inFull("make three members one cluster again", async () => {
-    const { sample, holds } = sampleOf("three");
+    const { sample, holds } = sampleOf("three", release);
     const place = members.unpack("three", sample);
     const names = Object.keys(holds.logs);
     const startAll = (): Promise<EtcdServer[]> =>
@@ -149,9 +152,9 @@ describe("a released member's data", () => {
   });
 });
 
-describe("a released backup", () => {
+describe.each(RELEASES)("a released backup of %s", (release) => {
   it("is read and restored by the tool for files", async () => {
-    const { sample, holds } = sampleOf("backup");
+    const { sample, holds } = sampleOf("backup", release);
     const file = join(members.unpack("backup", sample), "lone.db");
     expect(await utl("snapshot", "status", file, "-w", "json")).toMatchObject(holds.status);
     expect(await utl("hashkv", file, "-w", "json")).toMatchObject(holds.hashKv);
@@ -163,9 +166,9 @@ describe("a released backup", () => {
   });
 });
 
-describe("a state streamed by a released leader", () => {
+describe.each(RELEASES)("a state streamed by a released leader of %s", (release) => {
   it("makes a member that lags whole", async () => {
-    const { sample, holds } = sampleOf("state");
+    const { sample, holds } = sampleOf("state", release);
     const { data } = holds;
     const dataDir = join(members.directory, "c");
     const leader = new ReleasedLeader(sample, data);
@@ -183,5 +186,58 @@ describe("a state streamed by a released leader", () => {
     const wanted = await goOn(server, alone);
     await members.stop(server);
     expect(await observed(await members.start("c", dataDir), data)).toEqual(wanted);
+  });
+});
+
+describe.each(releasesFrom("5de6f9a"))("a data directory of %s", (release) => {
+  it("opens with a saved index that is older than its rows", async () => {
+    const { sample, holds } = sampleOf("indexed", release);
+    const dataDir = members.unpack("indexed", sample);
+    expect(readdirSync(join(dataDir, "member/snap/db"))).toContain("saved-index");
+    await expectWhole("indexed", { dataDir }, holds);
+  });
+
+  inFull("keeps its revision times", async () => {
+    const { sample, holds } = sampleOf("indexed", release);
+    // A member discards times from the future, and this machine's date may be before the recording.
+    const clock = { ...systemClock(), wallMs: () => holds.oldestTime.time + 60_000 };
+    const server = await members.start("indexed", members.unpack("indexed", sample), { clock, console: "on" });
+    expect(await eventually("the times are loaded", () => oldestRevisionTime(urlOf(server)), 20_000)).toEqual(holds.oldestTime);
+  });
+
+  inFull("opens after a takeover from etcd", async () => {
+    const { sample, holds } = sampleOf("takeover", release);
+    await expectWhole("taken", { dataDir: join(members.unpack("takeover", sample), "done") }, holds);
+  });
+
+  inFull.each(["undecided", "decided"])("finishes a takeover that a crash left %s", async (point) => {
+    const { sample, holds } = sampleOf("takeover", release);
+    const dataDir = join(members.unpack("takeover", sample), point);
+    expect(existsSync(join(dataDir, "member/taking-over/note"))).toBe(point === "undecided");
+    expect(await observed(await members.start("taken", dataDir), holds.data, holds.password)).toEqual(holds.data);
+    expect(existsSync(join(dataDir, "member/taking-over"))).toBe(false);
+  });
+
+  it.each(["store", "log"])("keeps etcd's apply rules of a former mixed cluster, from the %s", async (source) => {
+    const { sample, holds } = sampleOf("mixed", release);
+    const dataDir = members.unpack("mixed", sample);
+    if (source === "log") rmSync(join(dataDir, "member/snap"), { recursive: true });
+    const server = await members.start("mixed", dataDir);
+    expect(await observed(server, holds.data, holds.password)).toEqual(holds.data);
+    expect(server.server.state.etcdRules).toBe(true);
+  });
+
+  it("resumes the cluster that `holdfast join` was founding at a crash", async () => {
+    const { sample, holds } = sampleOf("founder", release);
+    const dataDir = members.unpack("founder", sample);
+    expect(readdirSync(dataDir)).toContain("founding");
+    const { config, cluster } = joiningConfig("founder", dataDir);
+    const server = await startInCluster({ ...config, transport: () => members.network.transport() }, {}, cluster);
+    try {
+      await server.ready;
+      expect(await observed(server, holds.data)).toEqual(holds.data);
+    } finally {
+      await server.close();
+    }
   });
 });

@@ -1,5 +1,7 @@
 /** Members asked over the JSON API, which is the same in every build: the samples are filled, recorded and compared by it. */
+import { CONSOLE_HEADER } from "../../src/console/contract.ts";
 import { Connections, post } from "../support/requests.ts";
+import type { RevisionTime } from "./samples.ts";
 
 const connections = new Connections(4);
 
@@ -34,4 +36,12 @@ export function base64(text: string): string {
 export async function login(url: string, name: string, password: string): Promise<string> {
   const { token } = await call<{ token: string }>(url, "/v3/auth/authenticate", { name, password });
   return token;
+}
+
+/** The oldest revision time that the console knows. */
+export async function oldestRevisionTime(url: string): Promise<RevisionTime | undefined> {
+  const headers = { "Content-Type": "application/json", [CONSOLE_HEADER]: "1" };
+  const response = await fetch(`${url}/console/api/times`, { method: "POST", headers, body: '{"revisions":[],"times":[]}' });
+  if (!response.ok) throw new Error(`the console's times: ${response.status} ${await response.text()}`);
+  return ((await response.json()) as { oldest?: RevisionTime }).oldest;
 }

@@ -1,4 +1,5 @@
 /** How the samples' members were started, and are started again. */
+import type { ClusterToJoin } from "../../src/embed/start-in-cluster.ts";
 import type { EtcdConfig } from "../../src/index.ts";
 
 export function peerUrl(name: string): string {
@@ -19,4 +20,10 @@ export function memberConfig(name: string, dataDir: string, others: readonly str
     electionTimeout: 200,
     bcryptCost: 4,
   };
+}
+
+/** For `holdfast join` with this member as the only founder. */
+export function joiningConfig(name: string, dataDir: string): { readonly config: EtcdConfig; readonly cluster: ClusterToJoin } {
+  const { initialCluster: _, ...config } = memberConfig(name, dataDir);
+  return { config, cluster: { founders: [peerUrl(name)], endsForGood: async () => false } };
 }

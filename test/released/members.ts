@@ -44,16 +44,18 @@ export class Members {
   }
 }
 
-export function urlOf(server: EtcdServer): string {
+type Serving = Pick<EtcdServer, "clientUrls">;
+
+export function urlOf(server: Serving): string {
   return server.clientUrls[0] as string;
 }
 
-export function rootToken(server: EtcdServer, password: string | undefined): Promise<string> | undefined {
+export function rootToken(server: Serving, password: string | undefined): Promise<string> | undefined {
   return password === undefined ? undefined : login(urlOf(server), "root", password);
 }
 
 /** What a member holds, in the words of the record where only time has passed. */
-export async function observed(server: EtcdServer, recorded: Observed, password?: string): Promise<Observed> {
+export async function observed(server: Serving, recorded: Observed, password?: string): Promise<Observed> {
   const now = await observe(urlOf(server), await rootToken(server, password), recorded.revision);
   const leases = now.leases.map((lease) => {
     const then = recorded.leases.find(({ id }) => id === lease.id);

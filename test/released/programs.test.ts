@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { afterAll, describe, expect, it } from "vitest";
+import { NEWEST_RELEASE } from "./releases.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const PROGRAMS = join(ROOT, "test/released/programs");
@@ -63,7 +64,7 @@ interface Face {
   readonly members: readonly string[];
 }
 
-/** The interfaces that were written down in surface/types.ts. */
+/** The interfaces that were written down in surface/<commit>/types.ts. */
 function facesOf(types: string): Face[] {
   const faces = types.matchAll(/^export interface (\w+)[^\n]*\{\n([\s\S]*?)\n\}/gm);
   return [...faces].map(([, name = "", body = ""]) => ({
@@ -74,7 +75,7 @@ function facesOf(types: string): Face[] {
 
 describe("programs for the released package", () => {
   it("use all of it", () => {
-    const types = readFileSync(join(ROOT, "test/released/surface/types.ts"), "utf8");
+    const types = readFileSync(join(ROOT, "test/released/surface", NEWEST_RELEASE, "types.ts"), "utf8");
     const faces = facesOf(types);
     const exported = new Set([...types.matchAll(/keyof (\w+)(?:<\w+>)?, keyof \w+\./g)].map(([, name]) => name));
     const unused = faces.flatMap(({ name, members }) => {

@@ -1,7 +1,8 @@
-/** The samples as they lie in `data`: what the released commit wrote, and beside each what it itself found in it. */
+/** The samples in `data/<commit>`: what the released commit wrote, and beside each what it itself found in it. */
 import { readFileSync } from "node:fs";
 import type { Observed } from "./observe.ts";
 import type { PackedFiles } from "./packed-files.ts";
+import { RELEASES, type Release } from "./releases.ts";
 
 /** What `holdfastutl wal inspect --entries -w json` said, without the directory. */
 export type LogHolds = Readonly<Record<string, unknown>>;
@@ -37,6 +38,11 @@ export interface StateSample {
   readonly bytes: string;
 }
 
+export interface RevisionTime {
+  readonly revision: string;
+  readonly time: number;
+}
+
 interface Samples {
   readonly lone: [PackedFiles, DirectoryHolds];
   readonly torn: [PackedFiles, DirectoryHolds];
@@ -45,13 +51,24 @@ interface Samples {
   readonly restored: [PackedFiles, DirectoryHolds];
   readonly backup: [PackedFiles, BackupHolds];
   readonly state: [StateSample, { readonly data: Observed }];
+  // From 5de6f9a on.
+  readonly indexed: [PackedFiles, DirectoryHolds & { readonly oldestTime: RevisionTime }];
+  /** The directories `undecided`, `decided` and `done`: one takeover of etcd's data at three points. */
+  readonly takeover: [PackedFiles, DirectoryHolds];
+  readonly mixed: [PackedFiles, DirectoryHolds];
+  readonly founder: [PackedFiles, DirectoryHolds];
 }
 
 export type SampleName = keyof Samples;
 
-export const DATA = new URL("./data/", import.meta.url);
+export function sampleFile(release: Release, name: string): URL {
+  return new URL(`./data/${release}/${name}.json`, import.meta.url);
+}
 
-export function sampleOf<Name extends SampleName>(name: Name): { readonly sample: Samples[Name][0]; readonly holds: Samples[Name][1] } {
-  const read = (file: string): unknown => JSON.parse(readFileSync(new URL(`${file}.json`, DATA), "utf8"));
+export function sampleOf<Name extends SampleName>(
+  name: Name,
+  release: Release = RELEASES[0],
+): { readonly sample: Samples[Name][0]; readonly holds: Samples[Name][1] } {
+  const read = (file: string): unknown => JSON.parse(readFileSync(sampleFile(release, file), "utf8"));
   return { sample: read(name) as Samples[Name][0], holds: read(`${name}-holds`) as Samples[Name][1] };
 }

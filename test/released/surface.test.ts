@@ -1,24 +1,30 @@
 /**
  * What could be used of the released commit can still be used: settings in all three places, commands of the tools with their flags, routes and methods. The lists come
- * from that commit. Its types are compared by the compiler, in surface/types.ts.
+ * from that commit. Its types are compared by the compiler, in surface/<commit>/types.ts.
  */
 import { describe, expect, it } from "vitest";
 import { runTool, type Tool } from "../../src/cli/cobra/command.ts";
 import type { ToolFace } from "../../src/cli/cobra/face.ts";
 import { ctlTool } from "../../src/cli/ctl/tool.ts";
+import { gateway } from "../../src/cli/proxy/gateway-command.ts";
+import { grpcProxy } from "../../src/cli/proxy/grpc-proxy-command.ts";
 import { runCli } from "../../src/cli/run.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startEtcd } from "../../src/index.ts";
 import { recordingFace } from "../ctl/support.ts";
+import { IS_FULL } from "../support/amounts.ts";
+import { NEWEST_RELEASE, RELEASES, releasesFrom } from "./releases.ts";
 import { type Answer, callEach, type Form, PEER_STEPS, play, STEPS, SURFACE_CONFIG } from "./surface/calls.ts";
 import { calls, type ReleasedSetting, settings, tools } from "./surface/released.ts";
 import { FILE, type Given, runServerCommand } from "./surface/server-command.ts";
 import { commandsOf, typed } from "./surface/tool-commands.ts";
 
 const UNIMPLEMENTED = 12;
+/** Each release offers what the one before it did, so a quick run compares only the newest. */
+const COMPARED = IS_FULL ? RELEASES : [NEWEST_RELEASE];
 
-describe("the released server's settings", () => {
-  const released = settings();
+describe.each(COMPARED)("the server's settings of %s", (release) => {
+  const released = settings(release);
   /** What a member is started with, under the setting's own name; or what was said instead. */
   const taken = async ({ flag, key }: ReleasedSetting, given: Given): Promise<unknown> => {
     const { config, said } = await runServerCommand(runCli, given);
@@ -59,14 +65,14 @@ describe("the released server's settings", () => {
   });
 });
 
-describe("the released tools", () => {
-  const each: readonly [keyof ReturnType<typeof tools>, Tool<ToolFace>][] = [
+describe.each(COMPARED)("the tools of %s", (release) => {
+  const each: readonly ["holdfastctl" | "holdfastutl", Tool<ToolFace>][] = [
     ["holdfastctl", ctlTool],
     ["holdfastutl", utlTool],
   ];
 
   it.each(each)("%s has its commands, and they take their flags", async (name, tool) => {
-    const released = tools()[name];
+    const released = tools(release)[name];
     const present = new Map(commandsOf(tool).map(({ names, flags }) => [names.join(" "), flags]));
     const everywhere = released[0]?.flags ?? [];
     expect(released.length).toBeGreaterThan(10);
@@ -84,6 +90,15 @@ describe("the released tools", () => {
   });
 });
 
+describe.each(releasesFrom("5de6f9a"))("the proxies of %s", (release) => {
+  it("have their commands and flags", () => {
+    const released = tools(release).holdfast ?? [];
+    expect(released.length).toBeGreaterThan(3);
+    const wanted = released.map(({ names, flags }) => ({ names, flags: expect.arrayContaining([...flags]) }));
+    expect([...commandsOf(gateway, ["gateway"]), ...commandsOf(grpcProxy, ["grpc-proxy"])]).toEqual(expect.arrayContaining(wanted));
+  });
+});
+
 /** What `then` has and `now` lacks. */
 function missing(then: Form, now: Form | undefined, place: string): string[] {
   if (typeof then !== "object") return then === now ? [] : [`${place}: ${JSON.stringify(now)} is no ${then}`];
@@ -97,9 +112,9 @@ function expectAnswers(then: readonly Answer[], now: readonly Answer[]): void {
   expect(then.flatMap(({ path, form }, at) => missing(form, now[at]?.form, path))).toEqual([]);
 }
 
-describe("the released interfaces", () => {
+describe.each(COMPARED)("the interfaces of %s", (release) => {
   it("answer on every route and method, with all that was in the answers", async () => {
-    const released = calls();
+    const released = calls(release);
     const server = await startEtcd(SURFACE_CONFIG);
     try {
       await server.ready;

@@ -153,7 +153,7 @@ describe("a directory that two processes have written into at a time", () => {
     readonly sample: PackedFiles;
   }
   const { acknowledged, sample } = JSON.parse(
-    readFileSync(new URL("../released/data/two-processes.json", import.meta.url), "utf8"),
+    readFileSync(new URL("../released/data/0bc424f/two-processes.json", import.meta.url), "utf8"),
   ) as TwoProcesses;
 
   const keysOf = (name: "opened" | "written", writer: string): string[] =>

@@ -1,18 +1,32 @@
 /** Makes the samples of stored data. What each holds is told by the released code, started on a copy. */
 import { spawnSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { EtcdConfig, EtcdServer } from "../../../src/index.ts";
+import { ROOT_USER } from "../../support/etcd-contents.ts";
 import { login } from "../json-api.ts";
 import { memberConfig } from "../member-config.ts";
 import { type Observed, observe } from "../observe.ts";
 import { type PackedFiles, packFiles, unpackFiles } from "../packed-files.ts";
-import { type BackupHolds, DATA, type DirectoryHolds, type LogHolds, type SampleName, type StateSample, sampleOf } from "../samples.ts";
+import { NEWEST_RELEASE } from "../releases.ts";
+import {
+  type BackupHolds,
+  type DirectoryHolds,
+  type LogHolds,
+  type RevisionTime,
+  type SampleName,
+  type StateSample,
+  sampleFile,
+  sampleOf,
+} from "../samples.ts";
+import { makeInterruptedFounder } from "./founder.ts";
+import { makeFormerMixedMember, makeTakeovers } from "./from-etcd.ts";
 import { makeMemberWithLogDirectory } from "./log-directory.ts";
 import { makeLoneMember } from "./lone-member.ts";
 import { checkKinds } from "./record-kinds.ts";
 import type { Released } from "./released.ts";
+import { makeMemberWithSavedFiles } from "./saved-files.ts";
 import { makeThreeMembers, type StreamedState, THREE } from "./three-members.ts";
 
 const PASSWORD = "root-pw";
@@ -21,6 +35,25 @@ const BUMP = ["--bump-revision", "1000", "--mark-compacted"];
 
 export async function makeData(released: Released, scratch: string): Promise<void> {
   const place = (name: string): string => join(scratch, name);
+  mkdirSync(new URL(".", sampleFile(NEWEST_RELEASE, "lone")), { recursive: true });
+
+  const oldestTime = await makeMemberWithSavedFiles(released, place("indexed"));
+  await makeDirectory(released, "indexed", place("indexed"), "indexed", [""], { holds: { oldestTime } });
+
+  const { password } = ROOT_USER;
+  mkdirSync(place("etcd"));
+  await makeTakeovers(released, { undecided: place("takeover/undecided"), decided: place("takeover/decided"), done: place("etcd/data") });
+  renameSync(place("etcd/data"), place("takeover/done"));
+  await makeDirectory(released, "takeover", place("takeover"), "taken", ["done"], {
+    holds: { password },
+    config: (copy) => ({ dataDir: `${copy}/done` }),
+  });
+
+  await makeFormerMixedMember(released, place("mixed"));
+  await makeDirectory(released, "mixed", place("mixed"), "mixed", [""], { holds: { password } });
+
+  await makeInterruptedFounder(released, place("founder"));
+  await makeDirectory(released, "founder", place("founder"), "founder", [""]);
 
   await makeLoneMember(released, place("lone"));
   const lone = packFiles(place("lone"));
@@ -45,7 +78,9 @@ export async function makeData(released: Released, scratch: string): Promise<voi
   await makeDirectory(released, "torn", place("torn"), "torn", [""]);
 
   await makeMemberWithLogDirectory(released, place("apart/data"), place("apart/wal"));
-  await makeDirectory(released, "apart", place("apart"), "apart", ["wal"], (copy) => ({ dataDir: `${copy}/data`, walDir: `${copy}/wal` }));
+  await makeDirectory(released, "apart", place("apart"), "apart", ["wal"], {
+    config: (copy) => ({ dataDir: `${copy}/data`, walDir: `${copy}/wal` }),
+  });
 
   const state = await makeThreeMembers(released, (name) => place(`three/${name}`));
   await makeThree(released, place("three"));
@@ -57,7 +92,7 @@ export async function makeData(released: Released, scratch: string): Promise<voi
   ];
   checkKinds(
     logs,
-    ["lone", "three"].flatMap((name) => Object.values(sampleOf(name as "lone").holds.logs)),
+    ["lone", "three"].flatMap((name) => Object.values(sampleOf(name as "lone", NEWEST_RELEASE).holds.logs)),
   );
 }
 
@@ -83,21 +118,28 @@ async function makeBackups(released: Released, place: (name: string) => string):
   write("restored", packFiles(place("restored")), { password: PASSWORD, data, logs: logsOf(released, place("restored"), [""]) });
 }
 
+interface DirectoryOptions {
+  /** Settings for a member on that copy of the sample. */
+  readonly config?: (copy: string) => EtcdConfig;
+  /** Recorded in addition. */
+  readonly holds?: { readonly password?: string; readonly oldestTime?: RevisionTime };
+}
+
 async function makeDirectory(
   released: Released,
   name: SampleName,
   directory: string,
   member: string,
   logs: readonly string[],
-  directories: (copy: string) => EtcdConfig = (copy) => ({ dataDir: copy }),
+  { config, holds }: DirectoryOptions = {},
 ): Promise<void> {
   const packed = packFiles(directory);
   const told = logsOf(released, directory, logs);
   unpackFiles(packed, `${directory}-copy`);
-  const server = await started(released, member, `${directory}-copy`, directories(`${directory}-copy`));
-  const data = await observeMember(server);
+  const server = await started(released, member, `${directory}-copy`, config?.(`${directory}-copy`));
+  const data = await observeMember(server, holds?.password);
   await server.close();
-  write(name, packed, { data, logs: told });
+  write(name, packed, { ...holds, data, logs: told });
 }
 
 async function makeThree(released: Released, directory: string): Promise<void> {
@@ -164,6 +206,6 @@ function writeState({ message, id, bytes, holds }: StreamedState): void {
 }
 
 function write(name: SampleName, sample: PackedFiles | StateSample, holds: DirectoryHolds | BackupHolds | { data: Observed }): void {
-  writeFileSync(new URL(`${name}.json`, DATA), JSON.stringify(sample));
-  writeFileSync(new URL(`${name}-holds.json`, DATA), JSON.stringify(holds));
+  writeFileSync(sampleFile(NEWEST_RELEASE, name), JSON.stringify(sample));
+  writeFileSync(sampleFile(NEWEST_RELEASE, `${name}-holds`), JSON.stringify(holds));
 }

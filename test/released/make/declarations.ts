@@ -15,7 +15,7 @@ import {
   isVariableDeclaration,
 } from "typescript/unstable/ast";
 import { API, type Symbol as Named, type Project, SymbolFlags } from "typescript/unstable/sync";
-import { ANYTHING, type Callable, TypeTexts } from "./type-texts.ts";
+import { ANYTHING, type Callable, intersection, TypeTexts } from "./type-texts.ts";
 
 /** The package's entries, by the names that they have in the output. */
 export const ENTRIES = {
@@ -23,6 +23,7 @@ export const ENTRIES = {
   client: "client/index",
   grpc: "client/grpc/index",
   concurrency: "client/concurrency/index",
+  msgpack: "client/msgpack",
   testing: "testing/index",
 } as const;
 
@@ -32,14 +33,18 @@ const NAMES = Object.keys(ENTRIES) as EntryName[];
 /** The functions beside them make their instances. */
 const MADE = new Set(["TestCluster", "TestEtcd"]);
 
-const HEAD = `/**
- * The types of the package as commit 0bc424f released it, made of its declarations by make/main.ts, and their comparison with those of today. Compiling this tells
+const head = (release: string): string => `/**
+ * The types of the package as commit ${release} released it, made of its declarations by make/main.ts, and their comparison with those of today. Compiling this tells
  * whether programs written against that commit still compile: nothing that it exported is missing, results have all that they had, and arguments may be all that
  * they could be. An error here is a break for users. Nobody edits this file.
  */`;
 
 /** @param valuesOf what there is of an entry at run time */
-export async function makeDeclarations(checkout: string, valuesOf: (entry: EntryName) => Promise<readonly string[]>): Promise<string> {
+export async function makeDeclarations(
+  release: string,
+  checkout: string,
+  valuesOf: (entry: EntryName) => Promise<readonly string[]>,
+): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-declarations-"));
   const config = join(directory, "tsconfig.json");
   const fileOf = (entry: EntryName): string => join(checkout, "dist", `${ENTRIES[entry]}.d.ts`);
@@ -70,7 +75,7 @@ export async function makeDeclarations(checkout: string, valuesOf: (entry: Entry
     for (const [symbol, today] of classes) checks.push(compareClass(symbol, today, texts));
     const imports = NAMES.map((entry) => `import * as ${entry} from "${sourceOf(entry)}";`);
     return [
-      HEAD,
+      head(release),
       ...imports,
       "",
       "type Nothing<Missing extends never> = Missing;",
@@ -88,7 +93,7 @@ export async function makeDeclarations(checkout: string, valuesOf: (entry: Entry
 }
 
 function sourceOf(entry: EntryName): string {
-  return `../../../src/${ENTRIES[entry]}.ts`;
+  return `../../../../src/${ENTRIES[entry]}.ts`;
 }
 
 function exportsOf({ program, checker }: Project, path: string): ReadonlyMap<string, Named> {
@@ -112,12 +117,13 @@ function compareEntry(entry: EntryName, symbols: ReadonlyMap<string, Named>, val
   const types = [...symbols]
     .filter(([, { flags }]) => flags & (SymbolFlags.Class | SymbolFlags.Interface | SymbolFlags.TypeAlias))
     .map(([name]) => name);
-  checks.push(`export type { ${types.map((name) => `${name} as ${title}${name}`).join(", ")} } from "${sourceOf(entry)}";`);
+  if (types.length > 0)
+    checks.push(`export type { ${types.map((name) => `${name} as ${title}${name}`).join(", ")} } from "${sourceOf(entry)}";`);
   for (const [name, symbol] of symbols) {
     const face = texts.declarationsOf(symbol).find(isInterfaceDeclaration);
     if (face === undefined) continue;
     const given = face.typeParameters?.some((one) => one.defaultType === undefined)
-      ? `<${face.typeParameters.map(() => "unknown").join(", ")}>`
+      ? `<${face.typeParameters.map((one) => (one.constraint === undefined ? "unknown" : "never")).join(", ")}>`
       : "";
     const then = texts.named(symbol);
     checks.push(`export type ${title}${name}Members = Nothing<Exclude<keyof ${then}${given}, keyof ${entry}.${name}${given}>>;`);
@@ -128,9 +134,8 @@ function compareEntry(entry: EntryName, symbols: ReadonlyMap<string, Named>, val
 /** What a function, constant or class is as a value. */
 function valueType(symbol: Named, texts: TypeTexts): string {
   const nodes = texts.declarationsOf(symbol);
-  const [first, ...others] = nodes.filter(isFunctionDeclaration);
-  if (others.length > 0) throw new Error(`${symbol.name} has overloads`);
-  if (first !== undefined) return texts.signature(first as unknown as Callable);
+  const overloads = nodes.filter(isFunctionDeclaration).map((one) => texts.signature(one as unknown as Callable));
+  if (overloads.length > 0) return intersection(overloads);
   const constant = nodes.find(isVariableDeclaration)?.type;
   if (constant !== undefined) return texts.of(constant);
   const node = nodes.find(isClassDeclaration);

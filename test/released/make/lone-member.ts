@@ -24,8 +24,9 @@ export async function makeLoneMember(released: Released, dataDir: string): Promi
   await ask("/v3/kv/put", { key: base64("leased/a"), value: base64("1"), lease: "71" });
   await ask("/v3/kv/put", { key: base64("leased/b"), value: base64("2"), lease: "71" });
   // What is left of this one is written down, of the next one not.
-  shiftMs = CHECKPOINT_MS;
-  await leaseIsCheckpointed(ask);
+  await leaseIsCheckpointed(ask, () => {
+    shiftMs += CHECKPOINT_MS;
+  });
   await ask("/v3/lease/grant", { ID: "-72", TTL: "100000000" });
   await ask("/v3/lease/grant", { ID: "73", TTL: LONG_SECONDS });
   await ask("/v3/kv/put", { key: base64("leased/gone"), value: base64("3"), lease: "73" });
@@ -73,11 +74,19 @@ async function fillKeys(ask: Ask): Promise<void> {
   await ask("/v3/kv/deleterange", { key: base64("txn/2") });
 }
 
-async function leaseIsCheckpointed(ask: Ask): Promise<void> {
+async function leaseIsCheckpointed(ask: Ask, advanceClock: () => void): Promise<void> {
   // The entry is the only one that comes by itself.
   const appliedIndex = async (): Promise<number> => Number((await ask("/v3/maintenance/status", {})).raftAppliedIndex);
   const before = await appliedIndex();
-  await eventually("a lease is checkpointed", async () => (await appliedIndex()) > before, 20_000);
+  await eventually(
+    "a lease is checkpointed",
+    async () => {
+      if ((await appliedIndex()) > before) return true;
+      advanceClock();
+      return false;
+    },
+    20_000,
+  );
 }
 
 async function fillUsers(url: string, ask: Ask): Promise<void> {

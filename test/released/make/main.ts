@@ -1,17 +1,20 @@
 /**
- * Makes what test/released holds of the released commit, anew:
+ * Records a release. Add its commit to `releases.ts`, then:
  *
- *     git worktree add ../released 0bc424f && (cd ../released && npm ci && npm run build)
+ *     git worktree add ../released COMMIT && (cd ../released && npm ci && npm run build)
  *     node --import tsx test/released/make/main.ts surface ../released
- *     node --import tsx test/released/make/main.ts data ../released
+ *     HOLDFAST_ORACLE_ETCD=/path/to/etcd node --import tsx test/released/make/main.ts data ../released
  *
- * The surface comes out as it was. The data do not: another run has other ids and times. They are only made again when a kind of sample is missing.
+ * Only the newest release can be recorded, because these programs use its internal modules. For an
+ * older one, use the programs of the commit that added its records. Add a sample for each stored
+ * format that the release introduces, and a program for each export (`programs.test.ts` lists them).
  */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { NEWEST_RELEASE } from "../releases.ts";
 import { makeData } from "./data.ts";
 import { Released } from "./released.ts";
 import { makeSurface } from "./surface.ts";
@@ -20,9 +23,11 @@ const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 
 const [what, checkout] = process.argv.slice(2);
 if (checkout === undefined || (what !== "data" && what !== "surface")) {
-  throw new Error("say what to make, data or surface, and name a built checkout of the released commit");
+  throw new Error("usage: main.ts data|surface BUILT_CHECKOUT");
 }
-if (what === "surface") await makeSurface(resolve(checkout));
+const commit = execFileSync("git", ["-C", checkout, "rev-parse", "HEAD"], { encoding: "utf8" }).trim();
+if (!commit.startsWith(NEWEST_RELEASE)) throw new Error(`${checkout} is at ${commit}, but the newest release is ${NEWEST_RELEASE}`);
+if (what === "surface") await makeSurface(NEWEST_RELEASE, resolve(checkout));
 else {
   const scratch = mkdtempSync(join(tmpdir(), "holdfast-released-"));
   try {

@@ -41,7 +41,11 @@ function kindsIn(log: Buffer): Set<string> {
 
 /** @throws Error that names what is missing */
 export function checkKinds(directories: readonly string[], logs: readonly LogHolds[]): void {
-  const segments = directories.flatMap((directory) => readdirSync(directory).map((name) => join(directory, name)));
+  const segments = directories.flatMap((directory) =>
+    readdirSync(directory)
+      .filter((name) => name.endsWith(".wal"))
+      .map((name) => join(directory, name)),
+  );
   const records = new Set(segments.flatMap((path) => [...kindsIn(readFileSync(path))]));
   const requests = new Set(logs.flatMap(({ list }) => (list as readonly { what: string }[]).map(({ what }) => what.split(" ", 1)[0])));
   const missing = [...WANTED.filter((kind) => !records.has(kind)), ...REQUESTS.filter((kind) => !requests.has(kind))];

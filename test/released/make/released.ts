@@ -5,17 +5,20 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import type * as Disk from "../../../src/base/disk-system.ts";
 import type * as Embed from "../../../src/embed/start-etcd.ts";
+import type * as Joining from "../../../src/embed/start-in-cluster.ts";
 import type { EtcdConfig } from "../../../src/index.ts";
 import type * as Peer from "../../../src/peer/index.ts";
 import { memberConfig } from "../member-config.ts";
 
 export class Released {
   readonly checkout: string;
+  readonly startInCluster: typeof Joining.startInCluster;
   readonly #embed: typeof Embed;
   readonly #peer: typeof Peer;
   readonly #disk: typeof Disk;
 
-  private constructor(checkout: string, embed: typeof Embed, peer: typeof Peer, disk: typeof Disk) {
+  private constructor(checkout: string, embed: typeof Embed, peer: typeof Peer, disk: typeof Disk, joining: typeof Joining) {
+    this.startInCluster = joining.startInCluster;
     this.checkout = checkout;
     this.#embed = embed;
     this.#peer = peer;
@@ -27,8 +30,9 @@ export class Released {
     return new Released(
       checkout,
       await module<typeof Embed>("src/embed/start-etcd.ts"),
-      await module<typeof Peer>("src/server/peer/index.ts"),
+      await module<typeof Peer>("src/peer/index.ts"),
       await module<typeof Disk>("src/base/disk-system.ts"),
+      await module<typeof Joining>("src/embed/start-in-cluster.ts"),
     );
   }
 

@@ -42,6 +42,10 @@ export interface Callable extends Node {
 
 type Member = ClassDeclaration["members"][number] | Node;
 
+export function intersection(types: readonly string[]): string {
+  return types.map((type) => (types.length > 1 ? `(${type})` : type)).join(" & ");
+}
+
 export class TypeTexts {
   readonly checker: Checker;
   readonly #project: Project;
@@ -201,10 +205,16 @@ export class TypeTexts {
   }
 
   #members(owner: string, members: readonly Member[]): string {
-    return members.flatMap((member) => this.#member(owner, member) ?? []).join("\n");
+    // The overloads of a method become one property with the intersection of their signatures.
+    const types = new Map<string, string[]>();
+    for (const member of members) {
+      const [name, type] = this.#member(owner, member) ?? [];
+      if (name !== undefined && type !== undefined) types.set(name, [...(types.get(name) ?? []), type]);
+    }
+    return [...types].map(([name, overloads]) => `readonly ${name}: ${intersection(overloads)};`).join("\n");
   }
 
-  #member(owner: string, member: Member): string | undefined {
+  #member(owner: string, member: Member): [name: string, type: string] | undefined {
     const own = member.getText().replace(/^(?:\/\*\*[\s\S]*?\*\/\s*)+/, "");
     if (/^(?:#|private |protected |static |constructor\()/.test(own)) return undefined;
     const isMethod = isMethodDeclaration(member) || isMethodSignatureDeclaration(member);
@@ -216,7 +226,7 @@ export class TypeTexts {
       "questionToken" in member && member.questionToken !== undefined ? "?" : /^(?:readonly )?[\w[\].]+\?/.test(own) ? "?" : "";
     const type = isMethod ? this.signature(member as unknown as Callable) : member.type === undefined ? "unknown" : this.of(member.type);
     const shown = KEPT_INSIDE.has(`${owner}.${name}`) ? ANYTHING : OPEN.has(type) ? "string" : type;
-    return `readonly ${name}${optional}: ${shown};`;
+    return [`${name}${optional}`, shown];
   }
 
   /** `ServerPorts["defer"]` is what that member is, without the rest. */

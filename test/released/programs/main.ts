@@ -1,5 +1,7 @@
 /** Runs all programs, those that need a member on one that is embedded here, and names each that is done. */
 import { createClient } from "holdfast/client";
+import { grpc } from "holdfast/grpc";
+import * as additions from "./additions.ts";
 import * as administration from "./administration.ts";
 import { ended, started } from "./embedding.ts";
 import * as keys from "./keys.ts";
@@ -20,6 +22,9 @@ async function run(name: string, program: () => Promise<void>): Promise<void> {
 }
 
 for (const programs of [keys, together]) for (const [name, program] of Object.entries(programs)) await run(name, () => program(client));
+const overGrpc = createClient({ endpoints: server.clientUrls, transport: grpc() });
+for (const [name, program] of Object.entries(additions)) await run(name, () => program(overGrpc));
+overGrpc.close();
 await run("leases", () => administration.leases(client));
 await run("members", () => administration.members(client));
 await run("users", () => administration.users(client, () => ways.asRoot(server)));

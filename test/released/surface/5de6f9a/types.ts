@@ -1,14 +1,15 @@
 /**
- * The types of the package as commit 0bc424f released it, made of its declarations by make/main.ts, and their comparison with those of today. Compiling this tells
+ * The types of the package as commit 5de6f9a released it, made of its declarations by make/main.ts, and their comparison with those of today. Compiling this tells
  * whether programs written against that commit still compile: nothing that it exported is missing, results have all that they had, and arguments may be all that
  * they could be. An error here is a break for users. Nobody edits this file.
  */
 
-import * as concurrency from "../../../src/client/concurrency/index.ts";
-import * as grpc from "../../../src/client/grpc/index.ts";
-import * as client from "../../../src/client/index.ts";
-import * as holdfast from "../../../src/index.ts";
-import * as testing from "../../../src/testing/index.ts";
+import * as concurrency from "../../../../src/client/concurrency/index.ts";
+import * as grpc from "../../../../src/client/grpc/index.ts";
+import * as client from "../../../../src/client/index.ts";
+import * as msgpack from "../../../../src/client/msgpack.ts";
+import * as holdfast from "../../../../src/index.ts";
+import * as testing from "../../../../src/testing/index.ts";
 
 type Nothing<Missing extends never> = Missing;
 type Anything = ReturnType<typeof JSON.parse>;
@@ -125,57 +126,35 @@ export interface ConfigErrorMembers extends EtcdErrorMembers {
   readonly problems: readonly ConfigProblem[];
 }
 export interface SettingInputs {
-  readonly advertiseClientUrls?: string | readonly string[] | undefined;
-  readonly authToken?: string | undefined;
-  readonly authTokenTtl?: number | undefined;
-  readonly autoCompactionMode?: string | undefined;
-  readonly autoCompactionRetention?: string | undefined;
-  readonly autoTls?: boolean | undefined;
+  readonly name?: string | undefined;
+  readonly dataDir?: string | undefined;
+  readonly walDir?: string | undefined;
+  readonly snapshotCount?: number | undefined;
+  readonly snapshotCatchupEntries?: number | undefined;
+  readonly heartbeatInterval?: number | undefined;
+  readonly electionTimeout?: number | undefined;
+  readonly initialElectionTickAdvance?: boolean | undefined;
+  readonly listenPeerUrls?: string | readonly string[] | undefined;
+  readonly listenClientUrls?: string | readonly string[] | undefined;
+  readonly listenClientHttpUrls?: string | readonly string[] | undefined;
+  readonly maxSnapshots?: number | undefined;
+  readonly maxWals?: number | undefined;
+  readonly memoryMlock?: boolean | undefined;
+  readonly quotaBackendBytes?: number | undefined;
+  readonly backendBboltFreelistType?: string | undefined;
   readonly backendBatchInterval?: string | number | undefined;
   readonly backendBatchLimit?: number | undefined;
-  readonly backendBboltFreelistType?: string | undefined;
-  readonly bcryptCost?: number | undefined;
-  readonly bootstrapDefragThresholdMegabytes?: number | undefined;
-  readonly certFile?: string | Uint8Array<ArrayBufferLike> | undefined;
-  readonly cipherSuites?: string | readonly string[] | undefined;
-  readonly clientCertAllowedCn?: string | readonly string[] | undefined;
-  readonly clientCertAllowedHostname?: string | readonly string[] | undefined;
-  readonly clientCertAuth?: boolean | undefined;
-  readonly clientCertFile?: string | Uint8Array<ArrayBufferLike> | undefined;
-  readonly clientCrlFile?: string | Uint8Array<ArrayBufferLike> | undefined;
-  readonly clientKeyFile?: string | Uint8Array<ArrayBufferLike> | undefined;
-  readonly compactHashCheckTime?: string | number | undefined;
-  readonly compactionBatchLimit?: number | undefined;
-  readonly compactionSleepInterval?: string | number | undefined;
-  readonly corruptCheckTime?: string | number | undefined;
-  readonly cors?: string | readonly string[] | undefined;
-  readonly dataDir?: string | undefined;
-  readonly discoveryCacert?: string | undefined;
-  readonly discoveryCert?: string | undefined;
-  readonly discoveryDialTimeout?: string | number | undefined;
-  readonly discoveryEndpoints?: string | readonly string[] | undefined;
-  readonly discoveryFallback?: "exit" | "proxy" | undefined;
-  readonly discoveryInsecureSkipTlsVerify?: boolean | undefined;
-  readonly discoveryInsecureTransport?: boolean | undefined;
-  readonly discoveryKeepaliveTime?: string | number | undefined;
-  readonly discoveryKeepaliveTimeout?: string | number | undefined;
-  readonly discoveryKey?: string | undefined;
-  readonly discoveryPassword?: string | undefined;
-  readonly discoveryRequestTimeout?: string | number | undefined;
-  readonly discoverySrv?: string | undefined;
-  readonly discoverySrvName?: string | undefined;
-  readonly discoveryToken?: string | undefined;
-  readonly discoveryUser?: string | undefined;
-  readonly distributedTracingAddress?: string | undefined;
-  readonly distributedTracingInstanceId?: string | undefined;
-  readonly distributedTracingSamplingRate?: number | undefined;
-  readonly distributedTracingServiceName?: string | undefined;
-  readonly downgradeCheckTime?: string | number | undefined;
-  readonly electionTimeout?: number | undefined;
-  readonly enableDistributedTracing?: boolean | undefined;
+  readonly maxTxnOps?: number | undefined;
+  readonly maxRequestBytes?: number | undefined;
+  readonly maxConcurrentStreams?: number | undefined;
+  readonly grpcKeepaliveMinTime?: string | number | undefined;
+  readonly grpcKeepaliveInterval?: string | number | undefined;
+  readonly grpcKeepaliveTimeout?: string | number | undefined;
+  readonly socketReusePort?: boolean | undefined;
+  readonly socketReuseAddress?: boolean | undefined;
   readonly enableGrpcGateway?: boolean | undefined;
-  readonly enableLogRotation?: boolean | undefined;
-  readonly enablePprof?: boolean | undefined;
+  readonly raftReadTimeout?: string | number | undefined;
+  readonly raftWriteTimeout?: string | number | undefined;
   readonly featureGates?:
     | string
     | Partial<
@@ -195,67 +174,93 @@ export interface SettingInputs {
         >
       >
     | undefined;
-  readonly forceNewCluster?: boolean | undefined;
-  readonly grpcKeepaliveInterval?: string | number | undefined;
-  readonly grpcKeepaliveMinTime?: string | number | undefined;
-  readonly grpcKeepaliveTimeout?: string | number | undefined;
-  readonly heartbeatInterval?: number | undefined;
-  readonly hostWhitelist?: string | readonly string[] | undefined;
   readonly initialAdvertisePeerUrls?: string | readonly string[] | undefined;
   readonly initialCluster?: string | undefined;
   readonly initialClusterState?: "existing" | "new" | undefined;
   readonly initialClusterToken?: string | undefined;
-  readonly initialElectionTickAdvance?: boolean | undefined;
+  readonly advertiseClientUrls?: string | readonly string[] | undefined;
+  readonly discoveryToken?: string | undefined;
+  readonly discoveryEndpoints?: string | readonly string[] | undefined;
+  readonly discoveryDialTimeout?: string | number | undefined;
+  readonly discoveryRequestTimeout?: string | number | undefined;
+  readonly discoveryKeepaliveTime?: string | number | undefined;
+  readonly discoveryKeepaliveTimeout?: string | number | undefined;
+  readonly discoveryInsecureTransport?: boolean | undefined;
+  readonly discoveryInsecureSkipTlsVerify?: boolean | undefined;
+  readonly discoveryCert?: string | undefined;
+  readonly discoveryKey?: string | undefined;
+  readonly discoveryCacert?: string | undefined;
+  readonly discoveryUser?: string | undefined;
+  readonly discoveryPassword?: string | undefined;
+  readonly discoveryFallback?: "exit" | "proxy" | undefined;
+  readonly discoverySrv?: string | undefined;
+  readonly discoverySrvName?: string | undefined;
+  readonly strictReconfigCheck?: boolean | undefined;
+  readonly preVote?: boolean | undefined;
+  readonly autoCompactionRetention?: string | undefined;
+  readonly autoCompactionMode?: string | undefined;
+  readonly v2Deprecation?: "gone" | "write-only" | "write-only-drop-data" | "write-only-skip-check" | undefined;
+  readonly certFile?: string | Uint8Array<ArrayBufferLike> | undefined;
   readonly keyFile?: string | Uint8Array<ArrayBufferLike> | undefined;
-  readonly listenClientHttpUrls?: string | readonly string[] | undefined;
-  readonly listenClientUrls?: string | readonly string[] | undefined;
-  readonly listenMetricsUrls?: string | readonly string[] | undefined;
-  readonly listenPeerUrls?: string | readonly string[] | undefined;
-  readonly logFormat?: string | undefined;
-  readonly logLevel?: string | undefined;
-  readonly logOutputs?: string | readonly string[] | undefined;
-  readonly logRotationConfigJson?: string | undefined;
-  readonly loggerKind?: string | undefined;
-  readonly maxConcurrentStreams?: number | undefined;
-  readonly maxLearners?: number | undefined;
-  readonly maxRequestBytes?: number | undefined;
-  readonly maxSnapshots?: number | undefined;
-  readonly maxTxnOps?: number | undefined;
-  readonly maxWals?: number | undefined;
-  readonly memoryMlock?: boolean | undefined;
-  readonly metrics?: string | undefined;
-  readonly name?: string | undefined;
-  readonly peerAutoTls?: boolean | undefined;
-  readonly peerCertAllowedCn?: string | readonly string[] | undefined;
-  readonly peerCertAllowedHostname?: string | readonly string[] | undefined;
+  readonly clientCertAuth?: boolean | undefined;
+  readonly clientCertFile?: string | Uint8Array<ArrayBufferLike> | undefined;
+  readonly clientKeyFile?: string | Uint8Array<ArrayBufferLike> | undefined;
+  readonly clientCrlFile?: string | Uint8Array<ArrayBufferLike> | undefined;
+  readonly clientCertAllowedHostname?: string | readonly string[] | undefined;
+  readonly trustedCaFile?: string | Uint8Array<ArrayBufferLike> | undefined;
+  readonly autoTls?: boolean | undefined;
   readonly peerCertFile?: string | Uint8Array<ArrayBufferLike> | undefined;
+  readonly peerKeyFile?: string | Uint8Array<ArrayBufferLike> | undefined;
   readonly peerClientCertAuth?: boolean | undefined;
   readonly peerClientCertFile?: string | Uint8Array<ArrayBufferLike> | undefined;
   readonly peerClientKeyFile?: string | Uint8Array<ArrayBufferLike> | undefined;
-  readonly peerCrlFile?: string | Uint8Array<ArrayBufferLike> | undefined;
-  readonly peerKeyFile?: string | Uint8Array<ArrayBufferLike> | undefined;
-  readonly peerSkipClientSanVerification?: boolean | undefined;
   readonly peerTrustedCaFile?: string | Uint8Array<ArrayBufferLike> | undefined;
-  readonly preVote?: boolean | undefined;
-  readonly quotaBackendBytes?: number | undefined;
-  readonly raftReadTimeout?: string | number | undefined;
-  readonly raftWriteTimeout?: string | number | undefined;
+  readonly peerCertAllowedCn?: string | readonly string[] | undefined;
+  readonly peerCertAllowedHostname?: string | readonly string[] | undefined;
+  readonly peerAutoTls?: boolean | undefined;
   readonly selfSignedCertValidity?: number | undefined;
-  readonly snapshotCatchupEntries?: number | undefined;
-  readonly snapshotCount?: number | undefined;
-  readonly socketReuseAddress?: boolean | undefined;
-  readonly socketReusePort?: boolean | undefined;
-  readonly strictReconfigCheck?: boolean | undefined;
-  readonly tlsMaxVersion?: string | undefined;
+  readonly peerCrlFile?: string | Uint8Array<ArrayBufferLike> | undefined;
+  readonly cipherSuites?: string | readonly string[] | undefined;
+  readonly cors?: string | readonly string[] | undefined;
+  readonly hostWhitelist?: string | readonly string[] | undefined;
   readonly tlsMinVersion?: string | undefined;
-  readonly trustedCaFile?: string | Uint8Array<ArrayBufferLike> | undefined;
-  readonly unsafeNoFsync?: boolean | undefined;
-  readonly v2Deprecation?: "gone" | "write-only" | "write-only-drop-data" | "write-only-skip-check" | undefined;
-  readonly valueCacheBytes?: number | undefined;
-  readonly walDir?: string | undefined;
-  readonly warningApplyDuration?: string | number | undefined;
+  readonly tlsMaxVersion?: string | undefined;
+  readonly peerSkipClientSanVerification?: boolean | undefined;
+  readonly authToken?: string | undefined;
+  readonly bcryptCost?: number | undefined;
+  readonly authTokenTtl?: number | undefined;
+  readonly enablePprof?: boolean | undefined;
+  readonly metrics?: string | undefined;
+  readonly listenMetricsUrls?: string | readonly string[] | undefined;
+  readonly loggerKind?: string | undefined;
+  readonly logOutputs?: string | readonly string[] | undefined;
+  readonly logLevel?: string | undefined;
+  readonly logFormat?: string | undefined;
+  readonly enableLogRotation?: boolean | undefined;
+  readonly logRotationConfigJson?: string | undefined;
   readonly warningUnaryRequestDuration?: string | number | undefined;
+  readonly enableDistributedTracing?: boolean | undefined;
+  readonly distributedTracingAddress?: string | undefined;
+  readonly distributedTracingServiceName?: string | undefined;
+  readonly distributedTracingInstanceId?: string | undefined;
+  readonly distributedTracingSamplingRate?: number | undefined;
+  readonly corruptCheckTime?: string | number | undefined;
+  readonly compactHashCheckTime?: string | number | undefined;
+  readonly compactionBatchLimit?: number | undefined;
+  readonly compactionSleepInterval?: string | number | undefined;
   readonly watchProgressNotifyInterval?: string | number | undefined;
+  readonly warningApplyDuration?: string | number | undefined;
+  readonly maxLearners?: number | undefined;
+  readonly downgradeCheckTime?: string | number | undefined;
+  readonly bootstrapDefragThresholdMegabytes?: number | undefined;
+  readonly valueCacheBytes?: number | undefined;
+  readonly console?: "auto" | "off" | "on" | "read-only" | undefined;
+  readonly rangeCacheBytes?: number | undefined;
+  readonly walInlineSyncDuration?: string | number | undefined;
+  readonly threads?: number | undefined;
+  readonly clientCertAllowedCn?: string | readonly string[] | undefined;
+  readonly forceNewCluster?: boolean | undefined;
+  readonly unsafeNoFsync?: boolean | undefined;
 }
 export type LogFields = Readonly<Record<string, unknown>>;
 export interface Logger {
@@ -298,10 +303,12 @@ export interface Disk {
     },
   ) => Promise<DiskFile>;
   readonly rename: (from: string, to: string) => Promise<void>;
+  readonly link?: (from: string, to: string) => Promise<void>;
   readonly remove: (path: string) => Promise<void>;
   readonly removeTree: (path: string) => Promise<void>;
   readonly syncDirectory: (path: string) => Promise<void>;
   readonly exists: (path: string) => Promise<boolean>;
+  readonly freeBytes?: (path: string) => Promise<number>;
 }
 export interface PasswordHasher {
   readonly hash: (password: string, salt: string, signal?: AbortSignal) => Promise<string>;
@@ -310,6 +317,7 @@ export interface PasswordHasher {
 }
 export interface EtcdConfig extends SettingInputs {
   readonly inMemory?: boolean | undefined;
+  readonly thread?: boolean | undefined;
   readonly logger?: Logger | undefined;
   readonly clock?: Clock | undefined;
   readonly random?: Random | undefined;
@@ -319,7 +327,13 @@ export interface EtcdConfig extends SettingInputs {
   readonly passwords?: PasswordHasher | undefined;
   readonly mutants?: ReadonlySet<string> | undefined;
 }
-export type FailureReason = "space" | "storage" | "invariant" | "removed";
+export interface StartOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly lockTimeoutMs?: number | undefined;
+  readonly readyTimeoutMs?: number | undefined;
+  readonly privateFiles?: boolean | undefined;
+}
+export type FailureReason = "space" | "descriptors" | "storage" | "invariant" | "removed";
 export interface ServerFailedErrorMembers extends EtcdErrorMembers {
   readonly failure: string;
 }
@@ -339,12 +353,23 @@ export interface RangeRequest {
   readonly minCreateRevision: number;
   readonly maxCreateRevision: number;
 }
+export interface LightEnding {
+  readonly aborted: boolean;
+  readonly reason: unknown;
+  readonly listen: (fn: () => void) => void;
+  readonly unlisten: (fn: () => void) => void;
+}
 export interface CallContext {
   readonly signal?: AbortSignal | undefined;
+  readonly ending?: LightEnding | undefined;
+  readonly deadlineMs?: number | undefined;
+  readonly onWaited?: (milliseconds: number) => void;
   readonly token?: string | undefined;
   readonly commonName?: string | undefined;
   readonly requireLeader?: boolean | undefined;
   readonly clientApiVersion?: string | undefined;
+  readonly isEncoded?: boolean | undefined;
+  readonly takesWire?: boolean | undefined;
 }
 export interface ResponseHeader {
   readonly clusterId: bigint;
@@ -474,6 +499,7 @@ export interface WatchResponse {
   readonly cancelReason: string;
   readonly fragment: boolean;
   readonly events: Event[];
+  readonly eventsWire?: Uint8Array | undefined;
 }
 export interface WatchSession {
   readonly send: (request: WatchRequest) => void;
@@ -982,12 +1008,7 @@ export interface HoldfastExports {
     new (problems: readonly ConfigProblem[]): ConfigErrorMembers;
     readonly is: (value: unknown) => value is holdfast.ConfigError;
   };
-  readonly startEtcd: (
-    config?: EtcdConfig,
-    options?: {
-      readonly signal?: AbortSignal;
-    },
-  ) => Promise<EtcdServer>;
+  readonly startEtcd: (config?: EtcdConfig, options?: StartOptions) => Promise<EtcdServer>;
 }
 export interface KeyValue2<V = string, K = string> {
   readonly key: K;
@@ -1132,6 +1153,39 @@ export interface Shared {
 export interface Codec<T> {
   readonly encode: (value: T) => Uint8Array;
   readonly decode: (bytes: Uint8Array) => T;
+  readonly takesBytes?: boolean | undefined;
+}
+export interface SchemaIssue {
+  readonly message: string;
+  readonly path?:
+    | readonly (
+        | PropertyKey
+        | {
+            readonly key: PropertyKey;
+          }
+      )[]
+    | undefined;
+}
+export type SchemaResult<Output> =
+  | {
+      readonly value: Output;
+      readonly issues?: undefined;
+    }
+  | {
+      readonly issues: readonly SchemaIssue[];
+    };
+export interface StandardSchema<Input = unknown, Output = Input> {
+  readonly "~standard": {
+    readonly version: 1;
+    readonly vendor: string;
+    readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>;
+    readonly types?:
+      | {
+          readonly input: Input;
+          readonly output: Output;
+        }
+      | undefined;
+  };
 }
 export type ClientErrorReason =
   | "client-closed"
@@ -1195,7 +1249,7 @@ export interface HttpJsonOptions {
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly messageBytesMax?: number | undefined;
 }
-export interface ClientTls {
+export interface TlsOptions {
   readonly ca?: string | Uint8Array | undefined;
   readonly cert?: string | Uint8Array | undefined;
   readonly key?: string | Uint8Array | undefined;
@@ -1229,7 +1283,7 @@ export interface MessageType<T extends object> {
   readonly encodeTo: (writer: Anything, message: T) => void;
   readonly byteLength: (message: T) => number;
   readonly printJson: (message: T) => string;
-  readonly decode: (bytes: Uint8Array) => T;
+  readonly decode: (bytes: Uint8Array, fieldsMax?: number) => T;
 }
 export interface MethodDescriptor<Request extends object, Response extends object> {
   readonly service: string;
@@ -1254,6 +1308,10 @@ export interface WatchSession2 {
 }
 export interface Channel {
   readonly endpoint: string;
+  readonly connection?: {
+    readonly ready: boolean;
+    connect(): Promise<void>;
+  };
   readonly fullDuplex: boolean;
   readonly unary: <Request extends object, Response extends object>(
     method: MethodDescriptor<Request, Response>,
@@ -1271,7 +1329,7 @@ export interface Channel {
 }
 export interface Transport {
   readonly local: boolean;
-  readonly connect: (endpoint: string, tls?: ClientTls) => Channel;
+  readonly connect: (endpoint: string, tls?: TlsOptions) => Channel;
 }
 export interface LocalServices {
   readonly kv: object;
@@ -1309,6 +1367,7 @@ export interface CertificateErrorMembers extends ClientErrorMembers {
   readonly refusedBy: "client" | "server";
 }
 export interface ViewOptions<K = string> extends KeySelection<K> {
+  readonly onUndecodable?: ((error: holdfast.EtcdError) => void) | undefined;
   readonly requireLeader?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -1324,7 +1383,7 @@ export interface WatchOptions<K = string> extends KeySelection<K> {
 export interface ConnectOptions {
   readonly endpoints: readonly string[];
   readonly transport?: Transport | undefined;
-  readonly tls?: ClientTls | undefined;
+  readonly tls?: TlsOptions | undefined;
   readonly credentials?: Credentials | undefined;
   readonly timeoutMs?: number | undefined;
   readonly watchSilenceMs?: number | undefined;
@@ -1377,7 +1436,8 @@ export interface ClientExports {
   readonly MaintenanceClient: { readonly prototype: unknown };
   readonly EtcdClient: { readonly prototype: unknown };
   readonly bytes: Codec<Uint8Array>;
-  readonly json: <T = unknown>(check?: (parsed: unknown) => T) => Codec<T>;
+  readonly json: (<Output>(schema: StandardSchema<unknown, Output>) => Codec<Output>) &
+    (<T = unknown>(check?: (parsed: unknown) => T) => Codec<T>);
   readonly utf8: Codec<string>;
   readonly BadAnswerError: {
     readonly prototype: unknown;
@@ -1420,7 +1480,7 @@ export interface ClientExports {
   readonly UndecodableError: {
     readonly prototype: unknown;
     new (
-      what: "key" | "value",
+      what: "key" | "value" | "pair",
       options?: {
         cause?: unknown;
         key?: string;
@@ -1509,6 +1569,10 @@ export interface PageOptions<K = string> extends CallOptions, KeySelection<K> {
   readonly serializable?: boolean | undefined;
   readonly descending?: boolean | undefined;
 }
+export interface DeletedPair<V = string, K = string> {
+  readonly kv: KeyValue2<V, K>;
+  readonly revision: number;
+}
 export interface ResponseHeader2 {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -1537,13 +1601,30 @@ export interface PutResult<V = string, K = string> {
   readonly previous: KeyValue2<V, K> | undefined;
   readonly header: ResponseHeader2;
 }
+export type Schemas = Readonly<Record<string, StandardSchema>>;
+export type OutputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["output"];
+export type KeyOf<S extends Schemas> = keyof S & string;
+export type AnyOutput<S extends Schemas> = OutputOf<S[KeyOf<S>]>;
+export type InputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["input"];
+export interface TypedKeysView<S extends Schemas> extends Omit<holdfast.View<AnyOutput<S>>, "get"> {
+  readonly get: <Key extends KeyOf<S>>(key: Key) => KeyValue2<OutputOf<S[Key]>> | undefined;
+}
+export interface TypedKeysClient<S extends Schemas>
+  extends Omit<
+    holdfast.EtcdClient<AnyOutput<S>>,
+    "get" | "put" | "view" | "namespace" | "withKeys" | "withTextKeys" | "encodeValue" | "decodeValue"
+  > {
+  readonly get: <Key extends KeyOf<S>>(key: Key, options?: GetOptions) => Promise<KeyValue2<OutputOf<S[Key]>> | undefined>;
+  readonly put: <Key extends KeyOf<S>>(key: Key, value: InputOf<S[Key]>, options?: PutOptions) => Promise<PutResult<AnyOutput<S>, string>>;
+  readonly view: (key?: string, options?: ViewOptions) => TypedKeysView<S>;
+}
 export interface ViewChange<V = string, K = string> {
   readonly events: readonly WatchEvent<V, K>[];
   readonly revision: number;
   readonly resynchronized: boolean;
 }
 export interface GrpcOptions {
-  readonly tls?: ClientTls | undefined;
+  readonly tls?: TlsOptions | undefined;
   readonly connectTimeoutMs?: number | undefined;
   readonly messageBytesMax?: number | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
@@ -1583,12 +1664,10 @@ export interface LeaderContext<V = string, K = string> {
   readonly txn: () => client.TxnBuilder<V, K>;
   readonly proclaim: (value: ValueInput<V>) => Promise<void>;
 }
-export interface SessionOptions extends CallOptions {
+export interface LeaderOptions<V> {
   readonly ttlSeconds?: number | undefined;
-  readonly lease?: bigint | undefined;
-}
-export interface LeaderOptions<V> extends Pick<SessionOptions, "ttlSeconds"> {
   readonly value?: ValueInput<V> | undefined;
+  readonly identity?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 export type BarrierHeldErrorMembers = ClientErrorMembers;
@@ -1604,6 +1683,10 @@ export interface LockContext<V = string, K = string> {
   readonly signal: AbortSignal;
   readonly txn: () => client.TxnBuilder<V, K>;
   readonly finish: concurrency.HeldLock<V, K>["finish"];
+}
+export interface SessionOptions extends CallOptions {
+  readonly ttlSeconds?: number | undefined;
+  readonly lease?: bigint | undefined;
 }
 export interface QueueOptions {
   readonly session?: Pick<concurrency.Session, "lease" | "lost" | "over"> | undefined;
@@ -1725,6 +1808,9 @@ export interface Provider {
   readonly address: string;
   readonly metadata: unknown;
 }
+export interface MsgpackExports {
+  readonly msgpack: (<Output>(schema: StandardSchema<unknown, Output>) => Codec<Output>) & (<T = unknown>() => Codec<T>);
+}
 export interface FaultEvent {
   readonly atMs: number;
   readonly what: string;
@@ -1806,7 +1892,8 @@ export interface EtcdClientMembers<V = string, K = string> {
   readonly cluster: client.ClusterClient;
   readonly maintenance: client.MaintenanceClient;
   readonly auth: client.AuthClient;
-  readonly namespace: (prefix: string | Uint8Array) => holdfast.EtcdClient<V, K>;
+  readonly namespace: ((prefix: string | Uint8Array) => holdfast.EtcdClient<V, K>) &
+    (<S extends Schemas>(prefix: string | Uint8Array, schemas: S) => TypedKeysClient<S>);
   readonly withValues: <Other>(codec: Codec<Other>) => holdfast.EtcdClient<Other, K>;
   readonly withKeys: <Other>(codec: Codec<Other>) => holdfast.EtcdClient<V, Other>;
   readonly raw: () => holdfast.EtcdClient<Uint8Array, Uint8Array>;
@@ -1838,13 +1925,10 @@ export interface EtcdClientMembers<V = string, K = string> {
   ) => Promise<void>;
   readonly revision: (options?: CallOptions) => Promise<number>;
   readonly watch: (key: KeyInput<K>, options?: WatchOptions<K>) => holdfast.Watcher<V, K>;
-  readonly view: (key: KeyInput<K>, options?: ViewOptions<K>) => holdfast.View<V, K>;
+  readonly history: (key: KeyInput<K>, options?: CallOptions) => Promise<WatchEvent<V, K>[]>;
+  readonly deleted: (prefix?: KeyInput<K>, options?: CallOptions) => Promise<DeletedPair<V, K>[]>;
+  readonly view: (key?: KeyInput<K>, options?: ViewOptions<K>) => holdfast.View<V, K>;
   readonly lease: (options: LeaseOptions) => Promise<client.Lease>;
-  readonly call: <Request extends object, Response extends object>(
-    method: MethodDescriptor<Request, Response>,
-    request: Partial<Request>,
-    options?: MemberCallOptions,
-  ) => Promise<Response>;
   readonly endpoints: readonly string[];
   readonly clock: Clock;
   readonly closed: boolean;
@@ -2082,14 +2166,6 @@ export interface SessionMembers<V = string, K = string> {
   readonly raw: holdfast.EtcdClient<Uint8Array, Uint8Array>;
   readonly lease: client.Lease;
   readonly over: Anything;
-  readonly turns: Anything;
-  readonly leaving: Map<
-    string,
-    {
-      readonly token: number;
-      readonly gone: Promise<void>;
-    }
-  >;
   readonly lost: AbortSignal;
   readonly suffix: string;
   readonly mutex: (name: string) => concurrency.Mutex<V, K>;
@@ -2098,8 +2174,8 @@ export interface SessionMembers<V = string, K = string> {
   readonly election: (name: string) => concurrency.Election<V, K>;
   readonly doubleBarrier: (name: string, count: number) => concurrency.DoubleBarrier<V, K>;
   readonly close: (options?: CallOptions) => Promise<void>;
+  readonly end: () => Promise<void>;
   readonly [Symbol.asyncDispose]: () => Promise<void>;
-  readonly discard: (key: string, createRevision: number | undefined) => Promise<void>;
 }
 export interface TestClusterMembers {
   readonly clock: testing.VirtualClock;
@@ -2154,7 +2230,7 @@ export type {
   View as HoldfastView,
   WatchBatch as HoldfastWatchBatch,
   Watcher as HoldfastWatcher,
-} from "../../../src/index.ts";
+} from "../../../../src/index.ts";
 export type HoldfastClockMembers = Nothing<Exclude<keyof Clock, keyof holdfast.Clock>>;
 export type HoldfastTimerMembers = Nothing<Exclude<keyof Timer, keyof holdfast.Timer>>;
 export type HoldfastDiskMembers = Nothing<Exclude<keyof Disk, keyof holdfast.Disk>>;
@@ -2186,6 +2262,7 @@ export type {
   Compare as ClientCompare,
   ConnectOptions as ClientConnectOptions,
   Credentials as ClientCredentials,
+  DeletedPair as ClientDeletedPair,
   DeleteEvent as ClientDeleteEvent,
   DeleteOptions as ClientDeleteOptions,
   DeleteResult as ClientDeleteResult,
@@ -2196,6 +2273,7 @@ export type {
   GrantOptions as ClientGrantOptions,
   GrpcCode as ClientGrpcCode,
   HttpJsonOptions as ClientHttpJsonOptions,
+  InputOf as ClientInputOf,
   InvalidUseError as ClientInvalidUseError,
   KeyChoice as ClientKeyChoice,
   KeyInfo as ClientKeyInfo,
@@ -2215,6 +2293,7 @@ export type {
   MemberCallOptions as ClientMemberCallOptions,
   Op as ClientOp,
   OpResult as ClientOpResult,
+  OutputOf as ClientOutputOf,
   PageOptions as ClientPageOptions,
   PermissionName as ClientPermissionName,
   PutEvent as ClientPutEvent,
@@ -2226,12 +2305,16 @@ export type {
   ResponseHeader as ClientResponseHeader,
   RpcError as ClientRpcError,
   RpcErrorReason as ClientRpcErrorReason,
+  Schemas as ClientSchemas,
   SortBy as ClientSortBy,
+  StandardSchema as ClientStandardSchema,
   Timer as ClientTimer,
   TimeToLive as ClientTimeToLive,
   Transport as ClientTransport,
   TxnBuilder as ClientTxnBuilder,
   TxnResult as ClientTxnResult,
+  TypedKeysClient as ClientTypedKeysClient,
+  TypedKeysView as ClientTypedKeysView,
   UnavailableError as ClientUnavailableError,
   UndecodableError as ClientUndecodableError,
   ValueInput as ClientValueInput,
@@ -2243,7 +2326,7 @@ export type {
   Watcher as ClientWatcher,
   WatchOptions as ClientWatchOptions,
   WatchSession as ClientWatchSession,
-} from "../../../src/client/index.ts";
+} from "../../../../src/client/index.ts";
 export type ClientClockMembers = Nothing<Exclude<keyof Clock, keyof client.Clock>>;
 export type ClientTimerMembers = Nothing<Exclude<keyof Timer, keyof client.Timer>>;
 export type ClientKeyChoiceMembers = Nothing<Exclude<keyof KeyChoice, keyof client.KeyChoice>>;
@@ -2260,6 +2343,7 @@ export type ClientLeaseOptionsMembers = Nothing<Exclude<keyof LeaseOptions, keyo
 export type ClientTimeToLiveMembers = Nothing<Exclude<keyof TimeToLive, keyof client.TimeToLive>>;
 export type ClientLocalClientOptionsMembers = Nothing<Exclude<keyof LocalClientOptions, keyof client.LocalClientOptions>>;
 export type ClientPageOptionsMembers = Nothing<Exclude<keyof PageOptions, keyof client.PageOptions>>;
+export type ClientDeletedPairMembers = Nothing<Exclude<keyof DeletedPair, keyof client.DeletedPair>>;
 export type ClientDeleteOptionsMembers = Nothing<Exclude<keyof DeleteOptions, keyof client.DeleteOptions>>;
 export type ClientGetOptionsMembers = Nothing<Exclude<keyof GetOptions, keyof client.GetOptions>>;
 export type ClientPutOptionsMembers = Nothing<Exclude<keyof PutOptions, keyof client.PutOptions>>;
@@ -2269,13 +2353,16 @@ export type ClientKeysResultMembers = Nothing<Exclude<keyof KeysResult, keyof cl
 export type ClientPutResultMembers = Nothing<Exclude<keyof PutResult, keyof client.PutResult>>;
 export type ClientRangeResultMembers = Nothing<Exclude<keyof RangeResult, keyof client.RangeResult>>;
 export type ClientResponseHeaderMembers = Nothing<Exclude<keyof ResponseHeader2, keyof client.ResponseHeader>>;
-export type ClientClientTlsMembers = Nothing<Exclude<keyof ClientTls, keyof client.ClientTls>>;
+export type ClientStandardSchemaMembers = Nothing<Exclude<keyof StandardSchema, keyof client.StandardSchema>>;
+export type ClientClientTlsMembers = Nothing<Exclude<keyof TlsOptions, keyof client.ClientTls>>;
 export type ClientCredentialsMembers = Nothing<Exclude<keyof Credentials, keyof client.Credentials>>;
 export type ClientCallContextMembers = Nothing<Exclude<keyof CallContext2, keyof client.CallContext>>;
 export type ClientChannelMembers = Nothing<Exclude<keyof Channel, keyof client.Channel>>;
 export type ClientTransportMembers = Nothing<Exclude<keyof Transport, keyof client.Transport>>;
 export type ClientWatchSessionMembers = Nothing<Exclude<keyof WatchSession2, keyof client.WatchSession>>;
 export type ClientCompareMembers = Nothing<Exclude<keyof Compare, keyof client.Compare>>;
+export type ClientTypedKeysClientMembers = Nothing<Exclude<keyof TypedKeysClient<never>, keyof client.TypedKeysClient<never>>>;
+export type ClientTypedKeysViewMembers = Nothing<Exclude<keyof TypedKeysView<never>, keyof client.TypedKeysView<never>>>;
 export type ClientViewChangeMembers = Nothing<Exclude<keyof ViewChange, keyof client.ViewChange>>;
 export type ClientViewOptionsMembers = Nothing<Exclude<keyof ViewOptions, keyof client.ViewOptions>>;
 export type ClientDeleteEventMembers = Nothing<Exclude<keyof DeleteEvent, keyof client.DeleteEvent>>;
@@ -2284,8 +2371,8 @@ export type ClientWatchBatchMembers = Nothing<Exclude<keyof WatchBatch, keyof cl
 export type ClientWatchOptionsMembers = Nothing<Exclude<keyof WatchOptions, keyof client.WatchOptions>>;
 export type ClientConnectOptionsMembers = Nothing<Exclude<keyof ConnectOptions, keyof client.ConnectOptions>>;
 export const grpcExports: GrpcExports = grpc;
-export type { ClientTls as GrpcClientTls, GrpcOptions as GrpcGrpcOptions } from "../../../src/client/grpc/index.ts";
-export type GrpcClientTlsMembers = Nothing<Exclude<keyof ClientTls, keyof grpc.ClientTls>>;
+export type { ClientTls as GrpcClientTls, GrpcOptions as GrpcGrpcOptions } from "../../../../src/client/grpc/index.ts";
+export type GrpcClientTlsMembers = Nothing<Exclude<keyof TlsOptions, keyof grpc.ClientTls>>;
 export type GrpcGrpcOptionsMembers = Nothing<Exclude<keyof GrpcOptions, keyof grpc.GrpcOptions>>;
 export const concurrencyExports: ConcurrencyExports = concurrency;
 export type {
@@ -2323,7 +2410,7 @@ export type {
   TooManyClientsError as ConcurrencyTooManyClientsError,
   Transaction as ConcurrencyTransaction,
   WaitOptions as ConcurrencyWaitOptions,
-} from "../../../src/client/concurrency/index.ts";
+} from "../../../../src/client/concurrency/index.ts";
 export type ConcurrencySequenceOptionsMembers = Nothing<Exclude<keyof SequenceOptions, keyof concurrency.SequenceOptions>>;
 export type ConcurrencyLeaderMembers = Nothing<Exclude<keyof Leader, keyof concurrency.Leader>>;
 export type ConcurrencyLeaderContextMembers = Nothing<Exclude<keyof LeaderContext, keyof concurrency.LeaderContext>>;
@@ -2337,6 +2424,7 @@ export type ConcurrencySessionOptionsMembers = Nothing<Exclude<keyof SessionOpti
 export type ConcurrencyStmOptionsMembers = Nothing<Exclude<keyof StmOptions, keyof concurrency.StmOptions>>;
 export type ConcurrencyStmResultMembers = Nothing<Exclude<keyof StmResult<unknown>, keyof concurrency.StmResult<unknown>>>;
 export type ConcurrencyTransactionMembers = Nothing<Exclude<keyof Transaction, keyof concurrency.Transaction>>;
+export const msgpackExports: MsgpackExports = msgpack;
 export const testingExports: TestingExports = testing;
 export type {
   FaultEvent as TestingFaultEvent,
@@ -2351,7 +2439,7 @@ export type {
   TestEtcd as TestingTestEtcd,
   TestEtcdOptions as TestingTestEtcdOptions,
   VirtualClock as TestingVirtualClock,
-} from "../../../src/testing/index.ts";
+} from "../../../../src/testing/index.ts";
 export type TestingFaultRunMembers = Nothing<Exclude<keyof FaultRun, keyof testing.FaultRun>>;
 export type TestingFaultRunOptionsMembers = Nothing<Exclude<keyof FaultRunOptions<unknown>, keyof testing.FaultRunOptions<unknown>>>;
 export type TestingFaultRunResultMembers = Nothing<Exclude<keyof FaultRunResult<unknown>, keyof testing.FaultRunResult<unknown>>>;

@@ -1,0 +1,11 @@
+/** The released commits, oldest first. Each has its records in `data/<commit>` and `surface/<commit>`. */
+export const RELEASES = ["0bc424f", "5de6f9a"] as const;
+
+export type Release = (typeof RELEASES)[number];
+
+export const NEWEST_RELEASE = RELEASES.at(-1) as Release;
+
+/** That release and all later ones. */
+export function releasesFrom(first: Release): Release[] {
+  return RELEASES.slice(RELEASES.indexOf(first));
+}
