@@ -1,9 +1,9 @@
 /** What this member shows and demands where TLS is spoken, and the checks of certificates that go beyond "signed by somebody trusted". */
 import type { ConnectionOptions, SecureContextOptions, TLSSocket } from "node:tls";
 import type { Clock } from "../base/clock.ts";
-import { ipBytes, ipText, isSameIp } from "../base/ip-address.ts";
 import { authoritiesIn, type PemFiles, systemAuthorities } from "./authorities.ts";
 import { connectSecurely } from "./connect.ts";
+import { addressRefusal } from "./peer-address.ts";
 import type { VerifiedPeer } from "./verification.ts";
 import type { Certificate } from "./x509/certificate.ts";
 import type { CertificatePool } from "./x509/chain.ts";
@@ -81,30 +81,4 @@ export async function refusalOf(
 function isAllowed({ allowedCommonNames, allowedHostnames }: TlsIdentity, certificate: Certificate): boolean {
   if (allowedCommonNames.length > 0) return allowedCommonNames.includes(certificate.commonName);
   return allowedHostnames.length === 0 || allowedHostnames.some((host) => isForHost(certificate, host));
-}
-
-/**
- * etcd's rule for peers: an address that the certificate names, or one that the system's names lead to. Names are looked up both ways, because a wildcard can
- * only be compared with the name of the address.
- */
-async function addressRefusal(certificate: Certificate, from: string): Promise<string | undefined> {
-  const { hosts, addresses } = certificate.names ?? { hosts: [], addresses: [] };
-  if ((hosts.length === 0 && addresses.length === 0) || isForHost(certificate, from)) return undefined;
-  const address = from.replace(/^::ffff:(?=[\d.]+$)/, "");
-  if (hosts.length === 0) return `x509: certificate is valid for ${addresses.map(ipText).join(", ")}, not ${address}`;
-  // Loaded by those alone who need it.
-  const { lookup, lookupService } = await import("node:dns/promises");
-  const name = await lookupService(address, 0).then(
-    ({ hostname }) => hostname.replace(/\.$/, ""),
-    () => undefined, // It has none.
-  );
-  if (name !== undefined && hosts.some((host) => host === name || (host.startsWith("*.") && name.endsWith(host.slice(1)))))
-    return undefined;
-  const wanted = ipBytes(address);
-  for (const host of hosts) {
-    const found = await lookup(host, { all: true }).catch(() => []); // Unknown here: then it does not speak for the address.
-    const isSame = (one: Uint8Array | undefined): boolean => one !== undefined && wanted !== undefined && isSameIp(one, wanted);
-    if (found.some((one) => isSame(ipBytes(one.address)))) return undefined;
-  }
-  return `tls: ${JSON.stringify(address)} does not match any of DNSNames [${hosts.map((host) => JSON.stringify(host)).join(" ")}]`;
 }
