@@ -194,8 +194,8 @@ function fromFlags(
 }
 
 function reportConfig(error: ConfigError, log: ProcessLogger): void {
-  // etcd finds these only when it starts, and its (historical) words for that are others.
-  if (error.problems.every((problem) => problem.stage === "start")) log.fatal({ error: error.message }, "discovery failed");
+  // etcd finds these only when it starts, and logs them as fatal.
+  if (error.problems.every((problem) => problem.stage === "start")) log.fatal({ error: error.message }, "failed to start");
   else log.warn({ error: error.message }, "failed to verify flags");
 }
 
@@ -228,11 +228,12 @@ async function serve(
     server = await parts.startEtcd({ ...config, logger: log }, { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true });
   } catch (error) {
     const { discovery } = resolved;
-    if (EtcdError.is(error) && error.reason === "discovery" && discovery?.kind === "registry") {
+    const inDiscovery = EtcdError.is(error) && error.reason === "discovery";
+    if (inDiscovery && discovery?.kind === "registry") {
       const fields = { "discovery-token": discovery.token, "discovery-endpoints": discovery.endpoints };
       log.warn({ ...fields, error: error.message }, "failed to bootstrap; discovery token was already used");
       log.warn({}, "do not reuse discovery token; generate a new one to bootstrap a cluster");
-    } else log.fatal({ error: startText(error, face) }, "discovery failed");
+    } else log.fatal({ error: startText(error, face) }, inDiscovery ? "discovery failed" : "failed to start");
     return { status: 1 };
   }
   const manager = new ServiceManager({ ...face, log, notify: (socket, state) => face.notifySystemd(socket, state) });

@@ -99,7 +99,7 @@ describe("the command", { timeout: 120_000 }, () => {
           level: "fatal",
           ts: expect.any(String),
           caller: expect.stringMatching(/^cli\/run\.ts:\d+$/),
-          msg: "discovery failed",
+          msg: "failed to start",
           error: "listen tcp 127.0.0.1:24344: bind: address already in use",
         },
       ]);
@@ -157,7 +157,7 @@ describe("the command", { timeout: 120_000 }, () => {
       const member = run([...flags("strange", 24_348), "--initial-cluster", cluster]);
       expect(await member.ended).toEqual({ code: 1, signal: null });
       expect(problems(member)).toEqual([
-        { level: "fatal", ts: expect.any(String), caller: expect.any(String), msg: "discovery failed", error },
+        { level: "fatal", ts: expect.any(String), caller: expect.any(String), msg: "failed to start", error },
       ]);
     }
   });

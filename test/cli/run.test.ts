@@ -72,13 +72,13 @@ describe("configurations that cannot work", () => {
     ]);
   });
 
-  it("uses etcd's other words for what etcd finds at the start", async () => {
+  it("logs as fatal what etcd finds only at the start", async () => {
     const { status, log } = await refused(["--initial-cluster", "foo"]);
     expect(status).toBe(1);
     expect(log()).toEqual([
       expect.objectContaining({
         level: "fatal",
-        msg: "discovery failed",
+        msg: "failed to start",
         error: "error setting up initial cluster: URL scheme must be http, https, unix, or unixs: ",
       }),
     ]);
@@ -341,11 +341,12 @@ describe("a server that cannot start", () => {
     [new Error("two\n  lines"), "two lines"],
     [Object.assign(new Error("x"), { code: "EACCES", path: "/data/member" }), "x (/data/member is not yours)"],
     ["odd", "odd"],
-  ])("says why in one line: %s", async (startFails, error) => {
+    [new EtcdError("discovery", GrpcCode.FailedPrecondition, "no SRV records"), "no SRV records", "discovery failed"],
+  ])("says why in one line: %s", async (startFails, error, msg = "failed to start") => {
     const stage = perform(ALONE, { startFails });
     expect(await stage.ending).toEqual({ status: 1 });
     expect(stage.log().filter((line) => line.level !== "info")).toEqual([
-      { level: "fatal", ts: "2026-01-02T03:04:05.123000Z", msg: "discovery failed", error },
+      { level: "fatal", ts: "2026-01-02T03:04:05.123000Z", msg, error },
     ]);
   });
 });
