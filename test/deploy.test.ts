@@ -10,6 +10,7 @@ import { ServerMetrics } from "../src/metrics/index.ts";
 import { ROOT } from "./support/built.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, "deploy", path), "utf8");
+const VERSION: string = JSON.parse(read("../package.json")).version;
 
 interface Container {
   readonly args: readonly string[];
@@ -69,6 +70,10 @@ describe("deploy", () => {
     const names = expressions.flatMap((text) => text.match(/\bnodejs_\w+/g) ?? []);
     expect(names.length).toBeGreaterThan(5);
     expect(names.filter((name) => !known.includes(`# TYPE ${name} `))).toEqual([]);
+  });
+
+  it("reports the version of the package in holdfast_build_info", async () => {
+    expect(await new ServerMetrics().text()).toContain(`\nholdfast_build_info{commit="unknown",version="${VERSION}"} 1\n`);
   });
 
   it("is what Kubernetes' schemas allow, with three members and with five", (context) => {

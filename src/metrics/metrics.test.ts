@@ -359,6 +359,7 @@ grpc_server_handling_seconds histogram
 grpc_server_msg_received_total counter
 grpc_server_msg_sent_total counter
 grpc_server_started_total counter
+holdfast_build_info gauge
 os_fd_limit gauge
 os_fd_used gauge
 process_cpu_seconds_total counter

@@ -7,6 +7,7 @@
  */
 import type * as PromClient from "prom-client";
 import { ALL_METHODS, type WatchResponse } from "../api/index.ts";
+import { buildCommit, HOLDFAST_VERSION } from "../base/build-info-system.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import { requirePackage } from "../base/require-system.ts";
 import type { PeerObserver, SnapshotEvent } from "../peer/observer.ts";
@@ -346,6 +347,9 @@ export class ServerMetrics {
     this.#extensive = options.extensive ?? false;
     this.#info("etcd_server_go_version", "server_go_version", "Version of the runtime.").readFrom(() => `node${process.versions.node}`);
     this.#info("nodejs_version_info", "version", "Version of Node.js.").readFrom(() => process.version);
+    this.#gauges("holdfast_build_info", "Always 1; the labels identify the build of holdfast.", ["commit", "version"])
+      .series(buildCommit() ?? "unknown", HOLDFAST_VERSION)
+      .set(1);
     for (const code of ["200", "500", "503"]) this.scrapes.series(code);
     this.#nothingEver();
     processFamilies(this.#process, (name, help, type) => this.#register(new Family({ name, help, type }, () => new Gauge())));
