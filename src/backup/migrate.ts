@@ -1,6 +1,7 @@
 /**
  * A data directory for etcd out of one of holdfast: the way back from `takeover`. Contents, revisions, ids, term and vote are the member's; its own directory is only read.
  */
+import { compareMinor } from "../api/versions.ts";
 import type { Backend } from "../backend/index.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Disk } from "../base/disk.ts";
@@ -9,7 +10,6 @@ import type { Logger } from "../base/logger.ts";
 import { type EtcdEntry, encodeFirstSegment, encodeSnapshotFile, FIRST_SEGMENT, snapshotFileName } from "../etcd-files/index.ts";
 import { EntryUntranslatableError, toEtcd } from "../etcd-raft/index.ts";
 import type { Entry } from "../raft/index.ts";
-import { versionsOf } from "../server/snapshots/etcd-source.ts";
 import { SWITCH_MARKER } from "../server/snapshots/swap.ts";
 import { openState } from "../server/state/open-state.ts";
 import type { State } from "../server/state/state.ts";
@@ -17,7 +17,6 @@ import { Wal, type WalContents } from "../wal/index.ts";
 import { StoreUnusableError } from "./offline.ts";
 import { decidesAlone, replay } from "./salvage/replay.ts";
 import { saveBackup } from "./save-backup.ts";
-import { compareMinor } from "./takeover/etcd-member.ts";
 
 /** Of etcd, by minor version. */
 export const MIGRATION_TARGETS = ["3.5", "3.6", "3.7"] as const;
@@ -89,7 +88,7 @@ async function writeInto(directory: string, log: WalContents, options: MigrateOp
       const sizeBytes = await saveBackup(state, database, {
         clock,
         defer,
-        versions: versionsOf(version),
+        clusterVersion: version,
       });
       // Without the digest that ends a backup.
       await database.truncate(sizeBytes);

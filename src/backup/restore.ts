@@ -5,7 +5,9 @@
  */
 
 import { encodeMemberChange, type MemberRecord } from "../api/member-change.ts";
+import { CLUSTER_VERSION, compareMinor } from "../api/versions.ts";
 import type { Backend } from "../backend/index.ts";
+import { equalBytes, utf8Text } from "../base/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Disk } from "../base/disk.ts";
 import { makeDurableDirectories } from "../base/durable-directory.ts";
@@ -15,7 +17,8 @@ import type { Logger } from "../base/logger.ts";
 import { BoltFile, type BoltSource } from "../bolt/reader.ts";
 import { type ConfState, type Entry, encodeConfChange } from "../raft/index.ts";
 import type { ServerConfig, ServerPorts } from "../server/config.ts";
-import { type DatabaseContents, readContents } from "../server/snapshots/database-contents.ts";
+import { type DatabaseContents, readContents, SMALL_BUCKET_BYTES_MAX } from "../server/snapshots/database-contents.ts";
+import { CLUSTER_KEYS } from "../server/snapshots/etcd-records.ts";
 import { readBack, type StoreSeat, writeStore } from "../server/snapshots/new-store.ts";
 import { advertisedUrlsMismatch } from "../server/start/advertised-urls.ts";
 import { clusterIdOf, memberIdOf } from "../server/start/identity.ts";
@@ -75,9 +78,10 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   if (!options.skipHashCheck) await checkDigest(options.source, { required: true });
   const file = await BoltFile.open(options.source);
   const contents = await contentsOf(file, options);
+  const clusterVersion = await versionToKeep(file, options.logger);
   const lock = await options.lockDirectories({ data: dataDirectory, log: walDirectory });
   try {
-    await write(file, contents, founders, options);
+    await write(file, contents, { ...founders, clusterVersion }, options);
   } finally {
     await lock.close();
   }
@@ -93,8 +97,8 @@ async function write(file: BoltFile, contents: DatabaseContents, founders: Found
   }
   try {
     await makeDurableDirectories(disk, [snapshotDirectory(options), walDirectory]);
-    const { members, confState } = founders;
-    const seat: StoreSeat = { members, confState, position: { index: members.length, term: TERM } };
+    const { members, confState, clusterVersion } = founders;
+    const seat: StoreSeat = { members, confState, clusterVersion, position: { index: members.length, term: TERM } };
     const store = { ...options, directory: `${snapshotDirectory(options)}/db` };
     await writeStore(file, contents, seat, store);
     await readBack(contents, seat, store);
@@ -115,6 +119,7 @@ interface Founders {
   readonly members: readonly MemberRecord[];
   readonly clusterId: ClusterId;
   readonly confState: ConfState;
+  readonly clusterVersion?: string | undefined;
 }
 
 /** Who the members of the new cluster are: computed from the options alone, so that each member's restore arrives at the same. */
@@ -156,6 +161,27 @@ async function contentsOf(file: BoltFile, options: RestoreOptions): Promise<Data
   const revision = contents.revision + options.bumpRevision;
   if (!Number.isSafeInteger(revision)) throw new RestoreRefusedError(`revision ${revision} is too large`);
   return { ...contents, revision, compactAsked: options.markCompacted ? revision : contents.compactAsked };
+}
+
+/** The oldest etcd that can be a member beside holdfast. */
+const OLDEST_VERSION = "3.5.0";
+
+/**
+ * A restored cluster keeps the version of its backup, so that rollback to that etcd stays possible.
+ * Undefined leaves it to the first leader, which chooses the newest version.
+ */
+async function versionToKeep(file: BoltFile, logger: Logger): Promise<string | undefined> {
+  const record = (await file.pairs("cluster", SMALL_BUCKET_BYTES_MAX)).find(([key]) => equalBytes(key, CLUSTER_KEYS.version));
+  const version = record === undefined ? "" : utf8Text(record[1]);
+  if (!/^\d+\.\d+\.\d+$/.test(version) || compareMinor(version, CLUSTER_VERSION) === 0) return undefined;
+  if (compareMinor(version, CLUSTER_VERSION) > 0) {
+    throw new RestoreRefusedError(
+      `the backup has cluster version ${version}, and this holdfast supports up to ${CLUSTER_VERSION}: restore it with a newer holdfast`,
+    );
+  }
+  if (compareMinor(version, OLDEST_VERSION) >= 0) return version;
+  logger.warn({ from: version, to: OLDEST_VERSION }, "raising the cluster version to the oldest one that holdfast supports");
+  return OLDEST_VERSION;
 }
 
 async function removeContents(disk: Disk, directory: string): Promise<void> {

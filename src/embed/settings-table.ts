@@ -709,7 +709,7 @@ export const SETTINGS = {
     default: 5000,
     section: "Features and tuning",
     help: "Time between two looks at the state of a downgrade.",
-    noEffect: "no downgrade can be under way",
+    noEffect: "only an etcd leader ends a downgrade job",
   },
   "bootstrap-defrag-threshold-megabytes": {
     kind: "integer",

@@ -6,7 +6,7 @@
 import * as api from "../api/index.ts";
 import { type MemberChange, toMessage } from "../api/member-change.ts";
 import { rpcError } from "../api/rpc-errors.ts";
-import { CLUSTER_VERSION, SERVER_VERSION, STORAGE_VERSION } from "../api/versions.ts";
+import { CLUSTER_VERSION, SERVER_VERSION } from "../api/versions.ts";
 import { type PasswordHasher, passwordWorker, SimpleTokens, type TokenProvider } from "../auth/index.ts";
 import type { Ending } from "../base/abort-listeners.ts";
 import { endingOf } from "../base/abort-listeners.ts";
@@ -477,12 +477,13 @@ export class Server {
       backup: (signal) => this.#snapshots.backup(signal),
       linearizableProbe: (options) => this.#probe(options),
       areAllOurs: () => this.#transport.kindOf === undefined || this.#peerIds().every((id) => this.#transport.kindOf?.(id) === "holdfast"),
+      reachesAll: async () => (await Promise.allSettled(this.#toldVersions())).every(({ status }) => status === "fulfilled"),
       onDefragment: (running) => this.#observer.onDefragment?.(running),
       auth: { passwords: this.#passwords, tokens: this.#tokens, random: ports.random, bcryptCost: config.bcryptCost },
       versions: () => ({
         server: SERVER_VERSION,
         cluster: this.#state.clusterVersion ?? "not_decided",
-        storage: this.#state.clusterVersion === undefined ? "unknown" : STORAGE_VERSION,
+        storage: this.#state.clusterVersion ?? "unknown",
       }),
     });
   }

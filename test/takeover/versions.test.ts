@@ -1,5 +1,6 @@
 /** Which version a cluster has whose members are replaced: who decides it, and who can still come back. See test/support/etcd-versions.ts for where etcd comes from. */
 import { spawnSync } from "node:child_process";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";
 import { prepareBuild, ROOT, SERVER } from "../support/built.ts";
@@ -74,3 +75,27 @@ test.for(ETCD_VERSIONS.filter((version) => version !== "3.7"))(
     expect(new Set(await hashesOf(cluster)).size).toBe(1);
   },
 );
+
+test.for(ETCD_VERSIONS)("etcd %s starts on a backup that holdfast took of its cluster", { timeout: TEST_MS }, async (version, context) => {
+  const etcd = etcdOf(version);
+  const etcdutl = process.env.HOLDFAST_ORACLE_ETCDUTL;
+  if (etcd === undefined) return context.skip(ETCD_VERSIONS_MISSING);
+  if (etcdutl === undefined) return context.skip("HOLDFAST_ORACLE_ETCDUTL does not name an etcdutl binary");
+  await using cluster = new ProcessCluster({ kind: etcd, size: 1, portBase: await freePorts(2) });
+  await cluster.startAll();
+  const { first } = cluster;
+  const { name, dataDir, peerUrl } = first.spec;
+  await untilVersion(cluster, version);
+  await replace(cluster, first, HOLDFAST);
+  expect(control(first, "put", "written", "by holdfast")).toBe("OK\n");
+  const backup = `${dataDir}.db`;
+  expect(control(first, "snapshot", "save", backup)).toContain("Snapshot saved");
+
+  await cluster.stop(first);
+  rmSync(dataDir, { recursive: true });
+  const member = ["--name", name, "--initial-cluster", `${name}=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl];
+  expect(spawnSync(etcdutl, ["snapshot", "restore", backup, "--data-dir", dataDir, ...member]).status).toBe(0);
+  first.kind = etcd;
+  await cluster.start(first);
+  expect(control(first, "get", "written")).toBe("written\nby holdfast\n");
+});

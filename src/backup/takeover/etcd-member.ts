@@ -1,5 +1,5 @@
 /** A member of etcd as its files have it: read and judged, in the order in which a refusal costs least. Nothing is changed. */
-import { STORAGE_VERSION } from "../../api/versions.ts";
+import { compareMinor, STORAGE_VERSION } from "../../api/versions.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
@@ -85,12 +85,6 @@ async function checkedSeat(database: BoltFile): Promise<{ readonly seat: StoreSe
     throw new TakeoverRefusedError("an etcd older than 3.5 has written it. Start etcd 3.5 on it once, stop that, and start again");
   }
   return { seat, version };
-}
-
-/** By major and minor number. */
-export function compareMinor(one: string, other: string): number {
-  const [a, b] = [one, other].map((version) => version.split(".").map(Number));
-  return (a?.[0] ?? 0) - (b?.[0] ?? 0) || (a?.[1] ?? 0) - (b?.[1] ?? 0);
 }
 
 /** A state that a leader had sent: etcd puts it into the place of the database when it starts. */

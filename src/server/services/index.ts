@@ -25,6 +25,8 @@ export interface ServicesPorts {
   onDefragment?(running: boolean): void;
   /** No member runs etcd, or may. */
   areAllOurs(): boolean;
+  /** Every other member responds now. */
+  reachesAll(): Promise<boolean>;
   readonly auth: AuthPorts;
 }
 
@@ -44,6 +46,7 @@ export function createServices(core: ServiceCore, ports: ServicesPorts): ServerS
       backup: (signal) => ports.backup(signal),
       hashBackend: () => core.reading(undefined, hashBackend),
       areAllOurs: () => ports.areAllOurs(),
+      reachesAll: () => ports.reachesAll(),
       onDefragment: (running) => {
         defragmenting = running;
         ports.onDefragment?.(running);

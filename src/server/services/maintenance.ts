@@ -1,6 +1,6 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { SERVER_VERSION, STORAGE_VERSION } from "../../api/versions.ts";
+import { SERVER_VERSION, storedVersion } from "../../api/versions.ts";
 import { endingOf } from "../../base/abort-listeners.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId, Revision } from "../../base/ids.ts";
@@ -11,6 +11,7 @@ import type { ActiveAlarm } from "../state/alarms.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
+import { changeVersion, type DowngradePorts } from "./downgrade.ts";
 import { QUOTA_DEFAULT_BYTES } from "./kv.ts";
 import type { CallContext, MaintenanceService } from "./services.contract.ts";
 
@@ -39,14 +40,12 @@ export type MaintenanceCore = Pick<
   | "onTimed"
 >;
 
-export interface MaintenancePorts {
+export interface MaintenancePorts extends DowngradePorts {
   /** The store as a stream of blobs for a backup; the digest comes last. */
   backup(signal: AbortSignal | undefined): AsyncIterable<{ blob: Uint8Array; remainingBytes: number }>;
   /** Checksum over the whole backend; for tests. */
   hashBackend(): Promise<number>;
   onDefragment(running: boolean): void;
-  /** No member runs etcd, or may. */
-  areAllOurs(): boolean;
 }
 
 /** The Maintenance service (docs/SEMANTICS.md: "HashKV", "Alarms and the quota"). */
@@ -119,8 +118,9 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
     // A backup should have every acknowledged write, but it must be possible without a quorum too.
     if (core.leader !== NO_MEMBER) await core.linearizable(endingOf(context))?.catch(() => undefined);
     await core.access.requireRoot(context);
+    const version = storedVersion(core.state.clusterVersion) ?? "";
     for await (const { blob, remainingBytes } of ports.backup(context.signal)) {
-      yield api.SnapshotResponse.create({ blob, remainingBytes, version: STORAGE_VERSION });
+      yield api.SnapshotResponse.create({ blob, remainingBytes, version });
     }
   }
 
@@ -138,69 +138,7 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
   async function downgrade(request: api.DowngradeRequest, context: CallContext): Promise<api.DowngradeResponse> {
     core.admit(context);
     await core.access.requireRoot(context);
-    switch (request.action) {
-      case api.DowngradeAction.VALIDATE:
-        await checkDowngrade(request.version, context);
-        break;
-      case api.DowngradeAction.ENABLE: {
-        if (raises(request.version)) {
-          const ver = `${request.version}.0`;
-          await core.propose(raftRequest("cluster-version-set", api.ClusterVersionSetRequest.create({ ver })), context);
-          break;
-        }
-        const target = await checkDowngrade(request.version, context);
-        const before = minorOf(core.state.clusterVersion ?? "");
-        await lower(target, context);
-        return api.DowngradeResponse.create({ header: core.header(core.state.store.revision), version: before });
-      }
-      case api.DowngradeAction.CANCEL: {
-        const body = api.DowngradeInfoSetRequest.create({ enabled: false, ver: "" });
-        await core.propose(raftRequest("downgrade-info-set", body), context);
-        break;
-      }
-      default:
-        throw rpcError("unknown-method");
-    }
-    return api.DowngradeResponse.create({
-      header: core.header(core.state.store.revision),
-      version: minorOf(core.state.clusterVersion ?? ""),
-    });
-  }
-
-  /**
-   * Members that came into a cluster of etcd keep its version, so that etcd can come back. When none is left the operator may end that, in the one request that there is for the
-   * version of a cluster.
-   */
-  function raises(version: string): boolean {
-    const { clusterVersion } = core.state;
-    if (clusterVersion === undefined || !/^3\.\d$/.test(version) || !ports.areAllOurs()) return false;
-    return `${version}.0` > clusterVersion && `${version}.0` <= STORAGE_VERSION;
-  }
-
-  /**
-   * To let etcds of that version in. A leader that runs etcd would change the cluster's version by itself, and end the downgrade when all members tell that version, which those of
-   * holdfast do at once.
-   */
-  async function lower(target: string, context: CallContext): Promise<void> {
-    const setInfo = (enabled: boolean, ver: string): Promise<unknown> =>
-      core.propose(raftRequest("downgrade-info-set", api.DowngradeInfoSetRequest.create({ enabled, ver })), context);
-    await setInfo(true, target);
-    await core.propose(raftRequest("cluster-version-set", api.ClusterVersionSetRequest.create({ ver: target })), context);
-    if (ports.areAllOurs()) await setInfo(false, "");
-  }
-
-  /** The target as `X.Y.0`. */
-  async function checkDowngrade(version: string, context: CallContext): Promise<string> {
-    const match = /^(\d{1,5})\.(\d{1,5})(?:\.(\d{1,5}))?$/.exec(version);
-    if (match === null) throw rpcError("wrong-downgrade-version-format");
-    const current = core.state.clusterVersion;
-    if (current === undefined) throw rpcError("cluster-version-not-found");
-    const barrier = core.linearizable(endingOf(context));
-    if (barrier !== undefined) await barrier;
-    const [major, minor] = current.split(".").map(Number) as [number, number];
-    if (Number(match[1]) !== major || Number(match[2]) !== minor - 1) throw rpcError("invalid-downgrade-target-version");
-    if (core.state.downgrade.enabled) throw rpcError("downgrade-in-process");
-    return `${match[1]}.${match[2]}.0`;
+    return changeVersion(core, ports, request, context);
   }
 
   return { alarm, status, defragment, hash, hashKv, snapshot, moveLeader, downgrade };
@@ -225,7 +163,7 @@ export function statusHere(core: MaintenanceCore): api.StatusResponse {
     errors,
     dbSizeInUse: state.sizeInUse,
     isLearner: core.isLearner,
-    storageVersion: state.clusterVersion === undefined ? "" : STORAGE_VERSION,
+    storageVersion: state.clusterVersion ?? "",
     dbSizeQuota: config.quotaBackendBytes === 0 ? QUOTA_DEFAULT_BYTES : config.quotaBackendBytes,
     downgradeInfo: api.DowngradeInfo.create({ enabled: state.downgrade.enabled, targetVersion: state.downgrade.targetVersion }),
   });
@@ -249,8 +187,4 @@ export async function hashKvHere(
 export function alarmName(alarm: number): string {
   if (alarm === api.AlarmType.NOSPACE) return "NOSPACE";
   return alarm === api.AlarmType.CORRUPT ? "CORRUPT" : String(alarm);
-}
-
-function minorOf(version: string): string {
-  return version.split(".").slice(0, 2).join(".");
 }

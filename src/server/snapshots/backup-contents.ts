@@ -1,7 +1,7 @@
-/** The state of a member as the buckets of an etcd store, bit for bit as etcd 3.7 would hold it: its tools then read, verify and restore the file. */
+/** The state of a member as the buckets of an etcd store, bit for bit as etcd would hold it: its tools then read, verify and restore the file. */
 import { AlarmMember } from "../../api/index.ts";
 import { memberJson } from "../../api/member-change.ts";
-import { STORAGE_VERSION } from "../../api/versions.ts";
+import { storedVersion } from "../../api/versions.ts";
 import { AUTH_ROWS, readAuthRows } from "../../auth/index.ts";
 import { type BackendRange, RowSpace } from "../../backend/index.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes, utf8Bytes } from "../../base/bytes.ts";
@@ -48,18 +48,12 @@ async function revisionBytes(copy: StateCopy): Promise<number> {
   return bytes;
 }
 
-/** What a file says of the version that it is for. */
-export interface FileVersions {
-  readonly cluster: string;
-  /** Undefined for etcd 3.5, which knows none. */
-  readonly storage: string | undefined;
-}
-
 /**
- * The file that the copy will be: everything small is in it already. `versions`: instead of the cluster's own. Rejects with errors of damage for rows that are not as they
- * were written
+ * Starts the file with everything but revisions and leases. The file carries the cluster's version
+ * (or `asVersion`), not holdfast's own, so that an etcd of that version can start on it.
+ * Rejects with a corruption error for a damaged row.
  */
-export async function beginContents(copy: StateCopy, versions?: FileVersions): Promise<BoltWriter> {
+export async function beginContents(copy: StateCopy, asVersion?: string): Promise<BoltWriter> {
   const buckets = new Map<BucketName, readonly Pair[]>();
   const bucket = (name: BucketName, pairs: readonly Pair[]): void => {
     buckets.set(
@@ -82,10 +76,11 @@ export async function beginContents(copy: StateCopy, versions?: FileVersions): P
 
   const meta = copy.few(META_ROWS);
   const metaRow = (key: Uint8Array): Uint8Array | undefined => meta.find(([one]) => equalBytes(one, key))?.[1];
-  const clusterVersion = versions?.cluster ?? decodeClusterVersion(metaRow(CLUSTER_VERSION_KEY));
-  // etcd sets it as soon as the members have agreed on a version.
-  const storageVersion = versions === undefined && clusterVersion !== undefined ? STORAGE_VERSION : versions?.storage;
-  const downgrade = metaRow(DOWNGRADE_KEY);
+  const ownVersion = decodeClusterVersion(metaRow(CLUSTER_VERSION_KEY));
+  const clusterVersion = asVersion ?? ownVersion;
+  const storageVersion = storedVersion(clusterVersion);
+  // A downgrade job belongs to its cluster version: etcd 3.5 exits if the job has another target.
+  const downgrade = clusterVersion === ownVersion ? metaRow(DOWNGRADE_KEY) : undefined;
   const cluster: Pair[] = [];
   if (clusterVersion !== undefined) cluster.push([CLUSTER_KEYS.version, utf8Bytes(clusterVersion)]);
   if (downgrade !== undefined) cluster.push([CLUSTER_KEYS.downgrade, downgradeJson(decodeDowngrade(downgrade))]);

@@ -8,7 +8,7 @@ import { allocateBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { BoltWriter } from "../../bolt/writer.ts";
 import type { State } from "../state/state.ts";
-import { beginContents, type FileVersions, writeContents } from "./backup-contents.ts";
+import { beginContents, writeContents } from "./backup-contents.ts";
 import { CopyPace } from "./copy-pace.ts";
 import { StateCopy } from "./state-copy.ts";
 
@@ -27,11 +27,11 @@ export interface BegunBackup {
   readonly writer: BoltWriter;
 }
 
-/** `versions`: instead of the cluster's own. Rejects with the store's error. */
-export async function beginBackup(state: State, versions?: FileVersions): Promise<BegunBackup> {
+/** `clusterVersion`: instead of the cluster's own. Rejects with the store's error. */
+export async function beginBackup(state: State, clusterVersion?: string): Promise<BegunBackup> {
   const copy = await StateCopy.take(state);
   try {
-    return { copy, writer: await beginContents(copy, versions) };
+    return { copy, writer: await beginContents(copy, clusterVersion) };
   } catch (error) {
     copy.close();
     throw error;

@@ -3,7 +3,7 @@ import { encodeOldStore } from "../../etcd-files/index.ts";
 import type { SnapshotInfo, SnapshotSource } from "../../peer/transport.ts";
 import { MEMBER_ROWS, Membership } from "../state/membership.ts";
 import { blobsOf } from "./backup.ts";
-import { beginContents, type FileVersions } from "./backup-contents.ts";
+import { beginContents } from "./backup-contents.ts";
 import type { StateCopy } from "./state-copy.ts";
 
 export interface EtcdSourceOptions {
@@ -22,7 +22,7 @@ export class EtcdSource implements SnapshotSource {
 
   /** The copy stays its owner's. @throws the store's error, errors of damage */
   static async of(copy: StateCopy, options: EtcdSourceOptions): Promise<EtcdSource> {
-    const { sizeBytes } = await beginContents(copy, versionsOf(options.clusterVersion));
+    const { sizeBytes } = await beginContents(copy, options.clusterVersion);
     return new EtcdSource(copy, sizeBytes, options);
   }
 
@@ -37,7 +37,7 @@ export class EtcdSource implements SnapshotSource {
   }
 
   async *read(offset: number): AsyncGenerator<Uint8Array, void, undefined> {
-    const writer = await beginContents(this.#copy, versionsOf(this.#options.clusterVersion));
+    const writer = await beginContents(this.#copy, this.#options.clusterVersion);
     let position = 0;
     for await (const blob of blobsOf(this.#copy, writer, this.#options.defer)) {
       const from = Math.max(0, offset - position);
@@ -51,9 +51,4 @@ export class EtcdSource implements SnapshotSource {
   async close(): Promise<void> {
     // The copy is its owner's.
   }
-}
-
-/** etcd 3.5 notes no version of its store, and takes an upgrade from there for one of a store that has none. */
-export function versionsOf(clusterVersion: string): FileVersions {
-  return { cluster: clusterVersion, storage: /^3\.[0-5]\./.test(clusterVersion) ? undefined : clusterVersion };
 }
