@@ -2,14 +2,16 @@
  * `startInCluster`: a member that finds its place by itself, for machines where nobody is there to say `member add`. With data it goes on from them; without, it founds
  * the cluster with the others or joins it as a learner, and is promoted when it has caught up. Told to end for good, it leaves the cluster.
  */
-import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { SERVER_VERSION } from "../api/versions.ts";
 import { systemClock } from "../base/clock-system.ts";
 import { systemDisk } from "../base/disk-system.ts";
 import { silentLogger } from "../base/logger.ts";
 import { systemRandom } from "../base/random-system.ts";
 import { pause } from "../base/waiting.ts";
 import type { Credentials } from "../client/index.ts";
+import { createHttpPeerTransport } from "../peer/index.ts";
 import { holdsMember } from "../server/index.ts";
 import { ConfigError, type EtcdConfig, resolveConfig } from "./config.ts";
 import { clientTlsOf, OtherMembers } from "./joining/other-members.ts";
@@ -20,7 +22,10 @@ import { openTls } from "./tls/open.ts";
 /** A process that is told to end is given some ten seconds: leaving may take this long. */
 const LEAVE_MS = 8000;
 const PROMOTE_PAUSE_MS = 500;
-/** Below the data directory, from the decision to begin a cluster until that serves: a crash in between must not turn the founder into somebody who waits. */
+/**
+ * A file in the data directory with the token of the new cluster. It exists from the decision to
+ * found until the cluster serves, so that a founder that crashes in between resumes the founding.
+ */
 const FOUNDING = "founding";
 /** Below the data directory: what a member had that is not in the cluster any more. The next such one replaces it. */
 const REMOVED = "removed";
@@ -53,15 +58,20 @@ export async function startInCluster(config: EtcdConfig, options: StartOptions, 
   const others = new OtherMembers({ clock, peerTls: tls, clientTls: clientTlsOf(config), credentials: cluster.credentials });
 
   const founding = join(dataDirectory, FOUNDING);
-  let place: Pick<EtcdConfig, "initialCluster" | "initialClusterState">;
+  let place: Pick<EtcdConfig, "initialCluster" | "initialClusterState" | "initialClusterToken">;
   if (await holdsMember(resolved.server, { disk, logger })) {
-    place = { initialClusterState: existsSync(founding) ? "new" : "existing" };
+    place = existsSync(founding) ? interruptedFounding(founding) : { initialClusterState: "existing" };
   } else {
-    const listenPeerUrls = resolved.listen.peer.map(({ url }) => url);
+    const transport = createHttpPeerTransport({
+      listenUrls: resolved.listen.peer.map(({ url }) => url),
+      advertisedPeerUrls: resolved.server.initialAdvertisePeerUrls,
+      ...{ serverVersion: SERVER_VERSION, clock, random, logger, tls },
+    });
     const { founders } = cluster;
-    place = await findPlace({ config: resolved.server, listenPeerUrls, founders, others, clock, random, logger, tls }, signal);
+    place = await findPlace({ config: resolved.server, founders, others, transport, clock, random, logger }, signal);
     await disk.makeDirectory(dataDirectory);
-    if (place.initialClusterState === "new") writeFileSync(founding, "");
+    if (place.initialClusterToken === undefined) rmSync(founding, { force: true });
+    else writeFileSync(founding, place.initialClusterToken, { flush: true });
   }
   const server = await startEtcd({ ...config, ...place }, options);
 
@@ -130,6 +140,12 @@ export async function startInCluster(config: EtcdConfig, options: StartOptions, 
       return closing;
     },
   };
+}
+
+/** Earlier releases left the file empty and used the configured token. */
+function interruptedFounding(path: string): Pick<EtcdConfig, "initialClusterState" | "initialClusterToken"> {
+  const token = readFileSync(path, "utf8");
+  return { initialClusterState: "new", ...(token === "" ? {} : { initialClusterToken: token }) };
 }
 
 /** So that the next start here gets a new seat. The cluster has everything that this member had. */

@@ -18,6 +18,8 @@ export const SNAPSHOT_PATH = "/raft/snapshot";
 const PROPOSALS_HEADER = "X-Holdfast-Proposals";
 const IN_THEIR_TERM = "in-their-term";
 
+export const CLUSTER_MISMATCH = "cluster ID mismatch";
+
 /** Oldest server version that may talk to this one. */
 export const MIN_CLUSTER_VERSION = "3.0.0";
 
@@ -54,7 +56,7 @@ export function checkHandshake(
   isRemoved: (member: MemberId) => boolean,
 ): HandshakeOutcome {
   if (!offers(headers.upgrade, protocol) || !versionsFit(headers, self.serverVersion)) return refusal(412, "incompatible version");
-  if (headerText(headers, "x-etcd-cluster-id") !== hexId(self.clusterId)) return refusal(412, "cluster ID mismatch");
+  if (headerText(headers, "x-etcd-cluster-id") !== hexId(self.clusterId)) return refusal(412, CLUSTER_MISMATCH);
   if (headerText(headers, "x-raft-to") !== hexId(self.memberId)) return refusal(412, "to field mismatch");
   const from = parseMemberId(headerText(headers, "x-server-from"));
   if (from === undefined) return refusal(404, "invalid from");
@@ -74,7 +76,7 @@ function offers(header: string | undefined, protocol: string): boolean {
   return header?.split(",").some((name) => name.trim().toLowerCase() === protocol) === true;
 }
 
-function headerText(headers: IncomingHttpHeaders, name: string): string | undefined {
+export function headerText(headers: IncomingHttpHeaders, name: string): string | undefined {
   const value = headers[name];
   return typeof value === "string" ? value : undefined;
 }

@@ -28,8 +28,11 @@ import { fetchVersion } from "./fetch-members.ts";
 import { FramedSocket } from "./framed-socket.ts";
 import {
   BAD_CERTIFICATE_ANSWER,
+  CLUSTER_MISMATCH,
   checkHandshake,
+  headerText,
   parsePeerUrl,
+  parsePeerUrls,
   RAFT_PATH,
   RAFT_PROTOCOL,
   SNAPSHOT_PATH,
@@ -458,6 +461,7 @@ class HttpTransport implements HttpPeerTransport {
     if (!outcome.ok) {
       context.observer.receiveFailed?.(undefined);
       this.#warnRefused(context, request, outcome.text);
+      if (outcome.text === CLUSTER_MISMATCH) handlers.onOtherCluster?.(parsePeerUrls(headerText(request.headers, "x-peerurls")));
       this.#refuse(socket, outcome.status, outcome.text);
       return;
     }

@@ -15,7 +15,7 @@ import { dial } from "./dial.ts";
 import { PeerFrameError, PeerRefusedError, PeerTransportClosedError, PeerUnavailableError } from "./errors.ts";
 import { FRAME_HEADER_BYTES, FrameKind, numberContent, numberFrame, sealFrame } from "./frame.ts";
 import { FramedSocket } from "./framed-socket.ts";
-import { dialHeaders, RAFT_PATH, RAFT_PROTOCOL } from "./handshake.ts";
+import { CLUSTER_MISMATCH, dialHeaders, RAFT_PATH, RAFT_PROTOCOL } from "./handshake.ts";
 import { isConnectionRefused } from "./http-request.ts";
 import type { MemberLink } from "./member-link.ts";
 import { decodeError, encodeMessages, encodeRequest, messageBytesMax } from "./message-codec.ts";
@@ -394,7 +394,7 @@ export class PeerLink implements MemberLink {
     if (now - this.#lastWarnMs < WARN_INTERVAL_MS) return;
     this.#lastWarnMs = now;
     const text = error instanceof Error ? error.message : String(error);
-    if (error instanceof PeerRefusedError && error.status === 412 && error.text === "cluster ID mismatch") {
+    if (error instanceof PeerRefusedError && error.status === 412 && error.text === CLUSTER_MISMATCH) {
       this.#logger.warn(
         { "remote-peer-cluster-id": error.clusterId },
         "request sent was ignored by remote peer due to cluster ID mismatch",

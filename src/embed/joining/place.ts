@@ -1,6 +1,8 @@
 /**
- * Where a member without data belongs. The first founder begins a cluster of one when all other founders say that they have no data either; everybody else gets
- * a seat in the running cluster. A seat is always a new one: whoever held the one with these URLs had voted and acknowledged, and its successor knows nothing of that.
+ * Finds the place of a member without data. The first founder begins a cluster of one when all
+ * other founders report that they have no data either and no member of an existing cluster dials
+ * it. Every other member is added to the running cluster, always under a new id: the former member
+ * with these URLs had voted and acknowledged entries, and its successor knows nothing of that.
  */
 import { SERVER_VERSION } from "../../api/versions.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -9,42 +11,50 @@ import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";
 import { pause } from "../../base/waiting.ts";
 import type { ClusterClient } from "../../client/index.ts";
-import { createHttpPeerTransport, type FetchedCluster, type PeerHandlers, type PeerTransport } from "../../peer/index.ts";
+import type { FetchedCluster, PeerHandlers, PeerTransport } from "../../peer/index.ts";
 import { memberIdOf, type ServerConfig } from "../../server/index.ts";
-import type { TlsIdentity } from "../../tls/index.ts";
 import type { OtherMembers } from "./other-members.ts";
 
 const PAUSE_MS = 500;
+/** How long the first founder listens before it founds. Members redial an absent peer at least every 1.2 s. */
+const LISTEN_MS = 1500;
+/** A member that has not dialled for so long is gone. */
+const CALLER_MS = 5000;
+const CALLERS_MAX = 32;
 
 export interface Place {
   readonly initialCluster: string;
   readonly initialClusterState: "new" | "existing";
+  /** Only for a new cluster. It is unique, so a cluster that is founded a second time has other ids. */
+  readonly initialClusterToken?: string;
 }
 
 export interface PlaceOptions {
   readonly config: Pick<ServerConfig, "name" | "initialAdvertisePeerUrls" | "initialClusterToken">;
-  readonly listenPeerUrls: readonly string[];
   /** Peer URLs; the first is of the one that begins. */
   readonly founders: readonly string[];
-  readonly others: OtherMembers;
+  readonly others: Pick<OtherMembers, "find" | "version" | "call">;
+  /** Not started yet. It answers on the peer port until the place is found, and is closed then. */
+  readonly transport: Pick<PeerTransport, "start" | "close">;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly tls: TlsIdentity | undefined;
 }
 
 /** Waits as long as it takes; the log says for what. Rejects with the signal's reason. */
 export async function findPlace(options: PlaceOptions, signal: AbortSignal): Promise<Place> {
-  const { config, founders, clock, logger } = options;
+  const { config, founders, transport, clock, random, logger } = options;
   const own = config.initialAdvertisePeerUrls;
   const rest = founders.filter((url) => !own.includes(url));
   const begins = founders[0] !== undefined && own.includes(founders[0]);
-  const door = await tellThatItWaits(options);
+  const callers = new Callers(clock);
   let said: string | undefined;
   try {
+    await transport.start(waitingHandlers(options, callers));
+    const foundFromMs = clock.monotonicMs() + LISTEN_MS;
     for (;;) {
-      const cluster = await options.others.find(rest, signal);
-      let why: string;
+      const cluster = await options.others.find([...new Set([...rest, ...callers.urls()])], signal);
+      let why = said;
       if (cluster !== undefined) {
         try {
           return await takeSeat(options, cluster, signal);
@@ -53,20 +63,67 @@ export async function findPlace(options: PlaceOptions, signal: AbortSignal): Pro
           why = `the cluster gives no seat yet: ${error instanceof Error ? error.message : String(error)}`;
         }
       } else {
-        const silent = await notWaiting(options, rest, signal);
-        if (begins && silent.length === 0) {
+        const silent = [...(await notWaiting(options, rest, signal)), ...callers.urls()];
+        if (silent.length > 0) why = `neither in a cluster nor known to be without data: ${silent.join(", ")}`;
+        else if (!begins) why = `${founders[0]} is to begin`;
+        else if (clock.monotonicMs() >= foundFromMs) {
           logger.info({ founders }, "no founder has data: beginning a new cluster");
-          return { initialCluster: textOf([{ name: config.name, peerUrls: own }]), initialClusterState: "new" };
+          return {
+            initialCluster: textOf([{ name: config.name, peerUrls: own }]),
+            initialClusterState: "new",
+            initialClusterToken: `${config.initialClusterToken}-${random.bits64().toString(16)}`,
+          };
         }
-        why = silent.length > 0 ? `neither in a cluster nor known to be without data: ${silent.join(", ")}` : `${founders[0]} is to begin`;
       }
       if (why !== said) logger.warn({ reason: why }, "no data here, and no place in a cluster yet; waiting");
       said = why;
       await pause(clock, PAUSE_MS, signal);
     }
   } finally {
-    await door.close();
+    await transport.close();
   }
+}
+
+/** Peer URLs of the members that have dialled this one lately: they take it for a member of their cluster. */
+class Callers {
+  readonly #clock: Clock;
+  readonly #heardMs = new Map<string, number>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  add(urls: readonly string[]): void {
+    for (const url of urls) {
+      if (this.#heardMs.has(url) || this.urls().length < CALLERS_MAX) this.#heardMs.set(url, this.#clock.monotonicMs());
+    }
+  }
+
+  urls(): string[] {
+    const now = this.#clock.monotonicMs();
+    for (const [url, atMs] of this.#heardMs) if (now - atMs > CALLER_MS) this.#heardMs.delete(url);
+    return [...this.#heardMs.keys()];
+  }
+}
+
+function waitingHandlers({ config }: PlaceOptions, callers: Callers): PeerHandlers {
+  const refuse = (): Promise<never> => Promise.reject(new EtcdError("no-data", GrpcCode.Unavailable, "this member has no data yet"));
+  const nothing = (): void => undefined;
+  return {
+    clusterId: 0n as PeerHandlers["clusterId"],
+    memberId: memberIdOf(config.initialAdvertisePeerUrls, config.initialClusterToken),
+    ...{ onMessage: nothing, onUnreachable: nothing, onEnded: nothing, onRemoved: nothing },
+    ...{ onSnapshot: refuse, snapshotBytesHeld: refuse, onRequest: refuse },
+    onOtherCluster: (peerUrls) => callers.add(peerUrls),
+    isRemoved: () => false,
+    membersJson: () => "[]",
+    appliedIndex: () => 0,
+    versionJson: () => {
+      // A founder that knows of a cluster must not agree to found another one.
+      const waitingFor = callers.urls().length === 0 ? config.initialClusterToken : undefined;
+      return JSON.stringify({ etcdserver: SERVER_VERSION, etcdcluster: "not_decided", waitingFor });
+    },
+  };
 }
 
 async function takeSeat({ config, others, logger }: PlaceOptions, found: FetchedCluster, signal: AbortSignal): Promise<Place> {
@@ -93,34 +150,6 @@ async function takeSeat({ config, others, logger }: PlaceOptions, found: Fetched
 async function notWaiting({ config, others }: PlaceOptions, urls: readonly string[], signal: AbortSignal): Promise<string[]> {
   const versions = await Promise.all(urls.map((url) => others.version(url, signal)));
   return urls.filter((_, at) => versions[at]?.waitingFor !== config.initialClusterToken);
-}
-
-/** On the peer port, until the member itself listens there. */
-async function tellThatItWaits(options: PlaceOptions): Promise<PeerTransport> {
-  const { config, listenPeerUrls, clock, random, logger, tls } = options;
-  const refuse = (): Promise<never> => Promise.reject(new EtcdError("no-data", GrpcCode.Unavailable, "this member has no data yet"));
-  const nothing = (): void => undefined;
-  const handlers: PeerHandlers = {
-    clusterId: 0n as PeerHandlers["clusterId"],
-    memberId: memberIdOf(config.initialAdvertisePeerUrls, config.initialClusterToken),
-    ...{ onMessage: nothing, onUnreachable: nothing, onEnded: nothing, onRemoved: nothing },
-    ...{ onSnapshot: refuse, snapshotBytesHeld: refuse, onRequest: refuse },
-    isRemoved: () => false,
-    membersJson: () => "[]",
-    appliedIndex: () => 0,
-    versionJson: () => JSON.stringify({ etcdserver: SERVER_VERSION, etcdcluster: "not_decided", waitingFor: config.initialClusterToken }),
-  };
-  const door = createHttpPeerTransport({
-    ...{ listenUrls: listenPeerUrls, advertisedPeerUrls: config.initialAdvertisePeerUrls },
-    ...{ serverVersion: SERVER_VERSION, clock, random, logger, tls },
-  });
-  try {
-    await door.start(handlers);
-  } catch (error) {
-    await door.close();
-    throw error;
-  }
-  return door;
 }
 
 function textOf(members: readonly { readonly name: string; readonly peerUrls: readonly string[] }[]): string {
