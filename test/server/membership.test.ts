@@ -306,7 +306,7 @@ test("mistakes at the start are refused with the reason, and the others go on (B
 
   // A wiped directory: under the old identity it would vote without knowing what it had promised.
   members.wipe("c");
-  expect((await refusalOf(members.start("c", ABC))).message).toMatch(/^member [0-9a-f]+ has already been bootstrapped$/);
+  expect((await refusalOf(members.start("c", ABC))).message).toMatch(/^member [0-9a-f]+ has already been bootstrapped: .*add it again/);
   members.wipe("c");
   expect((await refusalOf(members.start("c", ABC, { initialClusterState: "existing" }))).message).toMatch(
     /^member [0-9a-f]+ has already been bootstrapped: .*add it again/,

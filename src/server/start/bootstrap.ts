@@ -20,14 +20,15 @@ import { State, type StateOptions } from "../state/state.ts";
 import { advertisedUrlsMismatch, inOneSpelling } from "./advertised-urls.ts";
 import { BootstrapError, DataDamagedError, isDamage } from "./bootstrap-error.ts";
 import { soleMemberLog } from "./force-new-cluster.ts";
-import { type DataPlaces, identityOfDamaged, nextAttempt, othersOf, salvageCommand, setAside, whyNotHealable } from "./heal.ts";
+import { type DataPlaces, identityOfDamaged, isHealable, nextAttempt, othersOf, salvageCommand, setAside, whyNotHealable } from "./heal.ts";
 import { type HealMarker, readHealMarker, removeHealMarker, writeHealMarker } from "./heal-marker.ts";
 import { heldPorts } from "./held-ports.ts";
 import { clusterIdOf, memberIdOf } from "./identity.ts";
 import { type Identity, IdentityFile, readIdentity } from "./identity-file.ts";
 import { MemoryWal } from "./memory-wal.ts";
 import { openStore } from "./open-store.ts";
-import { type AskMembers, hasFormed, newestMembers, type RemoteMembers } from "./running-members.ts";
+import { type AskMembers, hasFormed, hasStarted, newestMembers, type RemoteMembers } from "./running-members.ts";
+import { alreadyBootstrapped, rejectForeignData, rejectGrownInitialCluster } from "./start-checks.ts";
 
 export { BootstrapError, DataDamagedError } from "./bootstrap-error.ts";
 
@@ -220,7 +221,8 @@ async function restart(options: BootstrapOptions, known: Identity | undefined): 
     const applied = state.membership.list();
     // One that joined and has heard nothing yet still knows whom it was to join.
     const members = applied.length > 0 ? applied : (known?.members ?? []);
-    refuseForeignData(config, members, memberId);
+    rejectForeignData(config, members, memberId);
+    rejectGrownInitialCluster(config, initialMembers(config), { members, hasRemovedMembers: state.membership.removedIds().length > 0 });
     const { storage, marker } = restoreLog(contents, state, config);
     if (marker !== undefined) await appendToWal(wal, { entries: [], snapshot: marker, mustSync: true });
     const soleMemberFrom = config.forceNewCluster ? await forceNewCluster(options, { wal, storage, state, memberId }) : 0;
@@ -478,8 +480,17 @@ async function createNew(options: BootstrapOptions): Promise<Begun> {
   const own = ownEntry(config, members);
   const mismatch = await advertisedUrlsMismatch(config, { clock: ports.clock });
   if (mismatch !== undefined) throw new BootstrapError(mismatch);
-  await refuseIfRunning(options, members, own);
   const clusterId = clusterIdOf(members.map((member) => member.id));
+  const others = members.filter((member) => member.id !== own.id).flatMap((member) => member.peerUrls);
+  const remote = await runningCluster(options, others);
+  if (remote?.members.some((member) => member.id === own.id && hasStarted(member, remote))) return returnEmpty(options, own.id, remote);
+  if (remote !== undefined && remote.clusterId !== clusterId) {
+    throw new BootstrapError(
+      `cluster ID mismatch: the members that run at ${others.join(",")} are of cluster ${hexId(remote.clusterId)}, and this configuration makes ` +
+        `cluster ${hexId(clusterId)}: check --initial-cluster and --initial-cluster-token, or add this member with "member add" and ` +
+        "start it with --initial-cluster-state existing",
+    );
+  }
   const metadata = { memberId: own.id, clusterId };
   const { backend, state } = await openFresh(options);
   let wal: WalFace | undefined;
@@ -534,12 +545,7 @@ async function join(options: BootstrapOptions): Promise<Begun> {
   const known = matchMembers(members, remote);
   const self = known.find((member) => member.name === config.name);
   assert(self !== undefined, "the local member was matched");
-  if (self.clientUrls.length > 0) {
-    throw new BootstrapError(
-      `member ${hexId(self.id)} has already been bootstrapped: its data is gone, and it must not go on without what it promised. ` +
-        "Remove it from the cluster, add it again, and start it with an empty data directory",
-    );
-  }
+  if (remote.members.some((member) => member.id === self.id && hasStarted(member, remote))) return returnEmpty(options, self.id, remote);
   const metadata = { memberId: self.id, clusterId: remote.clusterId };
   const { backend, state } = await openFresh(options);
   try {
@@ -576,14 +582,19 @@ function walSettings({ limits, walInlineSyncMs: inlineSyncMs }: ServerConfig): P
 }
 
 /** Members of `initial-cluster` with the ids they get in a new cluster. */
-function configuredMembers(config: ServerConfig): MemberRecord[] {
-  const members = config.initialCluster.map(({ name, urls }) => ({
+function initialMembers(config: ServerConfig): MemberRecord[] {
+  return config.initialCluster.map(({ name, urls }) => ({
     id: memberIdOf(urls, config.initialClusterToken),
     name,
     peerUrls: [...urls].sort(),
     clientUrls: [],
     isLearner: false,
   }));
+}
+
+/** {@link initialMembers}, checked. */
+function configuredMembers(config: ServerConfig): MemberRecord[] {
+  const members = initialMembers(config);
   const seen = new Set<string>();
   for (const url of members.flatMap((member) => member.peerUrls)) {
     if (seen.has(url)) throw new BootstrapError(`initial cluster ${initialClusterText(config)} has duplicate url`);
@@ -602,41 +613,35 @@ function ownEntry(config: ServerConfig, members: readonly MemberRecord[]): Membe
   return own;
 }
 
-/** A data directory was emptied, but the cluster still knows this member as started: starting anew would forget its votes (docs/CATALOGUE.md: BM11). */
-async function refuseIfRunning(options: BootstrapOptions, members: readonly MemberRecord[], own: MemberRecord): Promise<void> {
-  const others = members.filter((member) => member.id !== own.id).flatMap((member) => member.peerUrls);
-  if (others.length === 0) return;
-  // Who has never had a majority may be the one whose configuration is wrong, and must not keep the others from starting.
+/** The cluster that already runs at the other configured members, if there is one. */
+function runningCluster(options: BootstrapOptions, otherUrls: readonly string[]): Promise<RemoteMembers | undefined> {
+  // A member that never had a quorum may be the misconfigured one, and must not keep the others from starting.
   const ask: AskMembers = async (url, limits) => {
     const answer = await options.askMembers(url, limits);
     return answer !== undefined && hasFormed(answer) ? answer : undefined;
   };
-  const remote = await newestMembers(others, { clock: options.ports.clock, timeoutMs: PROBE_MS, ask });
-  if (remote === undefined) return;
-  const known = remote.members.find((member) => member.id === own.id);
-  if (known !== undefined && known.clientUrls.length > 0) throw new BootstrapError(`member ${hexId(own.id)} has already been bootstrapped`);
-  const clusterId = clusterIdOf(members.map((member) => member.id));
-  if (remote.clusterId !== clusterId) {
-    throw new BootstrapError(
-      `cluster ID mismatch: the members that run at ${others.join(",")} are of cluster ${hexId(remote.clusterId)}, and this configuration makes ` +
-        `cluster ${hexId(clusterId)}: check --initial-cluster and --initial-cluster-token, or join them with --initial-cluster-state existing`,
-    );
-  }
+  return newestMembers(otherUrls, { clock: options.ports.clock, timeoutMs: PROBE_MS, ask });
 }
 
-/** The data of one member under the name and the URLs of another one: both would run under one id. */
-function refuseForeignData(config: ServerConfig, members: readonly MemberRecord[], memberId: MemberId): void {
-  const owner = members.find((member) => member.id === memberId);
-  const configured = members.find(({ id, name, peerUrls }) => id !== memberId && name === config.name && sameUrls(peerUrls, config));
-  if (owner === undefined || configured === undefined || owner.name === config.name) return;
-  throw new BootstrapError(
-    `the data directory is that of member ${hexId(owner.id)} ("${owner.name}"), but name and peer URLs are those of member ${hexId(configured.id)} ("${config.name}")`,
-  );
-}
-
-function sameUrls(urls: readonly string[], { initialAdvertisePeerUrls: own }: ServerConfig): boolean {
-  const known = new Set(own.map(inOneSpelling));
-  return urls.length === own.length && urls.every((url) => known.has(inOneSpelling(url)));
+/**
+ * The cluster knows this member as started, but it has no data (docs/CATALOGUE.md: BM11). That is
+ * normal for a member in memory, which heals. An empty directory is more often the wrong one.
+ */
+async function returnEmpty(options: BootstrapOptions, memberId: MemberId, { clusterId, members }: RemoteMembers): Promise<Begun> {
+  const identity: Identity = { memberId, clusterId, members };
+  if (!options.config.inMemory || !isHealable(identity)) throw alreadyBootstrapped(memberId);
+  return {
+    memberId,
+    clusterId,
+    ...(await openFresh(options)),
+    wal: await createWal(options, identity),
+    storage: new ServerStorage(),
+    peers: peersOf(members, memberId),
+    fresh: false,
+    identity: undefined,
+    healing: { reason: "the member keeps its data in memory and was restarted", finish: () => Promise.resolve() },
+    soleMemberFrom: 0,
+  };
 }
 
 /** The configured members take over the ids of the running ones with the same URLs; the lists must be equally long. */

@@ -63,13 +63,18 @@ function replace(places: DataPlaces): string {
   );
 }
 
+/** Whether the other voters are a quorum without that member. */
+export function isHealable({ memberId, members }: Pick<Identity, "memberId" | "members">): boolean {
+  const voters = members.filter((member) => !member.isLearner);
+  return members.some(({ id }) => id === memberId) && voters.filter(({ id }) => id !== memberId).length > voters.length / 2;
+}
+
 /** Why the others cannot heal that member, with what to do instead; undefined when they can. */
 export function whyNotHealable({ memberId, members }: Identity, places: DataPlaces): string | undefined {
   const self = members.find((member) => member.id === memberId);
   const voters = members.filter((member) => !member.isLearner);
   if (self === undefined) return `It is not known who the other members are. ${replace(places)}`;
-  const others = voters.filter((member) => member.id !== memberId).length;
-  if (self.isLearner ? others > 0 : others > voters.length / 2) return undefined;
+  if (isHealable({ memberId, members })) return undefined;
   if (voters.length === 1) {
     return (
       "This is the only voting member, so there is nobody to heal it from. To make a backup of everything that can still be read, which changes nothing here: " +

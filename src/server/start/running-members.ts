@@ -14,9 +14,18 @@ export interface RemoteMembers {
   readonly appliedIndex: LogIndex;
 }
 
-/** Client URLs are published through the log: a list that has some is that of a cluster which has had a majority. */
-export function hasFormed({ members }: RemoteMembers): boolean {
-  return members.some(({ clientUrls }) => clientUrls.length > 0);
+/**
+ * Whether that member has run before. A member publishes its name and its client URLs, if it has
+ * any, through the log. The name alone proves nothing in two cases: etcd (which reports no applied
+ * index) and a restore both write names into the founding entries, one entry per member.
+ */
+export function hasStarted({ name, clientUrls }: MemberRecord, { members, appliedIndex }: RemoteMembers): boolean {
+  return clientUrls.length > 0 || (name !== "" && appliedIndex > members.length);
+}
+
+/** Whether the cluster has ever had a quorum. */
+export function hasFormed(remote: RemoteMembers): boolean {
+  return remote.members.some((member) => hasStarted(member, remote));
 }
 
 /** Asks the one at that URL; undefined when it gives no usable answer in time. The signal ends a question whose answer is of no use any more. */

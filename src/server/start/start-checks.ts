@@ -1,0 +1,61 @@
+/** Operator mistakes that a member can detect before it takes part in the cluster. */
+import type { MemberRecord } from "../../api/member-change.ts";
+import { hexId, type MemberId } from "../../base/ids.ts";
+import type { ServerConfig } from "../config.ts";
+import { inOneSpelling } from "./advertised-urls.ts";
+import { BootstrapError } from "./bootstrap-error.ts";
+
+/** The data of one member under the name and the URLs of another one: both would run under one id. */
+export function rejectForeignData(config: ServerConfig, members: readonly MemberRecord[], memberId: MemberId): void {
+  const owner = members.find((member) => member.id === memberId);
+  const configured = members.find(({ id, name, peerUrls }) => id !== memberId && name === config.name && sameUrls(peerUrls, config));
+  if (owner === undefined || configured === undefined || owner.name === config.name) return;
+  throw new BootstrapError(
+    `the data directory is that of member ${hexId(owner.id)} ("${owner.name}"), but name and peer URLs are those of member ${hexId(configured.id)} ("${config.name}")`,
+  );
+}
+
+function sameUrls(urls: readonly string[], { initialAdvertisePeerUrls: own }: ServerConfig): boolean {
+  const known = new Set(own.map(inOneSpelling));
+  return urls.length === own.length && urls.every((url) => known.has(inOneSpelling(url)));
+}
+
+/**
+ * A restart ignores `initial-cluster`, so members added to that list found a second cluster if
+ * they are a majority of it. Both clusters would then serve the same clients.
+ *
+ * Only the plain case is rejected: the list names every current member and the cluster never
+ * shrank. Stale flags after removals, a restore or `--force-new-cluster` stay harmless.
+ */
+export function rejectGrownInitialCluster(
+  config: ServerConfig,
+  configured: readonly Pick<MemberRecord, "id" | "name">[],
+  stored: { readonly members: readonly MemberRecord[]; readonly hasRemovedMembers: boolean },
+): void {
+  const { members, hasRemovedMembers } = stored;
+  if (config.initialClusterState !== "new" || config.forceNewCluster || hasRemovedMembers || members.length === 0) return;
+  const added = configured.filter((one) => !members.some(({ id, name }) => id === one.id || name === one.name));
+  if (configured.length - added.length < members.length || added.length <= configured.length / 2) return;
+  throw new BootstrapError(
+    `--initial-cluster names ${configured.length} members, but the data directory belongs to a cluster of ${members.length}. ` +
+      `Editing --initial-cluster does not add members: ${added.map(({ name }) => name).join(", ")} would found a second, empty cluster. ` +
+      "Start this member with its former --initial-cluster, or with --initial-cluster-state existing. Then add each new member with " +
+      '"member add" and start it with an empty data directory and --initial-cluster-state existing',
+  );
+}
+
+/** What to do with a member that has lost acknowledged state and is not healed automatically. */
+export function replacementAdvice(memberId: MemberId): string {
+  return (
+    `Remove it from the cluster ("member remove ${hexId(memberId)}"), add it again, and start it with an empty data directory and ` +
+    "--initial-cluster-state existing. If the other members have no quorum without it, start one of them with --force-new-cluster instead"
+  );
+}
+
+/** The message begins with etcd's text. */
+export function alreadyBootstrapped(memberId: MemberId): BootstrapError {
+  return new BootstrapError(
+    `member ${hexId(memberId)} has already been bootstrapped: its data is gone, and without it the member could lose acknowledged writes. ` +
+      `Check that the data directory is the right one. If the data is lost: ${replacementAdvice(memberId)}`,
+  );
+}
