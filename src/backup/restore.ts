@@ -160,7 +160,8 @@ async function contentsOf(file: BoltFile, options: RestoreOptions): Promise<Data
   const contents = await readContents(file, options);
   const revision = contents.revision + options.bumpRevision;
   if (!Number.isSafeInteger(revision)) throw new RestoreRefusedError(`revision ${revision} is too large`);
-  return { ...contents, revision, compactAsked: options.markCompacted ? revision : contents.compactAsked };
+  const bump = options.markCompacted && options.bumpRevision > 0 ? revision : contents.bump;
+  return { ...contents, revision, bump, compactAsked: options.markCompacted ? revision : contents.compactAsked };
 }
 
 /** The oldest etcd that can be a member beside holdfast. */

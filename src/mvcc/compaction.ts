@@ -79,6 +79,8 @@ export interface CompactorOptions {
   readonly rows: Rows;
   readonly readers: Readers;
   readonly hashes: CompactionHashes;
+  /** See bump-mark.ts. */
+  readonly bump: Revision;
   readonly nowMs: () => number;
   readonly yieldNow: () => Promise<void>;
   /** True for the link of a batch that nobody needs any more. */
@@ -109,7 +111,7 @@ export class Compactor {
 
   /** Notes the physical part of a compaction that has been recorded. */
   add(revision: Revision, previous: Revision, resumed: boolean): void {
-    this.#jobs.push({ revision, previous, hash: resumed ? undefined : new HistoryHash(), main: 0, sub: 0 });
+    this.#jobs.push({ revision, previous, hash: resumed ? undefined : new HistoryHash(this.#options.bump), main: 0, sub: 0 });
     if (this.#jobs.length <= WAITING_MAX) return;
     const begun = this.#running || (this.#jobs[0] as Job).main > 0;
     this.#jobs.splice(begun ? 1 : 0, 1);

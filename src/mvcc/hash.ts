@@ -2,9 +2,10 @@
  * HashKV (docs/SEMANTICS.md): CRC-32C over the bytes that etcd stores for every change. What is hashed depends only on the history of
  * the keys and on which compactions were asked for, never on how far their physical part has come.
  */
-import { utf8Bytes } from "../base/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
 import type { Revision } from "../base/ids.ts";
+import { NO_BUMP } from "./bump-mark.ts";
 import { hashedKey } from "./revision.ts";
 
 export interface RevisionHash {
@@ -22,14 +23,30 @@ const KEPT_HASHES_MAX = 10;
 export class HistoryHash {
   #sum = START;
   readonly #key = new Uint8Array(18);
+  /** Until its record has been hashed. */
+  #bump: Revision;
+
+  /** `bump`: the bumped revision, whose empty record etcd hashes in its place among the changes. */
+  constructor(bump: Revision = NO_BUMP) {
+    this.#bump = bump;
+  }
 
   /** The next change in order of revisions. From `from` on `bytes` are its message as stored. */
   add(main: number, sub: number, tombstone: boolean, bytes: Uint8Array, from = 0): void {
+    if (this.#bump !== NO_BUMP && main > this.#bump) this.#addBump();
     this.#sum = crc32c(bytes, crc32c(hashedKey(this.#key, main, sub, tombstone), this.#sum), from);
   }
 
+  /** To be read after the last change. */
   get value(): number {
+    if (this.#bump !== NO_BUMP) this.#addBump();
     return this.#sum;
+  }
+
+  #addBump(): void {
+    const main = this.#bump;
+    this.#bump = NO_BUMP;
+    this.add(main, 0, false, EMPTY_BYTES);
   }
 }
 

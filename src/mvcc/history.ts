@@ -4,6 +4,7 @@ import type { Backend } from "../backend/backend.ts";
 import { bytesOfKey, type KeyString } from "../base/bytes.ts";
 import type { Revision } from "../base/ids.ts";
 import type { Slicer } from "../base/slicer.ts";
+import { NO_BUMP } from "./bump-mark.ts";
 import { ChangeEvent } from "./change-event.ts";
 import { walkChanges } from "./change-walk.ts";
 import type { ChangeList } from "./changes.ts";
@@ -152,17 +153,24 @@ function previousOf(index: TreeIndex, key: KeyString, main: number, compacted: n
  * there, then whatever the compaction has left; a key that a transaction deleted and put again in revision `upTo` is not seen by this
  * question.) A deletion exactly at the compacted revision never counts.
  */
-export async function hashHistory(parts: HistoryParts, upTo: Revision, compacted: Revision, slicer: Slicer): Promise<number> {
+export async function hashHistory(
+  parts: HistoryParts,
+  upTo: Revision,
+  compacted: Revision,
+  bump: Revision,
+  slicer: Slicer,
+): Promise<number> {
   const { backend, index, rows } = parts;
   const { reader, recent } = rows;
-  const hash = new HistoryHash();
+  const hash = new HistoryHash(bump);
   // The backend may get more rows while we read it; they count from here.
   const written = Math.min(upTo, recent.writtenUpTo);
   const unwritten: ChangeList[] = [];
   for (let main = written + 1; main <= upTo; main += 1) unwritten.push(recent.events(main) ?? []);
   const walk = walkChanges(backend, { gte: rowKeyFrom(0), lt: rowKeyFrom(written + 1) });
   try {
-    const anyVisible = await areMoreVisible(index, upTo, await countReborn(parts, upTo, slicer), slicer);
+    // To etcd the record of a bump is a visible key.
+    const anyVisible = bump !== NO_BUMP || (await areMoreVisible(index, upTo, await countReborn(parts, upTo, slicer), slicer));
     const counts = (key: KeyString, main: number, sub: number, tombstone: boolean): boolean => {
       if (main > compacted) return true;
       if (tombstone && main === compacted) return false;

@@ -1,4 +1,6 @@
 /** The multi-version key-value store. */
+
+export { bumpMark, NO_BUMP } from "./bump-mark.ts";
 export { TXN_DEPTH_MAX } from "./checks.ts";
 export { ExecutionFailedError, RowCorruptError } from "./errors.ts";
 export { compactionMarks, EtcdRows, parseRevisionKey, REVISION_ROWS, revisionKey } from "./etcd-form.ts";

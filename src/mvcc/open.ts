@@ -3,6 +3,7 @@ import type { KeyString } from "../base/bytes.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
 import { hashOfText, LargeMap } from "../base/large-map.ts";
 import { Slicer } from "../base/slicer.ts";
+import { bumpMark } from "./bump-mark.ts";
 import { walkChanges } from "./change-walk.ts";
 import { COMPACT_ASKED_KEY, COMPACT_FINISHED_KEY, decodeMark } from "./compaction.ts";
 import { RowCorruptError } from "./errors.ts";
@@ -33,6 +34,8 @@ export interface Opened {
   readonly revision: Revision;
   readonly compactRevision: Revision;
   readonly compactFinished: Revision;
+  /** See bump-mark.ts. */
+  readonly bump: Revision;
   readonly bytesInUse: number;
   /** Rows that nobody has looked at, because the index was saved. */
   readonly unread: UnreadRows | undefined;
@@ -48,6 +51,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   const { backend, onAttachment, onProgress } = options;
   const compactRevision = decodeMark(await backend.get(COMPACT_ASKED_KEY));
   const compactFinished = decodeMark(await backend.get(COMPACT_FINISHED_KEY));
+  const bump = bumpMark.decode(await backend.get(bumpMark.key));
   const slicer = new Slicer(options);
   const { saved } = options;
   // Removed rows are in it.
@@ -115,6 +119,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
     revision,
     compactRevision,
     compactFinished: isCompacted ? compactFinished : -1,
+    bump,
     bytesInUse,
     unread: saved === undefined || restored === undefined ? undefined : { upTo: saved.revision, count: restored.changes },
   };

@@ -78,6 +78,7 @@ export class MvccStore {
   readonly #nowMs: () => number;
   readonly #yieldNow: () => Promise<void>;
   readonly #answerBytesMax: number | undefined;
+  readonly #bump: Revision;
   #revision: Revision;
   #compactRevision: Revision;
   #bytesInUse: number;
@@ -97,6 +98,7 @@ export class MvccStore {
 
   private constructor(options: MvccOptions, opened: Opened) {
     this.#index = opened.index;
+    this.#bump = opened.bump;
     this.#revision = opened.revision;
     this.#compactRevision = opened.compactRevision;
     this.#bytesInUse = opened.bytesInUse;
@@ -126,6 +128,7 @@ export class MvccStore {
       rows: this.#rows,
       readers: this.#readers,
       hashes: this.#hashes,
+      bump: opened.bump,
       nowMs: options.nowMs,
       yieldNow: options.yieldNow,
       isSpent: options.isSpent ?? (() => false),
@@ -552,7 +555,11 @@ export class MvccStore {
     // Every change above the compacted revision counts, whatever is compacted meanwhile.
     this.#readers.enter(compactRevision);
     try {
-      return { hash: await hashHistory(this.#history, hashRevision, compactRevision, this.#slicer({})), compactRevision, hashRevision };
+      return {
+        hash: await hashHistory(this.#history, hashRevision, compactRevision, this.#bump, this.#slicer({})),
+        compactRevision,
+        hashRevision,
+      };
     } finally {
       this.#readers.leave(compactRevision);
     }

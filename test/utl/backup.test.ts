@@ -133,6 +133,23 @@ describe("a backup", () => {
     expect(contents[2]).toEqual(contents[0]);
     const old = api.RangeRequest.create({ key: bytesOf("t1"), revision: before.revision });
     await expect(members[0]?.services.kv.range(old, {})).rejects.toThrow("required revision has been compacted");
+
+    // etcd hashes the empty record that its restore writes. A backup has it, and so must the hash.
+    const [first] = members;
+    if (first === undefined) throw new Error("no member");
+    const hashAt = (revision: number): Promise<api.HashKVResponse> =>
+      first.services.maintenance.hashKv(api.HashKVRequest.create({ revision }), {});
+    const { maintenance } = first.services;
+    for (const alarm of (await maintenance.alarm(api.AlarmRequest.create(), {})).alarms)
+      await maintenance.alarm(api.AlarmRequest.create({ ...alarm, action: api.AlarmAction.DEACTIVATE }), {});
+    const { header } = await first.services.kv.put(api.PutRequest.create({ key: bytesOf("after the bump") }), {});
+    const revision = header?.revision ?? 0;
+    const bumped = await backupOf(first);
+    expect((await backupStatus(sourceOf(bumped))).totalKey).toBe((restored?.keyCount ?? 0) + 2);
+    const { hash } = await backupHashKv(sourceOf(bumped), revision);
+    expect((await hashAt(revision)).hash).toBe(hash);
+    await first.services.kv.compact(api.CompactionRequest.create({ revision, physical: true }), {});
+    expect(await hashAt(revision)).toMatchObject({ hash, compactRevision: revision - 1 });
   });
 });
 

@@ -8,7 +8,7 @@ import { compareBytes, EMPTY_BYTES, equalBytes, utf8Bytes } from "../../base/byt
 import { LEAF_ELEMENT_BYTES } from "../../bolt/format.ts";
 import { BoltWriter } from "../../bolt/writer.ts";
 import { decodeLeaseRow } from "../../lease/index.ts";
-import { compactionMarks, EtcdRows, revisionKey } from "../../mvcc/index.ts";
+import { bumpMark, compactionMarks, EtcdRows, NO_BUMP, revisionKey } from "../../mvcc/index.ts";
 import { ALARM_ROWS, Alarms } from "../state/alarms.ts";
 import { MEMBER_ROWS, Membership } from "../state/membership.ts";
 import { CLUSTER_VERSION_KEY, DOWNGRADE_KEY } from "../state/meta-rows.ts";
@@ -31,6 +31,13 @@ import type { StateCopy } from "./state-copy.ts";
 const META_ROWS: BackendRange = { gte: Uint8Array.of(RowSpace.meta), lt: Uint8Array.of(RowSpace.meta + 1) };
 
 const LEASE_PAIR_BYTES_MAX = LEAF_ELEMENT_BYTES + 8 + 40;
+const BUMP_PAIR_BYTES = LEAF_ELEMENT_BYTES + 17;
+
+/** The key of the empty record that etcd has at a bumped revision; undefined if there was no bump. */
+function bumpRecordOf(copy: StateCopy): Uint8Array | undefined {
+  const bump = bumpMark.decode(copy.few(META_ROWS).find(([key]) => equalBytes(key, bumpMark.key))?.[1]);
+  return bump === NO_BUMP ? undefined : revisionKey(bump, 0, false);
+}
 
 /**
  * What the pairs of all revisions take. They are read for it, once more than the file needs them: the member's own count is of the store as it is meant to be, while compactions
@@ -38,7 +45,7 @@ const LEASE_PAIR_BYTES_MAX = LEAF_ELEMENT_BYTES + 8 + 40;
  */
 async function revisionBytes(copy: StateCopy): Promise<number> {
   const rows = new EtcdRows();
-  let bytes = 0;
+  let bytes = bumpRecordOf(copy) === undefined ? 0 : BUMP_PAIR_BYTES;
   for await (const slice of copy.slices({ space: RowSpace.revision, verify: false })) {
     for (const row of slice) {
       const [key, value] = rows.toEtcd(...row);
@@ -120,11 +127,20 @@ export async function beginContents(copy: StateCopy, asVersion?: string): Promis
 /** Writes the rest, in slices: after each, its finished pages can be taken. @throws as `beginContents`: such a state must not become a backup */
 export async function* writeContents(copy: StateCopy, writer: BoltWriter): AsyncGenerator<void, void, undefined> {
   writer.beginBucket("key");
+  let bump = bumpRecordOf(copy);
   const rows = new EtcdRows();
   for await (const slice of copy.slices({ space: RowSpace.revision, verify: false })) {
-    for (const [key, value] of slice) writer.put(...rows.toEtcd(key, value));
+    for (const row of slice) {
+      const [key, value] = rows.toEtcd(...row);
+      if (bump !== undefined && compareBytes(bump, key) < 0) {
+        writer.put(bump, EMPTY_BYTES);
+        bump = undefined;
+      }
+      writer.put(key, value);
+    }
     yield;
   }
+  if (bump !== undefined) writer.put(bump, EMPTY_BYTES);
   writer.endBucket();
   writer.beginBucket("lease");
   for await (const slice of copy.slices({ space: RowSpace.lease, verify: false })) {

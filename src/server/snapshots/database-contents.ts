@@ -7,7 +7,7 @@ import { hexId, type LeaseId, NO_LEASE, type Revision } from "../../base/ids.ts"
 import type { Logger } from "../../base/logger.ts";
 import type { BoltFile } from "../../bolt/reader.ts";
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "../../lease/index.ts";
-import { EtcdRows, parseRevisionKey } from "../../mvcc/index.ts";
+import { EtcdRows, NO_BUMP, parseRevisionKey } from "../../mvcc/index.ts";
 import { BUCKETS, type BucketName, decodeLease, META_KEYS, type Pair, readAuthBuckets } from "./etcd-records.ts";
 
 /** Of all buckets but those of keys and leases. Members, alarms, users and roles of a real cluster take a few kilobytes. */
@@ -30,6 +30,8 @@ export interface DatabaseContents {
   /** -1 for never. */
   readonly compactAsked: Revision;
   readonly compactFinished: Revision;
+  /** The revision that the last restore with `--bump-revision` skipped to, or `NO_BUMP`. */
+  readonly bump: Revision;
   /** Changes of keys, and the bytes of their records. */
   readonly rows: number;
   readonly rowBytes: number;
@@ -69,6 +71,7 @@ export async function readContents(file: BoltFile, { logger, defer, signal }: Re
   /** Living keys and what they hang on. */
   const alive = new Map<string, LeaseId>();
   let newest = 1;
+  let bump = NO_BUMP;
   let rows = 0;
   let rowBytes = 0;
   for await (const { keys, values } of file.leaves("key")) {
@@ -78,6 +81,7 @@ export async function readContents(file: BoltFile, { logger, defer, signal }: Re
       if (isBumpRecord(value)) {
         const main = parseRevisionKey(keys[i] as Uint8Array)?.main;
         if (main === undefined || main > asked) throw new BackupRefusedError(`the record of revision ${main} has no key`);
+        bump = main;
         continue;
       }
       const [, row] = etcdRows.fromEtcd(keys[i] as Uint8Array, value);
@@ -103,13 +107,14 @@ export async function readContents(file: BoltFile, { logger, defer, signal }: Re
     revision: Math.max(newest, asked),
     compactAsked: asked,
     compactFinished: finished,
+    bump,
     rows,
     rowBytes,
     keyCount: alive.size,
   };
 }
 
-/** etcd's restore writes a record without any content at the bumped revision. What it says is in the compaction's mark, too. */
+/** etcd's restore writes a record without any content at the bumped revision. */
 export function isBumpRecord(value: Uint8Array): boolean {
   return value.byteLength === 0;
 }

@@ -9,7 +9,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
 import type { BoltFile } from "../../bolt/reader.ts";
 import { encodeLeaseRow, leaseRowKey } from "../../lease/index.ts";
-import { compactionMarks, EtcdRows } from "../../mvcc/index.ts";
+import { bumpMark, compactionMarks, EtcdRows, NO_BUMP } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";
 import { Alarms } from "../state/alarms.ts";
 import { putFirstLink } from "../state/backend-writer.ts";
@@ -100,6 +100,7 @@ export async function fillStore(
   const { askedKey, finishedKey, encode } = compactionMarks;
   if (contents.compactAsked >= 0) batch.put(askedKey, encode(contents.compactAsked));
   if (contents.compactFinished >= 0) batch.put(finishedKey, encode(contents.compactFinished));
+  if (contents.bump !== NO_BUMP) batch.put(bumpMark.key, bumpMark.encode(contents.bump));
   batch.put(CONF_STATE_KEY, encodeConfState(seat.confState));
   const text = (key: Uint8Array, value: string): void => batch.put(key, sealRow(key, utf8Bytes(value)));
   if (seat.clusterVersion !== undefined) text(CLUSTER_VERSION_KEY, seat.clusterVersion);
