@@ -19,7 +19,7 @@ export async function takeOverEtcd(config: ServerConfig, ports: ServerPorts, sig
   } catch (error) {
     if (!(error instanceof TakeoverRefusedError)) throw error;
     const refusal = `the data of etcd in ${dataDirectory} was not taken over: ${error.message}. Nothing was changed`;
-    throw new BootstrapError(error.restore ? `${refusal}. ${restoreAdvice(config)}` : refusal, { cause: error });
+    throw new BootstrapError(error.remedy !== undefined ? `${refusal}. ${restoreAdvice(config)}` : refusal, { cause: error });
   }
 }
 

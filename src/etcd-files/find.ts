@@ -1,5 +1,8 @@
 /** Whether there are files of etcd: holdfast has files and directories of the same names, in other formats. */
+import { utf8Bytes } from "../base/bytes.ts";
 import type { Disk } from "../base/disk.ts";
+import { sortSegments } from "../wal/segment.ts";
+import { LENGTH_BYTES, RecordType } from "./log-record.ts";
 
 export interface FoundFiles {
   /** `db` in the directory `snap` is a database of bbolt. */
@@ -10,14 +13,17 @@ export interface FoundFiles {
 
 /** bbolt's magic number behind the header of its first page. */
 const DATABASE = { at: 16, bytes: [0xed, 0xda, 0x0c, 0xed] };
-/** A record of type 4 (crc) with its length and padding, which begins each file of etcd's log. */
-const LOG = { at: 0, bytes: [0x04, 0, 0, 0, 0, 0, 0, 0x84, 0x08, 0x04] };
+/**
+ * Each file of etcd's log begins with a record of type 4, which holds the checksum of all earlier
+ * files. The 8 bytes before it are its length, which depends on that checksum.
+ */
+const LOG = { at: LENGTH_BYTES, bytes: [0x08, RecordType.crc] };
 
 export async function findEtcdFiles(disk: Disk, { snap, wal }: { readonly snap: string; readonly wal: string }): Promise<FoundFiles> {
-  const last = (await segmentsIn(disk, wal)).at(-1);
+  const last = await lastSegmentIn(disk, wal);
   return {
     database: await beginsWith(disk, `${snap}/db`, DATABASE),
-    log: last !== undefined && (await beginsWith(disk, `${wal}/${last}`, LOG)),
+    log: last !== undefined && !(await isOwnSegment(disk, `${wal}/${last}`)) && (await beginsWith(disk, `${wal}/${last}`, LOG)),
   };
 }
 
@@ -26,7 +32,17 @@ export async function segmentsIn(disk: Disk, directory: string): Promise<string[
   return ((await disk.list(directory)) ?? []).filter((name) => name.endsWith(".wal"));
 }
 
-export async function beginsWith(
+/** The newest file of a log. Like etcd, this ignores files with other names. */
+export async function lastSegmentIn(disk: Disk, directory: string): Promise<string | undefined> {
+  return sortSegments((await disk.list(directory)) ?? []).segments.at(-1)?.name;
+}
+
+/** True for a file of holdfast's log. */
+export function isOwnSegment(disk: Disk, path: string): Promise<boolean> {
+  return beginsWith(disk, path, { at: 0, bytes: utf8Bytes("HFW") });
+}
+
+async function beginsWith(
   disk: Disk,
   path: string,
   { at, bytes }: { readonly at: number; readonly bytes: readonly number[] | Uint8Array },

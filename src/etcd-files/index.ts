@@ -1,9 +1,9 @@
 /** The files in a data directory of etcd, but for its database, which is of bbolt's kind. */
 export { EtcdFileDamagedError } from "./errors.ts";
-export { beginsWith, findEtcdFiles, segmentsIn } from "./find.ts";
+export { findEtcdFiles, isOwnSegment, lastSegmentIn, segmentsIn } from "./find.ts";
 export { type EtcdLog, readEtcdLog } from "./log-reader.ts";
 export type { LogOwner } from "./log-record.ts";
 export { encodeFirstSegment, FIRST_SEGMENT } from "./log-writer.ts";
 export { decodeOldRequest, type OldRequest } from "./old-request.ts";
 export { decodeConfChange, type EtcdEntry, encodeConfChange } from "./raft-messages.ts";
-export { encodeOldStore, encodeSnapshotFile, hasOldKeys, newestSnapshotFile, snapshotFileName } from "./snapshot-file.ts";
+export { type EtcdSnapshot, encodeOldStore, encodeSnapshotFile, readSnapshotFile, snapshotFileName } from "./snapshot-file.ts";

@@ -11,7 +11,7 @@ import type { HardState } from "../raft/entry.ts";
 import { type SegmentName, SegmentReader, sortSegments } from "../wal/segment.ts";
 import { EtcdFileDamagedError } from "./errors.ts";
 import { decodeLength, decodeOwner, decodeRecord, LENGTH_BYTES, type LogOwner, type LogRecord, RecordType } from "./log-record.ts";
-import { decodeEntry, decodeHardState, decodeSnapshotRecord, type EtcdEntry } from "./raft-messages.ts";
+import { decodeEntry, decodeHardState, decodeSnapshotRecord, type EtcdEntry, type SnapshotRecord } from "./raft-messages.ts";
 
 export interface EtcdLog extends LogOwner {
   /** As last written. The commit index is not synced by itself, so a store may be ahead of it. */
@@ -20,6 +20,12 @@ export interface EtcdLog extends LogOwner {
   readonly termAfter: Term | undefined;
   /** Behind `after`, contiguous. */
   readonly entries: readonly EtcdEntry[];
+  /** The snapshots that the files record, in the order in which they were written. */
+  readonly snapshots: readonly SnapshotRecord[];
+  /** The configuration changes from `firstIndex` up to `after`. */
+  readonly appliedChanges: readonly EtcdEntry[];
+  /** From this index on, no entry is missing from the files that were read. */
+  readonly firstIndex: LogIndex;
   /** The last index that was ever in the log, or that a snapshot replaced it up to. */
   readonly lastIndex: LogIndex;
   /** Where the next record would go. */
@@ -29,16 +35,18 @@ export interface EtcdLog extends LogOwner {
 export interface EtcdLogOptions {
   readonly disk: Disk;
   readonly directory: string;
-  /** The store has everything up to here: only what comes behind is read. */
+  /** The store has everything up to here: only later entries are kept. */
   readonly after: LogIndex;
+  /** Where to begin looking for configuration changes, if the log reaches back that far. Default: `after`. */
+  readonly since?: LogIndex;
   readonly signal?: AbortSignal | undefined;
 }
 
 const SECTOR_BYTES = 512;
 
 /** @throws EtcdFileDamagedError, the disk's error, the signal's reason */
-export async function readEtcdLog({ disk, directory, after, signal }: EtcdLogOptions): Promise<EtcdLog> {
-  const segments = neededSegments(sortSegments((await disk.list(directory)) ?? []).segments, directory, after);
+export async function readEtcdLog({ disk, directory, after, since = after, signal }: EtcdLogOptions): Promise<EtcdLog> {
+  const segments = neededSegments(sortSegments((await disk.list(directory)) ?? []).segments, directory, { after, since });
   const log = new LogBuilder(directory, after);
   let crc: number | undefined;
   for (const [at, { name }] of segments.entries()) {
@@ -56,10 +64,14 @@ export async function readEtcdLog({ disk, directory, after, signal }: EtcdLogOpt
 }
 
 /** From the last one on that begins at or below the entry. */
-function neededSegments(segments: readonly SegmentName[], directory: string, after: LogIndex): readonly SegmentName[] {
-  const from = segments.findLastIndex(({ lastIndexBefore }) => lastIndexBefore < Math.max(1, after));
-  if (from < 0) throw new EtcdFileDamagedError(directory, `the log begins behind entry ${after}, where the database ends`);
-  const needed = segments.slice(from);
+function neededSegments(
+  segments: readonly SegmentName[],
+  directory: string,
+  { after, since }: { readonly after: LogIndex; readonly since: LogIndex },
+): readonly SegmentName[] {
+  const holding = (index: LogIndex): number => segments.findLastIndex(({ lastIndexBefore }) => lastIndexBefore < Math.max(1, index));
+  if (holding(after) < 0) throw new EtcdFileDamagedError(directory, `the log begins after entry ${after}, where the database ends`);
+  const needed = segments.slice(Math.max(0, holding(since)));
   needed.forEach(({ sequence, name }, at) => {
     if (at > 0 && sequence !== (needed[at - 1] as SegmentName).sequence + 1) {
       throw new EtcdFileDamagedError(`${directory}/${name}`, "the file before it is missing");
@@ -145,6 +157,10 @@ class LogBuilder {
   #hardState: HardState = { term: 0, vote: NO_MEMBER, commit: 0 };
   #termAfter: Term | undefined;
   #entries: EtcdEntry[] = [];
+  readonly #snapshots: SnapshotRecord[] = [];
+  #appliedChanges: EtcdEntry[] = [];
+  #firstIndex: LogIndex | undefined;
+  #lastEntry: LogIndex = 0;
   #lastIndex: LogIndex = 0;
 
   constructor(directory: string, after: LogIndex) {
@@ -172,7 +188,17 @@ class LogBuilder {
     if (hardState.commit > this.#lastIndex) {
       throw this.#damaged(`it ends at entry ${this.#lastIndex}, but entry ${hardState.commit} was committed`, end.segment);
     }
-    return { ...this.#owner, hardState, termAfter: this.#termAfter, entries: this.#entries, lastIndex: this.#lastIndex, end };
+    return {
+      ...this.#owner,
+      hardState,
+      termAfter: this.#termAfter,
+      entries: this.#entries,
+      snapshots: this.#snapshots,
+      appliedChanges: this.#appliedChanges,
+      firstIndex: this.#firstIndex ?? this.#lastIndex + 1,
+      lastIndex: this.#lastIndex,
+      end,
+    };
   }
 
   #addOwner(owner: LogOwner): void {
@@ -190,13 +216,29 @@ class LogBuilder {
     this.#entries.length = Math.max(0, at);
     if (at === -1) this.#termAfter = entry.term;
     if (at >= 0) this.#entries.push({ ...entry, data: copyBytes(entry.data) });
+    if (entry.index <= this.#lastEntry) this.#appliedChanges = this.#appliedChanges.filter(({ index }) => index < entry.index);
+    if (at < 0 && entry.type === "conf-change") this.#appliedChanges.push({ ...entry, data: copyBytes(entry.data) });
+    // A snapshot from the leader leaves a gap.
+    const isAfterGap = entry.index > this.#lastEntry + 1;
+    this.#firstIndex = isAfterGap ? entry.index : Math.min(entry.index, this.#firstIndex ?? entry.index);
+    this.#lastEntry = entry.index;
     this.#lastIndex = entry.index;
   }
 
-  #addSnapshot({ index, term }: { index: LogIndex; term: Term }): void {
+  #addSnapshot(snapshot: SnapshotRecord): void {
+    const { index, term } = snapshot;
+    this.#snapshots.push(snapshot);
+    // etcd records a snapshot from the leader before it commits to it. Until then it is void.
+    if (index > this.#after) return;
+    const isConflicting = index === this.#after && this.#termAfter !== undefined && this.#termAfter !== term;
     if (index === this.#after) this.#termAfter = term;
-    // One that was received replaces a log that ends before it.
-    if (index > this.#lastIndex) this.#lastIndex = index;
+    // A snapshot from the leader replaces a log that conflicts with it or ends before it.
+    if (isConflicting || index > this.#lastIndex) {
+      this.#entries = [];
+      this.#firstIndex = undefined;
+      this.#lastEntry = index;
+      this.#lastIndex = index;
+    }
   }
 
   #damaged(problem: string, segment: string): EtcdFileDamagedError {

@@ -3,11 +3,13 @@ import { ModelDisk } from "../../test/support/model-disk.ts";
 import { utf8Bytes, utf8Text } from "../base/bytes.ts";
 import type { ClusterId, MemberId } from "../base/ids.ts";
 import type { SnapshotMetadata } from "../raft/entry.ts";
+import { findEtcdFiles } from "./find.ts";
 import { type EtcdLog, readEtcdLog } from "./log-reader.ts";
 import { decodeLength, encodeOwner, type LogOwner, RecordType, RecordWriter } from "./log-record.ts";
 import { encodeFirstSegment, FIRST_SEGMENT } from "./log-writer.ts";
 import { decodeOldRequest } from "./old-request.ts";
-import { encodeSnapshotFile, hasOldKeys } from "./snapshot-file.ts";
+import { encodeSnapshotRecord } from "./raft-messages.ts";
+import { decodeSnapshotFile, encodeSnapshotFile } from "./snapshot-file.ts";
 
 const OWNER: LogOwner = { memberId: 0xfedc_ba98_7654_3210n as MemberId, clusterId: 7n as ClusterId };
 const VOTERS = [OWNER.memberId];
@@ -16,11 +18,15 @@ const SNAPSHOT: SnapshotMetadata = {
   confState: { voters: VOTERS, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
 };
 
-async function read(files: Readonly<Record<string, Uint8Array>>, after: number): Promise<EtcdLog> {
+async function diskWith(files: Readonly<Record<string, Uint8Array>>): Promise<ModelDisk> {
   const disk = new ModelDisk();
   await disk.makeDirectory("wal");
   for (const [name, bytes] of Object.entries(files)) await (await disk.open(`wal/${name}`, { create: true })).write(0, bytes);
-  return readEtcdLog({ disk, directory: "wal", after });
+  return disk;
+}
+
+async function read(files: Readonly<Record<string, Uint8Array>>, after: number): Promise<EtcdLog> {
+  return readEtcdLog({ disk: await diskWith(files), directory: "wal", after });
 }
 
 /** Term, index and data in protobuf. */
@@ -63,6 +69,16 @@ describe("a log of etcd", () => {
     expect([termAfter, lastIndex]).toEqual([1, 4]);
   });
 
+  it("drops the entries that conflict with a snapshot from the leader, once that is in use", async () => {
+    const records = new RecordWriter();
+    records.add(RecordType.metadata, encodeOwner(OWNER));
+    for (const index of [1, 2, 3]) records.add(RecordType.entry, entry(1, index, "stale"));
+    records.add(RecordType.snapshot, encodeSnapshotRecord({ ...SNAPSHOT, index: 2 }));
+    const files = { [FIRST_SEGMENT]: records.bytes() };
+    expect(await read(files, 2)).toMatchObject({ entries: [], termAfter: SNAPSHOT.term, lastIndex: 2 });
+    expect(await read(files, 1)).toMatchObject({ entries: [{ index: 2 }, { index: 3 }], termAfter: 1, lastIndex: 3 });
+  });
+
   it("ends where a write was torn, and is refused when anything else is wrong", async () => {
     const text = "x".repeat(100);
     const whole = log(...Array.from({ length: 20 }, (_, i) => entry(1, i + 1, text)));
@@ -91,7 +107,25 @@ describe("a log of etcd", () => {
     }
     expect(refused).toBeGreaterThan(50);
     await expect(indexes(log(entry(1, 1, "a"), entry(1, 3, "c")))).rejects.toThrow("the entries before entry 3 are missing");
-    await expect(read({ "0000000000000002-0000000000000009.wal": whole }, 3)).rejects.toThrow("the log begins behind entry 3");
+    await expect(read({ "0000000000000002-0000000000000009.wal": whole }, 3)).rejects.toThrow("the log begins after entry 3");
+  });
+});
+
+describe("the newest file of a log", () => {
+  const isFound = async (files: Readonly<Record<string, Uint8Array>>): Promise<boolean> =>
+    (await findEtcdFiles(await diskWith(files), { snap: "snap", wal: "wal" })).log;
+
+  // The length of the first record and its padding depend on the checksum of the earlier files.
+  it.each(["0400000000000084080410000000", "0700000000000081080410ffffff7f00", "0800000000000000080410ffffffff0f"])(
+    "is etcd's when it begins with %s",
+    async (head) => {
+      const newest = Buffer.from(head, "hex");
+      expect(await isFound({ "0000000000000007-0000000000000123.wal": newest, "saved.wal": new Uint8Array(20) })).toBe(true);
+    },
+  );
+
+  it("is not etcd's when holdfast wrote it", async () => {
+    expect(await isFound({ [FIRST_SEGMENT]: utf8Bytes("HFW1\0\0\0\0\x08\x04") })).toBe(false);
   });
 });
 
@@ -102,9 +136,14 @@ describe("what etcd keeps for its past", () => {
       removed: [7n as MemberId],
       clusterVersion: "3.5.0",
     });
-    expect(hasOldKeys(file, "a.snap")).toBe(false);
+    expect(decodeSnapshotFile(file)).toMatchObject({
+      ...SNAPSHOT,
+      members: [{ name: "n1", peerUrls: ["http://a:1"] }],
+      removed: [7n],
+      hasOldKeys: false,
+    });
     file[40] = (file[40] as number) ^ 1;
-    expect(() => hasOldKeys(file, "a.snap")).toThrow("a.snap is damaged");
+    expect(decodeSnapshotFile(file)).toBeUndefined();
   });
 
   it("reads requests of the old form, and only those", () => {

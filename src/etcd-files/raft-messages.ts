@@ -120,15 +120,25 @@ export function encodeConfState(confState: ConfState): Uint8Array {
   return writer.copy();
 }
 
-/** A snapshot as the log notes it; its configuration is in the store, too. @throws ProtoDecodeError */
-export function decodeSnapshotRecord(bytes: Uint8Array): { readonly index: LogIndex; readonly term: Term } {
+/** A snapshot as the log records it. */
+export interface SnapshotRecord {
+  readonly index: LogIndex;
+  readonly term: Term;
+  /** etcd 3.4 and older did not record it. */
+  readonly confState: ConfState | undefined;
+}
+
+/** @throws ProtoDecodeError */
+export function decodeSnapshotRecord(bytes: Uint8Array): SnapshotRecord {
   let index = 0;
   let term = 0;
+  let confState: ConfState | undefined;
   for (const { number, value } of fieldsOf(bytes)) {
     if (number === 1) index = counterOf(value);
     else if (number === 2) term = counterOf(value);
+    else if (number === 3) confState = decodeConfState(bytesOf(value));
   }
-  return { index, term };
+  return { index, term, confState };
 }
 
 export function encodeSnapshotRecord({ index, term, confState }: SnapshotMetadata): Uint8Array {

@@ -2,14 +2,15 @@
  * etcd's `.snap` files. etcd 3.5 reads its members out of them, 3.6 checks them, 3.7 does not look at them. Their data is the store of etcd 2 as JSON, in which etcd 3 keeps
  * the members below `/0`; keys of clients of the old API lie below `/1`.
  */
+import { ProtoDecodeError } from "../api/wire/decode-error.ts";
 import { Writer } from "../api/wire/writer.ts";
 import { utf8Bytes, utf8Text } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
-import { hexId, type MemberId } from "../base/ids.ts";
+import type { Disk } from "../base/disk.ts";
+import { hexId, type LogIndex, type MemberId } from "../base/ids.ts";
 import type { SnapshotMetadata } from "../raft/entry.ts";
-import { EtcdFileDamagedError } from "./errors.ts";
 import { bytesOf, counterOf, fieldsOf } from "./fields.ts";
-import { encodeSnapshot, snapshotData } from "./raft-messages.ts";
+import { decodeSnapshotMetadata, encodeSnapshot, snapshotData } from "./raft-messages.ts";
 
 export interface OldStoreMember {
   readonly id: MemberId;
@@ -42,16 +43,32 @@ export function snapshotFileName({ index, term }: SnapshotMetadata): string {
   return `${term.toString(16).padStart(16, "0")}-${index.toString(16).padStart(16, "0")}.snap`;
 }
 
-/** The newest of these names that is one of a snapshot: terms come first in them. */
-export function newestSnapshotFile(names: readonly string[]): string | undefined {
-  return names
-    .filter((name) => SNAPSHOT_FILE.test(name))
-    .sort()
-    .at(-1);
+/** The contents of a snapshot file. */
+export interface EtcdSnapshot extends SnapshotMetadata, Pick<OldStoreContents, "members" | "removed"> {
+  /** True if clients of the v2 API have left keys in it. */
+  readonly hasOldKeys: boolean;
 }
 
-/** True when clients of the old API have left keys in it. @throws EtcdFileDamagedError */
-export function hasOldKeys(file: Uint8Array, path: string): boolean {
+/**
+ * The newest snapshot at or below `upTo` in the directory. Like etcd, this skips damaged files.
+ * @throws the disk's error
+ */
+export async function readSnapshotFile(disk: Disk, directory: string, upTo: LogIndex): Promise<EtcdSnapshot | undefined> {
+  const names = ((await disk.list(directory)) ?? []).filter((name) => SNAPSHOT_FILE.test(name));
+  for (const name of names.sort().reverse()) {
+    const file = await disk.open(`${directory}/${name}`);
+    try {
+      const snapshot = decodeSnapshotFile(await file.read(0, await file.sizeBytes()));
+      if (snapshot !== undefined && snapshot.index <= upTo) return snapshot;
+    } finally {
+      await file.close();
+    }
+  }
+  return undefined;
+}
+
+/** Undefined if the file is damaged. */
+export function decodeSnapshotFile(file: Uint8Array): EtcdSnapshot | undefined {
   let crc = 0;
   let data: Uint8Array | undefined;
   try {
@@ -59,15 +76,35 @@ export function hasOldKeys(file: Uint8Array, path: string): boolean {
       if (number === 1) crc = counterOf(value);
       else if (number === 2) data = bytesOf(value);
     }
-    if (data === undefined || crc32c(data) !== crc) throw new EtcdFileDamagedError(path, "it does not have its checksum");
-    const old = snapshotData(data);
-    if (old.length === 0) return false;
-    const { Root } = JSON.parse(utf8Text(old)) as { Root?: OldNode };
-    return Object.keys(Root?.Children?.["1"]?.Children ?? {}).length > 0;
+    if (data === undefined || crc32c(data) !== crc) return undefined;
+    return { ...decodeSnapshotMetadata(data), ...decodeOldStore(snapshotData(data)) };
   } catch (error) {
-    if (error instanceof EtcdFileDamagedError) throw error;
-    throw new EtcdFileDamagedError(path, "it cannot be read", { cause: error });
+    if (error instanceof ProtoDecodeError || error instanceof SyntaxError) return undefined;
+    throw error;
   }
+}
+
+/** @throws SyntaxError */
+function decodeOldStore(json: Uint8Array): Omit<EtcdSnapshot, keyof SnapshotMetadata> {
+  const { Root } = (json.length === 0 ? {} : JSON.parse(utf8Text(json))) as { Root?: OldNode };
+  const cluster = Root?.Children?.["0"]?.Children;
+  const idOf = (name: string): MemberId => BigInt(`0x${name}`) as MemberId;
+  const members = Object.entries(cluster?.members?.Children ?? {}).map(([id, { Children }]): OldStoreMember => {
+    const raft = JSON.parse(Children?.raftAttributes?.Value ?? "{}") as { peerURLs?: string[] | null; isLearner?: boolean };
+    const published = JSON.parse(Children?.attributes?.Value ?? "{}") as { name?: string; clientURLs?: string[] | null };
+    return {
+      id: idOf(id),
+      name: published.name ?? "",
+      peerUrls: raft.peerURLs ?? [],
+      clientUrls: published.clientURLs ?? [],
+      isLearner: raft.isLearner === true,
+    };
+  });
+  return {
+    members,
+    removed: Object.keys(cluster?.removed_members?.Children ?? {}).map(idOf),
+    hasOldKeys: Object.keys(Root?.Children?.["1"]?.Children ?? {}).length > 0,
+  };
 }
 
 /** A snapshot file for a cluster that never used the old API. */

@@ -6,6 +6,7 @@ import { systemFileLocks } from "../../src/backend/index.ts";
 import { systemDisk } from "../../src/base/disk-system.ts";
 import { startEtcd } from "../../src/embed/start-etcd.ts";
 import { failureOf } from "../client/support.ts";
+import { madeUp, member, OWN } from "./made-up.ts";
 import { alterDatabase, etcdData, stateOf, VERSIONS } from "./support.ts";
 
 const SEGMENT = "member/wal/0000000000000000-0000000000000000.wal";
@@ -41,11 +42,16 @@ test("of an etcd that still runs", async () => {
 });
 
 test("of a member that was removed: names the way that there is", async () => {
-  const others = (dataDir: string): Promise<void> =>
-    alterDatabase(join(dataDir, DATABASE), (bucket, pairs) => {
-      if (bucket === "meta") pairs.set("confState", (pairs.get("confState") ?? "").replace(/"voters":\[\d+/, '"voters":[5,6'));
-    });
-  const message = await refusalOf(others);
+  const removed = await madeUp({
+    snapshot: [member(1), member(2)],
+    applied: [["remove", member(OWN)]],
+    bucket: [member(2)],
+    removed: [OWN],
+  });
+  const message = await refusalOf((dataDir) => {
+    rmSync(dataDir, { recursive: true });
+    renameSync(removed, dataDir);
+  });
   expect(message).toContain("this member was removed from its cluster");
   expect(message).toMatch(
     /holdfastutl snapshot restore \S+\/member\/snap\/db --skip-hash-check --data-dir \S+\.holdfast --name n1 --initial-cluster n1=/,
@@ -58,7 +64,7 @@ test("of a later etcd, and of one before 3.5", async () => {
       if (bucket === "meta") change(pairs);
     });
   expect(await refusalOf(meta((pairs) => pairs.set("storageVersion", "3.8.0")))).toContain("it is of version 3.8.0, later than 3.7.0");
-  expect(await refusalOf(meta((pairs) => pairs.delete("confState")))).toContain("Start etcd 3.5 on it once, stop that, and start again");
+  expect(await refusalOf(meta((pairs) => pairs.delete("term")))).toContain("Start etcd 3.5 on it once, stop that, and start again");
 });
 
 test("that is damaged", async () => {

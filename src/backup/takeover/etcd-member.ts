@@ -4,12 +4,13 @@ import type { Disk, DiskFile } from "../../base/disk.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { BoltFile } from "../../bolt/reader.ts";
-import { type EtcdEntry, type EtcdLog, hasOldKeys, newestSnapshotFile, readEtcdLog, segmentsIn } from "../../etcd-files/index.ts";
+import { type EtcdEntry, type EtcdLog, readEtcdLog, readSnapshotFile, segmentsIn } from "../../etcd-files/index.ts";
 import { EntryUntranslatableError, fromEtcd } from "../../etcd-raft/index.ts";
-import { ConfChangeDecodeError, type ConfChangeStep, decodeConfChange, type Entry, type HardState } from "../../raft/index.ts";
+import type { Entry, HardState } from "../../raft/index.ts";
 import { decodeRaftRequest } from "../../server/consensus/raft-request.ts";
 import { readSeat } from "../../server/snapshots/etcd-seat.ts";
 import type { StoreSeat } from "../../server/snapshots/new-store.ts";
+import { configured, memberChangeOf } from "./configuration.ts";
 import type { Places } from "./places.ts";
 import { TakeoverRefusedError } from "./refused.ts";
 
@@ -35,28 +36,30 @@ export interface ReadOptions {
 export async function readEtcdMember(places: Places, file: DiskFile, { disk, signal }: ReadOptions): Promise<EtcdMember> {
   const databaseBytes = await file.sizeBytes();
   const database = await BoltFile.open({ sizeBytes: databaseBytes, read: (position, length) => file.read(position, length) });
-  const { seat, version } = await checkedSeat(database);
-  const { index } = seat.position;
+  const { stored, storageVersion, version } = await checkedSeat(database);
+  const { index } = stored.position;
   await refuseReceivedSnapshot(disk, places, index);
-  await refuseOldKeys(disk, places);
-  const log = await readEtcdLog({ disk, directory: places.wal, after: index, signal });
+  const snapshot = await readSnapshotFile(disk, places.snap, index);
+  if (snapshot?.hasOldKeys === true)
+    throw new TakeoverRefusedError("it holds keys of the API of etcd 2, which no later etcd serves either", { remedy: "replace" });
+  const log = await readEtcdLog({ disk, directory: places.wal, after: index, since: snapshot?.index ?? 0, signal });
   if (index > log.lastIndex) {
     throw new TakeoverRefusedError(
       `its log ends at entry ${log.lastIndex}, but its database has applied entry ${index}: the log has lost entries`,
       {
-        restore: true,
+        remedy: "replace",
       },
     );
   }
-  if (index > 0 && log.termAfter !== undefined && log.termAfter !== seat.position.term) {
+  if (index > 0 && log.termAfter !== undefined && log.termAfter !== stored.position.term) {
     throw new TakeoverRefusedError(
-      `its database and its log are of different histories: entry ${index} has term ${seat.position.term} in one, ${log.termAfter} in the other`,
-      { restore: true },
+      `its database and its log are of different histories: entry ${index} has term ${stored.position.term} in one, ${log.termAfter} in the other`,
+      { remedy: "replace" },
     );
   }
   const entries = log.entries.map(translated);
-  const steps = entries.flatMap(stepsOf);
-  const etcdRules = hasOthers(seat, steps, log.memberId);
+  const seat = configured({ stored, storageVersion, snapshot, log });
+  const etcdRules = hasOthers(seat, entries, log);
   const { hardState } = log;
   return {
     log,
@@ -70,9 +73,11 @@ export async function readEtcdMember(places: Places, file: DiskFile, { disk, sig
   };
 }
 
-async function checkedSeat(database: BoltFile): Promise<{ readonly seat: StoreSeat; readonly version: string }> {
+async function checkedSeat(
+  database: BoltFile,
+): Promise<{ readonly stored: StoreSeat; readonly storageVersion: string | undefined; readonly version: string }> {
   const { seat, storageVersion } = await readSeat(database);
-  const { position, confState, clusterVersion: version = "" } = seat;
+  const { position, clusterVersion: version = "" } = seat;
   for (const one of [storageVersion, version]) {
     if (one !== undefined && one !== "" && compareMinor(one, STORAGE_VERSION) > 0) {
       throw new TakeoverRefusedError(
@@ -81,10 +86,10 @@ async function checkedSeat(database: BoltFile): Promise<{ readonly seat: StoreSe
       );
     }
   }
-  if (position.index > 0 && (position.term === 0 || confState.voters.length === 0)) {
+  if (position.index > 0 && position.term === 0) {
     throw new TakeoverRefusedError("an etcd older than 3.5 has written it. Start etcd 3.5 on it once, stop that, and start again");
   }
-  return { seat, version };
+  return { stored: seat, storageVersion, version };
 }
 
 /** A state that a leader had sent: etcd puts it into the place of the database when it starts. */
@@ -99,19 +104,6 @@ async function refuseReceivedSnapshot(disk: Disk, { snap }: Places, applied: num
   }
 }
 
-async function refuseOldKeys(disk: Disk, { snap }: Places): Promise<void> {
-  const name = newestSnapshotFile((await disk.list(snap)) ?? []);
-  if (name === undefined) return;
-  const path = `${snap}/${name}`;
-  const file = await disk.open(path);
-  try {
-    if (!hasOldKeys(await file.read(0, await file.sizeBytes()), path)) return;
-  } finally {
-    await file.close();
-  }
-  throw new TakeoverRefusedError("it holds keys of the API of etcd 2, which no later etcd serves either", { restore: true });
-}
-
 /** @throws TakeoverRefusedError */
 function translated(entry: EtcdEntry): Entry {
   try {
@@ -120,7 +112,7 @@ function translated(entry: EtcdEntry): Entry {
     if (ours.type === "normal" && ours.data.length > 0) decodeRaftRequest(ours.data);
     return ours;
   } catch (error) {
-    if (error instanceof EntryUntranslatableError) throw new TakeoverRefusedError(error.message, { cause: error, restore: true });
+    if (error instanceof EntryUntranslatableError) throw new TakeoverRefusedError(error.message, { cause: error, remedy: "replace" });
     if (!EtcdError.is(error)) throw error;
     throw new TakeoverRefusedError(`entry ${entry.index} of its log holds a request that is not known here (${error.message})`, {
       cause: error,
@@ -128,22 +120,22 @@ function translated(entry: EtcdEntry): Entry {
   }
 }
 
-function stepsOf({ type, data }: Entry): readonly ConfChangeStep[] {
-  const change = type === "conf-change" ? decodeConfChange(data) : undefined;
-  return change === undefined || change instanceof ConfChangeDecodeError ? [] : change.steps;
-}
-
-/** True when it is one of several, or was somewhere in the rest of the log: then the others go on as etcd. @throws TakeoverRefusedError for one that was removed */
-function hasOthers({ confState }: StoreSeat, steps: readonly ConfChangeStep[], own: MemberId): boolean {
-  const present = new Set<MemberId>([...confState.voters, ...confState.learners]);
-  const inBetween = new Set(present);
-  for (const { kind, memberId } of steps) {
-    if (kind === "remove") present.delete(memberId);
-    else present.add(memberId);
-    for (const id of present) inBetween.add(id);
+/**
+ * True if the member has peers, or has had any in the rest of the log: they may still run etcd.
+ * A member that has just joined may not have reached the entry that adds it.
+ * @throws TakeoverRefusedError if it was removed
+ */
+function hasOthers(seat: StoreSeat, entries: readonly Entry[], { memberId, hardState }: EtcdLog): boolean {
+  const ids = new Set<MemberId>([memberId, ...seat.members.map(({ id }) => id)]);
+  let isRemoved = seat.removed?.includes(memberId) === true;
+  for (const entry of entries) {
+    const change = memberChangeOf(entry);
+    if (change === undefined) continue;
+    ids.add(change.member.id);
+    isRemoved ||= change.action === "remove" && change.member.id === memberId && entry.index <= hardState.commit;
   }
-  if (!present.has(own)) throw new TakeoverRefusedError("this member was removed from its cluster", { restore: true });
-  return inBetween.size > 1;
+  if (isRemoved) throw new TakeoverRefusedError("this member was removed from its cluster", { remedy: "rejoin" });
+  return ids.size > 1;
 }
 
 /** A member has both. @throws TakeoverRefusedError for what is there without the rest */
@@ -154,7 +146,7 @@ export async function refuseIncomplete(disk: Disk, places: Places, has: { databa
       (await segmentsIn(disk, places.wal)).length > 0
         ? `the log in ${places.wal} is not etcd's, or its beginning is damaged`
         : `there is no log in ${places.wal} (if it lies elsewhere, name that with --wal-dir)`,
-      { restore: true },
+      { remedy: "replace" },
     );
   }
   throw new TakeoverRefusedError(

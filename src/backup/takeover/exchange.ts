@@ -7,7 +7,7 @@
  */
 import { utf8Bytes } from "../../base/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
-import { beginsWith, segmentsIn } from "../../etcd-files/index.ts";
+import { isOwnSegment, segmentsIn } from "../../etcd-files/index.ts";
 import { hasOwnLogDirectory, type Places } from "./places.ts";
 
 const NOTE = "note";
@@ -143,10 +143,6 @@ export function storeOf({ workPart }: Places): string {
 /** Where our log is to be made. */
 export function logOf({ logWorkPart }: Places): string {
   return `${logWorkPart}/${LOG}`;
-}
-
-function isOwnSegment(disk: Disk, path: string): Promise<boolean> {
-  return beginsWith(disk, path, { at: 0, bytes: utf8Bytes("HFW") });
 }
 
 function noteText(work: string, kept: KeptFiles): string {

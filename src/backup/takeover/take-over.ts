@@ -10,7 +10,7 @@ import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { hexId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import { findEtcdFiles, segmentsIn } from "../../etcd-files/index.ts";
+import { findEtcdFiles, lastSegmentIn } from "../../etcd-files/index.ts";
 import type { ServerConfig, ServerPorts } from "../../server/config.ts";
 import { type DatabaseContents, readContents } from "../../server/snapshots/database-contents.ts";
 import { type NewStoreOptions, readBack, writeStore } from "../../server/snapshots/new-store.ts";
@@ -58,7 +58,7 @@ export async function takeOver(options: TakeoverOptions): Promise<void> {
   const found = await findEtcdFiles(disk, places);
   if (!found.database && !found.log) return;
   await refuseIncomplete(disk, places, found);
-  const etcdLock = await options.lockLogFile(`${places.wal}/${(await segmentsIn(disk, places.wal)).at(-1)}`);
+  const etcdLock = await options.lockLogFile(`${places.wal}/${await lastSegmentIn(disk, places.wal)}`);
   if (etcdLock === undefined) throw new TakeoverRefusedError("an etcd runs on it. Stop that, and start again");
   try {
     await exchange(options, places);
@@ -176,7 +176,7 @@ async function tailOf(disk: Disk, { wal }: Places, { log }: EtcdMember): Promise
   const { segment, offset } = log.end;
   const file = await disk.open(`${wal}/${segment}`);
   try {
-    return `${(await segmentsIn(disk, wal)).at(-1)} ${hexText(await file.read(offset, LENGTH_BYTES))}`;
+    return `${await lastSegmentIn(disk, wal)} ${hexText(await file.read(offset, LENGTH_BYTES))}`;
   } finally {
     await file.close();
   }
@@ -207,7 +207,7 @@ function refusalOf(error: unknown): unknown {
     );
   }
   if (!EtcdError.is(error) || error instanceof TakeoverRefusedError || !DAMAGE.has(error.reason)) return error;
-  return new TakeoverRefusedError(error.message, { cause: error, restore: true });
+  return new TakeoverRefusedError(error.message, { cause: error, remedy: "replace" });
 }
 
 /** What reading files that are not as they were written ends with. */

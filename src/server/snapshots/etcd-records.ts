@@ -3,7 +3,7 @@ import { Role, User, Writer } from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
 import { type AuthImage, FIRST_AUTH_REVISION } from "../../auth/index.ts";
 import { equalBytes, utf8Bytes, utf8Text, utf8TextStrict } from "../../base/bytes.ts";
-import { compareIds, hexId, type LeaseId, type MemberId } from "../../base/ids.ts";
+import { hexId, type LeaseId, type MemberId } from "../../base/ids.ts";
 import { BoltCorruptError } from "../../bolt/format.ts";
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "../../lease/index.ts";
 import type { ConfState } from "../../raft/index.ts";
@@ -128,28 +128,6 @@ export function confStateJson(confState: ConfState): Uint8Array {
     `"auto_leave":${confState.autoLeave}`,
   ];
   return utf8Bytes(`{${fields.join(",")}}`);
-}
-
-/** @throws BoltCorruptError */
-export function readConfState(bytes: Uint8Array): ConfState {
-  // Numbers of 64 bits, which JSON.parse rounds. There is no text in it that could hold digits.
-  const quoted = utf8Bytes(utf8Text(bytes).replace(/\d+/g, '"$&"'));
-  const { voters, learners, voters_outgoing, learners_next, auto_leave } = parseJson<{
-    voters?: string[];
-    learners?: string[];
-    voters_outgoing?: string[];
-    learners_next?: string[];
-    auto_leave?: boolean;
-  }>(quoted);
-  // etcd 3.7 writes them in whatever order it found its members at its start.
-  const ids = (list: readonly string[] = []): MemberId[] => list.map((id) => BigInt(id) as MemberId).sort(compareIds);
-  return {
-    voters: ids(voters),
-    votersOutgoing: ids(voters_outgoing),
-    learners: ids(learners),
-    learnersNext: ids(learners_next),
-    autoLeave: auto_leave === true,
-  };
 }
 
 export function downgradeJson(info: { enabled: boolean; targetVersion: string }): Uint8Array {

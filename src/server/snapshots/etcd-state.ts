@@ -1,12 +1,14 @@
 /** A state that an etcd member sends: its database file. It says nothing of itself before its end, so it is taken down first, and then read like any other file. */
+import type { MemberRecord } from "../../api/member-change.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
+import { hexId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import { BoltFile } from "../../bolt/reader.ts";
-import type { SnapshotMetadata } from "../../raft/index.ts";
+import type { ConfState, SnapshotMetadata } from "../../raft/index.ts";
 import { readContents } from "./database-contents.ts";
 import { SnapshotCorruptError } from "./errors.ts";
-import { readSeat } from "./etcd-seat.ts";
+import { readSeat, withMembers } from "./etcd-seat.ts";
 import type { IncomingStore } from "./incoming-store.ts";
 import { fillStore } from "./new-store.ts";
 
@@ -47,15 +49,11 @@ export async function takeEtcdState(
       throw new SnapshotCorruptError(
         `it is of entry ${index} of term ${term}, but entry ${expected.index} of term ${expected.term} was announced`,
       );
+    const members = membersOf(expected.confState, seat.members);
     const contents = await readContents(database, options);
     const store = await openStore(index, contents.rowBytes);
     try {
-      // A database may note a change of the members before the entry that makes it: what the message says counts.
-      await fillStore(
-        store.backend,
-        { file: database, contents, seat: { ...seat, confState: expected.confState, etcdRules: true } },
-        options,
-      );
+      await fillStore(store.backend, { file: database, contents, seat: { ...withMembers(seat, members), etcdRules: true } }, options);
       return { store, sizeBytes };
     } catch (error) {
       await store.remove();
@@ -65,4 +63,13 @@ export async function takeEtcdState(
     await file.close();
     await disk.remove(path);
   }
+}
+
+/** The leader's configuration decides: the database of an etcd before 3.7 may list other members. @throws SnapshotCorruptError */
+function membersOf({ voters, learners }: ConfState, stored: readonly MemberRecord[]): MemberRecord[] {
+  return [...voters, ...learners].map((id) => {
+    const record = stored.find((member) => member.id === id);
+    if (record === undefined) throw new SnapshotCorruptError(`its database has no record of member ${hexId(id)}`);
+    return { ...record, isLearner: learners.includes(id) };
+  });
 }
