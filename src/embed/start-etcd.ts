@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { SERVER_VERSION } from "../api/versions.ts";
-import { checkTables, LevelBackend, MemoryBackend, systemFileLocks } from "../backend/index.ts";
+import { checkTables, DirectoryLostError, LevelBackend, MemoryBackend, systemFileLocks } from "../backend/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
 import type { Clock } from "../base/clock.ts";
 import { systemClock } from "../base/clock-system.ts";
@@ -22,7 +22,10 @@ import { type EtcdClient, localClient } from "../client/index.ts";
 import { bindMetrics, metricsObserver, ServerMetrics } from "../metrics/index.ts";
 import type { FetchOptions, HttpPeerTransport, PeerObserver, PeerTransport } from "../peer/index.ts";
 import {
+  damageIn,
+  holdsMember,
   type RemoteMembers,
+  RestartingError,
   Server,
   type ServerConfig,
   ServerFailedError,
@@ -67,7 +70,7 @@ import type { ClientThreads } from "./thread/client-threads.ts";
 import { isSecure, parseUrl } from "./urls.ts";
 
 /**
- * "starting": until it serves for the first time; "waiting": it serves nobody because its disk is full, or its process out of file descriptors, and goes on by itself when there is some; "failed": ended
+ * "starting": until it serves for the first time; "waiting": it serves nobody because its disk is full, its process is out of file descriptors or it restarts to repair damaged data, and goes on by itself; "failed": ended
  * by itself for good, see `failed`, but not closed yet.
  */
 export type EtcdStatus = "starting" | "ready" | "waiting" | "failed" | "closing" | "closed";
@@ -223,6 +226,8 @@ class Member implements EtcdServer {
       },
       passes: (error) => {
         const { failure } = error;
+        const isRepairable = damageIn(error) !== undefined && !config.server.inMemory && !this.#transportSpent;
+        if (isRepairable) return new RestartingError({ cause: error });
         const passes = (failure === "space" || failure === "descriptors") && !this.#transportSpent;
         return passes ? shortageError(failure, { cause: error }) : undefined;
       },
@@ -369,6 +374,10 @@ class Member implements EtcdServer {
   /** One life: all that the member is made of, but what faces its clients. */
   async #begin(): Promise<Server> {
     const { server: config } = this.#config;
+    // Deleted files look like damage. A restart without them would found a new, empty cluster.
+    if (this.#supervisor.outage instanceof RestartingError && !(await holdsMember(config, { disk: this.#disk, logger: this.#logger }))) {
+      throw new DirectoryLostError(config.dataDirectory, "the member's data was removed while it was running");
+    }
     const transport = await this.#takeTransport();
     try {
       return await Server.start({

@@ -1,6 +1,7 @@
 /**
- * Lives of one member. A member whose disk is full ends its present life, acknowledges nothing any more, and begins another one from the same data as soon as
- * that is possible; everything else that ends a life ends the member. What stands outside (listeners, metrics, the program) stays.
+ * Restarts the server in process after a recoverable failure: a full disk, no file descriptors, or
+ * damaged data, which the next start repairs or rejects. Listeners, metrics and the embedder's
+ * handles survive the restart. Any other failure is fatal.
  */
 import { rpcError } from "../api/index.ts";
 import type { Clock, Timer } from "../base/clock.ts";

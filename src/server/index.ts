@@ -21,3 +21,4 @@ export { memberIdOf } from "./start/identity.ts";
 export type { RemoteMembers } from "./start/running-members.ts";
 export { BackendBrokenError } from "./state/state.ts";
 export { shortageError, shortageIn } from "./storage-failure.ts";
+export { damageIn, RestartingError } from "./store-damage.ts";

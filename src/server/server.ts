@@ -44,7 +44,7 @@ import type { CallContext } from "./services/services.contract.ts";
 import { Writes } from "./services/writes.ts";
 import { Snapshots } from "./snapshots/snapshots.ts";
 import { awaited } from "./start/awaited.ts";
-import { type Booted, bootstrap, indexPlace } from "./start/bootstrap.ts";
+import { type Booted, backendDirectory, bootstrap, indexPlace } from "./start/bootstrap.ts";
 import { Healer, HealingError } from "./start/healer.ts";
 import { Joining, REPLAY_MS } from "./start/joining.ts";
 import type { AskMembers } from "./start/running-members.ts";
@@ -53,6 +53,7 @@ import type { State, StateOptions } from "./state/state.ts";
 import type { ApplySinks } from "./state/state-machine.ts";
 import { StateMachine } from "./state/state-machine.ts";
 import { shortageError, shortageIn } from "./storage-failure.ts";
+import { damageIn, RestartingError, rememberDamage } from "./store-damage.ts";
 import { AutoCompactor, CompactionRunner } from "./upkeep/compactor.ts";
 import { CorruptionChecker } from "./upkeep/corruption-checker.ts";
 import { firstVersion } from "./upkeep/first-version.ts";
@@ -139,6 +140,8 @@ export class Server {
   #decidingVersion: Promise<void> | undefined;
   /** While this member is in quarantine. */
   #healer: Healer | undefined;
+  /** The marker of a damaged store is being written. Never rejects. */
+  #marking: Promise<void> | undefined;
 
   /** Boots from disk and starts. Resolves before the member is ready: see {@link ready}. */
   static async start(options: ServerOptions): Promise<Server> {
@@ -182,6 +185,9 @@ export class Server {
     try {
       await server.#begin();
     } catch (error) {
+      // The initial corruption check reads the store. Damage is handled as at any later time.
+      if (damageIn(error) !== undefined) server.fail(error);
+      if (damageIn(server.#stopped) !== undefined) return server;
       await server.close();
       throw error;
     }
@@ -220,7 +226,7 @@ export class Server {
       wal: booted.wal,
       clusterId: booted.clusterId,
       state: () => this.#state,
-      reading: (signal, read) => this.#reads.reading(signal, read),
+      reading: (signal, read) => this.#reading(signal, read),
       transport: options.transport,
       storage: booted.storage,
       driver: () => this.#driver,
@@ -670,6 +676,7 @@ export class Server {
     this.#stop(rpcError("server-stopped"));
     this.#driver.stop();
     await this.#transport.close();
+    await this.#marking;
     await this.#snapshots.close();
     await this.#applyLoop.close();
     await this.#index.close(isOrderly);
@@ -714,8 +721,19 @@ export class Server {
     this.#driver.stop();
     const { failure } = error;
     const passes = failure === "space" || failure === "descriptors";
-    this.#stop(passes ? shortageError(failure, { cause: error }) : rpcError("server-stopped", { cause: error }));
+    const damage = this.config.inMemory ? undefined : damageIn(error);
+    if (damage !== undefined) this.#stopForRepair(damage);
+    else this.#stop(passes ? shortageError(failure, { cause: error }) : rpcError("server-stopped", { cause: error }));
     this.#settleFailed(error);
+  }
+
+  #stopForRepair(damage: EtcdError): void {
+    const { disk, logger } = this.#ports;
+    this.#marking = rememberDamage(disk, backendDirectory(this.config), damage).catch((error: unknown) => {
+      // The next start checks the store anyway.
+      logger.warn({ error: String(error) }, "failed to mark the store as damaged");
+    });
+    this.#stop(new RestartingError({ cause: damage }));
   }
 
   /** Etcd members have, or may get, what is proposed now. */
@@ -851,6 +869,15 @@ export class Server {
     return ids.filter((id) => id !== this.memberId);
   }
 
+  /** A read that finds damage stops the member. Its client may retry at another one. */
+  #reading<Result>(signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result> {
+    return this.#reads.reading(signal, read).catch((error: unknown) => {
+      if (damageIn(error) === undefined) throw error;
+      this.fail(error);
+      throw this.#stopped;
+    });
+  }
+
   async #probe(options: { serializable: boolean; signal?: AbortSignal }): Promise<void> {
     this.#admit({}, true, false);
     if (!options.serializable) {
@@ -859,7 +886,7 @@ export class Server {
     }
     const started = this.#ports.clock.monotonicMs();
     const request = api.RangeRequest.create({ key: new Uint8Array(1), limit: 1, keysOnly: true });
-    if (this.#state.store.rangeNow(request) === undefined) await this.#reads.reading(options.signal, ({ store }) => store.range(request));
+    if (this.#state.store.rangeNow(request) === undefined) await this.#reading(options.signal, ({ store }) => store.range(request));
     this.#observer.onRead?.("Range", true, this.#ports.clock.monotonicMs() - started);
   }
 
@@ -931,7 +958,7 @@ export class Server {
       transferLeader: (to, { signal }) => this.#leadership.transfer(to, { signal }),
       deadline: (context) => new CallDeadline(this.#ports.clock, this.#requestTimeoutMs, endingOf(context), context.token),
       caughtUp: (signal) => this.#reads.caughtUp(signal),
-      reading: (signal, read) => this.#reads.reading(signal, read),
+      reading: (signal, read) => this.#reading(signal, read),
       header: (revision) => ({ clusterId: this.clusterId, memberId: this.memberId, revision, raftTerm: this.#driver.term }),
       raiseNoSpace: () => this.#writes.raiseNoSpace(),
       yieldNow: () => new Promise<void>((resolve) => this.#ports.defer(resolve)),

@@ -313,6 +313,9 @@ export class Snapshots {
       const startMs = clock.monotonicMs();
       yield* sendBackup(begun, { clock, defer, signal: any });
       this.#options.onTimed?.("backup", clock.monotonicMs() - startMs);
+    } catch (error) {
+      if (isDamage(error)) this.#options.onFatal(error);
+      throw error;
     } finally {
       this.#backups.delete(sending);
       end();

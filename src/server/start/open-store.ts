@@ -6,6 +6,7 @@ import type { Disk } from "../../base/disk.ts";
 import type { ServerPorts } from "../config.ts";
 import { BackendBrokenError, State, type StateOptions } from "../state/state.ts";
 import { shortageIn } from "../storage-failure.ts";
+import { rejectIfMarked } from "../store-damage.ts";
 
 /**
  * Lies beside the store while it is opened and read. Damaged tables can make LevelDB end the process, and nobody would ever learn why: who finds this file looks at
@@ -20,6 +21,7 @@ export async function openStore(
   options: Omit<StateOptions, "backend">,
 ): Promise<{ backend: Backend; state: State }> {
   const directory = `${snap}/db`;
+  await rejectIfMarked(disk, directory);
   const opening = `${snap}/${OPENING}`;
   if (checkStore !== undefined) {
     if (await disk.exists(opening)) await checkStore(directory);

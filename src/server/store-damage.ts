@@ -1,0 +1,55 @@
+/**
+ * Damage that is found while the member runs. The member stops and restarts in process; the start
+ * then rebuilds the store from the log, has it healed by the other members, or says what to do.
+ * A marker file carries the finding to that start, and to all later ones
+ * (docs/adr/0008-store-integrity.md).
+ */
+import { utf8Bytes, utf8Text } from "../base/bytes.ts";
+import type { Disk } from "../base/disk.ts";
+import { EtcdError, GrpcCode } from "../base/errors.ts";
+import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../wal/index.ts";
+import { isDamage } from "./start/bootstrap-error.ts";
+import { BackendBrokenError } from "./state/checked-row.ts";
+
+/** In the store's directory, so that whatever replaces the store also removes the marker. */
+const MARKER = "DAMAGED";
+const CAUSES_MAX = 10;
+/** Kinds of damage that say nothing about the store. */
+const ELSEWHERE: ReadonlySet<string> = new Set(["data-damaged", "wal-corrupt", "snapshot-swap"]);
+
+/** What clients get until the restart. They may retry at another member. */
+export class RestartingError extends EtcdError {
+  constructor(options?: { cause?: unknown }) {
+    super("restarting", GrpcCode.Unavailable, "holdfast: the data of this member is damaged; it is restarting to repair it", options);
+    this.name = "RestartingError";
+  }
+}
+
+/** The error itself, or the first of its causes, that reports damaged data. */
+export function damageIn(error: unknown): EtcdError | undefined {
+  let at = error;
+  for (let i = 0; i < CAUSES_MAX && at instanceof Error; i++) {
+    if (isDamage(at)) return at;
+    at = at.cause;
+  }
+  return undefined;
+}
+
+/** Marks the store in `directory`, if it is the store that is damaged. Durable when it resolves. */
+export async function rememberDamage(disk: Disk, directory: string, damage: EtcdError): Promise<void> {
+  if (!ELSEWHERE.has(damage.reason)) await writeSnapshotFile(disk, directory, MARKER, utf8Bytes(damage.message));
+}
+
+/** @throws BackendBrokenError when the store in `directory` is marked as damaged */
+export async function rejectIfMarked(disk: Disk, directory: string): Promise<void> {
+  let finding: string;
+  try {
+    const bytes = await readSnapshotFile(disk, directory, MARKER);
+    if (bytes === undefined) return;
+    finding = utf8Text(bytes);
+  } catch (error) {
+    if (!(error instanceof WalCorruptError)) throw error;
+    finding = `the file ${MARKER} is unreadable`;
+  }
+  throw new BackendBrokenError(`found while the member was running (${finding})`);
+}
