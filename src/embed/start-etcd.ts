@@ -412,8 +412,10 @@ class Member implements EtcdServer {
   #serverPorts(): ServerPorts {
     const { server: config, injected } = this.#config;
     const { passwords } = injected;
+    const realClock = systemClock();
     return {
       clock: this.#clock,
+      realMs: () => realClock.monotonicMs(),
       random: this.#random,
       disk: this.#disk,
       logger: this.#logger,

@@ -149,6 +149,15 @@ export class ServerMetrics {
     "Size that the database may reach, in bytes; negative without a quota.",
   );
   readonly leaseExpired = this.#counter("etcd_debugging_server_lease_expired_total", "Leases that ran out on this leader.");
+  readonly leasesPausedSeconds = this.#counter(
+    "holdfast_lease_paused_seconds_total",
+    "Time for which leases did not count down because this leader was stalled.",
+  );
+  readonly slowDisk = this.#gauge("holdfast_disk_slow", "1 while this member is not ready because its disk is slow or hung.");
+  readonly slowDiskTransfers = this.#counter(
+    "holdfast_disk_slow_leader_transfers_total",
+    "Leadership transfers that this member started because its disk was slow or hung.",
+  );
   /** Labels `alarm_type`, `server_id`: one up for each activation applied, one down for each deactivation. */
   readonly alarms = this.#gauges("etcd_debugging_server_alarms", "Alarm activations minus deactivations seen since the start.", [
     "alarm_type",

@@ -95,6 +95,11 @@ export function metricsObserver(metrics: ServerMetrics, memberId: () => bigint |
     },
     onLeaseGranted: (ttlSeconds) => metrics.leaseTtlSeconds.observe(ttlSeconds),
     onLeaseRenewed: () => metrics.leaseRenewed.inc(),
+    onLeasesPaused: (ms) => metrics.leasesPausedSeconds.inc(ms / 1000),
+    onSlowDisk: (slow) => {
+      metrics.slowDisk.value = slow ? 1 : 0;
+    },
+    onSlowDiskTransfer: () => metrics.slowDiskTransfers.inc(),
     onAlarm: ({ action, alarm }) => {
       const id = memberId();
       if (id !== undefined) metrics.alarms.series(alarm, hexId(id)).inc(action === "activated" ? 1 : -1);

@@ -97,6 +97,8 @@ export interface ServerLimits {
 /** The world around one member, passed in. */
 export interface ServerPorts {
   readonly clock: Clock;
+  /** Monotonic real time, for measuring stalls when a test can put `clock` forward. Default: `clock`. */
+  readonly realMs?: (() => number) | undefined;
   readonly random: Random;
   readonly disk: Disk;
   readonly logger: Logger;

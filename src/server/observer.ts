@@ -30,6 +30,10 @@ export interface ServerObserver {
   onPromotion?(refusal: EtcdError | undefined): void;
   onLeaseGranted?(ttlSeconds: number): void;
   onLeaseRenewed?(): void;
+  /** Leases did not count down for this long, because this leader was stalled. */
+  onLeasesPaused?(milliseconds: number): void;
+  onSlowDisk?(slow: boolean): void;
+  onSlowDiskTransfer?(): void;
   /** An entry was applied; `state` is as of it. For the simulator's oracle. */
   onEntry?(entry: Entry, state: State): void;
 }

@@ -12,7 +12,7 @@ import type { Ending } from "../base/abort-listeners.ts";
 import { endingOf } from "../base/abort-listeners.ts";
 import { InvariantError } from "../base/assert.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
-import { EtcdError } from "../base/errors.ts";
+import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { type ClusterId, hexId, type LeaseId, type LogIndex, type MemberId, NO_MEMBER, type Revision, type Term } from "../base/ids.ts";
 import { MESSAGE_OVERHEAD_BYTES } from "../base/message-limits.ts";
 import { Timers } from "../base/timers.ts";
@@ -22,6 +22,7 @@ import type { PeerTransport } from "../peer/index.ts";
 import { type ConfChange, type ConfState, RawNode, type SoftState } from "../raft/index.ts";
 import { WatchHub } from "../watch/index.ts";
 import type { ServerConfig, ServerPorts } from "./config.ts";
+import { DiskWatchdog } from "./consensus/disk-watchdog.ts";
 import { Leadership } from "./consensus/leadership.ts";
 import { OwnRemoval } from "./consensus/own-removal.ts";
 import { createPeerHandlers } from "./consensus/peer-handlers.ts";
@@ -119,6 +120,7 @@ export class Server {
   readonly #requestTimeoutMs: number;
   readonly #timers: Timers;
   readonly #leadership: Leadership;
+  readonly #watchdog: DiskWatchdog;
   readonly #ownRemoval: OwnRemoval;
   readonly #joining: Joining;
   readonly #reads: Reads;
@@ -146,7 +148,7 @@ export class Server {
   /** Boots from disk and starts. Resolves before the member is ready: see {@link ready}. */
   static async start(options: ServerOptions): Promise<Server> {
     const { config, ports } = options;
-    const late: { fail?: (error: Error) => void } = {};
+    const late: { fail?: (error: Error) => void; isAlone?: () => boolean } = {};
     let toldMs = ports.clock.monotonicMs();
     const stateOptions: Omit<StateOptions, "backend"> = {
       valueCacheBytes: config.valueCacheBytes,
@@ -172,6 +174,8 @@ export class Server {
       askMembers: options.askMembers,
       discoverCluster: options.discoverCluster,
       walHooks: {
+        // In a cluster, a hung fsync must leave the event loop free to hand over and to forward keep-alives.
+        mayBlock: () => late.isAlone?.() ?? false,
         onSyncMs: (ms) => options.observer?.onWalSync?.(ms),
         ...(options.observer?.onTimed === undefined ? {} : { onWriteMs: (ms: number) => options.observer?.onTimed?.("wal-write", ms) }),
       },
@@ -182,6 +186,7 @@ export class Server {
       indexPlace: indexPlace(config, booted.ports),
     });
     late.fail = (error) => server.#failStorage(error);
+    late.isAlone = () => server.#state.membership.size === 1;
     try {
       await server.#begin();
     } catch (error) {
@@ -198,6 +203,7 @@ export class Server {
     const { config, ports } = options;
     const { clock } = ports;
     const limits = config.limits ?? {};
+    const realMs = ports.realMs ?? (() => clock.monotonicMs());
     this.config = config;
     this.#ports = ports;
     this.#transport = options.transport;
@@ -262,6 +268,7 @@ export class Server {
       heartbeatMs: config.heartbeatMs,
       electionTicks,
       hooks: {
+        onAppend: (entries) => this.#leases.onAppend(entries),
         onCommitted: (entries) => this.#applyLoop.push(entries),
         onSoftState: (state, term) => this.#onSoftState(state, term),
         onReadStates: (states) => this.#barrier.onReadStates(states),
@@ -273,6 +280,8 @@ export class Server {
         onTick: () => {
           // A member that is not written to must notice, too: a lone one answers reads by itself.
           booted.lock.confirm();
+          this.#leases.tick();
+          this.#watchdog.tick();
           if (options.transport.kindOf !== undefined)
             this.#etcdPeers = this.#peerIds().some((id) => options.transport.kindOf?.(id) === "etcd");
         },
@@ -289,6 +298,21 @@ export class Server {
       requestTimeoutMs: this.#requestTimeoutMs,
       voters: () => this.#state.membership.voters(),
       stopped: () => this.#stopped,
+    });
+    this.#watchdog = new DiskWatchdog({
+      clock,
+      realMs,
+      logger: ports.logger,
+      driver: this.#driver,
+      leadership: this.#leadership,
+      transport: options.transport,
+      heartbeatMs: config.heartbeatMs,
+      electionTicks,
+      voterCount: () => this.#state.confState.voters.length,
+      appliedIndex: () => this.#state.appliedIndex,
+      appliesLongRequest: () => this.#applyLoop.appliesLongRequest,
+      onSlowDisk: (slow) => this.#observer.onSlowDisk?.(slow),
+      onTransfer: () => this.#observer.onSlowDiskTransfer?.(),
     });
     this.#ownRemoval = new OwnRemoval({
       clock,
@@ -340,22 +364,27 @@ export class Server {
     });
     this.#leases = new LeaseKeeper({
       clock,
+      realMs,
       logger: ports.logger,
       proposals: this.#proposals,
       lessor: () => this.#state.lessor,
       isLeader: () => this.#driver.isLeader,
       term: () => this.#driver.term,
-      stalls: () => this.#driver.stalls,
+      tenure: () => this.#leadership.tenure,
+      appliedIndex: () => this.#state.appliedIndex,
+      waitApplied: (index, signal) => this.#applyLoop.waitFor(index, this.#requestTimeoutMs, signal),
       confirmLeadership: (signal) => (this.#reads.leadsAlone ? undefined : this.#barrier.confirm(signal)),
       authority: () => {
         const { auth } = this.#state;
         return auth.enabled && this.#amongEtcd ? { username: "root", authRevision: auth.revision } : { username: "", authRevision: 0 };
       },
+      heartbeatMs: config.heartbeatMs,
       electionMs: config.electionMs,
       requestTimeoutMs: this.#requestTimeoutMs,
       checkpoint: config.leaseCheckpoint,
       onExpired: (count) => this.#observer.onLeaseExpired?.(count),
       onRenewed: () => this.#observer.onLeaseRenewed?.(),
+      onPaused: (milliseconds) => this.#observer.onLeasesPaused?.(milliseconds),
     });
     this.#index = new IndexKeeper({
       clock,
@@ -407,6 +436,7 @@ export class Server {
     const stateMachine = new StateMachine({
       sinks: this.#sinks(),
       nowMs: () => clock.monotonicMs(),
+      leaseNowMs: () => this.#leases.nowMs(),
       quotaBytes: quotaBytes(config.quotaBackendBytes),
       leaseTtlMin: minimumTtlSeconds(electionTicks, config.heartbeatMs),
       ...(this.#observer.onEntry === undefined ? {} : { onEntry: (entry, state) => this.#observer.onEntry?.(entry, state) }),
@@ -751,7 +781,7 @@ export class Server {
       if (before !== NO_MEMBER) this.#barrier.onLeaderChanged();
       this.#ports.logger.info({ leader: hexId(state.leader), term }, state.leader === NO_MEMBER ? "lost leader" : "elected leader");
     }
-    if (state.role !== "leader" && this.#state.lessor.primary) this.#leases.demote();
+    if (state.role !== "leader") this.#leases.demote();
     if (changed && state.leader !== NO_MEMBER) {
       this.#proposals.retryWaiting();
       this.#leadership.tellListeners();
@@ -881,6 +911,8 @@ export class Server {
   async #probe(options: { serializable: boolean; signal?: AbortSignal }): Promise<void> {
     this.#admit({}, true, false);
     if (!options.serializable) {
+      const { problem } = this.#watchdog;
+      if (problem !== undefined) throw new EtcdError("slow-disk", GrpcCode.Unavailable, problem);
       const barrier = this.#reads.linearizable(options.signal);
       if (barrier !== undefined) await barrier;
     }
@@ -910,8 +942,11 @@ export class Server {
       get term() {
         return server.#driver.term;
       }
-      get raftTerm() {
-        return server.#driver.proposalTerm;
+      get tenure() {
+        return server.#leadership.tenure;
+      }
+      get diskProblem() {
+        return server.#watchdog.problem;
       }
       get leader() {
         return server.#leadership.leader;
@@ -941,7 +976,6 @@ export class Server {
       compaction: this.#compaction,
       access: this.#access,
       requestTimeoutMs: this.#requestTimeoutMs,
-      isConfirmedBy: (peer, term) => this.#driver.isConfirmedBy(peer, term),
       raftStatus: () => this.#driver.status(),
       admit: (context, options) => this.#admit(context, options?.learnerMay ?? false, options?.healingMay ?? false),
       linearizable: (signal) => this.#reads.linearizable(signal),

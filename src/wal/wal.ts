@@ -102,6 +102,8 @@ export interface WalOptions {
   readonly clock?: Clock;
   /** Small groups are synced on the calling thread while syncs take less than this on average (sync-pace.ts). Needs `clock`. Default 0: never. */
   readonly inlineSyncMs?: number | undefined;
+  /** False while no fsync may run on the calling thread, however quick the disk has been. Default: true. */
+  readonly mayBlock?: () => boolean;
   /** Called after each sync of the log with its duration. */
   readonly onSyncMs?: (ms: number) => void;
   /** How long the call that writes a group took; needs `clock`, too. */
@@ -158,6 +160,7 @@ export class Wal implements WalFace {
   readonly #onSyncMs: ((ms: number) => void) | undefined;
   readonly #onWriteMs: ((ms: number) => void) | undefined;
   readonly #pace: SyncPace;
+  readonly #mayBlock: () => boolean;
   readonly #seed: number;
   readonly #encoder = new RecordEncoder();
 
@@ -201,6 +204,7 @@ export class Wal implements WalFace {
     this.#onSyncMs = options.onSyncMs;
     this.#onWriteMs = options.onWriteMs;
     this.#pace = new SyncPace(options.inlineSyncMs ?? 0);
+    this.#mayBlock = options.mayBlock ?? (() => true);
     this.#seed = logSeed(state.metadata.clusterId, state.metadata.memberId);
     this.#hardState = state.hardState;
     this.#writtenHardState = state.hardState;
@@ -431,7 +435,7 @@ export class Wal implements WalFace {
         if (payloadBytes > 0) this.#write(group, payloadBytes);
         const mustSync = this.#active.dirty && group.some(needsSync);
         // Only the first of a run: answers to the groups before would wait for it.
-        const isInline = isFirst && this.#pace.isQuick && payloadBytes <= INLINE_GROUP_BYTES_MAX;
+        const isInline = isFirst && this.#pace.isQuick && payloadBytes <= INLINE_GROUP_BYTES_MAX && this.#mayBlock();
         isFirst = false;
         const synced = mustSync && !isInline ? this.#sync() : undefined;
         // While that runs: the callbacks of the group before. What they append joins the next group.

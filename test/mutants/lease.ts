@@ -1,6 +1,14 @@
-import type { Mutant } from "./mutant.ts";
+import type { Edit, Mutant } from "./mutant.ts";
 
 const LESSOR = "src/lease/lessor.ts";
+const KEEPER = "src/server/upkeep/lease-keeper.ts";
+
+const COUNT_DURING_STALLS: Edit = { file: "src/server/upkeep/lease-time.ts", from: "this.#stalledMs += stalledMs;", to: "" };
+const NEVER_TRANSFER: Edit = {
+  file: "src/server/consensus/disk-watchdog.ts",
+  from: "else if (driver.isLeader && (this.#wal.outrun || this.#store.outrun)) this.#transfer();",
+  to: "",
+};
 
 export const LEASE_MUTANTS: readonly Mutant[] = [
   {
@@ -24,7 +32,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
         from: "if (clocks === undefined) return due;",
         to: "if (clocks === undefined) return [...this.#leases.keys()].filter((id) => this.#ownEnds.get(id) <= nowMs).slice(0, limit);",
       },
-      { file: "src/server/upkeep/lease-keeper.ts", from: "if (!lessor.primary || !options.isLeader()) return;", to: "" },
+      { file: KEEPER, from: "if (!lessor.primary || !options.isLeader()) return;", to: "" },
     ],
   },
   {
@@ -54,5 +62,41 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "checkpoint-race-unseen",
     breaks: "a renewal voids the checkpoints that are on their way through the log",
     edits: [{ file: LESSOR, from: "lease.remainingTtlSeconds > 0 || clocks.clearNeeded(slot);", to: "lease.remainingTtlSeconds > 0;" }],
+  },
+  {
+    name: "renew-unapplied-revoke",
+    breaks: "a lease is not renewed after any member has acknowledged its revocation",
+    edits: [
+      {
+        file: KEEPER,
+        from: "if (index <= options.appliedIndex()) return undefined;",
+        to: "if (index <= options.appliedIndex() || options.lessor().exists(id)) return undefined;",
+      },
+    ],
+  },
+  {
+    name: "stalled-leader-expires-leases",
+    breaks: "a lease that its client keeps alive survives a hung disk on the leader",
+    edits: [
+      { file: KEEPER, from: "options.lessor().renew(id, this.nowMs());\n    const current", to: "const current" },
+      { file: KEEPER, from: "const index = this.#unapplied.lastChange(id);", to: "const index = this.#lastIndex;" },
+      COUNT_DURING_STALLS,
+      NEVER_TRANSFER,
+    ],
+  },
+  {
+    name: "leases-count-during-stall",
+    breaks: "no lease expires because of the server's own stall",
+    edits: [COUNT_DURING_STALLS],
+  },
+  {
+    name: "slow-leader-keeps-leading",
+    breaks: "a leader whose disk lags transfers leadership to a healthy member",
+    edits: [NEVER_TRANSFER],
+  },
+  {
+    name: "keep-alive-waits-for-old-leader",
+    breaks: "a follower sends a forwarded keep-alive again as soon as there is a new leader",
+    edits: [{ file: "src/server/services/leader-bound.ts", from: "addAbortListener(tenure, this.#onEnd);", to: "" }],
   },
 ];

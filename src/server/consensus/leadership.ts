@@ -2,9 +2,11 @@
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
+import type { Ending } from "../../base/abort-listeners.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import { LightAbort } from "../../base/light-abort.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { PeerTransport } from "../../peer/index.ts";
 import type { RaftDriver } from "./raft-driver.ts";
@@ -27,6 +29,7 @@ export class Leadership {
   readonly #options: LeadershipOptions;
   readonly #listeners = new Set<(leader: MemberId) => void>();
   #leader: MemberId = NO_MEMBER;
+  #tenure = new LightAbort();
   #changedMs: number;
   #lostMs: number | undefined;
 
@@ -40,6 +43,11 @@ export class Leadership {
     return this.#leader;
   }
 
+  /** Aborted with "leader-changed" when {@link leader} changes next. */
+  get tenure(): Ending {
+    return this.#tenure;
+  }
+
   /** Takes note of what raft says. Returns whether that is news. */
   follow(leader: MemberId): boolean {
     if (leader === this.#leader) return false;
@@ -47,12 +55,16 @@ export class Leadership {
     const now = this.#options.clock.monotonicMs();
     if (leader === NO_MEMBER) this.#lostMs = now;
     else this.#changedMs = now;
+    const ended = this.#tenure;
+    this.#tenure = new LightAbort();
+    ended.abort(rpcError("leader-changed"));
     return true;
   }
 
   /** The member ended: nobody leads it any more. */
   forget(): void {
     this.#leader = NO_MEMBER;
+    this.#tenure.abort(this.#options.stopped());
   }
 
   /** Called with each new leader (not with "none"). Returns how to stop it. */
@@ -114,17 +126,24 @@ export class Leadership {
     });
   }
 
-  /** To the voter that has been connected for the longest time. Failure only costs the others an election timeout. */
+  /**
+   * The connected voters that could take over from this leader, best first: by how much of the log
+   * they have fsynced, then by how long they have been connected.
+   */
+  successors(): MemberId[] {
+    const { driver, transport, memberId } = this.#options;
+    const candidates = driver.status().progress.flatMap(({ id, learner, match }) => {
+      const since = id === memberId || learner ? undefined : transport.activeSince(id);
+      return since === undefined ? [] : [{ id, match, since }];
+    });
+    return candidates.sort((a, b) => b.match - a.match || a.since - b.since).map(({ id }) => id);
+  }
+
+  /** Before a graceful shutdown. A failure only costs the other members an election timeout. */
   async handOver(): Promise<void> {
-    const { driver, transport, memberId, logger } = this.#options;
+    const { driver, logger } = this.#options;
     if (!driver.isLeader) return;
-    const candidates = this.#options
-      .voters()
-      .filter(({ id }) => id !== memberId)
-      .map(({ id }) => ({ id, since: transport.activeSince(id) }))
-      .filter((one): one is { id: MemberId; since: number } => one.since !== undefined)
-      .sort((a, b) => a.since - b.since);
-    const to = candidates[0]?.id;
+    const [to] = this.successors();
     if (to === undefined) return;
     try {
       await this.transfer(to, { untilAborted: true });

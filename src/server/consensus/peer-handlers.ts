@@ -2,13 +2,14 @@
 import * as api from "../../api/index.ts";
 import { memberJson } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
+import { endingOf } from "../../base/abort-listeners.ts";
 import { type ClusterId, hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { withEtcdRules } from "../../etcd-raft/index.ts";
 import type { PeerHandlers, PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { Message } from "../../raft/index.ts";
 import { MEMBER_PROMOTE } from "../services/cluster.ts";
 import type { ServiceCore } from "../services/core.ts";
-import { LEASE_RENEW, LEASE_TIME_TO_LIVE, renewAtOnce } from "../services/lease.ts";
+import { LEASE_TIME_TO_LIVE, renewForPeer } from "../services/lease.ts";
 import { hashKvHere, statusHere } from "../services/maintenance.ts";
 import { answerAsLeader } from "../services/on-leader.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
@@ -45,19 +46,17 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
   ): Uint8Array | Promise<Uint8Array> {
     const core = options.core();
     core.admit({}, { learnerMay: true });
-    return (kind === "lease-renew" ? renewAtOnce(core, from, body) : undefined) ?? answer(core, from, kind, body, request);
+    return kind === "lease-renew" ? renewForPeer(core, body, endingOf(request)) : answer(core, from, kind, body, request);
   }
 
   async function answer(
     core: ServiceCore,
     from: MemberId,
-    kind: PeerRequestKind,
+    kind: Exclude<PeerRequestKind, "lease-renew">,
     body: Uint8Array,
     { signal, token }: PeerRequestOptions,
   ): Promise<Uint8Array> {
     switch (kind) {
-      case "lease-renew":
-        return answerAsLeader(core, LEASE_RENEW, body, signal);
       case "lease-time-to-live":
         if (!core.isLeader) throw rpcError("not-leader");
         return answerAsLeader(core, LEASE_TIME_TO_LIVE, body, signal);

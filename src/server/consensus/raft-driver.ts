@@ -27,6 +27,8 @@ import type { WalFace } from "../../wal/index.ts";
 import type { ServerStorage } from "./raft-storage.ts";
 
 export interface RaftDriverHooks {
+  /** These entries are about to be written to the WAL. On a leader they are not committed yet. */
+  onAppend?(entries: readonly Entry[]): void;
   /** Committed and durable here; in order. */
   onCommitted(entries: readonly Entry[]): void;
   /** Leader or role changed. */
@@ -84,10 +86,8 @@ export class RaftDriver {
   readonly #electionTicks: number;
   #ticker: Timer | undefined;
   #lastTickMs: number;
-  readonly #stallMs: number;
-  #aliveMs: number;
-  #aliveWallMs: number;
-  #stalls = 0;
+  #appendedIndex: LogIndex;
+  #durableIndex: LogIndex;
   #pumpScheduled = false;
   #pumping = false;
   /** A snapshot is being installed: of what the core hands out meanwhile only messages leave, so that the leader knows that this member lives. */
@@ -121,9 +121,8 @@ export class RaftDriver {
     this.#heartbeatMs = options.heartbeatMs;
     this.#electionTicks = options.electionTicks;
     this.#lastTickMs = options.clock.monotonicMs();
-    this.#stallMs = 3 * options.heartbeatMs;
-    this.#aliveMs = this.#lastTickMs;
-    this.#aliveWallMs = options.clock.wallMs();
+    this.#appendedIndex = options.storage.lastIndex();
+    this.#durableIndex = this.#appendedIndex;
     const status = options.raft.status();
     this.#term = status.term;
     this.#commit = status.commit;
@@ -156,25 +155,18 @@ export class RaftDriver {
     return !this.#stopped && this.#raft.readsLocally;
   }
 
-  /** See `RawNodeFace.isConfirmedBy`. */
-  isConfirmedBy(peer: MemberId, term: Term): boolean {
-    return !this.#stopped && this.#raft.isConfirmedBy(peer, term);
+  /** The last entry that was handed to the WAL. */
+  get appendedIndex(): LogIndex {
+    return this.#appendedIndex;
   }
 
-  /**
-   * How often, up to now, this member stood still for more than three heartbeats. Whatever it believed before about its leadership is old then, and stays so after
-   * the next tick: the leader's check of its quorum looks at what was heard before the stall, too. The wall clock counts as well, because the monotonic one stands
-   * still in a machine that is suspended; that it was put forward costs no more than a confirmation.
-   */
-  get stalls(): number {
-    this.#noteStall();
-    return this.#stalls;
+  /** The last entry that the WAL has fsynced. */
+  get durableIndex(): LogIndex {
+    return this.#durableIndex;
   }
 
   start(): void {
     this.#lastTickMs = this.#clock.monotonicMs();
-    this.#aliveMs = this.#lastTickMs;
-    this.#aliveWallMs = this.#clock.wallMs();
     this.#schedulePump();
     this.#ticker = this.#clock.timer(this.#heartbeatMs, this.#onTimerNow);
   }
@@ -318,7 +310,6 @@ export class RaftDriver {
     if (this.#stopped) return;
     const now = this.#clock.monotonicMs();
     const late = now - this.#lastTickMs;
-    this.#noteStall();
     const ticks = Math.max(1, Math.floor(late / this.#heartbeatMs));
     if (this.#role === "leader" && late > 2 * this.#heartbeatMs) this.#hooks.onLateHeartbeat?.(late);
     if (ticks >= this.#electionTicks) {
@@ -328,14 +319,6 @@ export class RaftDriver {
       this.#tick(ticks, now);
     }
     this.#ticker = this.#clock.timer(this.#heartbeatMs, this.#onTimerNow);
-  }
-
-  #noteStall(): void {
-    const now = this.#clock.monotonicMs();
-    const wall = this.#clock.wallMs();
-    if (now - this.#aliveMs > this.#stallMs || wall - this.#aliveWallMs > this.#stallMs) this.#stalls += 1;
-    this.#aliveMs = now;
-    this.#aliveWallMs = wall;
   }
 
   #tick(ticks: number, now: number): void {
@@ -438,12 +421,15 @@ export class RaftDriver {
   #append(append: NonNullable<Ready["append"]>): void {
     const { length } = append.entries;
     if (length > 0) this.#smallAppends = length > 1 ? 0 : Math.min(LONE_APPENDS, this.#smallAppends + 1);
+    this.#appendedIndex = append.ticket.lastIndex;
+    if (length > 0) this.#hooks.onAppend?.(append.entries);
     this.#wal.append({ hardState: append.hardState, entries: append.entries, mustSync: append.mustSync }, (error) => {
       if (this.#stopped) return;
       if (error !== undefined) {
         this.#hooks.onFatal(error);
         return;
       }
+      this.#durableIndex = append.ticket.lastIndex;
       this.#guard(() => {
         if (append.hardState !== undefined) this.#storage.setHardState(append.hardState);
         if (append.entries.length > 0) this.#storage.append(append.entries);

@@ -5,7 +5,7 @@
 import * as api from "../../api/index.ts";
 import { Reader } from "../../api/wire/reader.ts";
 import { Writer } from "../../api/wire/writer.ts";
-import type { Term } from "../../base/ids.ts";
+import type { LeaseId, Term } from "../../base/ids.ts";
 import { ETCD_RULES_FIELD, LEADER_TERM_FIELD } from "../../etcd-raft/index.ts";
 
 interface Bodies {
@@ -170,4 +170,19 @@ export function decodeRaftRequest(bytes: Uint8Array): RaftRequest {
   }
   if (kind === undefined || body === undefined) throw new api.ProtoDecodeError("invalid-wire-format");
   return { kind, body, id, username, authRevision, leaderTerm, etcdRules } as RaftRequest;
+}
+
+/** The lease that an encoded request grants or revokes. Skips the body of every other request. */
+export function leaseChangedBy(bytes: Uint8Array): LeaseId | undefined {
+  const reader = new Reader(bytes);
+  const end = bytes.length;
+  while (reader.pos < end) {
+    const tag = reader.tag(end);
+    const kind = (tag & 7) === LENGTH_DELIMITED ? BY_FIELD.get(tag >>> 3)?.kind : undefined;
+    if (kind === "lease-grant") return api.LeaseGrantRequest.decode(reader.view(end)).id as LeaseId;
+    if (kind === "lease-revoke") return api.LeaseRevokeRequest.decode(reader.view(end)).id as LeaseId;
+    if (kind !== undefined) return undefined;
+    reader.skip(tag, end);
+  }
+  return undefined;
 }

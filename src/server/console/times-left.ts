@@ -26,7 +26,7 @@ export class TimesLeft {
 
   async of(lease: LeaseId): Promise<number | undefined> {
     const { member, services } = this.#core;
-    if (member.isLeader) return member.state.lessor.remainingTtl(lease, member.clock.monotonicMs());
+    if (member.isLeader) return member.state.lessor.remainingTtl(lease, member.leases.nowMs());
     this.#asked += 1;
     if (this.#unknown || this.#asked > ASKED_MAX) return undefined;
     const deadline = new CallDeadline(member.clock, ANSWER_MS, endingOf(this.#context));

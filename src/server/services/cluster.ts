@@ -25,6 +25,7 @@ export type ClusterCore = Pick<
   | "access"
   | "state"
   | "leader"
+  | "tenure"
   | "isLeader"
   | "raftStatus"
   | "admit"

@@ -51,12 +51,10 @@ export interface ServiceCore {
   /** Etcd members have, or may get, what is proposed now. */
   readonly byEtcdRules: boolean;
   readonly term: Term;
-  /** That of raft at this moment; {@link term} follows it. */
-  readonly raftTerm: Term;
-  /** This member leads in `term`, and what `peer` passes on in that term needs no other confirmation. */
-  isConfirmedBy(peer: MemberId, term: Term): boolean;
   /** NO_MEMBER when none is known. */
   readonly leader: MemberId;
+  /** Aborted with "leader-changed" when {@link leader} changes next. */
+  readonly tenure: Ending;
   readonly isLeader: boolean;
   readonly isLearner: boolean;
   readonly commitIndex: LogIndex;
@@ -68,6 +66,8 @@ export interface ServiceCore {
   admit(context: CallContext, options?: { learnerMay?: boolean; healingMay?: boolean }): void;
   /** Why this member serves nobody although it runs; undefined when it serves. */
   readonly outage: string | undefined;
+  /** Why this member is not ready, although it still serves; undefined while its disk keeps up. */
+  readonly diskProblem: string | undefined;
   /** Undefined when local state may be read at once, else resolves when it may. */
   linearizable(signal: Ending | undefined): Promise<void> | undefined;
   /** Replicates the request in the caller's name. Rejects with invalid-auth-token before it is proposed. */

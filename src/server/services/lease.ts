@@ -1,9 +1,9 @@
 import * as api from "../../api/index.ts";
-import { isRpcError, rpcError } from "../../api/rpc-errors.ts";
+import { rpcError } from "../../api/rpc-errors.ts";
 import { checkLeaseRead, checkLeaseWrite, type Identity, type Rights, requireRange } from "../../auth/index.ts";
-import { endingOf } from "../../base/abort-listeners.ts";
+import { type Ending, endingOf } from "../../base/abort-listeners.ts";
 import { bytesOfKey, EMPTY_BYTES } from "../../base/bytes.ts";
-import { type LeaseId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import { type LeaseId, NO_MEMBER } from "../../base/ids.ts";
 import type { Slicer } from "../../base/slicer.ts";
 import { inSlices, mapInSteps, STEP_ITEMS, type Steps } from "../../base/steps.ts";
 import { type Lessor, minimumTtlSeconds } from "../../lease/index.ts";
@@ -11,8 +11,7 @@ import { raftRequest } from "../consensus/raft-request.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { quotaBytes } from "./kv.ts";
-import { type LeaderCall, mayAskNextLeader, onLeader } from "./on-leader.ts";
-import { decodePassedRenewal, encodePassedRenewal } from "./passed-renewal.ts";
+import { askLeader, type LeaderCall, mayAskNextLeader, onLeader } from "./on-leader.ts";
 import type { CallContext, LeaseService } from "./services.contract.ts";
 
 /** What this service uses of its member. */
@@ -21,19 +20,17 @@ export type LeaseCore = Pick<
   | "config"
   | "clock"
   | "memberId"
-  | "raftTerm"
-  | "isConfirmedBy"
   | "ids"
   | "leases"
   | "access"
   | "state"
   | "leader"
+  | "tenure"
   | "admit"
   | "propose"
   | "askPeer"
   | "deadline"
   | "caughtUp"
-  | "commitIndex"
   | "header"
   | "raiseNoSpace"
 >;
@@ -78,37 +75,24 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     }
     // Taken before the renewal: a client may resume watches from it.
     const revision = core.state.store.revision;
-    const id = request.id as LeaseId;
-    const { leader } = core;
-    const simply = leader === core.memberId ? renewHere(id, context) : leader === NO_MEMBER ? undefined : renewThere(leader, id, context);
-    const ttl = (await simply) ?? (await onLeader(core, LEASE_RENEW, request, context)).ttl;
+    const ttl = (await renewDirectly(request, context)) ?? (await onLeader(core, LEASE_RENEW, request, context)).ttl;
     return api.LeaseKeepAliveResponse.create({ header: core.header(revision), id: request.id, ttl });
   }
 
-  /** What nearly all renewals need: the leader was asked, and knows the lease. Undefined if it is not so simple. All waits in it have a deadline of their own. */
-  async function renewHere(id: LeaseId, context: CallContext): Promise<number | undefined> {
-    if (isBehind(core) || !core.state.lessor.exists(id)) return undefined;
+  /** The first attempt, without the AbortSignal that `onLeader` needs for its retries. Undefined: retry. */
+  async function renewDirectly(request: api.LeaseKeepAliveRequest, context: CallContext): Promise<number | undefined> {
+    const { leader } = core;
+    if (leader === NO_MEMBER) return undefined;
+    // Every wait of the lease keeper has a deadline of its own.
+    const deadline = leader === core.memberId ? undefined : core.deadline(context);
     try {
-      return await core.leases.renew(id, endingOf(context));
+      if (deadline === undefined) return await core.leases.renew(request.id as LeaseId, endingOf(context));
+      return (await askLeader(core, leader, LEASE_RENEW, request, deadline)).ttl;
     } catch (error) {
-      if (mayAskNextLeader(error) && !isRpcError(error.cause, "timeout")) return undefined;
-      throw error;
-    }
-  }
-
-  /** The same for those that were put to a follower. */
-  async function renewThere(leader: MemberId, id: LeaseId, context: CallContext): Promise<number | undefined> {
-    const deadline = core.deadline(context);
-    const { raftTerm } = core;
-    try {
-      const answer = await core.askPeer(leader, "lease-renew", encodePassedRenewal({ id, term: raftTerm }), deadline);
-      // A leader that was suspended answers late what it was asked long ago. Whoever follows another one by now asks that.
-      return core.raftTerm === raftTerm ? api.LeaseKeepAliveResponse.decode(answer).ttl : undefined;
-    } catch (error) {
-      if (mayAskNextLeader(error) && !deadline.signal.aborted) return undefined;
+      if (mayAskNextLeader(error) && deadline?.signal.aborted !== true) return undefined;
       throw error;
     } finally {
-      deadline.done();
+      deadline?.done();
     }
   }
 
@@ -172,33 +156,18 @@ function* checkKeys(rights: Rights, keys: readonly Uint8Array[]): Steps<void> {
   }
 }
 
-/** There may be an entry that is committed, and known to others, by which a lease began or ended. The leader may be the last to apply it: its own disk has to have it before. */
-function isBehind(core: LeaseCore): boolean {
-  return core.state.appliedIndex < core.commitIndex;
+/** The leader's end of a forwarded keep-alive. Unlike `answerAsLeader`, it needs no AbortSignal. */
+export async function renewForPeer(core: LeaseCore, body: Uint8Array, ending: Ending | undefined): Promise<Uint8Array> {
+  const id = api.LeaseKeepAliveRequest.decode(body).id as LeaseId;
+  return api.LeaseKeepAliveResponse.encode({ header: undefined, id, ttl: await core.leases.renew(id, ending) });
 }
 
-/**
- * What the leader answers without a wait to a follower that makes a quorum with it: who passes a renewal on confirms the leader by that (see Raft `isConfirmedBy`).
- * Undefined where there is more to do.
- */
-export function renewAtOnce(core: LeaseCore, from: MemberId, body: Uint8Array): Uint8Array | undefined {
-  const { id, term } = decodePassedRenewal(body);
-  const ttl = !isBehind(core) && core.isConfirmedBy(from, term) ? core.leases.renewNow(id) : undefined;
-  return ttl === undefined ? undefined : api.LeaseKeepAliveResponse.encode({ header: undefined, id, ttl });
-}
-
-export const LEASE_RENEW: LeaderCall<api.LeaseKeepAliveRequest, api.LeaseKeepAliveResponse, LeaseCore> = {
+const LEASE_RENEW: LeaderCall<api.LeaseKeepAliveRequest, api.LeaseKeepAliveResponse, LeaseCore> = {
   kind: "lease-renew",
   request: api.LeaseKeepAliveRequest,
   response: api.LeaseKeepAliveResponse,
   async answer(core, request, { signal }) {
     const id = request.id as LeaseId;
-    try {
-      await core.caughtUp(signal);
-    } catch (error) {
-      // A request that touches very many keys takes seconds, in which leases are kept alive all the same.
-      if (!isRpcError(error, "timeout-waiting-applied") || !core.state.lessor.exists(id)) throw error;
-    }
     return api.LeaseKeepAliveResponse.create({ id, ttl: await core.leases.renew(id, signal) });
   },
 };
@@ -208,14 +177,15 @@ export const LEASE_TIME_TO_LIVE: LeaderCall<api.LeaseTimeToLiveRequest, api.Leas
   request: api.LeaseTimeToLiveRequest,
   response: api.LeaseTimeToLiveResponse,
   async answer(core, request, { signal }) {
-    await core.leases.ensureLeading(signal);
-    await core.caughtUp(signal);
     const id = request.id as LeaseId;
+    await core.leases.awaitCurrent(id, signal);
+    // Any entry can attach or detach a key.
+    if (request.keys) await core.caughtUp(signal);
     const { lessor } = core.state;
     await lessor.detaching;
     const grantedTtl = lessor.grantedTtl(id);
     if (grantedTtl === undefined) return api.LeaseTimeToLiveResponse.create({ id, ttl: -1 });
-    const ttl = lessor.remainingTtl(id, core.clock.monotonicMs());
+    const ttl = lessor.remainingTtl(id, core.leases.nowMs());
     // Demoted between the check and here: a follower knows no remaining time (docs/CATALOGUE.md: BL4).
     if (ttl === undefined) throw rpcError("leader-changed");
     if (!request.keys) return api.LeaseTimeToLiveResponse.create({ id, ttl, grantedTtl });

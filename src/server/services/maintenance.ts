@@ -30,6 +30,7 @@ export type MaintenanceCore = Pick<
   | "raftStatus"
   | "admit"
   | "outage"
+  | "diskProblem"
   | "linearizable"
   | "propose"
   | "deadline"
@@ -150,6 +151,7 @@ export function statusHere(core: MaintenanceCore): api.StatusResponse {
   const raft = core.raftStatus();
   const errors: string[] = [];
   if (core.outage !== undefined) errors.push(core.outage);
+  if (core.diskProblem !== undefined) errors.push(core.diskProblem);
   if (raft.leader === NO_MEMBER) errors.push("etcdserver: no leader");
   for (const one of state.alarms.list()) errors.push(`memberID:${one.memberId} alarm:${alarmName(one.alarm)}`);
   return api.StatusResponse.create({

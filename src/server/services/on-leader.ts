@@ -1,11 +1,13 @@
 /** Calls that only the leader can answer: every member takes them, and passes them on. */
 import type { MessageType } from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
+import { endingOf } from "../../base/abort-listeners.ts";
 import { EtcdError } from "../../base/errors.ts";
-import { NO_MEMBER } from "../../base/ids.ts";
+import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { pause } from "../../base/waiting.ts";
-import type { PeerRequestKind } from "../../peer/index.ts";
+import type { PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { ServiceCore } from "./core.ts";
+import { LeaderBound } from "./leader-bound.ts";
 import type { CallContext } from "./services.contract.ts";
 
 /** One such call, for both ends of the way: `answer` is what the leader does, whoever was asked first. */
@@ -16,7 +18,7 @@ export interface LeaderCall<Request extends object, Response extends object, Cor
   answer(core: Core, request: Request, context: CallContext & { readonly signal: AbortSignal }): Promise<Response>;
 }
 
-export type LeaderCore = Pick<ServiceCore, "clock" | "memberId" | "leader" | "admit" | "askPeer" | "deadline">;
+export type LeaderCore = Pick<ServiceCore, "clock" | "memberId" | "leader" | "tenure" | "admit" | "askPeer" | "deadline">;
 
 const RETRY_MS = 50;
 
@@ -39,14 +41,12 @@ export async function onLeader<Request extends object, Response extends object, 
       const { leader } = core;
       try {
         if (leader === core.memberId) return await call.answer(core, request, { ...context, signal });
-        if (leader !== NO_MEMBER) {
-          return call.response.decode(await core.askPeer(leader, call.kind, call.request.encode(request), deadline));
-        }
+        if (leader !== NO_MEMBER) return await askLeader(core, leader, call, request, deadline);
       } catch (error) {
         const done = mayBeDone && EtcdError.is(error) ? doneBefore?.(error) : undefined;
         if (done !== undefined) return await done;
         if (!mayAskNextLeader(error) || signal.aborted) throw error;
-        mayBeDone ||= error.reason === "peer-unavailable";
+        mayBeDone ||= error.reason === "peer-unavailable" || error.reason === "leader-changed";
       }
       await pause(core.clock, RETRY_MS, signal, () =>
         core.leader === NO_MEMBER && isTimeout(signal) ? rpcError("no-leader") : signal.reason,
@@ -56,6 +56,22 @@ export async function onLeader<Request extends object, Response extends object, 
     }
   } finally {
     deadline.done();
+  }
+}
+
+/** One attempt. Rejects with "leader-changed" as soon as this member no longer follows `leader`. */
+export async function askLeader<Request extends object, Response extends object, Core extends LeaderCore>(
+  core: Core,
+  leader: MemberId,
+  call: LeaderCall<Request, Response, Core>,
+  request: Request,
+  deadline: PeerRequestOptions,
+): Promise<Response> {
+  const bound = new LeaderBound(endingOf(deadline), core.tenure, deadline.token);
+  try {
+    return call.response.decode(await core.askPeer(leader, call.kind, call.request.encode(request), bound));
+  } finally {
+    bound.done();
   }
 }
 

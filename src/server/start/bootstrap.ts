@@ -39,7 +39,7 @@ export interface BootstrapOptions {
   readonly askMembers: AskMembers;
   /** Finds the members of a new cluster that the configuration does not name. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
-  readonly walHooks: Partial<Pick<WalOptions, "onSyncMs" | "onWriteMs">>;
+  readonly walHooks: Partial<Pick<WalOptions, "onSyncMs" | "onWriteMs" | "mayBlock">>;
 }
 
 /** A member as it was left, or as it begins. */

@@ -40,6 +40,7 @@ export class ApplyLoop {
   #queue: Entry[] = [];
   #at = 0;
   #busy = false;
+  #long = false;
   #scheduled = false;
   #closed = false;
   readonly #closing = new AbortController();
@@ -49,6 +50,11 @@ export class ApplyLoop {
 
   constructor(options: ApplyLoopOptions) {
     this.#options = options;
+  }
+
+  /** A request is being executed in slices. */
+  get appliesLongRequest(): boolean {
+    return this.#long;
   }
 
   push(entries: readonly Entry[]): void {
@@ -182,7 +188,9 @@ export class ApplyLoop {
   async #executeLong(state: State, entry: Entry, request: RaftRequest): Promise<void> {
     const { stateMachine, clock, warningMs } = this.#options;
     const started = clock.monotonicMs();
+    this.#long = true;
     await stateMachine.executeLong(state, entry, request, this.#closing.signal, () => this.#applied(state, 1));
+    this.#long = false;
     this.#warn(clock.monotonicMs() - started, warningMs, 1);
   }
 

@@ -85,6 +85,8 @@ export interface Applied<Response> {
 export interface StateMachineOptions {
   readonly sinks: ApplySinks;
   readonly nowMs: () => number;
+  /** The time that leases count down by. Default: `nowMs`. */
+  readonly leaseNowMs?: () => number;
   /** Infinity for none. */
   readonly quotaBytes: number;
   /** Leases that are granted by etcd's rules last as long as this at least. Our own requests say what they get. Default: 1 s. */
@@ -296,7 +298,7 @@ export class StateMachine {
       case "lease-grant": {
         const id = request.body.id as LeaseId;
         const asked = request.etcdRules ? Math.max(request.body.ttl, this.#options.leaseTtlMin ?? 1) : request.body.ttl;
-        const ttl = state.lessor.grant(id, asked, this.#options.nowMs());
+        const ttl = state.lessor.grant(id, asked, (this.#options.leaseNowMs ?? this.#options.nowMs)());
         batch.put(leaseRowKey(id), encodeLeaseRow({ id, ttlSeconds: ttl, remainingTtlSeconds: 0 }));
         this.#options.onLeaseGranted?.(ttl);
         this.#checkQuota(state);

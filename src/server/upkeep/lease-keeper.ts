@@ -1,40 +1,50 @@
 /**
- * The leader's work on leases: expiring them through the log, replicating remaining times, renewing. Time is monotonic, and before anything is decided by the
- * clock the member makes sure that it still leads: after a stall its belief may be old (docs/CATALOGUE.md: BL1).
+ * The leader's work on leases: keep-alives, expiry through the log, and checkpoints of the remaining
+ * times. The rules and their reasons are in docs/adr/0007-leases-and-slow-disks.md.
  */
 
 import * as api from "../../api/index.ts";
-import { rpcError } from "../../api/rpc-errors.ts";
+import { abortError, isRpcError, rpcError } from "../../api/rpc-errors.ts";
 import type { Ending } from "../../base/abort-listeners.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
-import type { LeaseId, Term } from "../../base/ids.ts";
+import type { LeaseId, LogIndex, Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import { unlessAborted } from "../../base/waiting.ts";
 import type { Lessor } from "../../lease/index.ts";
+import type { Entry } from "../../raft/index.ts";
 import type { Proposals } from "../consensus/proposals.ts";
-import type { RaftDriver } from "../consensus/raft-driver.ts";
 import { type RaftRequest, raftRequest } from "../consensus/raft-request.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
+import { LeaderBound } from "../services/leader-bound.ts";
+import { LeaseTime, type StallCause } from "./lease-time.ts";
+import { UnappliedLeases } from "./unapplied-leases.ts";
 
 export interface LeaseKeeperOptions {
   readonly clock: Clock;
+  /** See `ServerPorts.realMs`. */
+  realMs(): number;
   readonly logger: Logger;
   readonly proposals: Proposals;
   lessor(): Lessor;
   isLeader(): boolean;
   term(): Term;
-  /** See {@link RaftDriver.stalls}. */
-  stalls(): RaftDriver["stalls"];
+  /** See `Leadership.tenure`. */
+  tenure(): Ending;
+  appliedIndex(): LogIndex;
+  waitApplied(index: LogIndex, signal: Ending): Promise<void>;
   /** In whose name leases end where users are enabled: etcd members know no other authority than `root`. */
   authority(): Pick<RaftRequest, "username" | "authRevision">;
   /** Resolves when a quorum has confirmed that this member leads; undefined if it is a quorum by itself. */
   confirmLeadership(signal?: Ending): Promise<void> | undefined;
+  readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly requestTimeoutMs: number;
   readonly checkpoint: boolean;
   onExpired?: (count: number) => void;
   onRenewed?: () => void;
+  /** Leases did not count down for this long. */
+  onPaused?: (milliseconds: number) => void;
 }
 
 const SCAN_MS = 500;
@@ -50,13 +60,28 @@ export class LeaseKeeper {
   #inFlight = 0;
   #due: LeaseId[] = [];
   #checkpointing = false;
-  /** Stalls up to which a quorum has confirmed the leadership since. */
-  #confirmedStalls = 0;
+  readonly #time: LeaseTime;
+  readonly #unapplied = new UnappliedLeases();
+  /** The last entry that this member appended as the leader; 0 while it does not lead. */
+  #lastIndex: LogIndex = 0;
+  /** As of the last tick. */
+  #appliedIndex: LogIndex = 0;
+  /** Requests that are waiting for an entry to be applied. */
+  #heldUp = 0;
+  /** The pause that is under way, for the log. */
+  #pause: { ms: number; cause: StallCause; continues: boolean } | undefined;
   /** Callers that renew an expired lease wait here for its end. */
   readonly #endWaiters = new Map<LeaseId, (() => void)[]>();
 
   constructor(options: LeaseKeeperOptions) {
     this.#options = options;
+    const { clock, realMs, heartbeatMs, electionMs } = options;
+    this.#time = new LeaseTime({ clock, realMs, heartbeatMs, electionMs, onStalled: (ms, cause) => this.#onStalled(ms, cause) });
+  }
+
+  /** The time for every call to the lessor: see {@link LeaseTime}. */
+  nowMs(): number {
+    return this.#time.nowMs();
   }
 
   start(): void {
@@ -66,20 +91,35 @@ export class LeaseKeeper {
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
-    for (const waiters of this.#endWaiters.values()) for (const wake of waiters) wake();
-    this.#endWaiters.clear();
+  }
+
+  /** To be called once per heartbeat interval. */
+  tick(): void {
+    const applied = this.#options.appliedIndex();
+    this.#time.report("log not applied", { waiting: applied < this.#lastIndex, progressed: applied > this.#appliedIndex });
+    this.#appliedIndex = applied;
+    this.#unapplied.forgetUpTo(applied);
+    this.#logPause();
+  }
+
+  /** Raft has appended these entries to this member's log. */
+  onAppend(entries: readonly Entry[]): void {
+    if (!this.#options.isLeader()) return;
+    this.#unapplied.appended(entries);
+    this.#lastIndex = entries.at(-1)?.index ?? this.#lastIndex;
   }
 
   /** The first entry of this leader's term is applied: from now on its clock counts. */
   promote(): void {
     this.#due = [];
-    this.#options.lessor().promote(this.#options.clock.monotonicMs(), this.#options.electionMs);
+    this.#options.lessor().promote(this.nowMs(), this.#options.electionMs);
   }
 
   demote(): void {
     this.#due = [];
     this.#options.lessor().demote();
-    this.#wakeAll();
+    this.#unapplied.clear();
+    this.#lastIndex = 0;
   }
 
   /** The applier removed a lease. */
@@ -91,19 +131,21 @@ export class LeaseKeeper {
   }
 
   /**
-   * Renews on the leader. Gives the TTL, 0 when the lease is unknown or has just ended.
-   * @throws not-primary-lessor when this member cannot prove that it leads.
+   * Renews on the leader. Returns the TTL, or 0 if the lease does not exist.
+   * @throws not-primary-lessor or leader-changed when the caller should retry with the next leader
    */
   async renew(id: LeaseId, signal: Ending | undefined): Promise<number> {
     const options = this.#options;
-    const leading = this.ensureLeading(signal);
-    if (leading !== undefined) await leading;
+    // A keep-alive counts when it arrives. Extending a lease is always safe; only the response waits.
+    options.lessor().renew(id, this.nowMs());
+    const current = this.awaitCurrent(id, signal);
+    if (current !== undefined) await current;
     for (;;) {
-      const renewal = options.lessor().renew(id, options.clock.monotonicMs());
+      const renewal = options.lessor().renew(id, this.nowMs());
       switch (renewal.outcome) {
         case "renewed":
           if (renewal.checkpointed) {
-            await this.#clearCheckpoint(id);
+            await this.#waitForLog(signal, (ending) => this.#clearCheckpoint(id, ending));
             // Revoked while the checkpoint was being cleared: the renewal came too late (docs/CATALOGUE.md: BL2).
             if (!options.lessor().exists(id)) return 0;
           }
@@ -114,7 +156,8 @@ export class LeaseKeeper {
         case "not-primary":
           throw rpcError("not-primary-lessor");
         case "expired":
-          await this.#waitForEnd(id, signal);
+          // Not 0 yet: if this leader fails before the revocation commits, the lease lives on.
+          await this.#waitForLog(signal, (ending) => this.#waitForEnd(id, ending));
           break;
         default:
           renewal satisfies never;
@@ -122,64 +165,105 @@ export class LeaseKeeper {
     }
   }
 
-  /** The same at once, for whoever knows that a quorum has confirmed this leader. Undefined for what takes longer, or is no success. */
-  renewNow(id: LeaseId): number | undefined {
-    const renewal = this.#options.lessor().renew(id, this.#options.clock.monotonicMs());
-    if (renewal.outcome !== "renewed" || renewal.checkpointed) return undefined;
-    this.#options.onRenewed?.();
-    return renewal.ttlSeconds;
+  /**
+   * Resolves when the lessor reflects every grant and revocation of `id` that any member had
+   * acknowledged when this was called. Returns undefined if it already does.
+   *
+   * 1. A quorum confirms the leadership after the call began, so there was no newer leader, and every
+   *    acknowledged entry is in this member's log. No clock can replace this step, because all clocks
+   *    stop in a suspended machine (docs/CATALOGUE.md: BL1).
+   * 2. The lessor is primary, so the entries of earlier terms are applied.
+   * 3. The entries of this term that grant or revoke `id` are applied.
+   *
+   * @throws not-primary-lessor or leader-changed when the caller should retry with the next leader
+   */
+  awaitCurrent(id: LeaseId, signal: Ending | undefined): Promise<void> | undefined {
+    const options = this.#options;
+    if (!options.isLeader()) throw rpcError("not-primary-lessor");
+    const tenure = options.tenure();
+    const confirmed = options.confirmLeadership(signal);
+    if (confirmed === undefined) return this.#awaitChanges(id, signal);
+    return confirmed.then(
+      () => {
+        if (tenure.aborted) throw abortError(tenure);
+        return this.#awaitChanges(id, signal);
+      },
+      (error: unknown) => {
+        throw signal?.aborted === true || isRpcError(error, "timeout") ? error : rpcError("not-primary-lessor", { cause: error });
+      },
+    );
+  }
+
+  #awaitChanges(id: LeaseId, signal: Ending | undefined): Promise<void> | undefined {
+    const options = this.#options;
+    if (!options.lessor().primary) throw rpcError("not-primary-lessor");
+    const index = this.#unapplied.lastChange(id);
+    if (index <= options.appliedIndex()) return undefined;
+    return this.#waitForLog(signal, (ending) => options.waitApplied(index, ending));
   }
 
   /**
-   * Before anything is said by this leader's clock: others may have elected a leader who counts anew, so a quorum has to confirm, after the question has come, that
-   * there is none (docs/CATALOGUE.md: BL1). No clock could tell instead: in a suspended machine all of them stand still. Whoever asks meanwhile shares the round.
-   * Undefined when that is certain at once. @throws not-primary-lessor when this member does not lead, or cannot prove it.
+   * A keep-alive stream is answered in order, so a request that waits here also holds up the requests
+   * for other leases after it. Lease time stops if that takes long.
    */
-  ensureLeading(signal: Ending | undefined): Promise<void> | undefined {
-    if (!this.#options.isLeader()) throw rpcError("not-primary-lessor");
-    const confirmed = this.#confirm(signal);
-    return confirmed?.then(this.#stillLeads, notProven);
+  async #waitForLog(signal: Ending | undefined, wait: (ending: LeaderBound) => Promise<unknown>): Promise<void> {
+    const { clock, requestTimeoutMs } = this.#options;
+    const deadline = new CallDeadline(clock, requestTimeoutMs, signal);
+    const bound = new LeaderBound(deadline, this.#options.tenure());
+    this.#heldUp += 1;
+    this.#time.report("keep-alive held up", { waiting: true, progressed: false });
+    try {
+      if (bound.aborted) throw abortError(bound);
+      await wait(bound);
+    } finally {
+      this.#heldUp -= 1;
+      this.#time.report("keep-alive held up", { waiting: this.#heldUp > 0, progressed: true });
+      bound.done();
+      deadline.done();
+    }
   }
 
-  readonly #stillLeads = (): void => {
-    if (!this.#options.isLeader()) throw rpcError("not-primary-lessor");
-  };
-
-  #confirm(signal?: Ending): Promise<void> | undefined {
-    const stalls = this.#options.stalls();
-    const confirmed = this.#options.confirmLeadership(signal);
-    const note = (): void => {
-      this.#confirmedStalls = Math.max(this.#confirmedStalls, stalls);
-    };
-    if (confirmed !== undefined) return confirmed.then(note);
-    note();
-    return undefined;
-  }
-
-  async #clearCheckpoint(id: LeaseId): Promise<void> {
+  #clearCheckpoint(id: LeaseId, ending: LeaderBound): Promise<unknown> {
     const body = api.LeaseCheckpointRequest.create({ checkpoints: [api.LeaseCheckpoint.create({ id, remainingTtl: 0 })] });
-    await this.#options.proposals.submit(raftRequest("lease-checkpoint", body, { leaderTerm: this.#options.term() }), {});
+    return this.#options.proposals.submit(raftRequest("lease-checkpoint", body, { leaderTerm: this.#options.term() }), { ending });
   }
 
-  async #waitForEnd(id: LeaseId, signal: Ending | undefined): Promise<void> {
-    const deadline = new CallDeadline(this.#options.clock, this.#options.requestTimeoutMs, signal);
+  async #waitForEnd(id: LeaseId, { signal }: LeaderBound): Promise<void> {
     let wake = (): void => undefined;
     const ended = new Promise<void>((resolve) => {
       wake = resolve;
     });
     this.#endWaiters.set(id, [...(this.#endWaiters.get(id) ?? []), wake]);
     try {
-      await unlessAborted(ended, deadline.signal);
+      await unlessAborted(ended, signal);
     } finally {
-      deadline.done();
       const waiters = this.#endWaiters.get(id)?.filter((one) => one !== wake) ?? [];
       if (waiters.length === 0) this.#endWaiters.delete(id);
       else this.#endWaiters.set(id, waiters);
     }
   }
 
-  #wakeAll(): void {
-    for (const waiters of [...this.#endWaiters.values()]) for (const wake of waiters) wake();
+  #onStalled(ms: number, cause: StallCause): void {
+    const lessor = this.#options.lessor();
+    if (!lessor.primary || lessor.size === 0) return;
+    this.#options.onPaused?.(ms);
+    this.#pause = { ms: (this.#pause?.ms ?? 0) + ms, cause, continues: true };
+  }
+
+  /** One line for each pause that is long enough to matter, when it is over. */
+  #logPause(): void {
+    const pause = this.#pause;
+    if (pause === undefined) return;
+    if (pause.continues) {
+      pause.continues = false;
+      return;
+    }
+    this.#pause = undefined;
+    if (pause.ms < this.#options.electionMs) return;
+    this.#options.logger.warn(
+      { paused: `${Math.round(pause.ms)}ms`, cause: pause.cause },
+      "leases did not count down while this member was stalled",
+    );
   }
 
   #scan(): void {
@@ -188,7 +272,7 @@ export class LeaseKeeper {
     const options = this.#options;
     const lessor = options.lessor();
     if (!lessor.primary || !options.isLeader()) return;
-    const now = options.clock.monotonicMs();
+    const now = this.nowMs();
     if (this.#due.length === 0) this.#due = lessor.expired(now, EXPIRED_PER_SCAN, options.requestTimeoutMs);
     this.#revokeDue();
     if (options.checkpoint && !this.#checkpointing) this.#checkpointSome(now);
@@ -213,15 +297,15 @@ export class LeaseKeeper {
     }
   }
 
+  /**
+   * Needs no confirmation by a quorum: the request takes effect only in this leader's term, so it is
+   * applied before any later leader starts to count, or never (docs/CATALOGUE.md: BL1).
+   */
   async #revoke(id: LeaseId): Promise<void> {
     const options = this.#options;
     const term = options.term();
-    if (options.stalls() !== this.#confirmedStalls) {
-      await this.#confirm();
-      if (!options.isLeader() || options.term() !== term) return;
-    }
-    // Renewed while the leadership was being confirmed, or gone.
-    const remaining = options.lessor().remainingMs(id, options.clock.monotonicMs());
+    // It may have been revoked, and even granted again, while it was queued.
+    const remaining = options.lessor().remainingMs(id, this.nowMs());
     if (remaining === undefined || remaining > 0) return;
     try {
       const request = raftRequest("lease-revoke", api.LeaseRevokeRequest.create({ id }), { leaderTerm: term });
@@ -249,8 +333,4 @@ export class LeaseKeeper {
       },
     );
   }
-}
-
-function notProven(error: unknown): never {
-  throw rpcError("not-primary-lessor", { cause: error });
 }

@@ -1,0 +1,168 @@
+/**
+ * Watches this member's disk. A member whose disk lags reports itself not ready, and a leader also
+ * transfers leadership to a member that keeps up. Raft does not notice such a leader by itself,
+ * because heartbeats do not touch the disk. See docs/adr/0007-leases-and-slow-disks.md.
+ *
+ * Safety never depends on this file: a leadership transfer is always allowed.
+ */
+import * as api from "../../api/index.ts";
+import { EMPTY_BYTES } from "../../base/bytes.ts";
+import type { Clock } from "../../base/clock.ts";
+import { hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { PeerTransport } from "../../peer/index.ts";
+import { CallDeadline } from "../services/call-deadline.ts";
+import { DiskLag } from "./disk-lag.ts";
+import type { Leadership } from "./leadership.ts";
+import type { RaftDriver } from "./raft-driver.ts";
+
+export interface DiskWatchdogOptions {
+  readonly clock: Clock;
+  /** See `ServerPorts.realMs`. */
+  realMs(): number;
+  readonly logger: Logger;
+  readonly driver: Pick<RaftDriver, "isLeader" | "commit" | "appendedIndex" | "durableIndex">;
+  readonly leadership: Pick<Leadership, "successors" | "transfer">;
+  readonly transport: Pick<PeerTransport, "request">;
+  readonly heartbeatMs: number;
+  readonly electionTicks: number;
+  voterCount(): number;
+  appliedIndex(): LogIndex;
+  /** The apply loop is executing a request that is slow because it is large, not because of the disk. */
+  appliesLongRequest(): boolean;
+  onSlowDisk(slow: boolean): void;
+  onTransfer(): void;
+}
+
+/** Every problem starts with this. */
+const SLOW_DISK = "slow disk: ";
+/** Election timeouts without a completed WAL write, after which the disk counts as hung. */
+const HUNG_AFTER = 2;
+/** Election timeouts between two transfers. A transfer that fails blocks writes for one. */
+const TRANSFER_EVERY = 5;
+
+export class DiskWatchdog {
+  readonly #options: DiskWatchdogOptions;
+  readonly #wal: DiskLag;
+  readonly #store: DiskLag;
+  /** The applied index that each peer reported last. */
+  readonly #peersApplied = new Map<MemberId, LogIndex>();
+  readonly #asking = new Set<MemberId>();
+  #tickedMs = Number.NEGATIVE_INFINITY;
+  #durableIndex: LogIndex = 0;
+  #hungTicks = 0;
+  #ticksUntilTransfer = 0;
+  #failedTarget: MemberId = NO_MEMBER;
+  #problem: string | undefined;
+
+  constructor(options: DiskWatchdogOptions) {
+    this.#options = options;
+    this.#wal = new DiskLag(options.electionTicks);
+    this.#store = new DiskLag(options.electionTicks);
+  }
+
+  /** Why this member is not ready; undefined while its disk keeps up. */
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  /** To be called once per heartbeat interval. */
+  tick(): void {
+    const { driver, heartbeatMs } = this.#options;
+    // A test clock that runs ahead must not make a real disk look slow.
+    const nowMs = this.#options.realMs();
+    if (nowMs - this.#tickedMs < heartbeatMs / 2) return;
+    this.#tickedMs = nowMs;
+
+    const { appendedIndex, durableIndex, commit } = driver;
+    // An entry that is committed but not durable here is durable on a quorum of the others.
+    this.#wal.tick({ given: appendedIndex, done: durableIndex, doneByOthers: commit });
+    this.#hungTicks = durableIndex === appendedIndex || durableIndex !== this.#durableIndex ? 0 : this.#hungTicks + 1;
+    this.#durableIndex = durableIndex;
+    this.#watchStore(Math.min(commit, durableIndex));
+    this.#report();
+
+    if (this.#ticksUntilTransfer > 0) this.#ticksUntilTransfer -= 1;
+    else if (driver.isLeader && (this.#wal.outrun || this.#store.outrun)) this.#transfer();
+  }
+
+  /** Raft does not carry applied indexes, so a leader that waits for its store requests them. */
+  #watchStore(applicable: LogIndex): void {
+    const options = this.#options;
+    const done = options.appliesLongRequest() ? applicable : options.appliedIndex();
+    const peers = options.driver.isLeader && done < applicable ? options.leadership.successors() : [];
+    const applied = peers.map((id) => this.#peersApplied.get(id) ?? 0).sort((a, b) => b - a);
+    this.#store.tick({ given: applicable, done, doneByOthers: applied[this.#quorum - 1] ?? 0 });
+    if (peers.length === 0) this.#peersApplied.clear();
+    for (const id of peers) void this.#askApplied(id);
+  }
+
+  async #askApplied(id: MemberId): Promise<void> {
+    if (this.#asking.has(id)) return;
+    const { clock, transport, heartbeatMs, electionTicks } = this.#options;
+    const deadline = new CallDeadline(clock, electionTicks * heartbeatMs, undefined);
+    this.#asking.add(id);
+    try {
+      const status = api.StatusResponse.decode(await transport.request(id, "status", EMPTY_BYTES, { signal: deadline.signal }));
+      // A member that has recently lagged itself is no evidence of a better disk.
+      this.#peersApplied.set(id, status.errors.some((error) => error.startsWith(SLOW_DISK)) ? 0 : status.raftAppliedIndex);
+    } catch {
+      // It is down or healing, or it runs etcd, which does not serve this request.
+      this.#peersApplied.delete(id);
+    } finally {
+      this.#asking.delete(id);
+      deadline.done();
+    }
+  }
+
+  get #quorum(): number {
+    return Math.floor(this.#options.voterCount() / 2) + 1;
+  }
+
+  #report(): void {
+    const { logger, driver } = this.#options;
+    const problem = this.#diagnose();
+    if (problem === this.#problem) return;
+    this.#problem = problem;
+    this.#options.onSlowDisk(problem !== undefined);
+    const indexes = {
+      "last-index": driver.appendedIndex,
+      "durable-index": driver.durableIndex,
+      "commit-index": driver.commit,
+      "applied-index": this.#options.appliedIndex(),
+    };
+    if (problem === undefined) logger.info(indexes, "the disk has recovered; this member is ready again");
+    else logger.warn(indexes, `${problem}; this member is not ready; check the disk's latency and its other users`);
+  }
+
+  #diagnose(): string | undefined {
+    const { electionTicks, heartbeatMs } = this.#options;
+    const hungTicks = HUNG_AFTER * electionTicks;
+    if (this.#hungTicks >= hungTicks) return `${SLOW_DISK}no WAL fsync has completed for more than ${hungTicks * heartbeatMs} ms`;
+    if (this.#wal.lagging) return `${SLOW_DISK}WAL fsyncs take much longer than on the other members`;
+    if (this.#store.lagging) return `${SLOW_DISK}applying entries to the store takes much longer than on the other members`;
+    return undefined;
+  }
+
+  #transfer(): void {
+    const { leadership, logger, electionTicks } = this.#options;
+    const needed = this.#wal.outrun ? 0 : this.#options.appliedIndex() + 1;
+    const healthy = leadership.successors().filter((id) => (this.#peersApplied.get(id) ?? 0) >= needed);
+    // The successor must win its election and commit without this member.
+    if (healthy.length < this.#quorum) return;
+    const to = healthy.find((id) => id !== this.#failedTarget) ?? this.#failedTarget;
+    this.#ticksUntilTransfer = TRANSFER_EVERY * electionTicks;
+    this.#failedTarget = NO_MEMBER;
+    logger.warn({ transferee: hexId(to), reason: this.#problem }, "transferring leadership because of a slow disk");
+    this.#options.onTransfer();
+    leadership.transfer(to, { untilAborted: true }).then(
+      () => {
+        this.#ticksUntilTransfer = 0;
+      },
+      (error: unknown) => {
+        this.#failedTarget = to;
+        logger.warn({ error: String(error), transferee: hexId(to) }, "leadership transfer failed");
+      },
+    );
+  }
+}
