@@ -1,4 +1,5 @@
 /** All mutants. */
+import { EXPLORER_MUTANTS } from "./explorer.ts";
 import { LEASE_MUTANTS } from "./lease.ts";
 import { LOCK_MUTANTS } from "./locks.ts";
 import type { Mutant } from "./mutant.ts";
@@ -18,6 +19,7 @@ export interface MutantGroup {
 
 const GROUPS: readonly MutantGroup[] = [
   { mutants: RAFT_MUTANTS, file: "test/mutants/raft.ts", tests: "src/raft test/raft" },
+  { mutants: EXPLORER_MUTANTS, file: "test/mutants/explorer.ts", tests: "test/raft/explorer" },
   { mutants: WAL_MUTANTS, file: "test/mutants/wal.ts", tests: "src/wal test/chaos/sweep" },
   { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/mvcc test/chaos/sweep" },
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
