@@ -92,6 +92,8 @@ export interface ServerLimits {
   readonly catchUpRevisionsMax: number;
   /** With fewer keys no index is saved. */
   readonly savedIndexKeysMin: number;
+  /** The apply loop waits while the store has more unwritten bytes than this. */
+  readonly pendingBytesMax: number;
 }
 
 /** The world around one member, passed in. */

@@ -155,6 +155,7 @@ export class Server {
       rangeCacheBytes: config.rangeCacheBytes,
       onIndexRefused: (reason) => ports.logger.info({ reason }, "the saved key index is of no use; reading all rows"),
       learnersMax: config.maxLearners,
+      pendingBytesMax: config.limits?.pendingBytesMax,
       yieldNow: () => new Promise<void>((resolve) => ports.defer(resolve)),
       nowMs: () => ports.clock.monotonicMs(),
       timer: (ms, fn) => ports.clock.timer(ms, fn),

@@ -357,6 +357,11 @@ export class ModelDisk implements Disk {
     return copy;
   }
 
+  /** Replaces all contents with those of an earlier `clone`. Call `crash` first: open handles are not closed. */
+  revertTo(image: ModelDisk): void {
+    this.#root = image.clone().#root;
+  }
+
   /**
    * What a power loss leaves of the files of a directory when nothing survives that was not synced: copies of their contents by name, without an event.
    * Undefined when there would be no such directory.

@@ -37,6 +37,7 @@ export interface StateOptions {
   /** Why a saved index was of no use. */
   readonly onIndexRefused?: (problem: string) => void;
   readonly learnersMax: number;
+  readonly pendingBytesMax?: number | undefined;
   readonly yieldNow: () => Promise<void>;
   readonly nowMs: () => number;
   /** Lets writes to the store gather some milliseconds; left out: every write begins at once. */
@@ -151,7 +152,7 @@ export class State {
       bytesInUse: () => store.bytesInUse,
       onWritten: (batch) => store.written(batch),
       onFailed: options.onBackendFailed,
-      pendingBytesMax: PENDING_BYTES_MAX,
+      pendingBytesMax: options.pendingBytesMax ?? PENDING_BYTES_MAX,
       nowMs: options.nowMs,
       timer: options.timer,
       ...(options.onCommitMs === undefined ? {} : { onCommitMs: options.onCommitMs }),

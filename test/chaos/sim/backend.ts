@@ -32,6 +32,16 @@ export class StoreRack {
     this.#stores.clear();
   }
 
+  /** Independent copies of all stores, by the name in their directory. */
+  copy(): ReadonlyMap<string, MemoryStorage> {
+    return new Map([...this.#stores].map(([id, storage]) => [id, storage.copy()]));
+  }
+
+  revertTo(copies: ReadonlyMap<string, MemoryStorage>): void {
+    this.#stores.clear();
+    for (const [id, storage] of copies) this.#stores.set(id, storage);
+  }
+
   async open(disk: Disk, directory: string, delay: BackendDelay): Promise<SimBackend> {
     await disk.makeDirectory(directory);
     const path = `${directory}/${NAME}`;

@@ -74,7 +74,7 @@ function checkNotForever(judge: Verdicts, history: History & { readonly plan: Pl
     last = Math.max(last, op.ret === Number.POSITIVE_INFINITY ? op.call + UNKNOWN_RENEWAL_MS : op.ret);
   }
   const latest = last + 1.12 * life.ttlMs + 4 * history.plan.settings.electionMs + EXPIRY_SLACK_MS;
-  if (latest < history.now)
+  if (latest < Math.min(history.now, history.steadyUntil))
     judge.fail("L3", `lease ${life.id} (${life.ttlMs} ms) still lives at ${history.now}, though it should have ended by ${latest}`);
 }
 

@@ -2,10 +2,12 @@
 import { TreeCursor } from "../../../src/backend/memory-tree.ts";
 import { keyStringOf } from "../../../src/base/bytes.ts";
 import type { CopyFault } from "./copy-room.ts";
+import { loseData } from "./data-loss-faults.ts";
 import { Dice, seedFor } from "./dice.ts";
 import { LOG, type Machine, SNAPSHOTS } from "./machine.ts";
 import type { Fault } from "./plan.ts";
 import { holdThread, takeDescriptors } from "./process-faults.ts";
+import { stall } from "./stall-faults.ts";
 import type { World } from "./world.ts";
 
 export function scheduleFaults(world: World): void {
@@ -19,10 +21,8 @@ export function scheduleFaults(world: World): void {
   }
 }
 
-function inflict(world: World, fault: Fault, dice: Dice): void {
-  const count = (): void => {
-    world.faultCounts[fault.kind] = (world.faultCounts[fault.kind] ?? 0) + 1;
-  };
+export function inflict(world: World, fault: Fault, dice: Dice): void {
+  const count = (): void => world.count(fault.kind);
   switch (fault.kind) {
     case "crash":
     case "power-loss":
@@ -170,6 +170,16 @@ function inflict(world: World, fault: Fault, dice: Dice): void {
     case "copy-fills-disk":
       for (const machine of world.choose(fault.target, dice)) fillByCopy(world, machine, fault, count);
       return;
+    case "hung-disk":
+    case "slow-apply":
+      for (const machine of world.choose(fault.target, dice)) if (stall(world, machine, fault)) count();
+      return;
+    case "lose-log":
+    case "wipe":
+    case "roll-back":
+    case "restore":
+      for (const machine of world.choose(fault.target, dice)) void loseData(world, machine, fault, dice).then((done) => done && count());
+      return;
     default:
       fault satisfies never;
   }
@@ -306,7 +316,7 @@ function flipBit(world: World, machine: Machine, fault: Fault & { kind: "bit-fli
   if (fault.where === "log") {
     const files = machine.disk.filesBelow(LOG).filter((path) => path.endsWith(".wal"));
     if (files.length === 0 || !flipInFile(world, machine, dice.pick(files), dice)) return false;
-    machine.damaged = true;
+    markDamaged(machine);
     return true;
   }
   const stores = machine.stores.all.filter((one) => one.tree.size > 0);
@@ -322,9 +332,14 @@ function flipBit(world: World, machine: Machine, fault: Fault & { kind: "bit-fli
   const at = dice.random.below(altered.byteLength);
   altered[at] = (altered[at] as number) ^ (1 << dice.random.below(8));
   storage.tree.put(key, altered);
-  machine.damaged = true;
+  markDamaged(machine);
   world.trace(machine.name, `a bit of row ${JSON.stringify(key)} of the store is flipped`);
   return true;
+}
+
+function markDamaged(machine: Machine): void {
+  machine.damagedAgain = machine.damaged;
+  machine.damaged = true;
 }
 
 function flipInFile(world: World, machine: Machine, path: string, dice: Dice): boolean {

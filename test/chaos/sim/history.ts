@@ -99,7 +99,8 @@ export interface History {
   readonly ops: Op[];
   readonly log: readonly LogEntry[];
   readonly observed: ObservedLeader[];
-  /** Since when there were no faults, nor another leader; and when the run ended. */
+  /** The last period without faults and with one leader. It ends with the run, or with the loss of the quorum. */
   readonly steadyFrom: number;
+  readonly steadyUntil: number;
   readonly now: number;
 }

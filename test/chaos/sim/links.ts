@@ -38,10 +38,13 @@ export class Links {
   readonly #links = new Map<number, Link>();
   #weather: Weather[] = [];
   #calm = false;
+  /** Calm is a network that the election timeout was chosen for. */
+  #calmDelayMsMax: number;
 
   constructor(plan: Plan, scheduler: Scheduler) {
     this.#plan = plan;
     this.#scheduler = scheduler;
+    this.#calmDelayMsMax = plan.settings.electionMs / 16;
   }
 
   /** No more loss and duplicates; delays stay. What is on its way still comes, however late. */
@@ -53,6 +56,11 @@ export class Links {
       link.blocks = 0;
       this.#restore(key, link);
     }
+  }
+
+  /** From now on all links are those of a local network. */
+  quicken(): void {
+    this.#calmDelayMsMax = 1;
   }
 
   addWeather(weather: Weather): void {
@@ -95,7 +103,7 @@ export class Links {
       this.lost += 1;
       return NOTHING;
     }
-    const { network } = this.#plan;
+    const { network, uneven } = this.#plan;
     const { random, dice } = link;
     let lossPerMille = 0;
     let duplicatePerMille = 0;
@@ -114,8 +122,8 @@ export class Links {
       return NOTHING;
     }
     const { now } = this.#scheduler;
-    // Calm is a network that the election timeout was chosen for.
-    const usualMs = this.#calm ? Math.min(network.delayMs, this.#plan.settings.electionMs / 16) : network.delayMs;
+    const linkMs = network.delayMs + (uneven !== undefined && (uneven.far === from || uneven.far === to) ? uneven.delayMs : 0);
+    const usualMs = this.#calm ? Math.min(linkMs, this.#calmDelayMsMax) : linkMs;
     const meanMs = usualMs + extraMs;
     let delay = 0.05 + (meanMs === 0 ? 0 : dice.exponential(meanMs));
     if (!network.reorder || once) {

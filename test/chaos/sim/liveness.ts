@@ -2,14 +2,14 @@
  * The liveness phase (J11): no new faults, a random majority is healed, the rest is healed, isolated, stopped or paused; then there must be one leader soon, and the
  * same one for long, everything asked must be answered, and the healed must come to the same state. At last everybody is healed, and everybody must.
  */
-import * as api from "../../../src/api/index.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { ConfState } from "../../../src/raft/index.ts";
 import type { Server } from "../../../src/server/server.ts";
+import { runAvailabilityTrial } from "./availability-trial.ts";
 import { Dice } from "./dice.ts";
-import { perform } from "./kv-client.ts";
+import { runForkTrial } from "./fork-trial.ts";
+import { writeNothing } from "./kv-client.ts";
 import type { Machine } from "./machine.ts";
-import { bytesOf } from "./model.ts";
 import { checkHashes } from "./operator.ts";
 import { isQuorum } from "./oracle.ts";
 import type { SteadyLoad } from "./steady-load.ts";
@@ -54,6 +54,7 @@ export class Liveness {
     const { plan } = world;
     world.trace("world", "the faults end");
     world.calm = true;
+    world.faultsEndedAt = world.now;
     world.links.calmDown();
     // Who was told to stop before would leave in the middle of the calm.
     for (const machine of world.machines) {
@@ -80,14 +81,50 @@ export class Liveness {
     void this.#load?.run();
     if (!(await this.#calm())) return;
     await this.#load?.stop();
-    for (const machine of world.machines) this.#heal(machine);
-    world.links.calmDown();
-    if (!(await this.#converged("everybody", () => this.#members()))) return;
+    if (!(await this.#healEverybody())) return;
+    const { trial } = plan;
+    if (trial !== undefined && trial.kind !== "majority-wiped" && (await this.#readyForTrial())) {
+      await runAvailabilityTrial(world, { ...trial, kind: trial.kind }, this.#voters());
+      world.faultsEndedAt = world.now;
+      if (!(await this.#healEverybody())) return;
+    }
     await checkHashes(world);
     await world.oracle.checkDurability();
     // Watchers have what their members have.
     await world.sleep(Math.max(2000, 2 * plan.settings.electionMs));
     this.finished = true;
+    if (trial?.kind === "majority-wiped" && (await this.#readyForTrial())) await runForkTrial(world, trial, this.#voters());
+  }
+
+  async #healEverybody(): Promise<boolean> {
+    const world = this.#world;
+    for (const machine of world.machines) this.#heal(machine);
+    world.links.calmDown();
+    if (!(await world.until(() => world.recovery.unsettled().length === 0, this.#catchUpMs, 100))) {
+      const names = world.recovery.unsettled().map(({ name }) => name);
+      world.violate("O2", `${names.join(", ")} lost data, and neither healed nor stopped: ${this.#describe()}`);
+      return false;
+    }
+    return this.#converged("everybody", () => this.#members());
+  }
+
+  /** A trial's fault must be the only one. False if a voter is missing for good. */
+  async #readyForTrial(): Promise<boolean> {
+    const world = this.#world;
+    const { network, faults, durationMs } = world.plan;
+    world.links.quicken();
+    // A late duplicate of a heartbeat would pass for a sign of life of the leader.
+    const hasDuplicates = network.duplicatePerMille > 0 || faults.some(({ kind }) => kind === "network");
+    const quietAt = durationMs + (hasDuplicates ? network.lateMs : 0);
+    // Members that have just returned may still cause an election.
+    await world.sleep(Math.max(quietAt - world.now, 5000 + 4 * this.#electionMs));
+    const voters = this.#voters();
+    const isServing = ({ life, server }: Machine): boolean => life?.ready === true && server?.leader === world.leader?.memberId;
+    return voters.length === world.oracle.conf.voters.length && voters.every(isServing);
+  }
+
+  #voters(): Machine[] {
+    return this.#world.oracle.conf.voters.map((id) => this.#machineOf(id)).filter((machine) => machine !== undefined);
   }
 
   /** Members of the present configuration, with their machines as far as they have one that can run. */
@@ -117,10 +154,7 @@ export class Liveness {
 
   /** The voters that are in the core. */
   #coreVoters(): Machine[] {
-    const { conf } = this.#world.oracle;
-    return conf.voters
-      .map((id) => this.#machineOf(id))
-      .filter((machine): machine is Machine => machine !== undefined && this.#core.has(machine));
+    return this.#voters().filter((machine) => this.#core.has(machine));
   }
 
   /** What whoever knows most in the core believes. It may not have heard yet that the last change is committed, and elects by the members before it. */
@@ -181,6 +215,8 @@ export class Liveness {
     machine.nextDeath = undefined;
     for (const storage of machine.stores.all) storage.failNextWrite = undefined;
     machine.slowSyncMs = 0;
+    machine.slowStoreWriteMs = 0;
+    machine.resumeDisk();
     machine.clientsCut = "no";
     machine.clock.thaw();
     machine.clock.setRate((world.plan.clockPercent[machine.index % world.plan.clockPercent.length] ?? 100) / 100);
@@ -262,12 +298,7 @@ export class Liveness {
         // Somebody's large write may be under way, and may be all that the log takes at a time; or a voter that has just joined reads the log, entry by entry.
         if (reason !== "") await world.sleep(this.#electionMs);
         this.#writes += 1;
-        const nonce = `${WRITER}.${this.#writes};`;
-        const request = api.DeleteRangeRequest.create({ key: bytesOf("nothing"), rangeEnd: bytesOf(`nothing\0${nonce}`) });
-        const at = { client: WRITER, machine, timeoutMs: 30_000 };
-        const op = await perform(world, this.#dice, at, { kind: "delete", request, nonce }, (services, context) =>
-          services.kv.deleteRange(request, context),
-        );
+        const op = await writeNothing(world, this.#dice, { client: WRITER, machine, timeoutMs: 30_000 }, this.#writes);
         written = op.outcome === "ok" || op.reason === "not-supported-for-learner";
         reason = op.reason;
       }

@@ -1,5 +1,7 @@
 /** A simulated machine: disk, clocks, and at most one process, which is a whole member. */
 
+import type { MemoryStorage } from "../../../src/backend/memory.ts";
+import { restoreBackup } from "../../../src/backup/restore.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import type { ClusterId, MemberId } from "../../../src/base/ids.ts";
 import type { Logger } from "../../../src/base/logger.ts";
@@ -22,6 +24,7 @@ import { Phase, type Process, type Scheduler, type SimEvent } from "./scheduler.
 export const DATA = "/data";
 export const LOG = `${DATA}/member/wal`;
 export const SNAPSHOTS = `${DATA}/member/snap`;
+export const CLUSTER_TOKEN = "sim";
 
 /** A member may take its hold for granted for so long. */
 const LOCK_GRACE_MS = 5;
@@ -44,6 +47,7 @@ export class Life implements Process {
   /** Since when its directories may be somebody else's. */
   lockLostAt = Number.POSITIVE_INFINITY;
   ready = false;
+  wasQuarantined = false;
   /** It was told to. */
   isStopping = false;
   /** Told when the process dies, so that clients learn that their connections broke. */
@@ -69,6 +73,9 @@ export interface MachineOptions {
   readonly disk: { readonly syncMs: number; readonly backendWriteMs: number };
   readonly clockPercent: number;
   readonly noBattery: boolean;
+  /** What the monotonic clock shows at the start of the run, at least. */
+  readonly uptimeMs: number;
+  readonly hasClientUrls: boolean;
   /** The process died in a disk operation. */
   onDiskDeath(machine: Machine): void;
   /** The process changes something in directories that may be somebody else's. */
@@ -81,6 +88,12 @@ export interface LifePorts {
   readonly observer: ServerObserver;
   readonly logger: Logger;
   onIdentity(life: Life, identity: { memberId: MemberId; clusterId: ClusterId }): void;
+}
+
+/** A copy of everything that a machine has stored. */
+export interface MachineImage {
+  readonly disk: ModelDisk;
+  readonly stores: ReadonlyMap<string, MemoryStorage>;
 }
 
 export class Machine {
@@ -99,12 +112,18 @@ export class Machine {
   /** How it joins when it has no data yet. */
   initialCluster: readonly { readonly name: string; readonly urls: readonly string[] }[] = [];
   initialState: "new" | "existing" = "new";
-  /** Bits on its disk were flipped: it may refuse to start or stop at any time. */
+  /** Its data was damaged or lost, and it has not been healed: it may refuse to start, or stop at any time. */
   damaged = false;
+  /** A bit was flipped while it was damaged already. Healing may not have removed that one. */
+  damagedAgain = false;
+  /** It may belong to a second cluster, so the oracle and the watchers ignore it. */
+  isOutsider = false;
   /** It refused to start, or was told that it is removed: only wiping helps. */
   retired: string | undefined;
   /** Syncs take that long, instead of what the plan says. */
   slowSyncMs = 0;
+  /** Writes to the store take that long. */
+  slowStoreWriteMs = 0;
   /** Faults under way that make the disk fail. */
   diskFaults = 0;
   clientsCut: "no" | "all" | "answers" = "no";
@@ -115,6 +134,8 @@ export class Machine {
 
   readonly #options: MachineOptions;
   readonly #random: Random;
+  /** While the disk hangs: completes the operations that wait for it. */
+  #hung: (() => void)[] | undefined;
 
   constructor(options: MachineOptions) {
     this.#options = options;
@@ -123,7 +144,7 @@ export class Machine {
     this.url = `http://${this.name}.sim:2380`;
     this.#random = seededRandom(seedFor(options.seed, 2, options.index));
     this.clock = new MachineClock(options.scheduler, {
-      startMs: this.#random.below(1_000_000) / 10,
+      startMs: options.uptimeMs + this.#random.below(1_000_000) / 10,
       rate: options.clockPercent / 100,
     });
     this.disk = new ModelDisk({
@@ -143,6 +164,24 @@ export class Machine {
 
   get server(): Server | undefined {
     return this.life?.server;
+  }
+
+  get isQuarantined(): boolean {
+    return this.server?.raftStatus().quarantined === true;
+  }
+
+  get isDiskHung(): boolean {
+    return this.#hung !== undefined;
+  }
+
+  hangDisk(): void {
+    this.#hung ??= [];
+  }
+
+  resumeDisk(): void {
+    const waiting = this.#hung ?? [];
+    this.#hung = undefined;
+    for (const complete of waiting) complete();
   }
 
   /** Boots the member. The promise rejects with what `Server.start` rejects with. */
@@ -242,11 +281,44 @@ export class Machine {
     this.disk.faults.syncError = undefined;
     this.disk.faults.freeBytes = undefined;
     this.copyRoom.free();
-    await this.disk.removeTree(DATA);
-    await this.disk.syncDirectory("/");
+    await this.removeTree(DATA);
     this.stores.clear();
-    this.damaged = false;
     this.retired = undefined;
+  }
+
+  /** Durably. The process must be down. */
+  async removeTree(path: string): Promise<void> {
+    await this.disk.removeTree(path);
+    await this.disk.syncDirectory(path.slice(0, path.lastIndexOf("/") + 1));
+  }
+
+  takeImage(): MachineImage {
+    return { disk: this.disk.clone(), stores: this.stores.copy() };
+  }
+
+  /** The process must be down. */
+  revertTo(image: MachineImage): void {
+    this.disk.revertTo(image.disk);
+    this.stores.revertTo(image.stores);
+  }
+
+  /** Runs the real restore on a wiped machine, with the member's own flags. It takes no simulated time. */
+  async restore(backup: Uint8Array): Promise<void> {
+    const { scheduler, settings } = this.#options;
+    const tool = new Life(this.index, 0, scheduler.now, this.#random);
+    await restoreBackup({
+      ...this.#config(settings),
+      source: { sizeBytes: backup.length, read: async (position, length) => backup.slice(position, position + length) },
+      skipHashCheck: false,
+      bumpRevision: 0,
+      markCompacted: false,
+      disk: this.disk,
+      clock: new ProcessClock(scheduler, this.clock, tool, tool.random),
+      logger: silentLogger,
+      lockDirectories: async () => this.lock.take(tool),
+      openBackend: (directory) => this.stores.open(this.disk, directory, () => undefined),
+      defer: queueMicrotask,
+    });
   }
 
   #config(settings: MemberSettings): ServerConfig {
@@ -257,9 +329,9 @@ export class Machine {
       inMemory: false,
       initialCluster: this.initialCluster,
       initialClusterState: this.initialState,
-      initialClusterToken: "sim",
+      initialClusterToken: CLUSTER_TOKEN,
       initialAdvertisePeerUrls: [this.url],
-      advertiseClientUrls: [`http://${this.name}.sim:2379`],
+      advertiseClientUrls: this.#options.hasClientUrls ? [`http://${this.name}.sim:2379`] : [],
       heartbeatMs: settings.heartbeatMs,
       electionMs: settings.electionMs,
       initialElectionTickAdvance: settings.initialElectionTickAdvance,
@@ -298,6 +370,7 @@ export class Machine {
         watchStreamBytesMax: settings.watchStreamBytesMax,
         catchUpRevisionsMax: settings.catchUpRevisionsMax,
         savedIndexKeysMin: 4,
+        ...(settings.pendingBytesMax === undefined ? {} : { pendingBytesMax: settings.pendingBytesMax }),
       },
     };
   }
@@ -314,7 +387,8 @@ export class Machine {
     const { backendWriteMs, syncMs } = this.#options.disk;
     if (what === "checkpoint") return this.#wait(life, this.slowSyncMs + 2 * this.#latency(syncMs));
     if (what === "read") return this.#random.below(4) === 0 ? this.#wait(life, this.#latency(1)) : undefined;
-    if (backendWriteMs === 0 && this.slowSyncMs === 0) return undefined;
+    if (this.slowStoreWriteMs > 0) return this.#wait(life, this.slowStoreWriteMs);
+    if (backendWriteMs === 0 && this.slowSyncMs === 0 && !this.isDiskHung) return undefined;
     return this.#wait(life, this.#latency(backendWriteMs) + (this.#random.below(10) === 0 ? this.slowSyncMs : 0));
   }
 
@@ -325,7 +399,9 @@ export class Machine {
 
   #wait(life: Life, ms: number): Promise<void> {
     return new Promise((resolve) => {
-      this.#options.scheduler.after(ms, resolve, life, Phase.input);
+      const complete = (): void => void this.#options.scheduler.after(ms, resolve, life, Phase.input);
+      if (this.#hung === undefined) complete();
+      else this.#hung.push(complete);
     });
   }
 }

@@ -25,6 +25,7 @@ const USAGE = `npm run sim -- [options]
   --members K       members at the beginning, 1 to 7, chosen by the seed otherwise
   --rate R          client operations per simulated second, to the end; otherwise 20 in one seed of four, and as its clients like in the others
   --etcd K          so many of the members speak as etcd does, and all others with them; otherwise some do in one seed of eight
+  --plan JSON       more options for the plans, as in PlanOptions: '{"faults":["wipe"],"trial":"hung-disk"}'
   --jobs J          runs side by side, otherwise one per core, two at most
   --twice P         run P percent of the seeds twice and compare (10)
   --node PATH       run every seed a second time, with that Node, and compare
@@ -42,6 +43,7 @@ interface Options {
   members: number | undefined;
   rate: number | undefined;
   etcd: number | undefined;
+  plan: string | undefined;
   jobs: number;
   twice: number;
   node: string | undefined;
@@ -77,6 +79,7 @@ function readOptions(words: readonly string[]): Options | string {
     members: undefined,
     rate: undefined,
     etcd: undefined,
+    plan: undefined,
     jobs: Math.min(2, availableParallelism()),
     twice: 10,
     node: undefined,
@@ -95,6 +98,7 @@ function readOptions(words: readonly string[]): Options | string {
       options.node = rest.shift();
       options.twice = 100;
     } else if (word === "--regression") options.regression = rest.shift() ?? "";
+    else if (word === "--plan") options.plan = rest.shift();
     else if (word === "--mutant") options.mutants.push(rest.shift() ?? "");
     else {
       const value = Number(rest.shift());
@@ -123,6 +127,7 @@ function planOptions(options: Options): PlanOptions {
     rate: options.rate,
     etcd: options.etcd,
     durationMs: options.minutes === undefined ? undefined : Math.round(options.minutes * 60_000),
+    ...(JSON.parse(options.plan ?? "{}") as PlanOptions),
   };
 }
 
@@ -176,6 +181,7 @@ async function hunt(options: Options): Promise<{ passed: number; failed: number 
     const narrowed = (["minutes", "members", "rate", "etcd"] as const).map((name) =>
       options[name] === undefined ? "" : ` --${name} ${options[name]}`,
     );
+    if (options.plan !== undefined) narrowed.push(` --plan '${options.plan}'`);
     console.log(`  again, with its story: npm run sim -- --seed ${plan.seed}${narrowed.join("")}`);
     if (!options.shrink || check === "") return;
     // Those that fail side by side share what is left.

@@ -45,6 +45,8 @@ export class Operator {
         return this.#add(dice, action.learner, action.startMs);
       case "promote":
         return this.#promote(dice);
+      case "resize":
+        return this.#resize(dice);
       case "remove":
       case "replace":
         // One alone takes members out: two would wipe the machine that the other has just brought back.
@@ -90,9 +92,22 @@ export class Operator {
     return [...conf.voters.map(one(false)), ...conf.learners.map(one(true))];
   }
 
-  /** While a disk is damaged the only sensible thing is to take its member out. */
+  /**
+   * While a disk is damaged the only safe change is to remove its member. A member in quarantine is
+   * different: the cluster knows of it, and `--strict-reconfig-check` must reject unsafe changes.
+   */
   #damaged(): Machine | undefined {
-    return this.#members().find((member) => member.machine?.damaged === true)?.machine;
+    const { settings, otherSettings = settings } = this.#world.plan;
+    const isChecked = settings.strictReconfigCheck && otherSettings.strictReconfigCheck && this.#world.plan.changesWhileHealing === true;
+    const isKnown = (machine: Machine): boolean => isChecked && machine.isQuarantined && !machine.damagedAgain;
+    return this.#members().find(({ machine }) => machine?.damaged === true && !isKnown(machine))?.machine;
+  }
+
+  /** The next step of the cycle: one voter, a voter and a learner, two voters, one voter. */
+  #resize(dice: Dice): Promise<boolean> {
+    const members = this.#members();
+    if (members.some((member) => member.learner)) return this.#promote(dice);
+    return members.length === 1 ? this.#add(dice, true, 0) : this.#remove(dice, dice.pick(["leader", "follower"]), false);
   }
 
   async #add(dice: Dice, learner: boolean, startMs: number): Promise<boolean> {
@@ -160,6 +175,7 @@ export class Operator {
     if (world.stopping) return true;
     world.kill(machine, "kill");
     await machine.wipe();
+    world.recovery.forget(machine);
     machine.memberId = undefined;
     machine.initialState = "existing";
     // The id of a new member is made of its URL and the second in which it is added.

@@ -276,7 +276,7 @@ export class Oracle {
   }
 }
 
-async function durableLog(machine: Machine): Promise<WalContents | undefined> {
+export async function durableLog(machine: Machine): Promise<WalContents | undefined> {
   try {
     return await Wal.read({ disk: readOnlyDisk(machine.disk.durableFiles(LOG)), directory: LOG });
   } catch {

@@ -2,9 +2,14 @@
  * What one run does, written out before it begins: everything that a seed decides, as plain data. A run is a function of its plan, so a plan can be
  * stored, replayed and made smaller by leaving parts out (shrink.ts). Times are simulated milliseconds.
  */
+
+import { shaped, type Unevenness } from "./cluster-shapes.ts";
 import { type CopyFault, makeCopyFaults } from "./copy-room.ts";
+import { changesWhileHealing, type DataLossFault, makeDataLossFaults } from "./data-loss-faults.ts";
 import { Dice, seedFor } from "./dice.ts";
 import { makeProcessFaults, type ProcessFault } from "./process-faults.ts";
+import { makeStallFaults, type StallFault } from "./stall-faults.ts";
+import { makeTrial, type Trial, type TrialKind } from "./trial-plan.ts";
 
 /** Which machine; those by role are looked up when the time has come. */
 export type Target = "leader" | "follower" | "any" | "all" | "majority" | number;
@@ -70,13 +75,17 @@ export type Fault =
   /** Somebody starts another process on the same data; and, when it is refused, deletes the lock to get it going. */
   | { readonly kind: "second-opener"; readonly at: number; readonly target: Target; readonly deletesLock: boolean }
   | ProcessFault
-  | CopyFault;
+  | CopyFault
+  | StallFault
+  | DataLossFault;
 
 export type FaultKind = Fault["kind"];
 
 export type OperatorAction =
   | { readonly kind: "add"; readonly at: number; readonly learner: boolean; readonly startMs: number }
   | { readonly kind: "promote"; readonly at: number }
+  /** Add a learner to one voter, promote it, or remove one of two voters: whichever is next. */
+  | { readonly kind: "resize"; readonly at: number }
   | { readonly kind: "remove"; readonly at: number; readonly target: Target }
   | { readonly kind: "update-urls"; readonly at: number; readonly target: Target }
   /** Remove, wipe, add under the same name. */
@@ -126,6 +135,7 @@ export interface MemberSettings {
   readonly uncommittedBytesMax: number;
   readonly watchStreamBytesMax: number;
   readonly catchUpRevisionsMax: number;
+  readonly pendingBytesMax?: number;
 }
 
 export interface NetworkSettings {
@@ -181,7 +191,17 @@ export interface Plan {
   readonly operator: readonly OperatorAction[];
   /** So many do the same, not knowing of each other; one, when it is not said. */
   readonly operators?: number;
+  /** The operator also changes the membership while a member is in quarantine. */
+  readonly changesWhileHealing?: boolean;
+  /** The members find their places as `holdfast join` does. */
+  readonly join?: boolean;
+  /** The machines, by index, that advertise no client URLs. */
+  readonly withoutClientUrls?: "all" | "odd";
+  readonly uneven?: Unevenness;
+  /** How long the machines have been up before the run. */
+  readonly uptimeMs?: number;
   readonly liveness: LivenessSettings;
+  readonly trial?: Trial;
 }
 
 export interface PlanOptions {
@@ -194,7 +214,7 @@ export interface PlanOptions {
   readonly faultsEveryMs?: number | undefined;
   /** More clients of the KV service, which hardly pause. */
   readonly busy?: boolean | undefined;
-  readonly operator?: "none" | "maintenance" | "members" | "leaders" | undefined;
+  readonly operator?: "none" | "maintenance" | "members" | "leaders" | "resize" | undefined;
   /** See Plan. */
   readonly operators?: number | undefined;
   /** About so much time from one action of the operator to the next. */
@@ -213,6 +233,11 @@ export interface PlanOptions {
   readonly keys?: number | undefined;
   readonly settings?: Partial<MemberSettings> | undefined;
   readonly network?: Partial<NetworkSettings> | undefined;
+  readonly trial?: TrialKind | "none" | undefined;
+  /** See cluster-shapes.ts. */
+  readonly old?: boolean | undefined;
+  readonly uneven?: boolean | undefined;
+  readonly noClientUrls?: boolean | undefined;
 }
 
 /** The highest number of members that exist at a time. */
@@ -275,14 +300,48 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
       calmTimeouts: 100,
     },
   };
-  return withOneLearnerLimit(plan);
+  return shaped(withTrial(withDataLoss(withStalls(withOneLearnerLimit(plan), options), options), options), options);
+}
+
+function withSettings(plan: Plan, change: Partial<MemberSettings>): Plan {
+  const { settings, otherSettings } = plan;
+  return {
+    ...plan,
+    settings: { ...settings, ...change },
+    ...(otherSettings === undefined ? {} : { otherSettings: { ...otherSettings, ...change } }),
+  };
+}
+
+/** Lets slow writes to the store hold up the apply loop. */
+function withShortApplyQueue(plan: Plan): Plan {
+  return withSettings(plan, { pendingBytesMax: new Dice(seedFor(plan.seed, 43)).pick([1, 1, 500]) });
+}
+
+function withStalls(plan: Plan, options: PlanOptions): Plan {
+  const stalls = makeStallFaults(plan.seed, plan.durationMs, options);
+  const stalled = { ...plan, faults: [...plan.faults, ...stalls] };
+  return stalls.some(({ kind }) => kind === "slow-apply") ? withShortApplyQueue(stalled) : stalled;
+}
+
+/** Not among etcd members, which neither heal a member nor know of histories. */
+function withDataLoss(plan: Plan, options: PlanOptions): Plan {
+  const losses = plan.etcd === undefined ? makeDataLossFaults(plan.seed, plan.durationMs, options) : [];
+  const changes = options.operator === "none" ? [] : changesWhileHealing(plan.seed, losses);
+  const lossy = { ...plan, faults: [...plan.faults, ...losses] };
+  if (changes.length === 0) return lossy;
+  const operator = [...plan.operator, ...changes].filter(({ at }) => at < plan.durationMs).sort((a, b) => a.at - b.at);
+  return withSettings({ ...lossy, operator, changesWhileHealing: true }, { strictReconfigCheck: true });
+}
+
+function withTrial(plan: Plan, options: PlanOptions): Plan {
+  const trial = makeTrial(plan.seed, options);
+  if (trial === undefined || (trial.kind === "majority-wiped" && plan.etcd !== undefined)) return plan;
+  return trial.kind === "slow-apply" ? withShortApplyQueue({ ...plan, trial }) : { ...plan, trial };
 }
 
 /** etcd's log entries do not carry `--max-learners`, so etcd requires one value on all members. */
 function withOneLearnerLimit(plan: Plan): Plan {
-  const { etcd, settings, otherSettings } = plan;
-  if (etcd === undefined || otherSettings === undefined) return plan;
-  return { ...plan, otherSettings: { ...otherSettings, maxLearners: settings.maxLearners } };
+  return plan.etcd === undefined ? plan : withSettings(plan, { maxLearners: plan.settings.maxLearners });
 }
 
 /** One entry at a time over a slow network is less than a steady load asks for: members that are never idle would then never be ready either. */
@@ -310,7 +369,10 @@ function bearable(faults: readonly Fault[], etcd: readonly number[]): readonly F
 }
 
 /** Those that `swarm` chooses from. */
-type DrawnKind = Exclude<FaultKind, "second-opener" | ProcessFault["kind"] | CopyFault["kind"]>;
+type DrawnKind = Exclude<
+  FaultKind,
+  "second-opener" | ProcessFault["kind"] | CopyFault["kind"] | StallFault["kind"] | DataLossFault["kind"]
+>;
 
 const KINDS: readonly DrawnKind[] = [
   "crash",
@@ -503,14 +565,15 @@ function makeFault(dice: Dice, kind: DrawnKind, at: number, members: number): Fa
 function makeOperator(dice: Dice, durationMs: number, members: number, options: PlanOptions): OperatorAction[] {
   const actions: OperatorAction[] = [];
   const drawn = dice.weighted({ none: 30, maintenance: 25, members: 45 });
-  const style = options.operator ?? drawn;
+  const resizes = drawn === "members" && members <= 2 && dice.percent(60);
+  const style = options.operator ?? (resizes ? "resize" : drawn);
   if (style === "none") return actions;
   const drawnMs = dice.pick([1000, 3000, 8000]);
   const everyMs = options.operatorEveryMs ?? drawnMs;
   const target = (): Target => (style === "leaders" ? "follower" : dice.weighted({ leader: 35, follower: 30, any: 35 }));
   const weights: Partial<Record<OperatorAction["kind"], number>> =
-    style === "leaders"
-      ? { "move-leader": 1 }
+    style === "leaders" || style === "resize"
+      ? { [style === "leaders" ? "move-leader" : "resize"]: 1 }
       : style === "maintenance"
         ? { "move-leader": 30, defragment: 20, hash: 25, backup: 15 }
         : {
@@ -531,6 +594,7 @@ function makeOperator(dice: Dice, durationMs: number, members: number, options: 
         actions.push({ kind, at, learner: dice.percent(60), startMs: dice.pick([0, 100, 2000, 8000]) });
         break;
       case "promote":
+      case "resize":
       case "hash":
         actions.push({ kind, at });
         break;

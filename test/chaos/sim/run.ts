@@ -163,6 +163,10 @@ function report(world: World, operator: Operator, records: WatchRecords, done: b
     checks = result.counts;
     violation = result.violation;
   }
+  if (violation !== undefined && world.recovery.excuse !== undefined) {
+    world.count("roll-back that broke Raft undetectably");
+    violation = undefined;
+  }
   return {
     seed: world.plan.seed,
     violation,

@@ -220,7 +220,7 @@ function openStream(
   slowPercent: number,
 ): Stream | undefined {
   const { life } = machine;
-  if (life?.server === undefined || life.dead || life.blockedUntil > world.now) return undefined;
+  if (life?.server === undefined || life.dead || life.blockedUntil > world.now || machine.isOutsider) return undefined;
   for (const one of watching) {
     one.id = -1n;
     one.isDone = false;

@@ -4,6 +4,7 @@
  */
 
 import { DataDirectoryLockedError } from "../../../src/backend/index.ts";
+import { InvariantError } from "../../../src/base/assert.ts";
 import type { Clock } from "../../../src/base/clock.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
@@ -21,6 +22,7 @@ import { Links } from "./links.ts";
 import { type Life, type LifePorts, Machine, machineLogger } from "./machine.ts";
 import { isQuorum, Oracle } from "./oracle.ts";
 import type { Plan, Target } from "./plan.ts";
+import { Recovery } from "./recovery.ts";
 import { Phase, Scheduler, type SimEvent } from "./scheduler.ts";
 import { TraceHash, type TraceLine } from "./trace.ts";
 import { Violation } from "./violation.ts";
@@ -61,7 +63,11 @@ export class World implements History {
   readonly observed: ObservedLeader[] = [];
   readonly faultCounts: Record<string, number> = {};
   readonly byMember = new Map<MemberId, Machine>();
+  readonly recovery = new Recovery(this);
   violation: Violation | undefined;
+  /** When the last fault ended, once the run is calm. */
+  faultsEndedAt = 0;
+  steadyUntil = Number.POSITIVE_INFINITY;
   /** Clients and the operator end their work. */
   stopping = false;
   /** A change of the members was asked for, and its outcome is not known yet. */
@@ -104,7 +110,7 @@ export class World implements History {
   }
 
   get steadyFrom(): number {
-    return this.calm ? Math.max(this.oracle.lastLeaderAt, this.plan.durationMs) : Number.POSITIVE_INFINITY;
+    return this.calm ? Math.max(this.oracle.lastLeaderAt, this.faultsEndedAt) : Number.POSITIVE_INFINITY;
   }
 
   get now(): number {
@@ -130,7 +136,10 @@ export class World implements History {
       return false;
     }
     const { current } = scheduler;
-    if (current !== undefined) this.oracle.afterEvent(current as Life);
+    if (current !== undefined) {
+      this.recovery.afterEvent(current as Life);
+      if (this.machines[current.index]?.isOutsider !== true) this.oracle.afterEvent(current as Life);
+    }
     return more && this.violation === undefined;
   }
 
@@ -144,6 +153,10 @@ export class World implements History {
   onUnhandledRejection(reason: unknown): void {
     for (let error = reason; error instanceof Error; error = error.cause) if (DEATH_NAMES.has(error.name)) return;
     this.violate("unhandled-rejection", reason instanceof Error ? (reason.stack ?? reason.message) : String(reason), reason);
+  }
+
+  count(fault: string): void {
+    this.faultCounts[fault] = (this.faultCounts[fault] ?? 0) + 1;
   }
 
   trace(who: string, what: string): void {
@@ -192,9 +205,11 @@ export class World implements History {
       seed: plan.seed,
       scheduler: this.scheduler,
       settings: index % 2 === 1 ? (plan.otherSettings ?? plan.settings) : plan.settings,
-      disk: plan.disk,
+      disk: plan.uneven?.slowDisk === index ? { ...plan.disk, syncMs: plan.uneven.syncMs } : plan.disk,
       clockPercent: plan.clockPercent[index % plan.clockPercent.length] ?? 100,
       noBattery: plan.noBattery,
+      uptimeMs: plan.uptimeMs ?? 0,
+      hasClientUrls: plan.withoutClientUrls === undefined || (plan.withoutClientUrls === "odd" && index % 2 === 0),
       onDiskDeath: (died) => this.#diskDeath(died),
       onTrespass: ({ name }, what) => this.violate("lock", `${name} has lost its lock, and still there is a ${what}`),
     });
@@ -221,7 +236,7 @@ export class World implements History {
       observer: {
         onEntry: (entry, state) => {
           const { life } = machine;
-          if (life !== undefined) this.oracle.applied(life, entry, state);
+          if (life !== undefined && !machine.isOutsider) this.oracle.applied(life, entry, state);
         },
         ...(this.#trace === undefined
           ? {}
@@ -240,7 +255,7 @@ export class World implements History {
     starting.then(
       () => {
         if (life.dead) return;
-        this.oracle.restarted(life, machine.damaged);
+        if (!machine.isOutsider) this.oracle.restarted(life, machine.damaged);
         const server = life.server as NonNullable<typeof life.server>;
         server.failed.then((error) => this.#failed(machine, life, error.failure, error.message), ignore);
         server.ready.then(() => {
@@ -345,7 +360,7 @@ export class World implements History {
     const last = confs[confs.length - 1];
     if (last === undefined || this.active.some((one) => (one.server?.appliedIndex ?? 0) < last.index)) return false;
     const damaged = (id: MemberId): boolean => id === machine.memberId || this.byMember.get(id)?.damaged === true;
-    if (!conf.voters.includes(machine.memberId)) return false;
+    if (![...conf.voters, ...conf.learners].includes(machine.memberId)) return false;
     return isQuorum(conf, (id) => !damaged(id)) && conf.voters.length > 2 && conf.votersOutgoing.length === 0;
   }
 
@@ -385,6 +400,7 @@ export class World implements History {
       this.kill(machine, "kill");
       return;
     }
+    this.recovery.stopped(machine, failure === "invariant", message);
     const explained = machine.damaged || life.diskFaulted;
     if (!explained || (failure === "invariant" && !machine.damaged)) {
       this.violate(failure === "invariant" ? "assertion" : "stopped", `${machine.name} ended by itself: ${message}`);
@@ -400,7 +416,10 @@ export class World implements History {
     const text = error instanceof Error ? error.message : String(error);
     this.trace(machine.name, `did not start: ${name}: ${text}`);
     this.kill(machine, "kill");
-    if (machine.diskFaults > 0 || life.diskFaulted) {
+    this.recovery.stopped(machine, error instanceof InvariantError, text);
+    // A supervisor keeps trying, and one attempt may come when no other member responds.
+    const triesAgain = this.recovery.hasLostData(machine) && !this.calm;
+    if (triesAgain || machine.diskFaults > 0 || life.diskFaulted) {
       this.startIn(machine, START_RETRY_MS);
       return;
     }
@@ -456,7 +475,10 @@ export class World implements History {
     const from = this.byMember.get(parcel.from);
     const to = this.byMember.get(parcel.to);
     if (from === undefined || to === undefined) return [];
-    if (parcel.type === "message") this.oracle.sent(parcel.message, from.life);
+    if (parcel.type === "message") {
+      this.recovery.sent(parcel.message, from, to);
+      if (!from.isOutsider) this.oracle.sent(parcel.message, from.life);
+    }
     if (parcel.type === "snapshot-chunk") from.copyRoom.sent(parcel.bytes);
     // A forwarded proposal is not made twice by any transport: streams deliver once or break, and raft does not promise more.
     const once = parcel.type !== "message" || parcel.message.type === "propose";

@@ -1,0 +1,132 @@
+/**
+ * Follows members that lost data, from the loss until they are healed, and checks what they do
+ * meanwhile:
+ *
+ * - H1: a member never accepts log entries from a member of another history.
+ * - O1: an operator's mistake never ends in a violated invariant.
+ * - O2: once the cluster is healthy, the member catches up or stops. It does not run on unusable.
+ */
+import type { Message } from "../../../src/raft/index.ts";
+import type { WalContents } from "../../../src/wal/index.ts";
+import type { DataLossFault } from "./data-loss-faults.ts";
+import { ForgottenPromises } from "./forgotten-promises.ts";
+import type { Life, Machine } from "./machine.ts";
+import type { World } from "./world.ts";
+
+interface Loss {
+  readonly kind: DataLossFault["kind"];
+  /** Of a rolled-back member, until it enters quarantine. */
+  promises: ForgottenPromises | undefined;
+  /** How often the member has stopped by itself since. */
+  stops: number;
+}
+
+/** The history that the run began with. */
+const ORIGINAL = 0;
+/** An empty log belongs to no history until its member follows a leader or becomes one. */
+const NONE = -1;
+/** A member may stop once or twice in order to heal. One that stops more often has given up. */
+const STOPS_TO_GIVE_UP = 3;
+
+export class Recovery {
+  /** Set when a rolled-back member broke a promise that it could not know of. Says how. */
+  excuse: string | undefined;
+  readonly #world: World;
+  readonly #losses = new Map<Machine, Loss>();
+  readonly #histories = new Map<Machine, number>();
+  #lastHistory = ORIGINAL;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** `former` is the log that a rollback has replaced. */
+  lost(machine: Machine, kind: Loss["kind"], former?: WalContents): void {
+    machine.damaged = true;
+    this.#losses.set(machine, { kind, promises: former === undefined ? undefined : new ForgottenPromises(former), stops: 0 });
+    if (kind === "restore") this.#beginHistory(machine);
+    else if (kind !== "roll-back") this.#histories.set(machine, NONE);
+  }
+
+  /** The machine is healed, or has left the cluster to come back as a new member. */
+  forget(machine: Machine): void {
+    machine.damaged = false;
+    machine.damagedAgain = false;
+    this.#losses.delete(machine);
+    this.#histories.delete(machine);
+  }
+
+  hasLostData(machine: Machine): boolean {
+    return this.#losses.has(machine);
+  }
+
+  hasOwnHistory(machine: Machine): boolean {
+    return this.#historyOf(machine) > ORIGINAL;
+  }
+
+  afterEvent(life: Life): void {
+    const { server } = life;
+    const machine = this.#world.machines[life.index];
+    if (machine?.damaged !== true || server === undefined || life.dead) return;
+    const loss = this.#losses.get(machine);
+    if (machine.isQuarantined) {
+      if (!life.wasQuarantined) this.#histories.set(machine, NONE);
+      life.wasQuarantined = true;
+      if (loss !== undefined) loss.promises = undefined;
+      return;
+    }
+    if (server.isLeader && this.#historyOf(machine) === NONE) this.#beginHistory(machine);
+    if (life.wasQuarantined && !machine.damagedAgain && !machine.isOutsider) {
+      this.#world.trace(machine.name, "counts as healthy again");
+      this.forget(machine);
+    } else if (server.isLeader && loss?.promises?.areKeptBy(server) === false) this.#excuse(machine, "leads");
+  }
+
+  sent(message: Message, from: Machine, to: Machine): void {
+    if (this.#losses.size === 0) return;
+    const breach = from.server === undefined ? undefined : this.#losses.get(from)?.promises?.breachIn(message, from.server);
+    if (breach !== undefined) this.#excuse(from, breach);
+    // The first entries name the founders, and are equal in all histories with the same flags.
+    if (message.type !== "append-response" || message.rejected || message.index <= this.#world.plan.members) return;
+    const [own, leaders] = [this.#historyOf(from), this.#historyOf(to)];
+    // A late response can be addressed to a leader that has lost its data since.
+    if (own === leaders || to.server?.isLeader !== true || to.server.term !== message.term) return;
+    if (own === NONE) this.#histories.set(from, leaders);
+    else this.#world.violate("H1", `${from.name} of history ${own} accepts entry ${message.index} from ${to.name} of history ${leaders}`);
+  }
+
+  /** The member has stopped by itself, or has not started. */
+  stopped(machine: Machine, isInvariant: boolean, message: string): void {
+    const loss = this.#losses.get(machine);
+    if (loss === undefined) return;
+    loss.stops += 1;
+    if (isInvariant && !machine.damagedAgain) this.#world.violate("O1", `after a ${loss.kind}, ${machine.name} ends with: ${message}`);
+  }
+
+  /** Members that lost data or are in quarantine, and have neither caught up nor given up. */
+  unsettled(): Machine[] {
+    const { oracle, machines } = this.#world;
+    const members = [...oracle.conf.voters, ...oracle.conf.learners];
+    return machines.filter((machine) => {
+      if (machine.memberId === undefined || !members.includes(machine.memberId) || machine.retired !== undefined) return false;
+      if (machine.isQuarantined) return true;
+      const loss = this.#losses.get(machine);
+      return loss !== undefined && loss.stops < STOPS_TO_GIVE_UP && machine.server?.appliedIndex !== oracle.log.length;
+    });
+  }
+
+  #historyOf(machine: Machine): number {
+    return this.#histories.get(machine) ?? ORIGINAL;
+  }
+
+  #beginHistory(machine: Machine): void {
+    this.#lastHistory += 1;
+    this.#histories.set(machine, this.#lastHistory);
+  }
+
+  #excuse(machine: Machine, what: string): void {
+    if (this.excuse !== undefined) return;
+    this.excuse = `${machine.name} ${what} before anything revealed its rollback`;
+    this.#world.trace("world", `from here on Raft promises nothing: ${this.excuse}`);
+  }
+}

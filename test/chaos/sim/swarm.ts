@@ -1,0 +1,18 @@
+/** How often a random plan has each of the faults that are drawn independently of the others. */
+import type { Dice } from "./dice.ts";
+import type { PlanOptions } from "./plan.ts";
+
+/** Percent of the seeds. */
+const SHARES = {
+  "hung-disk": 20,
+  "slow-apply": 0,
+  "lose-log": 0,
+  wipe: 0,
+  "roll-back": 0,
+  restore: 0,
+} as const;
+
+/** A plan that names its faults has exactly those. */
+export function isDrawn(kind: keyof typeof SHARES, dice: Dice, { faults }: PlanOptions): boolean {
+  return faults === undefined ? dice.percent(SHARES[kind]) : faults.includes(kind);
+}
