@@ -90,7 +90,7 @@ export function createClusterService(core: ClusterCore): ClusterService {
 
   async function memberPromote(request: api.MemberPromoteRequest, context: CallContext): Promise<api.MemberPromoteResponse> {
     core.admit(context);
-    await requireCurrentRoot(core, context);
+    await core.access.requireRoot(context);
     const response = await onLeader(core, MEMBER_PROMOTE, request, context, ({ reason }) =>
       reason === "member-not-learner" ? memberList(api.MemberListRequest.create({ linearizable: true }), context) : undefined,
     );
@@ -138,7 +138,8 @@ export const MEMBER_PROMOTE: LeaderCall<api.MemberPromoteRequest, api.MemberProm
 };
 
 async function promote(core: ClusterCore, id: MemberId, context: CallContext): Promise<readonly MemberRecord[]> {
-  await awaitCurrentState(core, context);
+  // A follower may have acknowledged the learner's addition before this leader applied it.
+  if (core.state.membership.get(id) === undefined) await awaitCurrentState(core, context);
   if (!core.isLeader) throw rpcError("not-leader");
   const member = core.state.membership.get(id);
   if (member === undefined) throw rpcError("member-not-found");
