@@ -9,7 +9,6 @@ import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildBrowserClient } from "./browser-client.mjs";
-import { buildMember } from "./compiled-member.mjs";
 import { buildConsole } from "./console.mjs";
 import { logCallers } from "./log-callers.mjs";
 import { writeSettingTexts } from "./setting-texts.mjs";
@@ -165,7 +164,6 @@ function inputs() {
     "scripts/lib/setup.mjs",
     "scripts/lib/console.mjs",
     "scripts/lib/browser-client.mjs",
-    "scripts/lib/compiled-member.mjs",
     "scripts/lib/log-callers.mjs",
     "scripts/lib/setting-texts.mjs",
     ...sources(),
@@ -210,21 +208,11 @@ function build() {
     writeFileSync(join(fresh, "cli/log-callers.json"), JSON.stringify(logCallers(ROOT, sources())));
     if (existsSync(join(ROOT, "dist"))) renameSync(join(ROOT, "dist"), old);
     renameSync(fresh, join(ROOT, "dist"));
-    compileAhead();
     // Whoever needs the build waits until it is whole.
     writeFileSync(join(ROOT, "dist/.stamp"), hash);
   } finally {
     for (const path of [fresh, old]) rmSync(path, { recursive: true, force: true });
   }
-}
-
-/** Has the new programs run, each until what V8 compiled of it is kept. */
-function compileAhead() {
-  const dist = join(ROOT, "dist");
-  const programs = readdirSync(join(dist, "embed")).filter((name) => name.endsWith(".cjs"));
-  attempt(process.execPath, [join(ROOT, "scripts/lib/compile-ahead.mjs"), SERVER, join(dist, "cli/server.cjs.compiled")]);
-  const kept = ["member", "later"].map((name) => join(dist, `embed/${programs.find((file) => file.startsWith(name))}.compiled`));
-  attempt(process.execPath, [join(ROOT, "scripts/lib/compile-member-ahead.mjs"), join(dist, "index.js"), ...kept]);
 }
 
 /**
@@ -240,7 +228,6 @@ function bundle(built) {
   try {
     // Not imported above: this file runs before anything is installed.
     const { buildSync } = createRequire(import.meta.url)("esbuild");
-    buildMember(buildSync, settings, built, { native: join(ROOT, "node_modules", NATIVE), pointToNative, licensesOf });
     const modules = {
       ...settings,
       outbase: built,
@@ -321,10 +308,8 @@ function bundleServer(buildSync, settings, built) {
     banner: { js: 'const importMetaUrl = require("node:url").pathToFileURL(__filename).href;' },
     metafile: true,
   });
-  // As a function, so that whoever compiles it need not copy it into one.
   const server = join(settings.outdir, "cli/server.cjs");
-  const text = pointToNative(readFileSync(server, "latin1"));
-  writeFileSync(server, `(function (exports, require, module, __filename, __dirname) {${text}\n})`);
+  writeFileSync(server, pointToNative(readFileSync(server, "utf8")));
   writeFileSync(join(settings.outdir, "cli/server.licenses.txt"), licensesOf(Object.keys(metafile.inputs)));
 }
 

@@ -15,12 +15,6 @@ export function installedFile(path: string): Uint8Array | undefined {
   }
 }
 
-/** Where that file is; undefined if there is none. */
-export function installedPath(path: string): string | undefined {
-  const place = join(packageFolder(), path);
-  return existsSync(place) ? place : undefined;
-}
-
 /** The build puts this file into others, so that it does not know how deep it lies. */
 function packageFolder(): string {
   let folder = dirname(fileURLToPath(HERE));

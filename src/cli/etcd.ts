@@ -73,9 +73,9 @@ for (const stream of [process.stdout, process.stderr]) {
   stream.on("error", () => undefined); // As for the logs.
 }
 
-let serves: (isServer: boolean) => void = () => undefined;
-/** Resolves when the server that this process runs serves its clients, with false when it is a proxy. For `holdfast.ts`, which loads this file later. @public */
-export const serving = new Promise<boolean>((resolve) => {
+let serves: () => void = () => undefined;
+/** Resolves when the server that this process runs serves its clients, or the proxy is loaded. For `holdfast.ts`, which loads this file later. @public */
+export const serving = new Promise<void>((resolve) => {
   serves = resolve;
 });
 
@@ -84,7 +84,7 @@ void main(process.argv.slice(2));
 async function main(words: readonly string[]): Promise<void> {
   if (words[0] === "gateway" || words[0] === "grpc-proxy") {
     const { runProxy } = await import("./proxy/tool.ts");
-    serves(false);
+    serves();
     end(await runProxy(words, face));
     return;
   }
@@ -94,22 +94,14 @@ async function main(words: readonly string[]): Promise<void> {
   }
   if (words[0] === "join") {
     const { runJoin } = await import("./join/command.ts");
-    const ending = await runJoin(words.slice(1), face, (server) =>
-      server.ready.then(
-        () => serves(true),
-        () => undefined,
-      ),
-    );
+    const ending = await runJoin(words.slice(1), face, (server) => server.ready.then(serves, () => undefined));
     end(ending);
     return;
   }
   const { startEtcd } = await import("../embed/start-etcd.ts");
   const start: typeof startEtcd = async (...parts) => {
     const server = await startEtcd(...parts);
-    server.ready.then(
-      () => serves(true),
-      () => undefined,
-    );
+    server.ready.then(serves, () => undefined);
     return server;
   };
   end(await runCli(words, face, { startEtcd: start }));

@@ -135,12 +135,6 @@ export interface StartOptions {
   readonly privateFiles?: boolean | undefined;
 }
 
-let serves: () => void = () => undefined;
-/** Resolves when the first member of this program is ready: `load-member.ts` waits for it. */
-export const firstReady = new Promise<void>((resolve) => {
-  serves = resolve;
-});
-
 /** See `start.ts`, which loads this file with all that it needs. */
 export async function startEtcd(config: EtcdConfig = {}, options: StartOptions = {}): Promise<EtcdServer> {
   const { signal, lockTimeoutMs = 0, readyTimeoutMs = 0, privateFiles = false } = options;
@@ -158,7 +152,6 @@ export async function startEtcd(config: EtcdConfig = {}, options: StartOptions =
   } finally {
     removeAbortListener(signal, onAbort);
   }
-  member.ready.then(serves, () => undefined);
   return member;
 }
 

@@ -1,6 +1,5 @@
 /** `startEtcd` as the package gives it: importing it does not load the member yet. */
 import type { EtcdConfig } from "./config.ts";
-import { loadMember } from "./load-member.ts";
 import type { EtcdServer, StartOptions } from "./start-etcd.ts";
 
 export { ConfigError } from "./config-error.ts";
@@ -11,5 +10,5 @@ export { ConfigError } from "./config-error.ts";
  * BootstrapError when the data or the cluster do not fit it; the system's error for ports in use.
  */
 export async function startEtcd(config: EtcdConfig = {}, options: StartOptions = {}): Promise<EtcdServer> {
-  return (await loadMember()).startEtcd(config, options);
+  return (await import("./start-etcd.ts")).startEtcd(config, options);
 }

@@ -1,10 +1,10 @@
 /** The real command in real processes. */
 import { readdirSync } from "node:fs";
 import { createServer, type Server } from "node:net";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import { someOf } from "../support/amounts.ts";
-import { prepareBuild, SERVER } from "../support/built.ts";
+import { prepareBuild } from "../support/built.ts";
 import { contentsOf } from "../support/directory-contents.ts";
 import { Commands, type Member, READY_MS } from "./command.ts";
 
@@ -41,10 +41,6 @@ function problems(member: Member): unknown[] {
 }
 
 describe("the command", { timeout: 120_000 }, () => {
-  it("has its compiled code from the build on", () => {
-    expect(readdirSync(dirname(SERVER))).toContain("server.cjs.compiled");
-  });
-
   it("prints four lines about itself, of which programs read the first", async () => {
     const member = run(["--version"]);
     expect(await member.ended).toEqual({ code: 0, signal: null });

@@ -1,5 +1,5 @@
 /** What a program loads of the package, and when: that is most of what importing it and starting a first member take. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { beforeAll, expect, it } from "vitest";
@@ -27,10 +27,8 @@ it("an import brings the client and no member", () => {
   expect(texts.length).toBeLessThan(550_000);
 });
 
-it("a member comes as the one file of which V8 keeps what it compiled, and shares its classes with the program", async () => {
+it("a member is loaded on demand, and shares its classes with the program", async () => {
   const { ConfigError, EtcdError, startEtcd } = (await import(pathToFileURL(join(DIST, "index.js")).href)) as typeof holdfast;
   const error = await startEtcd({ electionTimeout: 1 }).catch((reason: unknown) => reason as Error);
   expect([error instanceof ConfigError, error instanceof EtcdError]).toEqual([true, true]);
-  const [, file = ""] = /dist\/embed\/(member-\w+\.cjs)/.exec((error as Error).stack ?? "") ?? [];
-  expect(readdirSync(join(DIST, "embed"))).toEqual(expect.arrayContaining([file, `${file}.compiled`]));
 });

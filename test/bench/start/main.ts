@@ -41,7 +41,7 @@ const report = new Report();
 const table = report.table("start to the first answer of every member", ["", "ms", "processor"]);
 for (const size of [1, 3]) {
   const starts = new Map<ServerKind, (readonly [Start, Start])[]>(kinds.map((kind) => [kind, []]));
-  // Compiles what is kept for later starts.
+  // Fills Node's compile cache, where there is one.
   await measure(kinds[0] as ServerKind, size);
   for (let round = 0; round < Number(options.rounds); round += 1)
     for (const kind of kinds) starts.get(kind)?.push(await measure(kind, size));
