@@ -1,6 +1,8 @@
 /** Each rule for certificates with one that follows it and one that does not. What Go says to thousands of others: `test/foreign/go-verify.test.ts`. */
+import { generateKeyPairSync } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { ExtendedUsage, makeAuthority, makeOdd, type OddCertificate, type OddParts, Usage } from "../../test/support/odd-certificates.ts";
+import { encode, nested, oid, sequence, text } from "../../test/tls/generated/tree.ts";
 import { authoritiesIn } from "./authorities.ts";
 import { verifyCertificates } from "./verification.ts";
 import { VerificationError } from "./x509/verification-error.ts";
@@ -150,6 +152,36 @@ describe("names", () => {
     for (const hosts of [["a.other"], ["a.example", "a.other"], ["secret.example"], ["x.secret.example"], ["*.example"], ["badexample"]])
       expect(answer(...hosts)).toMatch(/^x509: a root or intermediate certificate is not authorized to sign for this name: DNS name/);
   });
+});
+
+it.each(["client", "server"] as const)("a %s needs an RSA key of at least 1024 bits", (usage) => {
+  const answer = (modulusLength: number): string =>
+    judge({ shown: [leafBy(root, { key: generateKeyPairSync("rsa", { modulusLength }).privateKey })], trusted: [root], usage });
+  expect(answer(512)).toMatch(/^crypto\/rsa: 512-bit keys are insecure/);
+  expect(answer(1024)).toBe("accepted");
+});
+
+it.each([
+  ["spiffe://example.com/a", /^accepted$/],
+  ["spiffe://other.org@example.com:1#other.org", /^accepted$/],
+  ["spiffe://other.org#@example.com", /is not permitted/],
+  ["spiffe://other.org?@example.com", /is not permitted/],
+  ["spiffe://other.org\\@example.com", /cannot parse URI/],
+])("name constraints apply to the real host of %s", (uri, answer) => {
+  const permitted = encode(sequence(nested(0xa0, sequence(text(0x86, "example.com")))));
+  const by = makeAuthority("by", { extensions: [["2.5.29.30", true, permitted]] });
+  const shown = [leafBy(by, { extensions: [["2.5.29.17", false, encode(sequence(text(0x86, uri)))]] })];
+  expect(judge({ shown, trusted: [by] })).toMatch(answer);
+});
+
+it("policy identifiers may be UUIDs, and are compared to the last bit", () => {
+  const uuid = 329800735698586629295641978511506172918n;
+  const naming = (arc: bigint) => ["2.5.29.32", false, encode(sequence(sequence(oid(`2.25.${arc}`))))] as const;
+  const required = ["2.5.29.36", true, encode(sequence(text(0x80, "\0")))] as const;
+  const by = makeAuthority("by", { by: root, extensions: [naming(uuid), required] });
+  const answer = (arc: bigint): string => judge({ shown: [leafBy(by, { extensions: [naming(arc)] }), by], trusted: [root] });
+  expect(answer(uuid)).toBe("accepted");
+  expect(answer(uuid + 1n)).toMatch(/invalid policies/);
 });
 
 it("whoever shows many authorities with one name is not listened to for long", () => {

@@ -1,5 +1,6 @@
 /** The one place where it is decided whether somebody's certificate is good: for clients, peers and servers alike. */
 import { isSignedBy } from "./signatures.ts";
+import { RSA_BITS_MIN } from "./x509/algorithms.ts";
 import { type Certificate, readCertificate } from "./x509/certificate.ts";
 import { CertificatePool, findChain } from "./x509/chain.ts";
 import { DerError } from "./x509/der.ts";
@@ -29,8 +30,19 @@ export function verifyCertificates(shown: readonly Uint8Array[], rules: Verifica
   const [certificate, ...others] = shown.map(read);
   if (certificate === undefined) throw new VerificationError("CERT_REJECTED", "x509: there is no certificate");
   const chain = findChain({ ...rules, certificate, others: new CertificatePool(others), isSignedBy });
-  if (certificate.keyKind === undefined) throw new VerificationError("CERT_REJECTED", "tls: the certificate has an unsupported public key");
+  checkOwnKey(certificate);
   return { certificate, involved: [...new Set([certificate, ...others, ...chain])] };
+}
+
+/** The handshake was signed with this key. OpenSSL accepts weaker keys for that than Go does. */
+function checkOwnKey({ keyKind }: Certificate): void {
+  if (keyKind === undefined) throw new VerificationError("CERT_REJECTED", "tls: the certificate has an unsupported public key");
+  if (keyKind.strong) return;
+  const why =
+    (keyKind.bits ?? 0) < RSA_BITS_MIN
+      ? `crypto/rsa: ${keyKind.bits}-bit keys are insecure; use a key of 2048 bits or more`
+      : "crypto/rsa: the public key has an invalid modulus or exponent";
+  throw new VerificationError("CERT_REJECTED", why);
 }
 
 function read(raw: Uint8Array): Certificate {

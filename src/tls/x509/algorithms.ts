@@ -1,5 +1,6 @@
 /** Which keys and signatures certificates may have. SHA-1, MD5 and DSA prove nothing any more. */
 import { hexText } from "../../base/bytes.ts";
+import { CURVES, isOnCurve } from "./curves.ts";
 import { bitsOf, countOf, DerError, DerReader, integerBytes, objectIdOf, Tag } from "./der.ts";
 
 /** What is signed with: the family of the key. */
@@ -18,9 +19,6 @@ const ELLIPTIC = "1.2.840.10045.2.1";
 const ED25519 = "1.3.101.112";
 const RSA_PSS = "1.2.840.113549.1.1.10";
 
-/** P-224, P-256, P-384 and P-521, with the bytes that a coordinate takes. */
-const CURVES: Readonly<Record<string, number>> = { "1.3.132.0.33": 28, "1.2.840.10045.3.1.7": 32, "1.3.132.0.34": 48, "1.3.132.0.35": 66 };
-
 const SIGNATURES: Readonly<Record<string, SignatureKind>> = {
   "1.2.840.113549.1.1.11": "rsa", // SHA-256
   "1.2.840.113549.1.1.12": "rsa", // SHA-384
@@ -31,15 +29,16 @@ const SIGNATURES: Readonly<Record<string, SignatureKind>> = {
   [ED25519]: "ed25519",
 };
 
-const RSA_BITS_MIN = 1024;
+export const RSA_BITS_MIN = 1024;
 const NULL = "0500";
 
 /** Of an algorithm identifier's content; undefined for one that does not count. */
 export function signatureKindOf(identifier: Uint8Array): SignatureKind | undefined {
   const reader = new DerReader(identifier);
   const id = objectIdOf(reader.content(Tag.objectId));
-  if (id === RSA_PSS) return reader.done ? undefined : pssKind(reader.next().whole);
-  if (id === ED25519 && !reader.done) return undefined;
+  const parameters = reader.done ? undefined : reader.next().whole;
+  if (id === RSA_PSS) return parameters === undefined ? undefined : pssKind(parameters);
+  if (id === ED25519 && parameters !== undefined) return undefined;
   return SIGNATURES[id];
 }
 
@@ -98,9 +97,9 @@ export function publicKeyKindOf(info: Uint8Array): KeyKind | undefined {
       return { family: "rsa", bits, strong };
     }
     case ELLIPTIC: {
-      const size = parameters?.tag === Tag.objectId ? CURVES[objectIdOf(parameters.content)] : undefined;
-      if (size === undefined) throw new DerError("a key on an unknown curve");
-      if (bytes[0] !== 4 || bytes.length !== 1 + 2 * size) throw new DerError("a key that is no point");
+      const curve = parameters?.tag === Tag.objectId ? CURVES[objectIdOf(parameters.content)] : undefined;
+      if (curve === undefined) throw new DerError("unsupported elliptic curve");
+      if (!isOnCurve(bytes, curve)) throw new DerError("the public key is not an uncompressed point on its curve");
       return { family: "ecdsa", bits: undefined, strong: true };
     }
     case ED25519:

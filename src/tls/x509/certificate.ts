@@ -6,7 +6,7 @@ import { hexText, keyStringOf } from "../../base/bytes.ts";
 import { type KeyKind, publicKeyKindOf, type SignatureKind, signatureKindOf } from "./algorithms.ts";
 import { textOf } from "./attribute-text.ts";
 import { bitsOf, booleanOf, countOf, DerError, DerReader, integerBytes, objectIdOf, Tag, timeOf } from "./der.ts";
-import { type GeneralNames, readGeneralNames } from "./general-names.ts";
+import { type GeneralNames, Kind, readGeneralNames } from "./general-names.ts";
 import { type NameConstraints, readNameConstraints } from "./name-constraints.ts";
 import { NO_POLICIES, type Policies, readPolicies } from "./policies.ts";
 
@@ -46,7 +46,7 @@ export interface Certificate {
   readonly beyondUs: boolean;
 }
 
-const Context = { version: 0xa0, issuerId: 0x81, subjectId: 0x82, extensions: 0xa3, keyId: 0x80 } as const;
+const Context = { version: 0xa0, issuerId: 0x81, subjectId: 0x82, extensions: 0xa3, keyId: 0x80, pointName: 0xa0, fullName: 0xa0 } as const;
 
 /** @throws DerError for what is no certificate that Go would read */
 export function readCertificate(raw: Uint8Array): Certificate {
@@ -209,15 +209,33 @@ function readExtension(
     case "2.5.29.54":
       found.policies = { ...found.policies, ...readPolicies(id, reader) };
       return true;
-    // Where revocation lists are.
     case "2.5.29.31":
-      reader.content(Tag.sequence);
+      checkDistributionPoints(reader.inside(Tag.sequence));
       return true;
     case "1.3.6.1.5.5.7.1.1":
       if (critical) throw new DerError("critical information about the authority");
-      reader.content(Tag.sequence);
+      checkAccessDescriptions(reader.inside(Tag.sequence));
       return true;
     default:
       return false;
+  }
+}
+
+/** Locations of revocation lists. They are never fetched, but Go rejects malformed ones. */
+function checkDistributionPoints(points: DerReader): void {
+  while (!points.done) {
+    const name = points.inside(Tag.sequence).optional(Context.pointName);
+    if (name === undefined) continue;
+    const fullName = new DerReader(name).inside(Context.fullName);
+    while (fullName.sees(Kind.uri)) fullName.next();
+  }
+}
+
+/** The same for the locations of the issuer's certificate and of its OCSP responder. */
+function checkAccessDescriptions(descriptions: DerReader): void {
+  while (!descriptions.done) {
+    const description = descriptions.inside(Tag.sequence);
+    objectIdOf(description.content(Tag.objectId));
+    description.optional(Kind.uri);
   }
 }

@@ -1,4 +1,5 @@
 /** Reads DER (X.690) as strictly as Go does: there is one way to write each value, and every other way is refused. */
+import { hexText, latin1Text } from "../../base/bytes.ts";
 
 export const Tag = {
   boolean: 0x01,
@@ -115,11 +116,18 @@ export function integerBytes(content: Uint8Array): Uint8Array {
   return content;
 }
 
-/** A number that is not negative and small enough to count with. */
-export function countOf(content: Uint8Array): number {
+/** A signed number of at most 64 bits. Large ones lose precision, which no comparison here notices. */
+export function int64Of(content: Uint8Array): number {
   const bytes = integerBytes(content);
-  if ((bytes[0] as number) >= 0x80 || bytes.length > 7) throw new DerError("a number out of range");
-  return bytes.reduce((sum, byte) => sum * 256 + byte, 0);
+  if (bytes.length > 8) throw new DerError("a number out of range");
+  return Number(BigInt.asIntN(8 * bytes.length, BigInt(`0x${hexText(bytes)}`)));
+}
+
+/** The same, but not negative. */
+export function countOf(content: Uint8Array): number {
+  const count = int64Of(content);
+  if (count < 0) throw new DerError("a number out of range");
+  return count;
 }
 
 /** The bytes of a bit string and how many bits of the last one do not belong to it. */
@@ -132,35 +140,45 @@ export function bitsOf(content: Uint8Array): { readonly bytes: Uint8Array; reado
   return { bytes, unused };
 }
 
+/** Whether every arc is complete and has its shortest form. Arcs may have any size. */
+export function isObjectId(content: Uint8Array): boolean {
+  const endsArc = (byte: number): boolean => byte < 0x80;
+  return endsArc(content.at(-1) ?? 0x80) && content.every((byte, i) => byte !== 0x80 || !endsArc(content[i - 1] ?? 0));
+}
+
+/** Go's limit everywhere but in policies. */
 const ARC_MAX = 2 ** 31 - 1;
 
 /** In dots, such as "2.5.4.3". */
 export function objectIdOf(content: Uint8Array): string {
+  if (!isObjectId(content)) throw new DerError("malformed object identifier");
   const arcs: number[] = [];
   let arc = 0;
-  let begun = false;
   for (const byte of content) {
-    if (!begun && byte === 0x80) throw new DerError("an object identifier with zeros in front");
     arc = arc * 128 + (byte & 0x7f);
     if (arc > ARC_MAX) throw new DerError("an object identifier out of range");
-    begun = byte >= 0x80;
-    if (begun) continue;
+    if (byte >= 0x80) continue;
     arcs.push(arc);
     arc = 0;
   }
-  const [first, ...rest] = arcs;
-  if (first === undefined || begun) throw new DerError("an object identifier that is none");
+  const [first = 0, ...rest] = arcs;
   const root = Math.min(Math.floor(first / 40), 2);
   return [root, first - root * 40, ...rest].join(".");
 }
 
-/** Milliseconds since 1970. Times are written to the second and in UTC; two digits mean the years 1950 to 2049. */
+/** RFC 5280 requires seconds and UTC. Go also accepts offsets, and a UTCTime without seconds. */
+const TIME_FORMATS: Readonly<Record<number, RegExp>> = {
+  [Tag.utcTime]: /^(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)?(?:Z|([+-])(?!0000)([01]\d|2[0-4])([0-5]\d))$/,
+  [Tag.generalizedTime]: /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(?:Z|([+-])(?!0000)([01]\d|2[0-4])([0-5]\d))$/,
+};
+
+/** Milliseconds since 1970. Two digits mean the years 1950 to 2049. */
 export function timeOf({ tag, content }: DerValue): number {
-  const text = String.fromCharCode(...content);
-  const digits = tag === Tag.utcTime ? /^(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/ : /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/;
-  const found = tag === Tag.utcTime || tag === Tag.generalizedTime ? digits.exec(text) : null;
-  if (found === null) throw new DerError("a time that is none");
-  const [year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0] = found.slice(1).map(Number);
+  const found = TIME_FORMATS[tag]?.exec(latin1Text(content));
+  if (found === null || found === undefined) throw new DerError("malformed time");
+  const [year = 0, month = 0, day = 0, hour = 0, minute = 0, second = 0] = found.slice(1, 7).map((digits = "0") => Number(digits));
+  const [sign, offsetHours = "0", offsetMinutes = "0"] = found.slice(7);
+  const offsetMs = (sign === "-" ? -1 : 1) * (Number(offsetHours) * 60 + Number(offsetMinutes)) * 60_000;
   const full = tag === Tag.generalizedTime ? year : year < 50 ? 2000 + year : 1900 + year;
   // The constructor takes years below 100 for others.
   const date = new Date(0);
@@ -168,5 +186,5 @@ export function timeOf({ tag, content }: DerValue): number {
   date.setUTCHours(hour, minute, second);
   if (date.getUTCMonth() !== month - 1 || date.getUTCDate() !== day || date.getUTCHours() !== hour || minute > 59 || second > 59)
     throw new DerError("a time that does not exist");
-  return date.getTime();
+  return date.getTime() - offsetMs;
 }

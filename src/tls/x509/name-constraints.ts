@@ -4,7 +4,8 @@
  */
 import { ipBytes, ipText } from "../../base/ip-address.ts";
 import { DerError, DerReader, Tag } from "./der.ts";
-import { asciiOf, type GeneralNames, hostOfUri, isHostName, Kind } from "./general-names.ts";
+import { asciiOf, type GeneralNames, isHostName, Kind } from "./general-names.ts";
+import { type Mailbox, mailboxOf } from "./mailbox.ts";
 
 interface AddressRange {
   readonly address: Uint8Array;
@@ -14,7 +15,8 @@ interface AddressRange {
 interface Subtrees {
   readonly hosts: readonly string[];
   readonly addresses: readonly AddressRange[];
-  readonly mailboxes: readonly string[];
+  /** Single addresses, or domains. */
+  readonly mailboxes: readonly (Mailbox | string)[];
   readonly uriHosts: readonly string[];
 }
 
@@ -36,13 +38,13 @@ export function readNameConstraints(extension: Uint8Array): { readonly constrain
 }
 
 function readSubtrees(field: Uint8Array | undefined): { subtrees: Subtrees; complete: boolean } {
-  const [hosts, addresses, mailboxes, uriHosts]: [string[], AddressRange[], string[], string[]] = [[], [], [], []];
+  const [hosts, addresses, mailboxes, uriHosts]: [string[], AddressRange[], (Mailbox | string)[], string[]] = [[], [], [], []];
   let complete = true;
   const trees = new DerReader(field ?? new Uint8Array(0));
   while (!trees.done) {
     const { tag, content } = trees.inside(Tag.sequence).next();
     if (tag === Kind.host) hosts.push(domainOf(content));
-    else if (tag === Kind.uri) uriHosts.push(domainOf(content));
+    else if (tag === Kind.uri) uriHosts.push(uriDomainOf(content));
     else if (tag === Kind.mailbox) mailboxes.push(mailboxConstraintOf(content));
     else if (tag === Kind.address) addresses.push(rangeOf(content));
     else complete = false;
@@ -56,7 +58,13 @@ function domainOf(content: Uint8Array): string {
   return domain.toLowerCase();
 }
 
-function mailboxConstraintOf(content: Uint8Array): string {
+function uriDomainOf(content: Uint8Array): string {
+  const domain = domainOf(content);
+  if (ipBytes(domain) !== undefined) throw new DerError(`failed to parse URI constraint "${domain}": cannot be IP address`);
+  return domain;
+}
+
+function mailboxConstraintOf(content: Uint8Array): Mailbox | string {
   const text = asciiOf(content);
   if (!text.includes("@")) return domainOf(content);
   const mailbox = mailboxOf(text);
@@ -73,13 +81,6 @@ function rangeOf(content: Uint8Array): AddressRange {
   return { address: content.subarray(0, half), mask };
 }
 
-/** With the domain in lower case. Quoted ones, which hardly anybody has, are taken for none. */
-function mailboxOf(text: string): string | undefined {
-  const [, local = "", domain = ""] =
-    /^([A-Za-z0-9!#$%&'*+\-/=?^_`{|}~]+(?:\.[A-Za-z0-9!#$%&'*+\-/=?^_`{|}~]+)*)@([^@]+)$/.exec(text) ?? [];
-  return local === "" || !isHostName(domain, false) ? undefined : `${local}@${domain.toLowerCase()}`;
-}
-
 /** What is wrong with the first name that the constraints forbid; undefined if there is none. */
 export function nameProblem({ permitted, excluded }: NameConstraints, names: GeneralNames): string | undefined {
   for (const address of names.addresses) {
@@ -91,11 +92,13 @@ export function nameProblem({ permitted, excluded }: NameConstraints, names: Gen
     const problem = compare(host.toLowerCase(), permitted.hosts, excluded.hosts, isBelow);
     if (problem !== undefined) return `DNS name ${JSON.stringify(host)} ${problem}`;
   }
-  for (const uri of names.uris) {
-    const host = hostOfUri(uri);
-    if (host === "") return `URI with empty host (${JSON.stringify(uri)}) cannot be matched against constraints`;
+  for (const { text: uri, hostAndPort } of names.uris) {
+    if (hostAndPort === "") return `URI with empty host (${JSON.stringify(uri)}) cannot be matched against constraints`;
+    const host = hostAndPort.replace(/:\d*$/, "").toLowerCase();
     if (host.startsWith("[") || ipBytes(host) !== undefined)
       return `URI with IP (${JSON.stringify(uri)}) cannot be matched against constraints`;
+    const isAmbiguous = hostAndPort.includes(":") && /[:\]]/.test(host);
+    if (isAmbiguous || !isHostName(host, false)) return `cannot parse URI host ${JSON.stringify(hostAndPort)}`;
     const problem = compare(host, permitted.uriHosts, excluded.uriHosts, isBelow);
     if (problem !== undefined) return `URI ${JSON.stringify(uri)} ${problem}`;
   }
@@ -132,8 +135,8 @@ function withoutFirstLabel(host: string): string {
   return dot < 0 ? "" : host.slice(dot);
 }
 
-function isMailboxOf(rule: string, mailbox: string, excluding: boolean): boolean {
-  return rule.includes("@") ? rule === mailbox : isBelow(rule, mailbox.slice(mailbox.indexOf("@") + 1), excluding);
+function isMailboxOf(rule: Mailbox | string, { local, domain }: Mailbox, excluding: boolean): boolean {
+  return typeof rule === "string" ? isBelow(rule, domain, excluding) : rule.local === local && rule.domain === domain;
 }
 
 /** An IPv4 address that is written as one of IPv6 belongs to no range that permits it. */

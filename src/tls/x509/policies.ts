@@ -1,44 +1,63 @@
-/** Certificate policies (RFC 5280 section 6.1 as updated by RFC 9618). They matter only where an authority demands some: nobody here asks for any. */
-import { countOf, DerError, type DerReader, objectIdOf, Tag } from "./der.ts";
+/**
+ * Certificate policies (RFC 5280 section 6.1 as updated by RFC 9618). We request no policy, so they
+ * matter only where a certificate in the chain requires an explicit one.
+ */
+import { hexText } from "../../base/bytes.ts";
+import { DerError, type DerReader, int64Of, isObjectId, Tag } from "./der.ts";
+
+/** An object identifier's bytes in hexadecimal. Its arcs may have any size, as in `2.25.<uuid>`. */
+type Policy = string;
 
 export interface Policies {
-  /** Object identifiers; undefined: the certificate names none. */
-  readonly named: readonly string[] | undefined;
-  /** After so many more certificates there must be a policy that all have. */
-  readonly explicitAfter: number | undefined;
-  /** After so many more certificates "any policy" is none any more. */
-  readonly anyUntil: number | undefined;
-  /** It says which policies of others mean the same. */
-  readonly mapped: boolean;
+  readonly named: readonly Policy[];
+  readonly mappings: readonly (readonly [issuer: Policy, subject: Policy])[];
+  /** After this many more certificates, the chain must have a valid policy. */
+  readonly requireExplicit: number;
+  /** After this many more certificates, mappings remove a policy instead of renaming it. */
+  readonly inhibitMapping: number;
+  /** After this many more certificates, anyPolicy matches nothing. */
+  readonly inhibitAny: number;
 }
 
-export const NO_POLICIES: Policies = { named: undefined, explicitAfter: undefined, anyUntil: undefined, mapped: false };
+const NEVER = Number.POSITIVE_INFINITY;
 
-const ANY = "2.5.29.32.0";
+export const NO_POLICIES: Policies = { named: [], mappings: [], requireExplicit: NEVER, inhibitMapping: NEVER, inhibitAny: NEVER };
 
-/** What one of the four extensions about policies says. */
+/** 2.5.29.32.0 */
+const ANY: Policy = "551d2000";
+
+/** Reads one of the four extensions about policies. */
 export function readPolicies(id: string, reader: DerReader): Partial<Policies> {
-  switch (id) {
-    case "2.5.29.32": {
-      const named = new Set<string>();
-      const policies = reader.inside(Tag.sequence);
-      while (!policies.done) {
-        const policy = objectIdOf(policies.inside(Tag.sequence).content(Tag.objectId));
-        if (named.has(policy)) throw new DerError("a policy twice");
-        named.add(policy);
-      }
-      return { named: named.size === 0 ? undefined : [...named] };
-    }
-    case "2.5.29.36": {
-      const explicit = reader.inside(Tag.sequence).optional(0x80);
-      return { explicitAfter: explicit === undefined ? undefined : countOf(explicit) };
-    }
-    case "2.5.29.54":
-      return { anyUntil: countOf(reader.content(Tag.integer)) };
-    default:
-      reader.content(Tag.sequence);
-      return { mapped: true };
+  if (id === "2.5.29.54") return { inhibitAny: skipCountOf(reader.content(Tag.integer)) };
+  const fields = reader.inside(Tag.sequence);
+  if (id === "2.5.29.36")
+    return { requireExplicit: skipCountOf(fields.optional(0x80)), inhibitMapping: skipCountOf(fields.optional(0x81)) };
+  return id === "2.5.29.32" ? { named: readNamed(fields) } : { mappings: readMappings(fields) };
+}
+
+/** Go ignores a negative count. */
+function skipCountOf(content: Uint8Array | undefined): number {
+  const count = content === undefined ? NEVER : int64Of(content);
+  return count < 0 ? NEVER : count;
+}
+
+function readNamed(policies: DerReader): Policy[] {
+  const named = new Set<Policy>();
+  while (!policies.done) {
+    const id = policies.inside(Tag.sequence).content(Tag.objectId);
+    if (!isObjectId(id) || named.has(hexText(id))) throw new DerError("invalid certificate policies");
+    named.add(hexText(id));
   }
+  return [...named];
+}
+
+function readMappings(pairs: DerReader): Policies["mappings"] {
+  const mappings: [Policy, Policy][] = [];
+  while (!pairs.done) {
+    const pair = pairs.inside(Tag.sequence);
+    mappings.push([hexText(pair.content(Tag.objectId)), hexText(pair.content(Tag.objectId))]);
+  }
+  return mappings;
 }
 
 interface Link {
@@ -47,32 +66,39 @@ interface Link {
   readonly subject: string;
 }
 
-/** Whether a chain, from the leaf to its anchor, has the policies that its authorities demand. One that needs policies to be mapped has not. */
+/**
+ * Whether a chain, from the leaf to its trust anchor, satisfies its own policy constraints.
+ *
+ * The RFC builds a graph of policies. We only need to know whether any path through it reaches the
+ * leaf, so we keep just its deepest level: the policies that the next certificate may name.
+ */
 export function policiesHold(chain: readonly Link[]): boolean {
-  const below = chain.slice(0, -1);
-  if (below.every(({ policies }) => policies.explicitAfter === undefined)) return true;
-  let explicitAfter = below.length + 1;
-  let anyUntil = below.length + 1;
-  /** Common to all so far, from the anchor down. */
-  let common: ReadonlySet<string> = new Set([ANY]);
-  for (let i = below.length - 1; i >= 0; i -= 1) {
-    const { policies, issuer, subject } = below[i] as Link;
-    if (policies.mapped) return false;
-    const selfIssued = issuer === subject;
-    common = inBoth(common, policies.named ?? [], anyUntil > 0 || (i > 0 && selfIssued));
-    if (i > 0) {
-      if (!selfIssued) {
-        explicitAfter = Math.max(0, explicitAfter - 1);
-        anyUntil = Math.max(0, anyUntil - 1);
-      }
-      explicitAfter = Math.min(explicitAfter, policies.explicitAfter ?? explicitAfter);
-      anyUntil = Math.min(anyUntil, policies.anyUntil ?? anyUntil);
-    } else explicitAfter = policies.explicitAfter === 0 ? 0 : Math.max(0, explicitAfter - 1);
+  let [requireExplicit, inhibitMapping, inhibitAny] = [NEVER, NEVER, NEVER];
+  let valid: ReadonlySet<Policy> = new Set([ANY]);
+  for (let i = chain.length - 2; i >= 0; i -= 1) {
+    const { policies, issuer, subject } = chain[i] as Link;
+    const isSelfIssuedCa = i > 0 && issuer === subject;
+    valid = matching(valid, policies.named, inhibitAny > 0 || isSelfIssuedCa);
+    if (i === 0) return valid.size > 0 || (requireExplicit > 1 && policies.requireExplicit > 0);
+    // Go stops looking at mappings below a certificate without policies.
+    const mapsAny = inhibitMapping > 0 && policies.mappings.some((pair) => pair.includes(ANY));
+    if (mapsAny && chain.slice(i, -1).every((link) => link.policies.named.length > 0)) return false;
+    valid = mapped(valid, policies.mappings, inhibitMapping > 0);
+    const step = isSelfIssuedCa ? 0 : 1;
+    requireExplicit = Math.min(requireExplicit - step, policies.requireExplicit);
+    inhibitMapping = Math.min(inhibitMapping - step, policies.inhibitMapping);
+    inhibitAny = Math.min(inhibitAny - step, policies.inhibitAny);
   }
-  return explicitAfter > 0 || common.size > 0;
+  return true;
 }
 
-function inBoth(common: ReadonlySet<string>, named: readonly string[], anyCounts: boolean): ReadonlySet<string> {
-  const both = named.filter((policy) => policy !== ANY && (common.has(policy) || common.has(ANY)));
-  return new Set(anyCounts && named.includes(ANY) ? [...both, ...common] : both);
+function matching(expected: ReadonlySet<Policy>, named: readonly Policy[], anyMatches: boolean): ReadonlySet<Policy> {
+  const both = named.filter((policy) => policy !== ANY && (expected.has(policy) || expected.has(ANY)));
+  return new Set(anyMatches && named.includes(ANY) ? [...both, ...expected] : both);
+}
+
+function mapped(valid: ReadonlySet<Policy>, mappings: Policies["mappings"], allowed: boolean): ReadonlySet<Policy> {
+  const replaced = new Set(mappings.map(([from]) => from));
+  const added = mappings.filter(([from]) => allowed && (valid.has(from) || valid.has(ANY))).map(([, to]) => to);
+  return new Set([...[...valid].filter((policy) => !replaced.has(policy)), ...added]);
 }
