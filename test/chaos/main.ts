@@ -18,6 +18,7 @@ import { REPLACE_SCENARIOS } from "./scenarios/replace.ts";
 import { RESTART_SCENARIOS } from "./scenarios/restart.ts";
 import { SECURE_SCENARIOS } from "./scenarios/secure.ts";
 import { THROUGHPUT_SCENARIOS } from "./scenarios/throughput.ts";
+import { UPGRADE_SCENARIOS } from "./scenarios/upgrade.ts";
 
 /** The last ones are left out first when time runs short. */
 const SCENARIOS: readonly Scenario[] = [
@@ -29,6 +30,7 @@ const SCENARIOS: readonly Scenario[] = [
   ...RESTART_SCENARIOS,
   ...MISTAKE_SCENARIOS,
   ...SECURE_SCENARIOS,
+  ...UPGRADE_SCENARIOS,
   ...REPLACE_SCENARIOS,
   ...MIXED_REQUESTS_SCENARIOS,
   ...THROUGHPUT_SCENARIOS,

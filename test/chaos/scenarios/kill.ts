@@ -9,7 +9,7 @@ import type { Load } from "../verify.ts";
 /** After the death of a leader the others must go on within this. */
 const TAKE_OVER_MS = 3000;
 /** What a member logs that was given a whole state. */
-const RECEIVED_SNAPSHOT = '"msg":"applied snapshot"';
+export const RECEIVED_SNAPSHOT = '"msg":"applied snapshot"';
 
 /** Kills the leader and tells how long nobody could write. */
 export async function killLeader(stage: Stage, cluster: ProcessCluster, load: Load): Promise<{ name: string; ms: number }> {

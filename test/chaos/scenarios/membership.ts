@@ -38,7 +38,7 @@ async function grow(
   return member;
 }
 
-async function shrink(stage: Stage, cluster: ProcessCluster, load: Load, member: Member): Promise<void> {
+export async function shrink(stage: Stage, cluster: ProcessCluster, load: Load, member: Member): Promise<void> {
   await removeMember(cluster, member, () => anyRunning(stage, cluster, member));
   const { process } = member;
   if (process !== undefined) {

@@ -94,7 +94,7 @@ export const FAULTS: readonly Fault[] = [
   ],
 ];
 
-const QUICK_FAULTS = FAULTS.filter(([name]) => /^(leader alone|leader is not heard|one follower)/.test(name));
+export const QUICK_FAULTS = FAULTS.filter(([name]) => /^(leader alone|leader is not heard|one follower)/.test(name));
 
 async function partitions(stage: Stage, size: number, faults: readonly Fault[]): Promise<void> {
   const cluster = stage.cluster(size, { proxies: true, secure: stage.sometimesSecure() });
