@@ -1,8 +1,8 @@
 /** Each rule for certificates with one that follows it and one that does not. What Go says to thousands of others: `test/foreign/go-verify.test.ts`. */
 import { generateKeyPairSync } from "node:crypto";
 import { describe, expect, it } from "vitest";
+import { encode, nested, oid, sequence, text } from "../../test/support/generated-chains/tree.ts";
 import { ExtendedUsage, makeAuthority, makeOdd, type OddCertificate, type OddParts, Usage } from "../../test/support/odd-certificates.ts";
-import { encode, nested, oid, sequence, text } from "../../test/tls/generated/tree.ts";
 import { authoritiesIn } from "./authorities.ts";
 import { verifyCertificates } from "./verification.ts";
 import { VerificationError } from "./x509/verification-error.ts";

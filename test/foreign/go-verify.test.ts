@@ -12,7 +12,7 @@ import { authoritiesIn } from "../../src/tls/authorities.ts";
 import { verifyCertificates } from "../../src/tls/verification.ts";
 import { VerificationError } from "../../src/tls/x509/verification-error.ts";
 import { amount, inFull } from "../support/amounts.ts";
-import { type Chain, chainOf } from "../tls/generated/chains.ts";
+import { type Chain, chainOf } from "../support/generated-chains/chains.ts";
 import { goProgram } from "./go-program.ts";
 
 const RECORD = new URL("../golden/go-verdicts.json", import.meta.url);
