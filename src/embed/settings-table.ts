@@ -748,7 +748,7 @@ export const SETTINGS = {
     kind: "duration",
     default: 1,
     section: "Holdfast's own",
-    help: "While syncs of the log take less than this on average, the member's own thread waits for them instead of waking another. 0 means never, as in programs that embed a member and do not ask for it.",
+    help: "A single-node cluster runs WAL fsyncs on its event loop while they take less than this on average. 0 means never, which is the default for embedded members.",
   },
 
   threads: {

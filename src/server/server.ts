@@ -374,7 +374,8 @@ export class Server {
       tenure: () => this.#leadership.tenure,
       appliedIndex: () => this.#state.appliedIndex,
       waitApplied: (index, signal) => this.#applyLoop.waitFor(index, this.#requestTimeoutMs, signal),
-      confirmLeadership: (signal) => (this.#reads.leadsAlone ? undefined : this.#barrier.confirm(signal)),
+      leadsAlone: () => this.#reads.leadsAlone,
+      confirmLeadership: (signal) => this.#barrier.confirm(signal),
       authority: () => {
         const { auth } = this.#state;
         return auth.enabled && this.#amongEtcd ? { username: "root", authRevision: auth.revision } : { username: "", authRevision: 0 };

@@ -17,6 +17,7 @@ import { PAUSE_SCENARIOS } from "./scenarios/pause.ts";
 import { REPLACE_SCENARIOS } from "./scenarios/replace.ts";
 import { RESTART_SCENARIOS } from "./scenarios/restart.ts";
 import { SECURE_SCENARIOS } from "./scenarios/secure.ts";
+import { SLOW_DISK_SCENARIOS } from "./scenarios/slow-disk.ts";
 import { THROUGHPUT_SCENARIOS } from "./scenarios/throughput.ts";
 import { UPGRADE_SCENARIOS } from "./scenarios/upgrade.ts";
 
@@ -26,6 +27,7 @@ const SCENARIOS: readonly Scenario[] = [
   ...PAUSE_SCENARIOS,
   ...PARTITION_SCENARIOS,
   ...DISK_FULL_SCENARIOS,
+  ...SLOW_DISK_SCENARIOS,
   ...MEMBERSHIP_SCENARIOS,
   ...RESTART_SCENARIOS,
   ...MISTAKE_SCENARIOS,

@@ -86,6 +86,7 @@ export class DiskLag {
   /** Compares with the slowest recent work of the others, so that one lucky fsync there is not enough. */
   #isBehind({ ticks, othersDone }: Sample): boolean {
     if (!othersDone || ticks < this.#slowTicks) return false;
-    return this.#samples.every(({ othersTicks }) => ticks >= SLOWER_BY * othersTicks);
+    // Their last tick may have been almost unused: even the quickest fsync can straddle a tick.
+    return this.#samples.every(({ othersTicks }) => ticks > SLOWER_BY * (othersTicks - 1));
   }
 }

@@ -132,7 +132,8 @@ export class DiskWatchdog {
       "applied-index": this.#options.appliedIndex(),
     };
     if (problem === undefined) logger.info(indexes, "the disk has recovered; this member is ready again");
-    else logger.warn(indexes, `${problem}; this member is not ready; check the disk's latency and its other users`);
+    else
+      logger.warn({ reason: problem, ...indexes }, "this member is not ready because its disk is slow; check the disk's latency and load");
   }
 
   #diagnose(): string | undefined {

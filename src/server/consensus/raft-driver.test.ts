@@ -141,6 +141,18 @@ test("that a member is out is neither applied nor told before this member cannot
   expect([member.committed, member.told]).toEqual([[1, 2], 2]);
 });
 
+test("entries reach the others while a change of members waits for the disk, so that a hung leader can hand over", () => {
+  const member = new Half();
+  member.lead();
+  member.driver.proposeConfChange({ steps: [{ kind: "add-learner", memberId: 9n as MemberId }], context: EMPTY_BYTES });
+  member.sync();
+  member.acknowledge(2);
+  member.driver.propose(utf8Bytes("a"), undefined);
+  member.run();
+  expect(member.sent.at(-1)).toMatchObject({ type: "append-request", entries: [{ index: 3 }] });
+  expect(member.told).toBe(1);
+});
+
 test("what clients write does not wait for the commit index", () => {
   const member = new Half();
   member.lead();

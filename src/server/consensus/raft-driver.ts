@@ -413,7 +413,11 @@ export class RaftDriver {
     for (const message of messages) {
       if (!("commit" in message) || message.commit < held.from) tellable.push(message);
       else if (message.type === "heartbeat" && message.round > 0) tellable.push({ ...message, commit: held.from - 1 });
-      else held.messages.push(message);
+      else {
+        // Entries go on, too: a leader whose disk hangs here can only hand over to a member that has them all.
+        if (message.type === "append-request") tellable.push({ ...message, commit: held.from - 1 });
+        held.messages.push(message);
+      }
     }
     return tellable;
   }

@@ -4,7 +4,7 @@
  */
 
 import * as api from "../../api/index.ts";
-import { abortError, isRpcError, rpcError } from "../../api/rpc-errors.ts";
+import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import type { Ending } from "../../base/abort-listeners.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -35,8 +35,10 @@ export interface LeaseKeeperOptions {
   waitApplied(index: LogIndex, signal: Ending): Promise<void>;
   /** In whose name leases end where users are enabled: etcd members know no other authority than `root`. */
   authority(): Pick<RaftRequest, "username" | "authRevision">;
-  /** Resolves when a quorum has confirmed that this member leads; undefined if it is a quorum by itself. */
-  confirmLeadership(signal?: Ending): Promise<void> | undefined;
+  /** This member is the whole cluster, so its leadership needs no confirmation. */
+  leadsAlone(): boolean;
+  /** Resolves when a quorum has confirmed the leader. */
+  confirmLeadership(signal: Ending): Promise<void>;
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly requestTimeoutMs: number;
@@ -180,18 +182,17 @@ export class LeaseKeeper {
   awaitCurrent(id: LeaseId, signal: Ending | undefined): Promise<void> | undefined {
     const options = this.#options;
     if (!options.isLeader()) throw rpcError("not-primary-lessor");
-    const tenure = options.tenure();
-    const confirmed = options.confirmLeadership(signal);
-    if (confirmed === undefined) return this.#awaitChanges(id, signal);
-    return confirmed.then(
-      () => {
-        if (tenure.aborted) throw abortError(tenure);
-        return this.#awaitChanges(id, signal);
-      },
-      (error: unknown) => {
-        throw signal?.aborted === true || isRpcError(error, "timeout") ? error : rpcError("not-primary-lessor", { cause: error });
-      },
-    );
+    return options.leadsAlone() ? this.#awaitChanges(id, signal) : this.#confirm(signal).then(() => this.#awaitChanges(id, signal));
+  }
+
+  /** Ends with the leadership: a former leader whose disk hangs cannot send Raft messages in a new term. */
+  async #confirm(signal: Ending | undefined): Promise<void> {
+    const bound = new LeaderBound(signal, this.#options.tenure());
+    try {
+      await this.#options.confirmLeadership(bound);
+    } finally {
+      bound.done();
+    }
   }
 
   #awaitChanges(id: LeaseId, signal: Ending | undefined): Promise<void> | undefined {
