@@ -5,6 +5,7 @@
  * - A1: every healthy voter keeps completing writes, linearizable reads and keep-alives.
  * - A2: no lease that is being renewed is lost.
  * - A3: leadership does not flap.
+ * - A4: a leader whose disk hangs transfers leadership.
  *
  * When all disks are slow, or the only voter stalls, there is no healthy member: A2 and A3 remain.
  */
@@ -58,7 +59,9 @@ export async function runAvailabilityTrial(
   const from = world.now;
   const leadersBefore = world.oracle.leaderChanges;
   for (const machine of victims) strike(world, machine, kind, forMs, dice);
+  for (const probe of probes) void probe.renewRevoked();
   await probeFor(forMs);
+  const isLedByVictim = victims.some((machine) => machine === world.leader);
   const leaderChanges = world.oracle.leaderChanges - leadersBefore;
   world.links.calmDown();
   // A revocation that was decided during the fault may be applied only after it.
@@ -74,6 +77,7 @@ export async function runAvailabilityTrial(
       world.violate("A1", `${story}: ${name} completed no ${call} for ${Math.round(outageMs)} ms, more than ${Math.round(boundMs)}`);
     }
   }
+  if (kind === "hung-disk" && healthy.length > 0 && isLedByVictim) world.violate("A4", `${story}: a member whose disk hangs still leads`);
   // Leadership may pass through each victim. An election can be won twice in close succession.
   const changesMax = healthy.length === 0 ? 1 : victims.length + (losesLeader ? 2 : 0);
   if (leaderChanges > changesMax) world.violate("A3", `${story}: ${leaderChanges} leader changes, more than ${changesMax}`);

@@ -1,4 +1,4 @@
-/** Makes the cluster of a plan old, or its members unequal. Each trait has its own dice. */
+/** Varies how the cluster of a plan is formed, how old it is and how its members differ. */
 import { Dice, seedFor } from "./dice.ts";
 import type { OperatorAction, Plan, PlanOptions } from "./plan.ts";
 
@@ -13,7 +13,7 @@ export interface Unevenness {
 }
 
 /** Percent of the seeds. */
-const SHARES = { old: 15, uneven: 25, noClientUrls: 0 } as const;
+const SHARES = { join: 12, old: 15, uneven: 25, noClientUrls: 20 } as const;
 const AGING_MS = 20_000;
 
 /** A plan that names its faults has only the traits that it names. */
@@ -28,10 +28,18 @@ export function shaped(plan: Plan, options: PlanOptions): Plan {
 }
 
 const TRAITS = [
+  ["join", joining],
   ["old", old],
   ["uneven", uneven],
   ["noClientUrls", withoutClientUrls],
 ] as const;
+
+/** The members change the membership themselves, so the operator leaves it alone. */
+function joining(plan: Plan, dice: Dice): Plan {
+  if (plan.etcd !== undefined) return plan;
+  const operator = plan.operator.filter(({ kind }) => ["move-leader", "defragment", "hash", "backup"].includes(kind));
+  return { ...plan, operator, joinFounders: dice.pick([1, Math.min(3, plan.members)]) };
+}
 
 /**
  * The faults begin after a period in which founders are replaced and the term rises. The machines
@@ -40,10 +48,10 @@ const TRAITS = [
 function old(plan: Plan, dice: Dice): Plan {
   const aging: OperatorAction[] = [];
   for (let at = 2000; at < AGING_MS; at += 300) {
-    const replaces = plan.members >= 3 && plan.join !== true && (at === 8000 || at === 14_000);
+    const replaces = plan.members >= 3 && plan.joinFounders === undefined && (at === 8000 || at === 14_000);
     aging.push({ kind: replaces ? "replace" : "move-leader", at, target: "follower" });
   }
-  if (plan.join !== true) aging.push({ kind: "promote", at: AGING_MS });
+  if (plan.joinFounders === undefined) aging.push({ kind: "promote", at: AGING_MS });
   const later = <T extends { readonly at: number }>(list: readonly T[]): T[] => list.map((one) => ({ ...one, at: one.at + AGING_MS }));
   return {
     ...plan,
@@ -62,5 +70,5 @@ function uneven(plan: Plan, dice: Dice): Plan {
 
 /** As embedded members usually run. Members that join by themselves need client URLs. */
 function withoutClientUrls(plan: Plan, dice: Dice): Plan {
-  return plan.join === true ? plan : { ...plan, withoutClientUrls: dice.pick(["all", "all", "odd"]) };
+  return plan.joinFounders !== undefined ? plan : { ...plan, withoutClientUrls: dice.pick(["all", "all", "odd"]) };
 }

@@ -100,12 +100,24 @@ export class Liveness {
     const world = this.#world;
     for (const machine of world.machines) this.#heal(machine);
     world.links.calmDown();
+    if (!(await world.until(() => this.#haveAllJoined(), this.#catchUpMs, 100))) {
+      world.violate("J11", `not every member that joins by itself has become a voter: ${this.#describe()}`);
+      return false;
+    }
     if (!(await world.until(() => world.recovery.unsettled().length === 0, this.#catchUpMs, 100))) {
       const names = world.recovery.unsettled().map(({ name }) => name);
       world.violate("O2", `${names.join(", ")} lost data, and neither healed nor stopped: ${this.#describe()}`);
       return false;
     }
     return this.#converged("everybody", () => this.#members());
+  }
+
+  /** A member that is lost for good may keep others out: the cluster then rejects additions. */
+  #haveAllJoined(): boolean {
+    const { plan, machines } = this.#world;
+    if (plan.joinFounders === undefined || machines.some(({ isOutsider, retired }) => isOutsider || retired !== undefined)) return true;
+    const { voters } = this.#world.oracle.conf;
+    return machines.every(({ memberId }) => memberId !== undefined && voters.includes(memberId));
   }
 
   /** A trial's fault must be the only one. False if a voter is missing for good. */
@@ -137,7 +149,8 @@ export class Liveness {
 
   /** Not one that was never added, nor one that does not know yet that it was removed. */
   #isMember(machine: Machine): boolean {
-    return this.#world.oracle.conf.voters.length === 0 || this.#members().includes(machine);
+    const { oracle, plan } = this.#world;
+    return plan.joinFounders !== undefined || oracle.conf.voters.length === 0 || this.#members().includes(machine);
   }
 
   /** Also of one that was added but never started: then its URL is all that is known of it. */

@@ -87,6 +87,8 @@ export interface LifePorts {
   askMembers(machine: Machine, url: string, timeoutMs: number): Promise<RemoteMembers | undefined>;
   readonly observer: ServerObserver;
   readonly logger: Logger;
+  /** Runs in the process before the member starts, and may set the machine's cluster flags. */
+  readonly place: ((life: Life, ports: Pick<ServerPorts, "disk" | "clock" | "logger">) => Promise<void>) | undefined;
   onIdentity(life: Life, identity: { memberId: MemberId; clusterId: ClusterId }): void;
 }
 
@@ -112,6 +114,7 @@ export class Machine {
   /** How it joins when it has no data yet. */
   initialCluster: readonly { readonly name: string; readonly urls: readonly string[] }[] = [];
   initialState: "new" | "existing" = "new";
+  token = CLUSTER_TOKEN;
   /** Its data was damaged or lost, and it has not been healed: it may refuse to start, or stop at any time. */
   damaged = false;
   /** A bit was flipped while it was damaged already. Healing may not have removed that one. */
@@ -209,6 +212,7 @@ export class Machine {
         scheduler.after(0, fn, life, Phase.deferred);
       },
     };
+    if (ports.place !== undefined) await ports.place(life, serverPorts);
     const transport = ports.transport(clock);
     life.transport = transport;
     const server = await Server.start({
@@ -329,7 +333,7 @@ export class Machine {
       inMemory: false,
       initialCluster: this.initialCluster,
       initialClusterState: this.initialState,
-      initialClusterToken: CLUSTER_TOKEN,
+      initialClusterToken: this.token,
       initialAdvertisePeerUrls: [this.url],
       advertiseClientUrls: this.#options.hasClientUrls ? [`http://${this.name}.sim:2379`] : [],
       heartbeatMs: settings.heartbeatMs,

@@ -193,8 +193,8 @@ export interface Plan {
   readonly operators?: number;
   /** The operator also changes the membership while a member is in quarantine. */
   readonly changesWhileHealing?: boolean;
-  /** The members find their places as `holdfast join` does. */
-  readonly join?: boolean;
+  /** The members find their places as `holdfast join` does, and name so many founders. */
+  readonly joinFounders?: number;
   /** The machines, by index, that advertise no client URLs. */
   readonly withoutClientUrls?: "all" | "odd";
   readonly uneven?: Unevenness;
@@ -235,6 +235,7 @@ export interface PlanOptions {
   readonly network?: Partial<NetworkSettings> | undefined;
   readonly trial?: TrialKind | "none" | undefined;
   /** See cluster-shapes.ts. */
+  readonly join?: boolean | undefined;
   readonly old?: boolean | undefined;
   readonly uneven?: boolean | undefined;
   readonly noClientUrls?: boolean | undefined;

@@ -28,6 +28,7 @@ export class Probe {
   leaseLostAt: number | undefined;
   /** Undefined if the grant was rejected, as it is when the space quota is used up. */
   lease: bigint | undefined;
+  #secondLease: bigint | undefined;
   readonly #world: World;
   readonly #dice: Dice;
   readonly #at: { readonly client: number; readonly machine: Machine; readonly timeoutMs: number };
@@ -40,11 +41,27 @@ export class Probe {
   }
 
   async grant(ttl: number): Promise<void> {
-    const request = api.LeaseGrantRequest.create({ id: BigInt(this.#at.client) * 1_000_000n, ttl });
+    [this.lease, this.#secondLease] = await Promise.all([this.#grant(1n, ttl), this.#grant(2n, 2 * ttl)]);
+  }
+
+  /** Revokes the second lease and then renews it. The lease checks (L6) judge the response. */
+  async renewRevoked(): Promise<void> {
+    const id = this.#secondLease;
+    if (id === undefined) return;
+    const request = api.LeaseRevokeRequest.create({ id });
+    await perform(this.#world, this.#dice, this.#at, { kind: "revoke", request }, (services, context) =>
+      services.lease.leaseRevoke(request, context),
+    );
+    await this.#world.sleep(2);
+    await this.#keepAlive(id);
+  }
+
+  async #grant(number: bigint, ttl: number): Promise<bigint | undefined> {
+    const request = api.LeaseGrantRequest.create({ id: BigInt(this.#at.client) * 1_000_000n + number, ttl });
     const granted = await perform(this.#world, this.#dice, this.#at, { kind: "grant", request }, (services, context) =>
       services.lease.leaseGrant(request, context),
     );
-    this.lease = granted.response?.id;
+    return granted.response?.id;
   }
 
   /** Sends one request of each kind, without waiting for earlier ones. */
@@ -64,7 +81,7 @@ export class Probe {
     const op = await perform(this.#world, this.#dice, this.#at, { kind: "keepalive", request }, (services, context) =>
       services.lease.leaseKeepAlive(request, context),
     );
-    if (op.response?.ttl === 0) this.leaseLostAt ??= this.#world.now;
+    if (id === this.lease && op.response?.ttl === 0) this.leaseLostAt ??= this.#world.now;
     return op;
   }
 

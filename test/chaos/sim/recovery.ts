@@ -87,7 +87,7 @@ export class Recovery {
     const breach = from.server === undefined ? undefined : this.#losses.get(from)?.promises?.breachIn(message, from.server);
     if (breach !== undefined) this.#excuse(from, breach);
     // The first entries name the founders, and are equal in all histories with the same flags.
-    if (message.type !== "append-response" || message.rejected || message.index <= this.#world.plan.members) return;
+    if (message.type !== "append-response" || message.rejected || message.index <= this.#world.founders) return;
     const [own, leaders] = [this.#historyOf(from), this.#historyOf(to)];
     // A late response can be addressed to a leader that has lost its data since.
     if (own === leaders || to.server?.isLeader !== true || to.server.term !== message.term) return;

@@ -5,8 +5,8 @@ import type { PlanOptions } from "./plan.ts";
 /** Percent of the seeds. */
 const SHARES = {
   "hung-disk": 20,
-  "slow-apply": 0,
-  "lose-log": 0,
+  "slow-apply": 25,
+  "lose-log": 20,
   wipe: 0,
   "roll-back": 0,
   restore: 0,

@@ -7,16 +7,16 @@ import type { PlanOptions } from "./plan.ts";
 
 /** Percent of the seeds. All but the last two strike a minority of the voters. */
 const SHARES = {
-  "hung-disk": 0,
-  "slow-disk": 0,
-  "slow-apply": 0,
+  "hung-disk": 8,
+  "slow-disk": 5,
+  "slow-apply": 5,
   "disk-full": 3,
   crash: 3,
   pause: 3,
   isolated: 3,
   "cannot-send": 3,
   "cannot-receive": 3,
-  "all-disks-slow": 0,
+  "all-disks-slow": 4,
   "majority-wiped": 0,
 } as const;
 

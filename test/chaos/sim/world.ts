@@ -18,6 +18,7 @@ import type { CallContext, Services } from "../../../src/server/services/service
 import type { RemoteMembers } from "../../../src/server/start/running-members.ts";
 import { Dice, seedFor } from "./dice.ts";
 import type { History, ObservedLeader, Op } from "./history.ts";
+import { Joiner } from "./joiner.ts";
 import { Links } from "./links.ts";
 import { type Life, type LifePorts, Machine, machineLogger } from "./machine.ts";
 import { isQuorum, Oracle } from "./oracle.ts";
@@ -76,6 +77,7 @@ export class World implements History {
   calm = false;
   readonly #trace: TraceLine | undefined;
   readonly #dice: Dice;
+  readonly #joiner: Joiner | undefined;
   /** Of calls that were answered: making one takes longer than anything else that a client does. */
   readonly #controllers: AbortController[] = [];
 
@@ -83,12 +85,13 @@ export class World implements History {
     this.plan = plan;
     this.#trace = options.trace;
     this.#dice = new Dice(seedFor(plan.seed, 5));
+    this.#joiner = plan.joinFounders === undefined ? undefined : new Joiner(this, plan.joinFounders);
     this.links = new Links(plan, this.scheduler);
     this.oracle = new Oracle({
       now: () => this.scheduler.now,
       hash: this.hash,
       machines: this.machines,
-      founders: plan.members,
+      founders: this.founders,
       dataOf: plan.etcd === undefined ? (entry) => entry.data : inLogOfEtcd,
       violate: (check, detail) => this.violate(check, detail),
     });
@@ -103,6 +106,11 @@ export class World implements History {
     for (let i = 0; i < plan.members; i++) this.addMachine();
     const cluster = this.machines.map((machine) => ({ name: machine.name, urls: [machine.url] }));
     for (const machine of this.machines) machine.initialCluster = cluster;
+  }
+
+  /** How many members the first log entries name. */
+  get founders(): number {
+    return this.#joiner === undefined ? this.plan.members : 1;
   }
 
   get log() {
@@ -229,10 +237,12 @@ export class World implements History {
   start(machine: Machine): void {
     if (machine.running || machine.retired !== undefined) return;
     const { index } = machine;
+    const joiner = this.#joiner;
     this.trace(machine.name, `starts (life ${machine.lives + 1})`);
     const ports: LifePorts = {
       transport: (clock) => this.network.transport({ clock }),
-      askMembers: (from, url, timeoutMs) => this.#askMembers(from, url, timeoutMs),
+      askMembers: (from, url, timeoutMs) => this.askMembers(from, url, timeoutMs),
+      place: joiner === undefined ? undefined : (life, own) => joiner.place(machine, life, own),
       observer: {
         onEntry: (entry, state) => {
           const { life } = machine;
@@ -243,7 +253,8 @@ export class World implements History {
           : { onLeaderChange: (leader: MemberId) => this.trace(machine.name, `follows ${this.nameOf(leader)}`) }),
       },
       logger: machineLogger(this.#trace === undefined ? undefined : (what) => this.trace(machine.name, what)),
-      onIdentity: (_life, { memberId }) => {
+      onIdentity: (_life, { memberId, clusterId }) => {
+        joiner?.identified(machine, clusterId);
         machine.memberId = memberId;
         this.byMember.set(memberId, machine);
       },
@@ -260,6 +271,7 @@ export class World implements History {
         server.failed.then((error) => this.#failed(machine, life, error.failure, error.message), ignore);
         server.ready.then(() => {
           life.ready = true;
+          void joiner?.becomeVoter(machine, life);
         }, ignore);
       },
       (error: unknown) => this.#startFailed(machine, life, error),
@@ -272,6 +284,8 @@ export class World implements History {
     const { life } = machine;
     // It may have given the lock back, or have lost it and not noticed yet: whoever comes then is let in.
     if (life === undefined || life.isStopping || life.lockLostAt < this.now) return;
+    // A member that is looking for its place has not taken the lock yet.
+    if (this.#joiner !== undefined && life.transport === undefined) return;
     const ports = { transport: (clock: Clock) => this.network.transport({ clock }), logger: silentLogger };
     const refusal: unknown = await machine.startAnother(ports).catch((error: unknown) => error);
     if (!(refusal instanceof DataDirectoryLockedError)) {
@@ -309,7 +323,7 @@ export class World implements History {
     let best: Machine | undefined;
     for (const machine of this.machines) {
       const { server } = machine;
-      if (server?.isLeader !== true) continue;
+      if (server?.isLeader !== true || machine.isOutsider) continue;
       if (best?.server === undefined || best.server.term < server.term) best = machine;
     }
     return best;
@@ -319,8 +333,8 @@ export class World implements History {
   get leaderOrAny(): Server | undefined {
     let best = this.leader?.server;
     if (best !== undefined) return best;
-    for (const { server } of this.machines) {
-      if (server !== undefined && (best === undefined || best.appliedIndex < server.appliedIndex)) best = server;
+    for (const { server, isOutsider } of this.machines) {
+      if (server !== undefined && !isOutsider && (best === undefined || best.appliedIndex < server.appliedIndex)) best = server;
     }
     return best;
   }
@@ -450,7 +464,7 @@ export class World implements History {
     }));
   }
 
-  async #askMembers(from: Machine, url: string, timeoutMs: number): Promise<RemoteMembers | undefined> {
+  async askMembers(from: Machine, url: string, timeoutMs: number): Promise<RemoteMembers | undefined> {
     const life = from.life as Life;
     const wait = (ms: number): Promise<void> =>
       new Promise((resolve) => {
@@ -524,6 +538,7 @@ export class World implements History {
     work: (services: Services, context: CallContext) => Promise<T>,
   ): Promise<CallResult<T>> {
     const { network } = this.plan;
+    const wasOutsider = machine.isOutsider;
     const delay = (): number => 0.02 + (network.clientDelayMs === 0 ? 0 : dice.exponential(network.clientDelayMs));
     const isLost = (): boolean => network.clientLossPerMille > 0 && !this.calm && dice.random.below(1000) < network.clientLossPerMille;
     return new Promise((resolve) => {
@@ -557,6 +572,7 @@ export class World implements History {
       };
       const run = (): void => {
         const { server } = machine;
+        if (machine.isOutsider !== wasOutsider) return;
         if (settled || server === undefined || machine.life === undefined || machine.life.dead) return;
         life = machine.life;
         life.onDeath.push(broken);
@@ -599,9 +615,10 @@ export class World implements History {
 
   /** A machine for a client: the same as before, mostly. */
   pickServer(dice: Dice, previous: Machine | undefined, roamPercent: number): Machine {
-    if (previous?.server !== undefined && !dice.percent(roamPercent)) return previous;
-    const serving = this.machines.filter((machine) => machine.server !== undefined);
-    return dice.pick(serving.length === 0 ? this.machines : serving);
+    if (previous?.server !== undefined && !previous.isOutsider && !dice.percent(roamPercent)) return previous;
+    const members = this.machines.filter((machine) => !machine.isOutsider);
+    const serving = members.filter((machine) => machine.server !== undefined);
+    return dice.pick(serving.length === 0 ? members : serving);
   }
 
   random(purpose: number, part: number): Dice {
