@@ -6,7 +6,7 @@ import type { Clock } from "../base/clock.ts";
 import { tlsReason } from "../base/tls-reasons.ts";
 import { connectToPeer, type TlsIdentity } from "../tls/index.ts";
 import { PeerRefusedError } from "./errors.ts";
-import { parsePeerUrl, remoteTlsError, requestPlace } from "./handshake.ts";
+import { parsePeerUrl, remoteTlsError, requestPlace, senderOf } from "./handshake.ts";
 
 export interface DialOptions {
   readonly url: string;
@@ -25,6 +25,8 @@ export interface DialledConnection {
   readonly socket: Socket;
   /** Bytes that came together with the 101. */
   readonly head: Uint8Array;
+  /** Of the process that answered; undefined for earlier releases. */
+  readonly instance: string | undefined;
 }
 
 const REFUSAL_TEXT_BYTES_MAX = 1024;
@@ -73,7 +75,7 @@ export function dial(options: DialOptions): Promise<DialledConnection> {
         fail(new Error("upgraded to another protocol"));
         return;
       }
-      settle(() => resolve({ socket, head }));
+      settle(() => resolve({ socket, head, instance: senderOf(response.headers).instance }));
     });
     request.on("response", (response) => {
       const pieces: Buffer[] = [];

@@ -18,6 +18,13 @@ export const SNAPSHOT_PATH = "/raft/snapshot";
 const PROPOSALS_HEADER = "X-Holdfast-Proposals";
 const IN_THEIR_TERM = "in-their-term";
 
+/** In a request and in the 101 response. A member that sends it understands stamp frames. */
+export const INSTANCE_HEADER = "X-Holdfast-Instance";
+const STAMP_HEADER = "X-Holdfast-History";
+export const STAMP_BYTES_MAX = 1024;
+/** Rejects a second process with the id of a running member. */
+export const DUPLICATE_STATUS = 409;
+
 export const CLUSTER_MISMATCH = "cluster ID mismatch";
 
 /** Oldest server version that may talk to this one. */
@@ -42,6 +49,15 @@ export function dialHeaders(self: LocalIdentity, to: MemberId, peerUrls: readonl
   };
   if (peerUrls.length > 0) headers["X-PeerURLs"] = peerUrls.join(",");
   return headers;
+}
+
+export function senderHeaders(instance: string, stamp: string | undefined): Record<string, string> {
+  return { [INSTANCE_HEADER]: instance, ...(stamp === undefined ? {} : { [STAMP_HEADER]: stamp }) };
+}
+
+/** Both are undefined for earlier releases. */
+export function senderOf(headers: IncomingHttpHeaders): { readonly instance: string | undefined; readonly stamp: string | undefined } {
+  return { instance: headerText(headers, INSTANCE_HEADER.toLowerCase()), stamp: headerText(headers, STAMP_HEADER.toLowerCase()) };
 }
 
 export type HandshakeOutcome =

@@ -30,16 +30,20 @@ import {
   BAD_CERTIFICATE_ANSWER,
   CLUSTER_MISMATCH,
   checkHandshake,
+  DUPLICATE_STATUS,
   headerText,
+  INSTANCE_HEADER,
   parsePeerUrl,
   parsePeerUrls,
   RAFT_PATH,
   RAFT_PROTOCOL,
   SNAPSHOT_PATH,
   SNAPSHOT_PROTOCOL,
+  senderOf,
 } from "./handshake.ts";
 import { InboundStream } from "./inbound-stream.ts";
 import { MemberLinks } from "./member-links.ts";
+import { PeerLink } from "./peer-link.ts";
 import { SnapshotAcceptor } from "./snapshot-accept.ts";
 import { sendSnapshot } from "./snapshot-send.ts";
 import type {
@@ -62,6 +66,11 @@ const CLOSE_WAIT_MS = 5000;
 const REFUSAL_LOG_INTERVAL_MS = 5000;
 /** Whose last one is remembered. */
 const REFUSALS_MAX = 32;
+
+interface Sender {
+  readonly from: MemberId;
+  readonly stamp: string | undefined;
+}
 
 export interface HttpPeerTransport extends PeerTransport {
   /** Binds the listeners before `start`, for those who must know their ports first. Connections are refused with 503 until `start`. */
@@ -150,6 +159,12 @@ class HttpTransport implements HttpPeerTransport {
           if (this.#closing === undefined) handlers.onUnsendable?.(peer, index);
         }),
       removed: (by) => this.#reportRemoved(by),
+      duplicate: (finding) =>
+        queueMicrotask(() => {
+          if (this.#closing === undefined) handlers.onDuplicate?.(finding);
+        }),
+      stampFor: (peer) => handlers.stampFor?.(peer),
+      instance: random.bits64().toString(16),
     };
     this.#context = context;
     const links = new MemberLinks(context, handlers);
@@ -466,6 +481,8 @@ class HttpTransport implements HttpPeerTransport {
       return;
     }
     const { from } = outcome;
+    const { instance, stamp } = senderOf(request.headers);
+    if (this.#rejectDuplicate(from, instance, socket)) return;
     if (path === RAFT_PATH || outcome.takesLateProposals) this.#links?.notePace(from, outcome.takesLateProposals);
     const streams = path === RAFT_PATH ? this.#streams : this.#snapshotsIn;
     const streamsMax = path === RAFT_PATH ? STREAMS_MAX : SNAPSHOT_STREAMS_MAX;
@@ -475,16 +492,39 @@ class HttpTransport implements HttpPeerTransport {
     }
     socket.write(
       `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${protocol}\r\n` +
-        `X-Etcd-Cluster-Id: ${hexId(context.identity.clusterId)}\r\nX-Server-Version: ${context.identity.serverVersion}\r\n\r\n`,
+        `X-Etcd-Cluster-Id: ${hexId(context.identity.clusterId)}\r\nX-Server-Version: ${context.identity.serverVersion}\r\n` +
+        `${INSTANCE_HEADER}: ${context.instance}\r\n\r\n`,
     );
     this.#links?.found(from, "holdfast");
     this.#links?.learn(from, outcome.peerUrls);
-    if (path === RAFT_PATH) this.#acceptStream(context, handlers, from, socket, head);
-    else this.#acceptSnapshot(context, handlers, from, socket, head);
+    handlers.onStamp?.(from, stamp);
+    if (path === RAFT_PATH) this.#acceptStream(context, handlers, { from, stamp }, socket, head);
+    else this.#acceptSnapshot(context, handlers, { from, stamp }, socket, head);
     socket.removeListener("error", swallow);
   }
 
-  #acceptStream(context: TransportContext, handlers: PeerHandlers, from: MemberId, socket: Socket, head: Uint8Array): void {
+  /** A copy of a member must not take over the connections of the original. True when the request was answered. */
+  #rejectDuplicate(from: MemberId, instance: string | undefined, socket: Socket): boolean {
+    const link = this.#links?.get(from);
+    const verdict = link instanceof PeerLink ? link.judgeDialler(instance) : "member";
+    if (verdict === "member") return false;
+    if (verdict === "unsure") {
+      this.#refuse(socket, 503, "checking another process with this member id");
+      return true;
+    }
+    const address = `${socket.remoteAddress}:${socket.remotePort}`;
+    const urls = this.#urlsOf(from).join(",");
+    if (this.#isNews(`${socket.remoteAddress} ${hexId(from)} duplicate`)) {
+      this.#options.logger.error(
+        { "remote-peer-id": hexId(from), "duplicate-address": address, "member-peer-urls": urls },
+        "rejected a second process that runs as this peer; stop the duplicate",
+      );
+    }
+    this.#refuse(socket, DUPLICATE_STATUS, `the member runs at ${urls}, and this process connected from ${address}`);
+    return true;
+  }
+
+  #acceptStream(context: TransportContext, handlers: PeerHandlers, { from, stamp }: Sender, socket: Socket, head: Uint8Array): void {
     // The same sender again: its older connection is a left-over of which it knows nothing any more.
     this.#streams.get(from)?.destroy(new Error("replaced by a newer connection"));
     const connection: FramedSocket = new FramedSocket(socket, head, {
@@ -499,12 +539,12 @@ class HttpTransport implements HttpPeerTransport {
         },
       },
     });
-    const stream = new InboundStream(context, handlers, from, connection, this.#running);
+    const stream = new InboundStream(context, handlers, from, connection, this.#running, stamp);
     this.#streams.set(from, stream);
     context.logger.info({ "remote-peer-id": hexId(from) }, "accepted connection of remote peer");
   }
 
-  #acceptSnapshot(context: TransportContext, handlers: PeerHandlers, from: MemberId, socket: Socket, head: Uint8Array): void {
+  #acceptSnapshot(context: TransportContext, handlers: PeerHandlers, { from, stamp }: Sender, socket: Socket, head: Uint8Array): void {
     const older = this.#snapshotsIn.get(from);
     older?.destroy(new Error("replaced by a newer connection"));
     const ready = async (): Promise<void> => {
@@ -528,7 +568,7 @@ class HttpTransport implements HttpPeerTransport {
         },
       },
     });
-    const acceptor = new SnapshotAcceptor(context, handlers, from, connection, ready);
+    const acceptor = new SnapshotAcceptor(context, handlers, from, connection, ready, stamp);
     this.#snapshotsIn.set(from, acceptor);
   }
 

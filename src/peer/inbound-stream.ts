@@ -1,4 +1,5 @@
 import { RpcError } from "../api/rpc-errors.ts";
+import { utf8Text } from "../base/bytes.ts";
 import type { Timer } from "../base/clock.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import { LightAbort } from "../base/light-abort.ts";
@@ -6,6 +7,7 @@ import type { Message } from "../raft/index.ts";
 import { PeerFrameError, PeerTransportClosedError } from "./errors.ts";
 import { FRAME_HEADER_BYTES, FrameKind, NUMBER_BYTES, numberContent, numberFrame, sealFrame, smallFrame } from "./frame.ts";
 import type { FramedSocket } from "./framed-socket.ts";
+import { STAMP_BYTES_MAX } from "./handshake.ts";
 import { decodeMessages, decodeRequest, encodeError } from "./message-codec.ts";
 import type { PeerHandlers } from "./transport.ts";
 import { REQUESTS_MAX, type TransportContext } from "./transport-context.ts";
@@ -23,10 +25,19 @@ export class InboundStream {
   readonly #running: Set<Promise<void>>;
   #tickTimer: Timer | undefined;
   #lastTickMs: number;
+  #stamp: string | undefined;
 
   /** `running` collects the requests' handlers, so that a closing transport can wait for them. */
-  constructor(context: TransportContext, handlers: PeerHandlers, from: MemberId, connection: FramedSocket, running: Set<Promise<void>>) {
+  constructor(
+    context: TransportContext,
+    handlers: PeerHandlers,
+    from: MemberId,
+    connection: FramedSocket,
+    running: Set<Promise<void>>,
+    stamp: string | undefined,
+  ) {
     this.from = from;
+    this.#stamp = stamp;
     this.#context = context;
     this.#handlers = handlers;
     this.#connection = connection;
@@ -57,6 +68,12 @@ export class InboundStream {
         return;
       case FrameKind.cancel:
         this.#requests.get(numberContent(content, { counter: true }))?.abort(new RpcError("canceled"));
+        return;
+      case FrameKind.stamp:
+        observer.received?.(this.from, bytes, 0);
+        if (content.length > STAMP_BYTES_MAX) throw new PeerFrameError("stamp too long");
+        this.#stamp = utf8Text(content);
+        this.#handlers.onStamp?.(this.from, this.#stamp);
         return;
       case FrameKind.alive:
         return;
@@ -96,7 +113,7 @@ export class InboundStream {
 
   #deliver(message: Message): void {
     try {
-      this.#handlers.onMessage(message);
+      this.#handlers.onMessage(message, this.#stamp);
     } catch (error) {
       // Not the peer's fault. The owner stops if it has to; here only this connection ends.
       this.#context.logger.error(
@@ -125,7 +142,7 @@ export class InboundStream {
     const request = new LightAbort();
     let answer: Uint8Array | Promise<Uint8Array>;
     try {
-      answer = this.#handlers.onRequest(this.from, kind, body, request);
+      answer = this.#handlers.onRequest(this.from, kind, body, request, this.#stamp);
     } catch (error) {
       this.#fail(sequence, error);
       return;

@@ -120,11 +120,12 @@ export class MemoryNetwork {
     for (const transport of this.#transports.values()) transport.linksChanged();
   }
 
-  /** For transports. */
-  attach(member: MemberId, transport: MemoryTransport): void {
-    assert(!this.#transports.has(member), "one transport per member");
+  /** For transports. False when another one has that member's address. */
+  attach(member: MemberId, transport: MemoryTransport): boolean {
+    if (this.#transports.has(member)) return false;
     this.#transports.set(member, transport);
     for (const other of this.#transports.values()) other.linkChanged(member);
+    return true;
   }
 
   detach(member: MemberId, transport: MemoryTransport): void {
@@ -224,8 +225,13 @@ export class MemoryTransport implements PeerTransport {
     if (this.#closed) throw new PeerTransportClosedError();
     assert(this.#handlers === undefined, "a transport starts once");
     this.#handlers = handlers;
-    this.#network.attach(handlers.memberId, this);
-    this.linksChanged();
+    if (this.#network.attach(handlers.memberId, this)) {
+      this.linksChanged();
+      return;
+    }
+    // As on the real wire, the peers reject everything from a duplicate.
+    await this.close();
+    this.#clock.timer(0, () => handlers.onDuplicate?.("it is attached to the same in-process network"));
   }
 
   fetchMembers(): FetchedCluster | undefined {
@@ -264,9 +270,10 @@ export class MemoryTransport implements PeerTransport {
       const etcd = this.#etcdWay(handlers, link);
       const bytes = etcd === undefined ? encodeMessages([message]) : etcd.encode(message);
       if (bytes === undefined) continue;
+      const stamp = this.#stampFor(to);
       link.inFlight += this.#network.carry({ type: "message", from: handlers.memberId, to, message }, (peer) => {
         link.inFlight -= 1;
-        if (peer !== undefined) peer.#take(handlers, bytes);
+        if (peer !== undefined) peer.#take(handlers, bytes, stamp);
       });
     }
   }
@@ -306,6 +313,7 @@ export class MemoryTransport implements PeerTransport {
     if (this.#network.reach(from, to) === undefined) return Promise.reject(new PeerUnavailableError(to, "not connected"));
     if (this.kindOf(to) === "etcd" && !isServedByEtcd(kind)) return Promise.reject(new UnservedByEtcdError(to, kind));
     const copy = copyBytes(body);
+    const stamp = this.#stampFor(to);
     return new Promise<Uint8Array>((resolve, reject) => {
       const remote = new AbortController();
       const settle = (act: () => void): void => {
@@ -326,7 +334,7 @@ export class MemoryTransport implements PeerTransport {
       const back: Parcel = { type: "response", from: to, to: from, kind };
       this.#network.carry({ type: "request", from, to, kind }, (peer) => {
         if (peer === undefined) return;
-        void peer.#serve(from, kind, copy, remote.signal).then((answer) => {
+        void peer.#serve(from, kind, copy, remote.signal, stamp).then((answer) => {
           // An answer to somebody who was started anew meanwhile finds nobody.
           this.#network.carry(back, (self) => {
             if (self === this) settle(() => (answer instanceof Uint8Array ? resolve(answer) : reject(answer)));
@@ -381,6 +389,10 @@ export class MemoryTransport implements PeerTransport {
     if (!wasActive) {
       link.activeSinceMs = this.#clock.monotonicMs();
       link.reported = false;
+      this.#later(0, () => {
+        const other = this.#network.reach(peer, handlers.memberId) === this ? this.#network.reach(handlers.memberId, peer) : undefined;
+        if (other?.handlers?.clusterId === handlers.clusterId) handlers.onStamp?.(peer, other.#stampFor(handlers.memberId));
+      });
     }
     // As on the real wire, a removed member learns of it when it connects.
     if (this.#network.reach(handlers.memberId, peer)?.holdsRemoved(handlers.memberId) === true) this.#removed(handlers, link);
@@ -414,6 +426,10 @@ export class MemoryTransport implements PeerTransport {
     return link;
   }
 
+  #stampFor(peer: MemberId): string | undefined {
+    return this.kindOf(peer) === "etcd" ? undefined : this.#handlers?.stampFor?.(peer);
+  }
+
   #etcdWay(handlers: PeerHandlers, link: Link): MemoryWay | undefined {
     const { peer } = link;
     if (link.etcd === undefined && this.kindOf(peer) === "etcd") {
@@ -428,26 +444,32 @@ export class MemoryTransport implements PeerTransport {
     this.#later(0, () => handlers.onRemoved(link.peer));
   }
 
-  #take(sender: PeerHandlers, bytes: Uint8Array): void {
+  #take(sender: PeerHandlers, bytes: Uint8Array, stamp: string | undefined): void {
     if (this.#closed || this.#handlers === undefined) return;
     const etcd = this.#etcdWay(this.#handlers, this.#linkTo(sender.memberId));
-    for (const message of etcd === undefined ? decodeMessages(bytes) : etcd.decode(bytes)) this.#receive(sender, message);
+    for (const message of etcd === undefined ? decodeMessages(bytes) : etcd.decode(bytes)) this.#receive(sender, message, stamp);
   }
 
-  #receive(sender: PeerHandlers, message: Message): void {
+  #receive(sender: PeerHandlers, message: Message, stamp: string | undefined): void {
     const handlers = this.#handlers;
     if (this.#closed || handlers === undefined || sender.clusterId !== handlers.clusterId) return;
     if (message.from !== sender.memberId || message.to !== handlers.memberId || handlers.isRemoved(message.from)) return;
     this.#linkTo(message.from).heard = true;
-    handlers.onMessage(message);
+    handlers.onMessage(message, stamp);
   }
 
   /** The answer, or the error as it would arrive. */
-  async #serve(from: MemberId, kind: PeerRequestKind, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array | EtcdError> {
+  async #serve(
+    from: MemberId,
+    kind: PeerRequestKind,
+    body: Uint8Array,
+    signal: AbortSignal,
+    stamp: string | undefined,
+  ): Promise<Uint8Array | EtcdError> {
     const handlers = this.#handlers;
     if (this.#closed || handlers === undefined) return new PeerTransportClosedError();
     try {
-      return copyBytes(await handlers.onRequest(from, kind, body, { signal: AbortSignal.any([signal, this.#closing.signal]) }));
+      return copyBytes(await handlers.onRequest(from, kind, body, { signal: AbortSignal.any([signal, this.#closing.signal]) }, stamp));
     } catch (error) {
       const { reason, code, message } = errorFields(error);
       return new EtcdError(reason, code, message);
@@ -486,7 +508,7 @@ export class MemoryTransport implements PeerTransport {
           : decodeSnapshotOffer(encodeSnapshotOffer(source.info, message));
         const held = etcd ? 0 : await receiver.snapshotBytesHeld(offer.info);
         const chunks = unlessSilent(peer.#clock, this.#chunks(to, source, held, ended, stream), stream);
-        await receiver.onSnapshot(offer.message, chunks, offer.info);
+        await receiver.onSnapshot(offer.message, chunks, offer.info, this.#stampFor(to));
       } catch (error) {
         if (stream.broken) throw new StreamBroken();
         const fields = errorFields(error);

@@ -5,6 +5,7 @@
 
 import { RpcError } from "../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
+import { utf8Bytes } from "../base/bytes.ts";
 import type { Timer } from "../base/clock.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
@@ -13,9 +14,9 @@ import { soon } from "../base/waiting.ts";
 import type { Message } from "../raft/index.ts";
 import { dial } from "./dial.ts";
 import { PeerFrameError, PeerRefusedError, PeerTransportClosedError, PeerUnavailableError } from "./errors.ts";
-import { FRAME_HEADER_BYTES, FrameKind, numberContent, numberFrame, sealFrame } from "./frame.ts";
+import { FRAME_HEADER_BYTES, FrameKind, numberContent, numberFrame, sealFrame, smallFrame } from "./frame.ts";
 import { FramedSocket } from "./framed-socket.ts";
-import { CLUSTER_MISMATCH, dialHeaders, RAFT_PATH, RAFT_PROTOCOL } from "./handshake.ts";
+import { CLUSTER_MISMATCH, DUPLICATE_STATUS, dialHeaders, RAFT_PATH, RAFT_PROTOCOL, senderHeaders } from "./handshake.ts";
 import { isConnectionRefused } from "./http-request.ts";
 import type { MemberLink } from "./member-link.ts";
 import { decodeError, encodeMessages, encodeRequest, messageBytesMax } from "./message-codec.ts";
@@ -32,6 +33,8 @@ const WARN_INTERVAL_MS = 5000;
 const OLD_ATTEMPT_MS = 500;
 /** Who closes a connection that is younger may do so each time. */
 const STEADY_MS = 1000;
+/** A peer that another process claims to be must answer a ping within this time. */
+const RIVAL_MS = 500;
 
 type LinkState =
   /** Nothing to send yet (only for senders which are not members), or closed. */
@@ -77,6 +80,14 @@ export class PeerLink implements MemberLink {
   #requestSequence = 0;
   readonly #requests = new PassingMap<number, PendingRequest>();
   #lastWarnMs = Number.NEGATIVE_INFINITY;
+  /** The process at the other end of the connection; undefined for earlier releases. */
+  #instance: string | undefined;
+  /** The stamp that the other end has. */
+  #sentStamp: string | undefined;
+  /** When the newest ping that was answered had been sent. */
+  #answeredPingMs = Number.NEGATIVE_INFINITY;
+  /** Another process claims to be this peer, since then. */
+  #rival: { readonly instance: string | undefined; readonly sinceMs: number } | undefined;
 
   readonly #flushed = (): void => this.#pump();
 
@@ -112,6 +123,30 @@ export class PeerLink implements MemberLink {
     this.#retryTimer?.cancel();
     this.#backoffMs = this.#context.limits.reconnectMinMs;
     this.#dial();
+  }
+
+  /**
+   * Judges a process that dials in as this peer. The real member is the one at the peer's URL. A
+   * process is a duplicate only if another one answers there a ping that was sent after it first
+   * dialled, so a restarted member is never taken for one. "unsure": it should dial again.
+   */
+  judgeDialler(instance: string | undefined): "member" | "duplicate" | "unsure" {
+    const connection = this.#connection;
+    if (connection === undefined || this.#instance === undefined || instance === this.#instance) return "member";
+    const now = this.#context.clock.monotonicMs();
+    const rival = this.#rival;
+    if (rival === undefined || rival.instance !== instance) {
+      this.#rival = { instance, sinceMs: now };
+      connection.write(numberFrame(FrameKind.ping, now));
+      return "unsure";
+    }
+    if (this.#answeredPingMs >= rival.sinceMs) {
+      this.#rival = undefined;
+      return "duplicate";
+    }
+    if (now - rival.sinceMs < RIVAL_MS) return "unsure";
+    connection.destroy(new Error("the peer is silent, and another process has taken its place"));
+    return "member";
   }
 
   setUrls(urls: readonly string[]): void {
@@ -184,6 +219,7 @@ export class PeerLink implements MemberLink {
           reject(error);
         },
       });
+      this.#sendStamp();
       this.#connection?.write(frame);
     });
   }
@@ -212,18 +248,22 @@ export class PeerLink implements MemberLink {
     const attempt = new AbortController();
     this.#attempt = attempt;
     this.#dialledMs = clock.monotonicMs();
+    this.#sentStamp = this.#context.stampFor(this.id);
     dial({
       url,
       path: RAFT_PATH,
       protocol: RAFT_PROTOCOL,
-      headers: dialHeaders(identity, this.id, advertisedPeerUrls, RAFT_PROTOCOL),
+      headers: {
+        ...dialHeaders(identity, this.id, advertisedPeerUrls, RAFT_PROTOCOL),
+        ...senderHeaders(this.#context.instance, this.#sentStamp),
+      },
       timeoutMs: limits.dialTimeoutMs,
       clock,
       signal: attempt.signal,
       tls,
       localAddress,
     }).then(
-      ({ socket, head }) => {
+      ({ socket, head, instance }) => {
         if (this.#closed) {
           socket.destroy();
           return;
@@ -237,6 +277,8 @@ export class PeerLink implements MemberLink {
             onClose: (reason) => this.#lost(connection, reason),
           },
         });
+        this.#instance = instance;
+        this.#rival = undefined;
         this.#connected(connection, url);
       },
       (error: unknown) => {
@@ -261,6 +303,7 @@ export class PeerLink implements MemberLink {
     this.#logger.info({ url }, "established connection to remote peer");
     this.#context.observer.active?.(this.id, true);
     this.#context.found(this.id, "holdfast");
+    this.#sendStamp();
     for (const request of this.#requests.values()) {
       if (request.frame !== undefined) connection.write(request.frame);
       request.frame = undefined;
@@ -283,6 +326,7 @@ export class PeerLink implements MemberLink {
       connection.destroy(new Error(`nothing received for ${limits.readDeadlineMs} ms`));
       return;
     }
+    this.#sendStamp();
     connection.write(numberFrame(FrameKind.ping, now));
     this.#tickTimer = clock.timer(limits.keepaliveMs, () => this.#tick(connection));
   }
@@ -293,7 +337,8 @@ export class PeerLink implements MemberLink {
       case FrameKind.alive:
         return;
       case FrameKind.pong: {
-        const ms = this.#context.clock.monotonicMs() - numberContent(content, { counter: false });
+        this.#answeredPingMs = numberContent(content, { counter: false });
+        const ms = this.#context.clock.monotonicMs() - this.#answeredPingMs;
         if (ms >= 0) this.#context.observer.roundTrip?.(this.id, ms);
         return;
       }
@@ -311,10 +356,20 @@ export class PeerLink implements MemberLink {
     }
   }
 
+  /** Goes before everything that is written, if it has changed. */
+  #sendStamp(): void {
+    if (this.#connection === undefined || this.#instance === undefined) return;
+    const stamp = this.#context.stampFor(this.id);
+    if (stamp === undefined || stamp === this.#sentStamp) return;
+    this.#sentStamp = stamp;
+    this.#connection.write(smallFrame(FrameKind.stamp, utf8Bytes(stamp)));
+  }
+
   #pump(): void {
     const connection = this.#connection;
     if (connection === undefined) return;
     const { observer } = this.#context;
+    this.#sendStamp();
     while (this.#queue.length > 0 && connection.open && connection.bufferedBytes < SOCKET_BUFFER_BYTES_MAX) {
       const messages = this.#queue.take(FRAME_TARGET_BYTES);
       const frame = sealFrame(encodeMessages(messages, FRAME_HEADER_BYTES), FrameKind.messages);
@@ -364,7 +419,9 @@ export class PeerLink implements MemberLink {
     }
     if (!(error instanceof PeerRefusedError)) return;
     if (isOfEtcd(error)) this.#context.found(this.id, "etcd");
-    if (error.status === 410 && error.clusterId === hexId(this.#context.identity.clusterId)) this.#context.removed(this.id);
+    if (error.clusterId !== hexId(this.#context.identity.clusterId)) return;
+    if (error.status === 410) this.#context.removed(this.id);
+    if (error.status === DUPLICATE_STATUS) this.#context.duplicate(`member ${hexId(this.id)} reports that ${error.text}`);
   }
 
   #failRequests(error: Error): void {

@@ -31,6 +31,7 @@ export class SnapshotAcceptor {
   readonly #handlers: PeerHandlers;
   readonly #connection: FramedSocket;
   readonly #ready: () => Promise<void>;
+  readonly #stamp: string | undefined;
   #info: SnapshotInfo | undefined;
   /** Bytes of the snapshot received so far, those held before included. */
   #position = 0;
@@ -51,8 +52,16 @@ export class SnapshotAcceptor {
   finished: Promise<void> = Promise.resolve();
 
   /** `ready` is awaited before the handlers are asked: the owner ends an older connection of the same sender there. */
-  constructor(context: TransportContext, handlers: PeerHandlers, from: MemberId, connection: FramedSocket, ready: () => Promise<void>) {
+  constructor(
+    context: TransportContext,
+    handlers: PeerHandlers,
+    from: MemberId,
+    connection: FramedSocket,
+    ready: () => Promise<void>,
+    stamp: string | undefined,
+  ) {
     this.from = from;
+    this.#stamp = stamp;
     this.#context = context;
     this.#handlers = handlers;
     this.#connection = connection;
@@ -119,7 +128,7 @@ export class SnapshotAcceptor {
         this.#startedMs = clock.monotonicMs();
         this.#accepting = true;
         this.#connection.write(numberFrame(FrameKind.snapshotFrom, held));
-        await this.#handlers.onSnapshot(message, this.#chunks(), info);
+        await this.#handlers.onSnapshot(message, this.#chunks(), info, this.#stamp);
         this.#connection.write(smallFrame(FrameKind.snapshotDone, new Uint8Array(0)));
         observer.snapshotReceive?.(this.from, { type: "succeeded", ms: clock.monotonicMs() - startedMs, bytes: info.sizeBytes });
       } catch (error) {

@@ -20,7 +20,7 @@ import { type DialledConnection, dial } from "./dial.ts";
 import { PeerFrameError, PeerUnavailableError } from "./errors.ts";
 import { FRAME_HEADER_BYTES, FrameKind, frameHeader, numberContent, numberFrame, sealFrame, smallFrame } from "./frame.ts";
 import { FramedSocket } from "./framed-socket.ts";
-import { dialHeaders, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL } from "./handshake.ts";
+import { dialHeaders, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, senderHeaders } from "./handshake.ts";
 import { decodeError, encodeSnapshotOffer } from "./message-codec.ts";
 import type { SnapshotSource } from "./transport.ts";
 import { SOCKET_BUFFER_BYTES_MAX, type TransportContext } from "./transport-context.ts";
@@ -112,7 +112,10 @@ class SnapshotSendConnection {
         url,
         path: SNAPSHOT_PATH,
         protocol: SNAPSHOT_PROTOCOL,
-        headers: dialHeaders(identity, this.#peer, advertisedPeerUrls, SNAPSHOT_PROTOCOL),
+        headers: {
+          ...dialHeaders(identity, this.#peer, advertisedPeerUrls, SNAPSHOT_PROTOCOL),
+          ...senderHeaders(this.#context.instance, this.#context.stampFor(this.#peer)),
+        },
         timeoutMs: limits.dialTimeoutMs,
         clock,
         signal: this.#signal,

@@ -111,4 +111,10 @@ export interface TransportContext {
   unsendable(peer: MemberId, index: LogIndex): void;
   /** A peer of this cluster says that this member was removed. */
   removed(by: MemberId): void;
+  /** A peer reports that this process is a duplicate. */
+  duplicate(finding: string): void;
+  /** See `PeerHandlers.stampFor`. */
+  stampFor(peer: MemberId): string | undefined;
+  /** Random, new with each start: tells two processes with one member id apart. */
+  readonly instance: string;
 }

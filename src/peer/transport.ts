@@ -72,16 +72,32 @@ export interface PeerRequestOptions {
 export interface PeerHandlers {
   readonly clusterId: ClusterId;
   readonly memberId: MemberId;
-  onMessage(message: Message): void;
+  /**
+   * What this member states about its history to that peer: short ASCII text, opaque to the
+   * transport. The receiver's handlers get it as `stamp` with each message, snapshot and request,
+   * never older than these. Between etcd or an earlier release and this one it is undefined.
+   */
+  stampFor?(peer: MemberId): string;
+  /** The stamp of a peer that has just connected, or whose stamp has changed. */
+  onStamp?(from: MemberId, stamp: string | undefined): void;
+  /** A peer has found that another process answers at this member's address. */
+  onDuplicate?(finding: string): void;
+  onMessage(message: Message, stamp?: string): void;
   /** An incoming state snapshot, of the format that `info` tells. Consume `chunks`, verify, store; resolve when raft has been given the message. `have` of a partial one is asked first, to resume. */
-  onSnapshot(message: SnapshotRequest, chunks: AsyncIterable<Uint8Array>, info: SnapshotInfo): Promise<void>;
+  onSnapshot(message: SnapshotRequest, chunks: AsyncIterable<Uint8Array>, info: SnapshotInfo, stamp?: string): Promise<void>;
   /** Bytes of that snapshot (by its digest id) already stored here; 0 for none. */
   snapshotBytesHeld(info: SnapshotInfo): Promise<number>;
   /**
    * Rejections with an EtcdError, and what it throws, arrive at the caller as the same EtcdError (reason, code, message). Who needs no signal does not look at it: it is
    * made then.
    */
-  onRequest(from: MemberId, kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Uint8Array | Promise<Uint8Array>;
+  onRequest(
+    from: MemberId,
+    kind: PeerRequestKind,
+    body: Uint8Array,
+    options: PeerRequestOptions,
+    stamp?: string,
+  ): Uint8Array | Promise<Uint8Array>;
   /** For GET /downgrade/enabled, which a joining etcd member asks. Without it no downgrade is. */
   isDowngradeEnabled?(options: { signal: AbortSignal }): Promise<boolean>;
   onUnreachable(peer: MemberId): void;

@@ -22,6 +22,7 @@ export type {
   Snapshot,
   SnapshotMetadata,
 } from "./entry.ts";
+export type { LogView } from "./log.ts";
 export { EMPTY_HARD_STATE, EMPTY_SNAPSHOT, MemoryStorage, payloadBytes } from "./memory-storage.ts";
 export type {
   AppendRequest,

@@ -290,6 +290,8 @@ export class RaftLog {
   }
 }
 
+export type LogView = Readonly<Pick<RaftLog, "firstIndex" | "last" | "lastTerm" | "committed" | "term" | "slice">>;
+
 /** This log and the leader's differ within what is committed: one of them is broken, and going on would spread it. */
 export function conflictWithCommitted(index: LogIndex, own: Term | undefined, theirs: Term): InvariantError {
   return new InvariantError("a committed entry conflicts with the leader's", { index, ownTerm: own, leaderTerm: theirs });

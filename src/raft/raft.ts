@@ -389,6 +389,12 @@ export class Raft {
     return { term: this.term, fence: index };
   }
 
+  /** This running member has turned out to have lost acknowledged state. */
+  enterQuarantine(): void {
+    this.#becomeFollower(this.term, NO_MEMBER);
+    this.#quarantine = NOT_ADMITTED;
+  }
+
   /**
    * In quarantine: the leader of `term` has reset its view of this member, and appended `fence` after that. From now on it is heard. False: the answer is
    * of an older term than one this member has been in.
@@ -400,7 +406,7 @@ export class Raft {
     if (term > this.term) this.#becomeFollower(term, leader);
     // It may have voted in this term in its former life. Nobody but its leader can win it; a vote for that one is no second vote.
     if (this.vote === NO_MEMBER) this.vote = leader;
-    assert(this.vote === leader && (this.leader === NO_MEMBER || this.leader === leader), "one leader per term", { term });
+    assert(this.leader === NO_MEMBER || this.leader === leader, "one leader per term", { term });
     this.leader = leader;
     this.#electionElapsed = 0;
     this.#quarantine = { leader, term, fence };

@@ -3,6 +3,7 @@ import { type LogIndex, type MemberId, NO_MEMBER, type Term } from "../base/ids.
 import type { Random } from "../base/random.ts";
 import type { RaftConfig } from "./config.ts";
 import type { ConfChange, ConfState, Entry, HardState, Snapshot } from "./entry.ts";
+import type { LogView } from "./log.ts";
 import type { Message } from "./message.ts";
 import { Raft, type ResetOutcome } from "./raft.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome, RaftStatus, ReadState, Role, SoftState, StepOutcome } from "./status.ts";
@@ -84,6 +85,11 @@ export interface RawNodeFace {
    * (see `admit`); it must come to it as the answer to a question that it asked in its present life.
    */
   resetProgress(id: MemberId, fence: Uint8Array): ResetOutcome;
+  /** As `RaftConfig.quarantined`, for a loss that shows while the member runs. */
+  enterQuarantine(): void;
+  readonly quarantined: boolean;
+  /** The log with the entries that are not durable yet. */
+  readonly log: LogView;
   /** In quarantine (`RaftConfig.quarantined`): what `resetProgress` of that leader answered. False when it is out of date. May be called again. */
   admit(leader: MemberId, term: Term, fence: LogIndex): boolean;
   /** False when `step` would ignore the message because of a quarantine. For messages that cost something before they are stepped. */
@@ -204,6 +210,19 @@ export class RawNode implements RawNodeFace {
     const outcome = this.#raft.resetProgress(id, fence);
     this.#check();
     return outcome;
+  }
+
+  enterQuarantine(): void {
+    this.#raft.enterQuarantine();
+    this.#check();
+  }
+
+  get quarantined(): boolean {
+    return this.#raft.quarantined;
+  }
+
+  get log(): LogView {
+    return this.#raft.log;
   }
 
   admit(leader: MemberId, term: Term, fence: LogIndex): boolean {

@@ -32,6 +32,9 @@ import { raftRequest } from "./consensus/raft-request.ts";
 import { ReadBarrier } from "./consensus/read-barrier.ts";
 import { RequestIdGenerator } from "./consensus/request-id.ts";
 import type { ConsoleCertificates, ConsoleMemory, ConsoleService } from "./console/console.contract.ts";
+import type { History } from "./history/history.ts";
+import { HistoryGuard } from "./history/history-guard.ts";
+import { knownMembers, whyLossIsFinal } from "./history/lost-state.ts";
 import type { ServerObserver } from "./observer.ts";
 import { type FailureReason, ServerFailedError } from "./server-failed.ts";
 import { Access } from "./services/access.ts";
@@ -45,10 +48,11 @@ import type { CallContext } from "./services/services.contract.ts";
 import { Writes } from "./services/writes.ts";
 import { Snapshots } from "./snapshots/snapshots.ts";
 import { awaited } from "./start/awaited.ts";
-import { type Booted, backendDirectory, bootstrap, indexPlace } from "./start/bootstrap.ts";
+import { type Booted, backendDirectory, beginHealingInPlace, bootstrap, finishHealing, indexPlace } from "./start/bootstrap.ts";
 import { Healer, HealingError } from "./start/healer.ts";
 import { Joining, REPLAY_MS } from "./start/joining.ts";
 import type { AskMembers } from "./start/running-members.ts";
+import { duplicateText } from "./start/start-checks.ts";
 import { ApplyLoop } from "./state/apply-loop.ts";
 import type { State, StateOptions } from "./state/state.ts";
 import type { ApplySinks } from "./state/state-machine.ts";
@@ -123,6 +127,7 @@ export class Server {
   readonly #watchdog: DiskWatchdog;
   readonly #ownRemoval: OwnRemoval;
   readonly #joining: Joining;
+  readonly #guard: HistoryGuard;
   readonly #reads: Reads;
   readonly #writes: Writes;
   readonly #catchUp: WatchCatchUp;
@@ -142,8 +147,8 @@ export class Server {
   #decidingVersion: Promise<void> | undefined;
   /** While this member is in quarantine. */
   #healer: Healer | undefined;
-  /** The marker of a damaged store is being written. Never rejects. */
-  #marking: Promise<void> | undefined;
+  /** The marker of a damaged store, or of a quarantine, is being written. Never rejects. */
+  #marking: Promise<unknown> | undefined;
 
   /** Boots from disk and starts. Resolves before the member is ready: see {@link ready}. */
   static async start(options: ServerOptions): Promise<Server> {
@@ -282,11 +287,25 @@ export class Server {
           // A member that is not written to must notice, too: a lone one answers reads by itself.
           booted.lock.confirm();
           this.#leases.tick();
+          this.#guard.tick();
           this.#watchdog.tick();
           if (options.transport.kindOf !== undefined)
             this.#etcdPeers = this.#peerIds().some((id) => options.transport.kindOf?.(id) === "etcd");
         },
       },
+    });
+    this.#guard = new HistoryGuard({
+      clock,
+      random: ports.random,
+      logger: ports.logger,
+      memberId: booted.memberId,
+      raft,
+      history: booted.history,
+      save: (history) => booted.identity?.setHistory(history),
+      isLeader: () => this.#driver.isLeader,
+      state: () => this.#state,
+      onStateLost: (reason) => this.#onStateLost(reason),
+      onFatal: (error) => this.#fail(error),
     });
     this.#leadership = new Leadership({
       clock,
@@ -566,6 +585,11 @@ export class Server {
     return this.#healer === undefined ? undefined : new HealingError().message;
   }
 
+  /** Undefined while it is unknown (docs/adr/0006-history-identity.md). */
+  get history(): History | undefined {
+    return this.#guard.history;
+  }
+
   get isLearner(): boolean {
     return this.#state.membership.get(this.memberId)?.isLearner === true;
   }
@@ -616,7 +640,9 @@ export class Server {
       this.#driver.start();
       await this.#applyLoop.waitFor(soleMemberFrom, REPLAY_MS, undefined);
     }
-    this.#healer = this.#makeHealer();
+    const { healing } = this.#booted;
+    const healer = healing === undefined ? undefined : this.#makeHealer(healing);
+    this.#healer = healer;
     this.#observer.onMembers?.([this.memberId, ...this.#booted.peers.map((peer) => peer.id)]);
     this.#transport.setPeers(this.#booted.peers);
     await this.#transport.start(
@@ -626,6 +652,8 @@ export class Server {
         memberId: this.memberId,
         driver: this.#driver,
         snapshots: this.#snapshots,
+        guard: this.#guard,
+        onDuplicate: (finding) => this.#fail(new ServerFailedError("duplicate", duplicateText(finding, this.memberId))),
         membership: () => this.#state.membership,
         onRemoved: (by) => {
           const { membership, confState } = this.#state;
@@ -644,8 +672,8 @@ export class Server {
     this.#autoCompactor.start();
     this.#compaction.kick();
     this.#index.resume();
-    if (this.#healer === undefined) this.#join();
-    else this.#healer.start();
+    if (healer === undefined) this.#join();
+    else healer.start();
   }
 
   /** @throws InconsistentDataError */
@@ -676,24 +704,43 @@ export class Server {
       async () => {
         // The first clients of a new cluster find its version decided, unless others have to be asked for theirs.
         if (!this.#amongEtcd) await this.#decidingVersion;
-        this.#settleReady.resolve();
+        // A member that entered quarantine meanwhile comes here again when it is healed.
+        if (this.#healer === undefined) this.#settleReady.resolve();
       },
       (error: unknown) => this.#settleReady.reject(EtcdError.is(error) ? error : rpcError("server-stopped", { cause: error })),
     );
   }
 
-  #makeHealer(): Healer | undefined {
-    const { healing, peers } = this.#booted;
-    if (healing === undefined) return undefined;
+  #onStateLost(reason: string): void {
+    if (this.#stopped !== undefined) return;
+    const { memberId, clusterId } = this;
+    const members = knownMembers(memberId, this.#state.membership.list(), this.#booted.peers);
+    const refusal = whyLossIsFinal(memberId, members, this.#transport);
+    if (refusal !== undefined) {
+      this.#fail(new ServerFailedError("state-lost", `this member has lost data or was rolled back: ${reason}. ${refusal}`));
+      return;
+    }
+    this.#ports.logger.error({ reason }, "this member has lost data or was rolled back; it neither votes nor serves until it is healed");
+    this.#driver.enterQuarantine();
+    const healer = this.#makeHealer(reason);
+    this.#healer = healer;
+    const identity = { memberId, clusterId, members, history: this.#guard.history };
+    this.#marking = beginHealingInPlace(this.config, this.#ports, identity, reason).then(
+      () => healer.start(),
+      (error: unknown) => this.fail(error),
+    );
+  }
+
+  #makeHealer(reason: string): Healer {
     return new Healer({
       clock: this.#ports.clock,
       logger: this.#ports.logger,
-      reason: healing.reason,
+      reason,
       electionMs: this.config.electionMs,
       driver: this.#driver,
-      peers: () => peers.map((peer) => peer.id),
+      peers: () => [...new Set([...this.#booted.peers.map((peer) => peer.id), ...this.#peerIds()])],
       ask: (to, signal) => this.#transport.request(to, "progress-reset", EMPTY_BYTES, { signal }),
-      finish: () => healing.finish(),
+      finish: () => finishHealing(this.config, this.#ports),
       onHealed: () => {
         this.#healer = undefined;
         this.#join();
@@ -761,10 +808,11 @@ export class Server {
 
   #stopForRepair(damage: EtcdError): void {
     const { disk, logger } = this.#ports;
-    this.#marking = rememberDamage(disk, backendDirectory(this.config), damage).catch((error: unknown) => {
+    const marking = rememberDamage(disk, backendDirectory(this.config), damage).catch((error: unknown) => {
       // The next start checks the store anyway.
       logger.warn({ error: String(error) }, "failed to mark the store as damaged");
     });
+    this.#marking = Promise.all([this.#marking, marking]);
     this.#stop(new RestartingError({ cause: damage }));
   }
 
@@ -792,6 +840,8 @@ export class Server {
 
   #onApplied(index: LogIndex): void {
     this.#driver.applied(index);
+    this.#guard.onApplied(index);
+    this.#joining.onApplied();
     this.#barrier.onApplied();
     this.#snapshots.onApplied(index);
     this.#index.consider();
@@ -886,6 +936,7 @@ export class Server {
     this.#hub.restore(state.store);
     this.#followMembers();
     this.#applyLoop.resume();
+    this.#joining.onApplied();
     this.#barrier.onApplied();
     this.#compaction.resume();
     this.#index.resume();

@@ -16,7 +16,8 @@ export class ReleasedLeader implements PeerTransport {
     this.#state = state;
     this.#cluster = {
       clusterId: BigInt(clusterId) as ClusterId,
-      members: members.map((member) => ({ ...member, id: BigInt(member.id) as MemberId, clientUrls: [] })),
+      // As before any of them has published itself.
+      members: members.map((member) => ({ ...member, id: BigInt(member.id) as MemberId, name: "", clientUrls: [] })),
       appliedIndex: state.index,
     };
   }

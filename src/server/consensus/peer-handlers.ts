@@ -7,6 +7,7 @@ import { type ClusterId, hexId, type MemberId, NO_MEMBER } from "../../base/ids.
 import { withEtcdRules } from "../../etcd-raft/index.ts";
 import type { PeerHandlers, PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { Message } from "../../raft/index.ts";
+import { type HistoryGuard, OtherHistoryError } from "../history/history-guard.ts";
 import { MEMBER_PROMOTE } from "../services/cluster.ts";
 import type { ServiceCore } from "../services/core.ts";
 import { LEASE_TIME_TO_LIVE, renewForPeer } from "../services/lease.ts";
@@ -25,8 +26,10 @@ export interface PeerHandlerOptions {
   readonly memberId: MemberId;
   readonly driver: RaftDriver;
   readonly snapshots: Snapshots;
+  readonly guard: HistoryGuard;
   membership(): Membership;
   onRemoved(by: MemberId): void;
+  onDuplicate(finding: string): void;
   /** False while this member still finds out whether its data is good: then it neither votes nor follows. */
   takesPart(): boolean;
   /** Etcd members have, or may get, what gets into the log now. */
@@ -36,14 +39,16 @@ export interface PeerHandlerOptions {
 }
 
 export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
-  const { driver, snapshots } = options;
+  const { driver, snapshots, guard } = options;
 
   function onRequest(
     from: MemberId,
     kind: PeerRequestKind,
     body: Uint8Array,
     request: PeerRequestOptions,
+    stamp?: string,
   ): Uint8Array | Promise<Uint8Array> {
+    if (!guard.admitsPeer(from, stamp)) throw new OtherHistoryError();
     const core = options.core();
     core.admit({}, { learnerMay: true });
     return kind === "lease-renew" ? renewForPeer(core, body, endingOf(request)) : answer(core, from, kind, body, request);
@@ -97,17 +102,27 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
   return {
     clusterId: options.clusterId,
     memberId: options.memberId,
-    onMessage: (message) => {
-      if (!options.takesPart()) return;
+    stampFor: (peer) => guard.stampFor(peer),
+    onStamp: (from, stamp) => void guard.admitsPeer(from, stamp),
+    onMessage: (received, stamp) => {
+      const message = options.takesPart() ? guard.admit(received, stamp) : undefined;
+      if (message === undefined) return;
       options.healer()?.heard(message);
       driver.step(message.type === "propose" && options.byEtcdRules() ? forAll(message) : message);
+      guard.onStepped(message);
     },
-    onSnapshot: async (message, chunks, info) => {
+    onSnapshot: async (message, chunks, info, stamp) => {
       if (!options.takesPart()) throw rpcError("too-many-requests");
+      const check = (): void => {
+        if (guard.admit(message, stamp) === undefined) throw new OtherHistoryError();
+      };
+      check();
       options.healer()?.heard(message);
       // Not before it is known to be of use: taking it in is work.
       if (!driver.hears(message)) throw new HealingError();
-      await snapshots.receive(message, chunks, info);
+      // This member's history may become known during the transfer.
+      await snapshots.receive(message, checkedAtEnd(chunks, check), info);
+      guard.onStepped(message);
     },
     snapshotBytesHeld: (info) => snapshots.bytesHeld(info),
     onRequest,
@@ -116,10 +131,16 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     onUnsendable: (peer, index) => driver.reportUnsendable(peer, index),
     isRemoved: (peer) => options.membership().isRemoved(peer),
     onRemoved: options.onRemoved,
+    onDuplicate: options.onDuplicate,
     membersJson: () => `[${options.membership().list().map(memberJson).join(",")}]\n`,
     appliedIndex: () => options.core().state.appliedIndex,
     versionJson: () => JSON.stringify(toldVersions(options.core().state)),
   };
+}
+
+async function* checkedAtEnd(chunks: AsyncIterable<Uint8Array>, check: () => void): AsyncIterable<Uint8Array> {
+  yield* chunks;
+  check();
 }
 
 /** A proposal of a member that has not heard yet of the etcd members who will get it. */

@@ -268,6 +268,12 @@ export class RaftDriver {
     return outcome;
   }
 
+  enterQuarantine(): void {
+    if (this.#stopped) return;
+    this.#guard(() => this.#raft.enterQuarantine());
+    this.#schedulePump();
+  }
+
   /** See `RawNodeFace.admit`. */
   admit(leader: MemberId, term: Term, fence: LogIndex): boolean {
     if (this.#stopped) return false;

@@ -11,16 +11,28 @@ import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
 import { hexId, NO_MEMBER } from "../../base/ids.ts";
 import type { PeerAddress } from "../../peer/index.ts";
 import { type Entry, encodeConfChange, type HardState, type SnapshotMetadata } from "../../raft/index.ts";
-import { Wal, type WalAppend, type WalContents, type WalFace, type WalMetadata, type WalOptions } from "../../wal/index.ts";
+import { Wal, type WalAppend, type WalContents, type WalFace, type WalOptions } from "../../wal/index.ts";
 import type { ServerConfig, ServerPorts } from "../config.ts";
 import { ServerStorage } from "../consensus/raft-storage.ts";
+import { FOUNDING_TERM, type History } from "../history/history.ts";
+import { FOUNDED_EMPTY, foundedOn, randomHistory } from "../history/new-history.ts";
 import { finishSwap } from "../snapshots/index.ts";
 import type { IndexPlace } from "../state/index-file.ts";
 import { State, type StateOptions } from "../state/state.ts";
 import { advertisedUrlsMismatch, inOneSpelling } from "./advertised-urls.ts";
 import { BootstrapError, DataDamagedError, isDamage } from "./bootstrap-error.ts";
 import { soleMemberLog } from "./force-new-cluster.ts";
-import { type DataPlaces, identityOfDamaged, isHealable, nextAttempt, othersOf, salvageCommand, setAside, whyNotHealable } from "./heal.ts";
+import {
+  type DataPlaces,
+  identityOfDamaged,
+  isHealable,
+  nextAttempt,
+  othersOf,
+  salvageCommand,
+  setAside,
+  settledHistory,
+  whyNotHealable,
+} from "./heal.ts";
 import { type HealMarker, readHealMarker, removeHealMarker, writeHealMarker } from "./heal-marker.ts";
 import { heldPorts } from "./held-ports.ts";
 import { clusterIdOf, memberIdOf } from "./identity.ts";
@@ -28,7 +40,13 @@ import { type Identity, IdentityFile, readIdentity } from "./identity-file.ts";
 import { MemoryWal } from "./memory-wal.ts";
 import { openStore } from "./open-store.ts";
 import { type AskMembers, hasFormed, hasStarted, newestMembers, type RemoteMembers } from "./running-members.ts";
-import { alreadyBootstrapped, rejectForeignData, rejectGrownInitialCluster } from "./start-checks.ts";
+import {
+  alreadyBootstrapped,
+  otherHistoryText,
+  RESTORED_BESIDE_RUNNING,
+  rejectForeignData,
+  rejectGrownInitialCluster,
+} from "./start-checks.ts";
 
 export { BootstrapError, DataDamagedError } from "./bootstrap-error.ts";
 
@@ -56,8 +74,10 @@ interface Begun {
   readonly fresh: boolean;
   /** To be told of changes of the members; undefined for a member in memory. */
   readonly identity: IdentityFile | undefined;
-  /** Present when this member lost what it had promised, and must not vote before the others have healed it. */
-  readonly healing: Healing | undefined;
+  /** Undefined when it is unknown (docs/adr/0006-history-identity.md). */
+  readonly history: History | undefined;
+  /** Why this member must be healed by the others before it votes; undefined when it need not. */
+  readonly healing: string | undefined;
   /** By `forceNewCluster`: from this index on this member is the only one; nobody may be talked to before it is applied. 0 otherwise. */
   readonly soleMemberFrom: LogIndex;
 }
@@ -67,13 +87,6 @@ export interface Booted extends Begun {
   readonly lock: DirectoryLock;
   /** With these the member goes on: they end with its hold on the directories. */
   readonly ports: ServerPorts;
-}
-
-export interface Healing {
-  /** What was found, for people. */
-  readonly reason: string;
-  /** Healed: the next start is an ordinary one. Durable when it resolves. */
-  finish(): Promise<void>;
 }
 
 /** How long running members may take to answer whoever founds a cluster, and whoever joins one; etcd's. */
@@ -225,6 +238,8 @@ async function restart(options: BootstrapOptions, known: Identity | undefined): 
     rejectGrownInitialCluster(config, initialMembers(config), { members, hasRemovedMembers: state.membership.removedIds().length > 0 });
     const { storage, marker } = restoreLog(contents, state, config);
     if (marker !== undefined) await appendToWal(wal, { entries: [], snapshot: marker, mustSync: true });
+    const isFounder = storage.term(storage.lastIndex()) === FOUNDING_TERM && state.membership.get(memberId) !== undefined;
+    if (isFounder && !config.forceNewCluster) await rejectIfRunning(options, { memberId, clusterId, members }, state);
     const soleMemberFrom = config.forceNewCluster ? await forceNewCluster(options, { wal, storage, state, memberId }) : 0;
     ports.logger.info(
       {
@@ -235,9 +250,25 @@ async function restart(options: BootstrapOptions, known: Identity | undefined): 
       },
       soleMemberFrom > 0 ? "forcing restart member" : "restarting local member",
     );
-    const identity = await keepIdentity(options, contents.metadata, members, known);
+    let history = known?.history;
+    if (config.forceNewCluster) history = randomHistory(ports.random);
+    else if (isFounder) history = await foundedOn(state);
+    const identity = await keepIdentity(options, { memberId, clusterId, members, history }, known);
     const peers = config.forceNewCluster ? [] : peersOf(members, memberId);
-    return { memberId, clusterId, wal, storage, state, backend, peers, fresh: false, identity, healing: undefined, soleMemberFrom };
+    return {
+      memberId,
+      clusterId,
+      wal,
+      storage,
+      state,
+      backend,
+      peers,
+      fresh: false,
+      identity,
+      history,
+      healing: undefined,
+      soleMemberFrom,
+    };
   } catch (error) {
     await wal.close();
     await state.close();
@@ -245,17 +276,37 @@ async function restart(options: BootstrapOptions, known: Identity | undefined): 
   }
 }
 
+/**
+ * A founder whose log has only the founding entries has never published itself. If a running
+ * cluster knows it as started, its data was replaced. This check also covers peers that send no
+ * history stamps.
+ */
+async function rejectIfRunning(options: BootstrapOptions, identity: Identity, state: State): Promise<void> {
+  const { memberId, clusterId } = identity;
+  const remote = await runningCluster(
+    options,
+    othersOf(identity).flatMap((member) => member.peerUrls),
+  );
+  const known = remote?.members.find((member) => member.id === memberId);
+  if (remote?.clusterId !== clusterId || known === undefined) return;
+  if (state.membership.get(memberId)?.name === "") {
+    if (hasStarted(known, remote)) throw alreadyBootstrapped(memberId);
+  } else if (known.clientUrls.length > 0) {
+    // The name is from a restore, so only client URLs are evidence.
+    throw new BootstrapError(otherHistoryText(RESTORED_BESIDE_RUNNING, memberId));
+  }
+}
+
 /** The members as of now, beside log and store. */
 async function keepIdentity(
   options: BootstrapOptions,
-  ids: WalMetadata,
-  members: readonly MemberRecord[],
+  identity: Identity,
   written: Identity | undefined,
 ): Promise<IdentityFile | undefined> {
   const { config, ports } = options;
   if (config.inMemory) return undefined;
-  const file = new IdentityFile(ports.disk, memberDirectory(config), ports.logger, { ...ids, members }, written);
-  if (members.length > 0) file.update(members);
+  const file = new IdentityFile(ports.disk, memberDirectory(config), ports.logger, identity, written);
+  if (identity.members.length > 0) file.update(identity.members);
   await file.settled();
   return file;
 }
@@ -342,20 +393,34 @@ async function bootedToHeal(
   parts: { wal: WalFace; storage: ServerStorage; backend: Backend; state: State },
   marker: HealMarker,
 ): Promise<Begun> {
-  const { disk } = options.ports;
   const { memberId, clusterId } = marker.identity;
   const members = parts.state.membership.list();
   const listed = members.some((member) => member.id === memberId);
+  const history = settledHistory(marker.identity);
   return {
     ...parts,
     memberId,
     clusterId,
     peers: peersOf(listed ? members : othersOf(marker.identity), memberId),
     fresh: false,
-    identity: await keepIdentity(options, marker.identity, listed ? members : marker.identity.members, undefined),
-    healing: { reason: marker.reason, finish: () => removeHealMarker(disk, memberDirectory(options.config)) },
+    identity: await keepIdentity(options, { memberId, clusterId, members: listed ? members : marker.identity.members, history }, undefined),
+    history,
+    healing: marker.reason,
     soleMemberFrom: 0,
   };
+}
+
+/**
+ * A running member enters quarantine. Its data is intact but old, so it stays in place until the
+ * leader's snapshot replaces it. Durable when it resolves.
+ */
+export async function beginHealingInPlace(config: ServerConfig, { disk }: ServerPorts, identity: Identity, reason: string): Promise<void> {
+  if (!config.inMemory) await writeHealMarker(disk, memberDirectory(config), { identity, reason, attempt: 0, phase: "healing" });
+}
+
+/** The next start is an ordinary one. Durable when it resolves. */
+export async function finishHealing(config: ServerConfig, { disk }: ServerPorts): Promise<void> {
+  if (!config.inMemory) await removeHealMarker(disk, memberDirectory(config));
 }
 
 // -- one member instead of many ----------------------------------------------------------------------------------------------------------------
@@ -419,7 +484,8 @@ async function foundAgain(
     backend,
     peers: peersOf(members, own.id),
     fresh: true,
-    identity: await keepIdentity(options, { memberId, clusterId }, members, undefined),
+    identity: await keepIdentity(options, { memberId, clusterId, members, history: FOUNDED_EMPTY }, undefined),
+    history: FOUNDED_EMPTY,
     healing: undefined,
     soleMemberFrom: 0,
   };
@@ -498,9 +564,10 @@ async function createNew(options: BootstrapOptions): Promise<Begun> {
     wal = await createWal(options, metadata);
     const storage = await beginLog(wal, members);
     ports.logger.info({ "cluster-id": hexId(clusterId), "local-member-id": hexId(own.id) }, "starting local member");
-    const identity = await keepIdentity(options, metadata, members, undefined);
+    const history = FOUNDED_EMPTY;
+    const identity = await keepIdentity(options, { ...metadata, members, history }, undefined);
     const peers = peersOf(members, own.id);
-    return { ...metadata, wal, storage, state, backend, peers, fresh: true, identity, healing: undefined, soleMemberFrom: 0 };
+    return { ...metadata, wal, storage, state, backend, peers, fresh: true, identity, history, healing: undefined, soleMemberFrom: 0 };
   } catch (error) {
     await wal?.close();
     await backend.close();
@@ -551,10 +618,22 @@ async function join(options: BootstrapOptions): Promise<Begun> {
   try {
     const wal = await createWal(options, metadata);
     ports.logger.info({ "cluster-id": hexId(remote.clusterId), "local-member-id": hexId(self.id) }, "starting local member");
-    const identity = await keepIdentity(options, metadata, known, undefined);
+    const identity = await keepIdentity(options, { ...metadata, members: known }, undefined);
     const peers = peersOf(known, self.id);
     const storage = new ServerStorage();
-    return { ...metadata, wal, storage, state, backend, peers, fresh: true, identity, healing: undefined, soleMemberFrom: 0 };
+    return {
+      ...metadata,
+      wal,
+      storage,
+      state,
+      backend,
+      peers,
+      fresh: true,
+      identity,
+      history: undefined,
+      healing: undefined,
+      soleMemberFrom: 0,
+    };
   } catch (error) {
     await backend.close();
     throw error;
@@ -639,7 +718,8 @@ async function returnEmpty(options: BootstrapOptions, memberId: MemberId, { clus
     peers: peersOf(members, memberId),
     fresh: false,
     identity: undefined,
-    healing: { reason: "the member keeps its data in memory and was restarted", finish: () => Promise.resolve() },
+    history: undefined,
+    healing: "the member keeps its data in memory and was restarted",
     soleMemberFrom: 0,
   };
 }

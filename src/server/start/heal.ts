@@ -46,7 +46,12 @@ export function identityOfDamaged(
     );
   }
   const members = known?.members ?? configured;
-  return { memberId: ids.memberId, clusterId: ids.clusterId, members };
+  return { memberId: ids.memberId, clusterId: ids.clusterId, members, history: settledHistory(known) };
+}
+
+/** An identity that is not settled depends on the log, which a healing member does not keep. */
+export function settledHistory(identity: Pick<Identity, "history"> | undefined): Identity["history"] {
+  return identity?.history?.settled === true ? identity.history : undefined;
 }
 
 /** The command that makes a backup of what can be read, to be pasted into a shell. */

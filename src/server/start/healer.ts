@@ -36,6 +36,9 @@ export interface HealerOptions {
 
 const STEP_MS = 50;
 const REPORT_MS = 10_000;
+const ADVICE =
+  "Healing needs a holdfast leader with a quorum of intact members. If a majority has lost its data, stop all members, " +
+  "start an intact one with --force-new-cluster, and add the others again with empty data directories";
 
 export class Healer {
   readonly #options: HealerOptions;
@@ -85,7 +88,7 @@ export class Healer {
       this.#report(now, { leader: hexId(admitted.leader), "applied-index": driver.status().applied, "healed-at-index": admitted.fence });
       return;
     }
-    this.#report(now, { error: this.#lastRefusal });
+    this.#report(now, { error: this.#lastRefusal, advice: ADVICE });
     if (!this.#asking && now >= this.#notBeforeMs) this.#ask(now);
   }
 

@@ -9,12 +9,15 @@ import type { Disk } from "../../base/disk.ts";
 import { type ClusterId, hexId, type MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../wal/index.ts";
+import type { History } from "../history/history.ts";
 
 export interface Identity {
   readonly memberId: MemberId;
   readonly clusterId: ClusterId;
   /** All members, this one included, as far as known. */
   readonly members: readonly MemberRecord[];
+  /** Absent when it is unknown. */
+  readonly history?: History | undefined;
 }
 
 export const IDENTITY_FILE = "identity";
@@ -28,21 +31,24 @@ export interface IdentityJson {
     readonly peerUrls: readonly string[];
     readonly isLearner: boolean;
   }[];
+  readonly history?: History | undefined;
 }
 
-export function identityToJson({ memberId, clusterId, members }: Identity): IdentityJson {
+export function identityToJson({ memberId, clusterId, members, history }: Identity): IdentityJson {
   return {
     memberId: hexId(memberId),
     clusterId: hexId(clusterId),
     members: members.map(({ id, name, peerUrls, isLearner }) => ({ id: hexId(id), name, peerUrls, isLearner })),
+    history,
   };
 }
 
-export function identityFromJson({ memberId, clusterId, members }: IdentityJson): Identity {
+export function identityFromJson({ memberId, clusterId, members, history }: IdentityJson): Identity {
   return {
     memberId: idFromHex(memberId),
     clusterId: idFromHex(clusterId) as bigint as ClusterId,
     members: members.map(({ id, name, peerUrls, isLearner }) => ({ id: idFromHex(id), name, peerUrls, clientUrls: [], isLearner })),
+    history,
   };
 }
 
@@ -87,12 +93,19 @@ export class IdentityFile {
     this.#writing ??= this.#write();
   }
 
+  setHistory(history: History | undefined): void {
+    this.#identity = { ...this.#identity, history };
+    this.#writing ??= this.#write();
+  }
+
   /** Resolves when nothing is being written. */
   async settled(): Promise<void> {
     await this.#writing;
   }
 
   async #write(): Promise<void> {
+    // Without a change this would otherwise end before `#writing` is set, and block all later writes.
+    await Promise.resolve();
     try {
       for (;;) {
         const text = JSON.stringify(identityToJson(this.#identity));

@@ -10,6 +10,7 @@ import type { ServerConfig } from "../config.ts";
 import type { Proposals } from "../consensus/proposals.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
+import { FOUNDING_TERM } from "../history/history.ts";
 import type { ApplyLoop } from "../state/apply-loop.ts";
 import type { State } from "../state/state.ts";
 import type { Booted } from "./bootstrap.ts";
@@ -48,6 +49,9 @@ export class Joining {
     this.#onKnown = resolve;
   });
 
+  #onCaughtUp: (() => void) | undefined;
+  #joined: Promise<void> | undefined;
+
   constructor(options: JoiningOptions) {
     this.#options = options;
   }
@@ -61,12 +65,29 @@ export class Joining {
     if (this.#asked.has(request)) this.#onKnown();
   }
 
+  onApplied(): void {
+    if (this.#onCaughtUp === undefined || this.#options.state().appliedTerm <= FOUNDING_TERM) return;
+    this.#onCaughtUp();
+    this.#onCaughtUp = undefined;
+  }
+
   /** Resolves when the cluster knows this member's name and client URLs. @throws why the member ended */
-  async join(): Promise<void> {
+  join(): Promise<void> {
+    this.#joined ??= this.#join();
+    return this.#joined;
+  }
+
+  async #join(): Promise<void> {
     const { booted, config, clock } = this.#options;
     if (booted.peers.length === 0) this.#campaignAlone();
     // Others are given the time to be heard: a live leader may be among them.
     else if (config.initialElectionTickAdvance) this.#pollForPeers(clock.monotonicMs());
+    // Invariant: a published member has an entry from a leader on its disk. So a member that is
+    // published and has none has lost its data (history/history-guard.ts).
+    await new Promise<void>((resolve) => {
+      this.#onCaughtUp = resolve;
+      this.onApplied();
+    });
     await this.#publish();
     this.#published = true;
   }

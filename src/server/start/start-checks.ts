@@ -59,3 +59,21 @@ export function alreadyBootstrapped(memberId: MemberId): BootstrapError {
       `Check that the data directory is the right one. If the data is lost: ${replacementAdvice(memberId)}`,
   );
 }
+
+export const RESTORED_BESIDE_RUNNING = "this member was restored from a backup, but the cluster that it belonged to is still running";
+
+export function otherHistoryText(finding: string, memberId: MemberId): string {
+  return (
+    `history mismatch: ${finding}. Members were restored, wiped or rolled back separately. This member's data is unchanged. ` +
+    `If the other members have the right data: ${replacementAdvice(memberId)}. ` +
+    "If this member has the right data, stop the others and start this one with --force-new-cluster. " +
+    "To restore a backup, stop all members first and restore each from the same file"
+  );
+}
+
+export function duplicateText(finding: string, memberId: MemberId): string {
+  return (
+    `another process already runs as member ${hexId(memberId)}: ${finding}. This data directory is probably a copy. ` +
+    'To add a member, run "member add" and start it with an empty data directory. To move a member, stop the original first'
+  );
+}

@@ -1,0 +1,70 @@
+/**
+ * Decides whether two logs belong to one history. Raft takes two entries with the same index and
+ * term for the same entry, and everything before them for equal. That holds only within a history.
+ */
+import type { LogIndex, Term } from "../../base/ids.ts";
+import type { Entry, LogView, Message } from "../../raft/index.ts";
+import { entryAt, type Fingerprint, fingerprintOf, type History, sameFingerprint } from "./history.ts";
+
+/**
+ * - `same`: nothing speaks against one history.
+ * - `other`: proven to be two histories.
+ * - `undecided`: the first requests differ, but one is not committed and may be left from a failed
+ *   leader of the same history.
+ */
+export type Relation = "same" | "other" | "undecided";
+
+export function compareHistories(own: History | undefined, theirs: History | undefined): Relation {
+  if (own === undefined || theirs === undefined) return "same";
+  if (own.origin !== theirs.origin) return "other";
+  if (sameFingerprint(own.first, theirs.first)) return "same";
+  // A term has one leader, and so one first request.
+  return (own.settled && theirs.settled) || own.first?.term === theirs.first?.term ? "other" : "undecided";
+}
+
+/** Compares a peer's committed entry with the local one. Undefined when that is not committed, or compacted. */
+export function hasCommitted(log: LogView, theirs: Fingerprint | undefined): boolean | undefined {
+  const entry = theirs === undefined || theirs.index > log.committed ? undefined : entryAt(log, theirs.index);
+  return entry === undefined ? undefined : sameFingerprint(fingerprintOf(entry), theirs);
+}
+
+/**
+ * For `undecided` histories: whether raft would conclude from this message that both logs are equal
+ * up to the earlier of the two first requests. They are not, so this proves two histories.
+ */
+export function assumesSharedRequest(log: LogView, message: Message, own: History, theirs: History): boolean {
+  const from = Math.min(own.first?.index ?? Number.POSITIVE_INFINITY, theirs.first?.index ?? Number.POSITIVE_INFINITY);
+  const isShared = (index: LogIndex, term: Term): boolean => index >= from && log.term(index) === term;
+  switch (message.type) {
+    case "append-request":
+      return isShared(message.prevIndex, message.prevTerm) || message.entries.some(({ index, term }) => isShared(index, term));
+    case "snapshot":
+      return isShared(message.snapshot.metadata.index, message.snapshot.metadata.term);
+    case "heartbeat":
+      return message.commit >= from && message.commit <= log.last;
+    case "vote-request":
+    case "vote-response":
+      return isShared(message.commit, message.commitTerm);
+    default:
+      return false;
+  }
+}
+
+/** The first index up to `upTo` at which a leader's message shows another entry than the local log has. */
+export function firstConflict(log: LogView, message: Message, upTo: LogIndex): LogIndex | undefined {
+  if (message.type === "snapshot") {
+    const { index, term } = message.snapshot.metadata;
+    return index <= upTo && (log.term(index) ?? term) !== term ? index : undefined;
+  }
+  if (message.type !== "append-request" || message.prevIndex > upTo) return undefined;
+  if ((log.term(message.prevIndex) ?? message.prevTerm) !== message.prevTerm) return message.prevIndex;
+  for (const entry of message.entries) {
+    if (entry.index > upTo) break;
+    if (differs(entryAt(log, entry.index), entry)) return entry.index;
+  }
+  return undefined;
+}
+
+function differs(own: Entry | undefined, theirs: Entry): boolean {
+  return own !== undefined && !sameFingerprint(fingerprintOf(own), fingerprintOf(theirs));
+}

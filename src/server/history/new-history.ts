@@ -1,0 +1,26 @@
+/** The three ways in which a history begins. */
+import { createHash } from "node:crypto";
+import type { Random } from "../../base/random.ts";
+import type { State } from "../state/state.ts";
+import { EMPTY_ORIGIN, type History } from "./history.ts";
+
+export const FOUNDED_EMPTY: History = { origin: EMPTY_ORIGIN, settled: false };
+
+/**
+ * The history of a founder that has applied nothing but the founding entries. Its store is empty or
+ * restored. The origin is computed from the contents and not from the backup file, so it is the
+ * same after a restore by etcd's tool or by an earlier release. Reads every revision once.
+ */
+export async function foundedOn({ store, lessor, auth }: State): Promise<History> {
+  if (store.revision === 1 && lessor.size === 0 && auth.revision <= 1) return FOUNDED_EMPTY;
+  const { hash } = await store.hashByRevision(0);
+  const leases = lessor.ids().map(String).sort();
+  const digest = createHash("sha256").update([store.revision, hash, auth.revision, ...leases].join());
+  return { origin: digest.digest("hex").slice(0, 16), settled: false };
+}
+
+/** For a history whose beginning is not in any log: one from before identities, or a forced one. */
+export function randomHistory(random: Random): History {
+  const nonce = random.bits64().toString(16);
+  return { origin: nonce, first: { index: 0, term: 0, nonce }, settled: true };
+}

@@ -1,0 +1,246 @@
+/** Members that were restored, wiped or rolled back (docs/adr/0006-history-identity.md). */
+import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, describe, expect, test } from "vitest";
+import * as api from "../../src/api/index.ts";
+import { systemClock } from "../../src/base/clock-system.ts";
+import { systemDisk } from "../../src/base/disk-system.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import type { EtcdConfig } from "../../src/embed/config.ts";
+import { restoreSnapshot } from "../../src/embed/offline.ts";
+import type { EtcdServer } from "../../src/embed/start-etcd.ts";
+import { MemoryNetwork } from "../../src/peer/index.ts";
+import { IdentityFile, readIdentity } from "../../src/server/start/identity-file.ts";
+import { inFull } from "../support/amounts.ts";
+import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
+import { eventually } from "../support/waiting.ts";
+
+const ABC = ["a", "b", "c"];
+const urlOf = (name: string): string => `http://${name}.test:2380`;
+
+let cluster: TestCluster;
+afterEach(() => cluster.close());
+
+/** Without client URLs, which leaves the least evidence that a member has run. */
+async function begin(names = ABC): Promise<void> {
+  cluster = await startCluster(names, { advertiseClientUrls: [] });
+  await write("old");
+}
+
+/** Resolves when every running member has applied it. */
+async function write(value: string): Promise<void> {
+  await eventually("a put", async () => put(await cluster.leader(), "key", value));
+  for (const member of cluster.members.values()) await eventually("a read", async () => (await get(member, "key")) === value);
+}
+
+/** As if no peer were reachable during the start, so that the checks at the start see nothing. */
+function startUnseen(name: string, more: EtcdConfig = {}): Promise<EtcdServer> {
+  return cluster.start(name, { ...more, transport: () => Object.assign(cluster.network.transport(), { fetchMembers: () => undefined }) });
+}
+
+async function startReady(names: readonly string[]): Promise<void> {
+  const members = await Promise.all(names.map((name) => startUnseen(name)));
+  await Promise.all(members.map((member) => member.ready));
+}
+
+async function stop(names: readonly string[]): Promise<void> {
+  await Promise.all(names.map((name) => cluster.stop(name)));
+}
+
+async function wipe(name: string): Promise<void> {
+  await cluster.stop(name);
+  rmSync(cluster.directory(name), { recursive: true, force: true });
+}
+
+async function saveBackup(file: string): Promise<string> {
+  const parts: Uint8Array[] = [];
+  const { services } = await cluster.leader();
+  for await (const { blob } of services.maintenance.snapshot(api.SnapshotRequest.create(), {})) parts.push(Buffer.from(blob));
+  writeFileSync(cluster.directory(file), Buffer.concat(parts));
+  return cluster.directory(file);
+}
+
+async function restore(name: string, backup: string): Promise<void> {
+  await wipe(name);
+  const settings = {
+    name,
+    dataDir: cluster.directory(name),
+    initialCluster: ABC.map((one) => `${one}=${urlOf(one)}`).join(),
+    initialClusterToken: "etcd-cluster",
+    initialAdvertisePeerUrls: [urlOf(name)],
+    ...{ skipHashCheck: false, bumpRevision: 0, markCompacted: false, logger: silentLogger },
+  };
+  await restoreSnapshot(backup, settings, { lockTimeoutMs: 0 });
+}
+
+/** Returns how to roll that member back to now. Both restart it. */
+async function takeDiskSnapshot(name: string): Promise<() => Promise<void>> {
+  const directory = cluster.directory(name);
+  await cluster.stop(name);
+  cpSync(directory, `${directory}.old`, { recursive: true });
+  await startReady([name]);
+  return async () => {
+    await wipe(name);
+    cpSync(`${directory}.old`, directory, { recursive: true });
+  };
+}
+
+/** As an earlier release leaves the directory. */
+async function dropIdentity(name: string): Promise<void> {
+  const [disk, directory] = [systemDisk(), join(cluster.directory(name), "member")];
+  const identity = await readIdentity(disk, directory, silentLogger);
+  if (identity?.history === undefined) throw new Error(`${name} has stored no history`);
+  const file = new IdentityFile(disk, directory, silentLogger, identity, identity);
+  file.setHistory(undefined);
+  await file.settled();
+}
+
+async function expectOtherHistory(name: string, value: string): Promise<void> {
+  const member = await startUnseen(name);
+  expect(await member.failed).toMatchObject({ failure: "other-history", message: expect.stringContaining("member remove") });
+  await cluster.stop(name);
+  // The advice for keeping its data, out of the others' reach.
+  const forced = await cluster.start(name, { forceNewCluster: true, transport: new MemoryNetwork({ clock: systemClock() }).transport() });
+  await forced.ready;
+  expect(await get(forced, "key")).toBe(value);
+  await cluster.stop(name);
+}
+
+const followerOf = async (): Promise<string> => {
+  const leader = await cluster.leader();
+  return cluster.names.find((name) => name !== leader.name) as string;
+};
+const histories = (): string[] => [...cluster.members.values()].map(({ server }) => JSON.stringify(server.history));
+
+describe("two histories", () => {
+  test("one restored member stops, and the others keep serving", async () => {
+    await begin();
+    const backup = await saveBackup("backup");
+    await write("new");
+    await restore("c", backup);
+    await expectOtherHistory("c", "old");
+    await write("newer");
+  });
+
+  test("the survivor of two wiped members keeps its data", async () => {
+    await begin();
+    await cluster.stop("c");
+    await Promise.all(["a", "b"].map(wipe));
+    await startReady(["a", "b"]);
+    for (const value of ["1", "2", "3"]) await write(value);
+    await expectOtherHistory("c", "old");
+    await write("4");
+  });
+
+  inFull("members restored from one backup form a cluster; one from another backup, or from an earlier restore, stops", async () => {
+    await begin();
+    const first = await saveBackup("first");
+    await write("new");
+    const second = await saveBackup("second");
+    await stop(ABC);
+    await Promise.all([restore("a", first), restore("b", first), restore("c", second)]);
+    await startReady(["a", "b"]);
+    await expectOtherHistory("c", "new");
+    await restore("c", first);
+    await startReady(["c"]);
+    await write("after the first restore");
+
+    await stop(ABC);
+    await Promise.all([restore("a", first), restore("b", first)]);
+    await startReady(["a", "b"]);
+    await write("after the second restore");
+    await expectOtherHistory("c", "after the first restore");
+  });
+
+  inFull("the one member that was not rolled back keeps its data", async () => {
+    await begin();
+    const rollBacks = [await takeDiskSnapshot("a"), await takeDiskSnapshot("b")];
+    await write("new");
+    await stop(ABC);
+    for (const rollBack of rollBacks) await rollBack();
+    await startReady(["a", "b"]);
+    await write("forked");
+    await expectOtherHistory("c", "new");
+  });
+
+  test("a cluster without an identity gets one when all members are there", async () => {
+    await begin();
+    const backup = await saveBackup("backup");
+    await stop(ABC);
+    await Promise.all(ABC.map(dropIdentity));
+    await startReady(["a", "b"]);
+    await write("new");
+    expect(histories()).toEqual([undefined, undefined]);
+    await startReady(["c"]);
+    await eventually("all have the same", () => new Set(histories()).size === 1 && histories()[0] !== undefined);
+    const [made] = histories();
+
+    await cluster.stop("a");
+    await dropIdentity("a");
+    await startReady(["a"]);
+    expect(histories()).toEqual([made, made, made]);
+    await restore("c", backup);
+    await expectOtherHistory("c", "old");
+  });
+
+  inFull("a survivor without an identity recognizes another history by its log", async () => {
+    await begin();
+    await cluster.stop("c");
+    await dropIdentity("c");
+    await Promise.all(["a", "b"].map(wipe));
+    await startReady(["a", "b"]);
+    await expectOtherHistory("c", "old");
+  });
+
+  inFull("each use of --force-new-cluster begins another history", async () => {
+    await begin();
+    const before = histories()[0];
+    await stop(ABC);
+    for (const name of ["a", "b"]) await (await cluster.start(name, { forceNewCluster: true })).ready;
+    expect(new Set([before, ...histories()]).size).toBe(3);
+  });
+});
+
+describe("lost state", () => {
+  test("a member that was rolled back heals without a restart, and counts again", async () => {
+    await begin();
+    const name = await followerOf();
+    const rollBack = await takeDiskSnapshot(name);
+    await write("new");
+    await rollBack();
+    await startReady([name]);
+    expect(await get(cluster.member(name), "key", { serializable: true })).toBe("new");
+    expect(existsSync(join(cluster.directory(name), "member/healing"))).toBe(false);
+    await cluster.stop((await cluster.leader()).name);
+    await write("newer");
+  });
+
+  test("an emptied member that started first does not help a lagging one to lose a write", async () => {
+    await begin();
+    await cluster.stop("c");
+    await write("new");
+    await cluster.stop("a");
+    await wipe("b");
+    const emptied = await cluster.start("b");
+    await cluster.start("c");
+    await eventually("b is in quarantine", () => emptied.server.outage !== undefined);
+    await startReady(["a"]);
+    await emptied.ready;
+    for (const member of cluster.members.values()) expect(await eventually("a read", () => get(member, "key"))).toBe("new");
+  });
+
+  inFull("one of two voters stops with advice, and catches up when it is started again", async () => {
+    cluster = await startCluster(["a", "b"], { electionTimeout: 2000 });
+    const leader = await cluster.leader();
+    const name = await followerOf();
+    const rollBack = await takeDiskSnapshot(name);
+    await write("new");
+    await rollBack();
+    const failure = await (await cluster.start(name)).failed;
+    expect(failure).toMatchObject({ failure: "state-lost", message: expect.stringContaining("start it again") });
+    await cluster.stop(name);
+    await eventually("the leader steps down", () => !leader.isLeader);
+    await startReady([name]);
+    expect(await get(cluster.member(name), "key")).toBe("new");
+  });
+});
