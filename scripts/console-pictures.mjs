@@ -29,7 +29,7 @@ const PICTURES = [
     "#/changes/",
     (page) =>
       page
-        .getByRole("button", { name: /changed.*checkout\/limits/ })
+        .getByRole("button", { name: /updated.*checkout\/limits/ })
         .first()
         .click(),
   ],

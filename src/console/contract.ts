@@ -1,55 +1,77 @@
 /**
- * What the page and the member say to each other below `/console/`. Types and names only: both sides import this file, nobody else does.
+ * The protocol between the console page and the member, under `/console/`. This file holds only
+ * types and constants, and only those two sides import it.
  *
- * **A call** is `POST console/api/NAME` with a JSON object as its body, `Content-Type: application/json`, {@link CONSOLE_HEADER} and, for users, `Authorization: TOKEN` as for
- * `/v3/`. A success is 200 with the answer; everything else has {@link ErrorAnswer} as its body, also what the member refuses before it looks at the call.
- * A page that has a socket makes the same calls over that ({@link SocketCall}).
+ * **Calls.** A call is `POST console/api/NAME` with a JSON object as its body, `Content-Type:
+ * application/json`, {@link CONSOLE_HEADER} and, with authentication, `Authorization: TOKEN` as for
+ * `/v3/`. Success is status 200 with the response. Every failure has an {@link ErrorAnswer} body,
+ * even if the member rejects the request before routing it. A page with an open WebSocket makes the
+ * same calls over the socket ({@link SocketCall}).
  *
- * **Forms.** Revisions, ids of leases and members, and raft's terms and indexes are decimal texts ({@link Int64}), as in `/v3/`. Counts, sizes in bytes and times are numbers.
- * Keys, values and parts of them are base64 ({@link Bytes}), as in `/v3/`. An absent field of a request has its default; unknown fields are refused.
+ * **Encoding.** As in `/v3/`, revisions, lease and member IDs, and Raft terms and indexes are
+ * decimal strings ({@link Int64}), and keys and values are base64 ({@link Bytes}). Counts, byte
+ * sizes and times are numbers. Absent request fields take their defaults. Unknown fields are
+ * rejected.
  *
- * **Revisions.** Every answer names the `revision` that it is of. A request with `revision` reads the past; without one it reads what this member has now (serializable).
- * A page that wants numbers which add up takes the revision of the first answer for the others.
+ * **Revisions.** Every response includes the `revision` that it was read at. A request with
+ * `revision` reads at that revision. Without it, the request is a serializable read of this
+ * member's current state. For consistent numbers, pass the first response's revision to later
+ * requests.
  *
- * **Pages.** `next` is there when there is more: the same request with `from` set to it goes on. It is opaque, and good at the same revision only. A call also ends after a
- * fraction of a second of work, so a page may have few entries, or none, and still a `next`.
+ * **Pagination.** `next` is present if there are more results. To continue, repeat the request with
+ * `from` set to `next`. The cursor is opaque and valid only at the same revision. A call also stops
+ * after a fraction of a second of work, so a page can be short or empty and still have `next`.
  *
- * **The files of the page** are what the build leaves in `dist/console`: `index.html`, and everything that it needs in `assets/`, with a hash in each name, because
- * browsers keep those for good. Beside each may lie the same compressed, `x.js.br` and `x.js.gz` for `x.js`. Nothing else of that folder is served.
+ * **Static files.** The build writes `index.html` and `assets/` to `dist/console`. Asset names
+ * contain a hash because browsers cache them indefinitely. Each file may have precompressed
+ * variants (`x.js.br` and `x.js.gz` for `x.js`). Nothing else in that folder is served.
  */
 
-/** Decimal digits of a 64-bit number. */
+/** A 64-bit integer in decimal. */
 export type Int64 = string;
-/** Base64 of any bytes, "" for none. */
+/** Base64-encoded bytes; "" if empty. */
 export type Bytes = string;
-/** Milliseconds since 1970 by this member's clock. */
+/** Milliseconds since the Unix epoch, by this member's clock. */
 export type Time = number;
-/** Where to go on. */
+/** An opaque pagination cursor. */
 export type Next = string;
 
-/** Relative to the page, which lies at `…/console/`. */
+/** Relative to the page, which is served at `…/console/`. */
 export const API_PATH = "api/";
-/** `…/console/api/call/kv/range` is `/v3/kv/range`, and so on for all of them: same bodies, same answers, same streams, but a client certificate names the user, too. */
+/**
+ * `…/console/api/call/kv/range` mirrors `/v3/kv/range`, and so on for every route. Requests,
+ * responses and streams are the same, but here a client certificate also identifies the user.
+ */
 export const CALL_PATH = "api/call/";
 /** `…/console/api/live?ticket=TICKET`: a WebSocket, see {@link SocketRequest}. */
 export const LIVE_PATH = "api/live";
-/** Calls of one socket that have no answer yet, at most: one more ends it. */
+/** The maximum number of pending calls per socket. Exceeding it closes the socket. */
 export const SOCKET_CALLS_MAX = 16;
-/** With the value "1" in every call. Other pages cannot send it. */
+/** Every call sends this header with the value "1". Pages of other origins cannot send it. */
 export const CONSOLE_HEADER = "x-holdfast-console";
-/** The newest revision that the page has heard of. With it a call may get what others got a moment ago, if that is not older; without it the answer is new. */
+/**
+ * The newest revision that the page has seen. With this header, the member may return a recently
+ * cached response that is not older. Without it, the response is always fresh.
+ */
 export const SEEN_HEADER = "x-holdfast-seen";
 
-/** Of every call that fails. `message` is the server's own text and is to be shown. */
+/** The body of every failed call. `message` is the server's text and is meant for display. */
 export interface ErrorAnswer {
-  /** gRPC's: 3 invalid, 5 not found, 7 not allowed, 8 too much at once (try again), 11 compacted or in the future, 14 no leader or not serving, 16 sign in (again) ... */
+  /**
+   * The gRPC status code, for example 3 invalid argument, 5 not found, 7 permission denied, 8
+   * overloaded (retry), 11 compacted or future revision, 14 no leader or not serving, 16
+   * unauthenticated.
+   */
   readonly code: number;
   readonly message: string;
-  /** One word for programs, such as "compacted", "permission-denied", "console-read-only", "console-busy". Absent below `call/`, as in `/v3/`. */
+  /**
+   * A machine-readable reason such as "compacted", "permission-denied", "console-read-only" or
+   * "console-busy". Absent under `call/`, as in `/v3/`.
+   */
   readonly reason?: string;
 }
 
-/** Name of a call: request and answer. */
+/** Maps each call name to its request and response types. */
 export interface ConsoleCalls {
   about: [AboutRequest, AboutAnswer];
   tree: [TreeRequest, TreeAnswer];
@@ -73,7 +95,7 @@ export interface ConsoleCalls {
 export type ConsoleCall = keyof ConsoleCalls;
 
 interface Answer {
-  /** What the answer shows. */
+  /** The revision that the response was read at. */
   readonly revision: Int64;
 }
 
@@ -81,137 +103,149 @@ interface Page extends Answer {
   readonly next?: Next;
 }
 
-// -- who and where: for anybody, also before signing in ---------------------------------------------------------------------------------
+// -- Member information (needs no authentication) --
 
 export type AboutRequest = Record<string, never>;
 
 export interface AboutAnswer extends Answer {
-  /** etcd's version that is spoken, and the cluster's. */
+  /** The etcd version that this member implements. The cluster version follows. */
   readonly version: string;
   readonly clusterVersion: string;
   readonly clusterId: Int64;
   readonly member: { readonly id: Int64; readonly name: string; readonly isLearner: boolean };
-  /** Absent while there is none. */
+  /** Absent while there is no leader. */
   readonly leader?: { readonly id: Int64; readonly name: string };
-  /** Below it nothing can be read any more; "-1" when nothing was ever compacted. */
+  /** The oldest readable revision; "-1" if the store was never compacted. */
   readonly compactRevision: Int64;
-  /** True: the member refuses writes from here (`--console read-only`). */
+  /** The member rejects writes from the console (`--console read-only`). */
   readonly readOnly: boolean;
   readonly auth: {
     readonly enabled: boolean;
-    /** Who calls, by token or certificate; absent when nobody is signed in, or nobody needs to. */
+    /**
+     * The caller, identified by token or certificate. Absent if the caller is not signed in or
+     * authentication is disabled.
+     */
     readonly user?: string;
     readonly by?: "token" | "certificate";
-    /** May do everything; true also while users are not enabled. */
+    /** The caller has full access. Also true while authentication is disabled. */
     readonly isRoot: boolean;
   };
   readonly alarms: readonly { readonly member: Int64; readonly alarm: "NOSPACE" | "CORRUPT" | "UNKNOWN" }[];
   readonly limits: { readonly txnOps: number; readonly requestBytes: number };
-  /** Any web page that is open in a browser on a machine which reaches this port may read and write here by `/v3/`: no users, and `--cors` at `*`. */
+  /**
+   * Authentication is disabled and `--cors` is `*`. Any website open in a browser that can reach
+   * this port can then read and write through `/v3/`.
+   */
   readonly openToPages: boolean;
   /** The member's clock. */
   readonly now: Time;
 }
 
-// -- keys -------------------------------------------------------------------------------------------------------------------------------
+// -- Keys --
 
 export interface TreeRequest {
-  /** Default: everything. */
+  /** Default: all keys. */
   readonly prefix?: Bytes;
-  /** Default "/". "" is refused. */
+  /** Default "/". "" is rejected. */
   readonly separator?: Bytes;
   readonly revision?: Int64;
-  /** Folders in an answer: 1 to 1000, default 200. */
+  /** Folders per response: 1 to 1000, default 200. */
   readonly limit?: number;
   readonly from?: Next;
 }
 
 export interface TreeAnswer extends Page {
-  /** Keys that begin with `prefix`, all of them, the prefix itself included. */
+  /** The total number of keys with `prefix`, including a key equal to it. */
   readonly count: number;
   readonly folders: readonly Folder[];
 }
 
-/** The keys that begin with `prefix`, which ends with the separator. */
+/** The keys with `prefix`, which ends with the separator. */
 export interface Folder {
   readonly prefix: Bytes;
   readonly count: number;
-  /** `prefix` without its last separator is a key, too. */
+  /** `prefix` without its trailing separator is also a key. */
   readonly isKey: boolean;
 }
 
 export interface KeysRequest {
-  /** Default: everything. */
+  /** Default: all keys. */
   readonly prefix?: Bytes;
   readonly revision?: Int64;
-  /** Where to begin, one of them: the place among the keys of the prefix, from 0 on ... */
+  /** Start at this zero-based position among the keys with the prefix. Excludes `key`. */
   readonly rank?: number;
-  /** ... or the first key at or behind this one. Default: the first. */
+  /** Start at the first key greater than or equal to this one. Default: the first key. */
   readonly key?: Bytes;
   /** 1 to 1000, default 100. */
   readonly limit?: number;
-  /** Bytes of each value to send along: 0 to 4096, default 0. */
+  /** Bytes of each value to include: 0 to 4096, default 0. */
   readonly valueBytes?: number;
 }
 
-/** No `next`: the next page begins at `rank + keys.length`. */
+/** There is no `next`: the next page starts at `rank + keys.length`. */
 export interface KeysAnswer extends Answer {
-  /** Keys that begin with `prefix`. */
+  /** The number of keys with `prefix`. */
   readonly count: number;
-  /** The place of the first of `keys`, or where it would be. */
+  /** The position of the first of `keys`, or the position it would have. */
   readonly rank: number;
   readonly keys: readonly KeyRow[];
 }
 
-/** A key as some revision left it. */
+/** A key's state at some revision. */
 export interface KeyRow {
   readonly key: Bytes;
   readonly createRevision: Int64;
   readonly modRevision: Int64;
   readonly version: Int64;
-  /** Absent: none. */
+  /** Absent if the key has no lease. */
   readonly lease?: Int64;
-  /** Of the whole value, in bytes. */
+  /** The size of the whole value in bytes. */
   readonly size: number;
-  /** Its first bytes, if any were asked for, and the answer has no megabyte of values before it. */
+  /** The start of the value, if requested. Omitted once the response holds 1 MB of values. */
   readonly value?: Bytes;
 }
 
 export interface SearchRequest {
-  /** Part of a key, or with `inValues` of its value; 1 to 1024 bytes. */
+  /** The substring to find in keys, or in values with `inValues`; 1 to 1024 bytes. */
   readonly text: Bytes;
-  /** Reads the disk, so it is slower by far. Default false. */
+  /** Searching values reads from disk and is much slower. Default false. */
   readonly inValues?: boolean;
   readonly prefix?: Bytes;
-  /** ASCII letters only. Default false. */
+  /** Applies to ASCII letters only. Default false. */
   readonly ignoreCase?: boolean;
   readonly revision?: Int64;
-  /** Hits in an answer: 1 to 1000, default 100. */
+  /** Matches per response: 1 to 1000, default 100. */
   readonly limit?: number;
   readonly from?: Next;
 }
 
-/** To be asked again with `next` until there is none, or until the user has enough. One search of an address works at a time, the others wait: end those that nobody wants. */
+/**
+ * Repeat the request with `next` until it is absent or there are enough matches. Searches from one
+ * client address run one at a time, so cancel those that are no longer needed.
+ */
 export interface SearchAnswer extends Page {
   readonly keys: readonly Bytes[];
-  /** Keys looked at, in all pages so far, and how many there are below the prefix. */
+  /** The number of keys scanned so far, across all pages. `count` is the total under the prefix. */
   readonly looked: number;
   readonly count: number;
 }
 
-// -- the past ---------------------------------------------------------------------------------------------------------------------------
+// -- History --
 
 export interface HistoryRequest {
   readonly key: Bytes;
   /** 1 to 1000, default 100. */
   readonly limit?: number;
-  /** Bytes of each value to send along: 0 to 65536, default 0. Whole values: `call/kv/range` at the revision. */
+  /**
+   * Bytes of each value to include: 0 to 65536, default 0. For a whole value, use `call/kv/range`
+   * at its revision.
+   */
   readonly valueBytes?: number;
   readonly from?: Next;
 }
 
 export interface HistoryAnswer extends Page {
-  /** Newest first. Nothing from before the compaction, but for what was there at it. */
+  /** Newest first. Of the compacted history, only the version current at the compaction remains. */
   readonly changes: readonly KeyChange[];
   readonly compactRevision: Int64;
 }
@@ -232,45 +266,48 @@ export interface KeyDeletion {
 
 export interface DeletedRequest {
   readonly prefix?: Bytes;
-  /** Keys in an answer: 1 to 1000, default 100. */
+  /** Keys per response: 1 to 1000, default 100. */
   readonly limit?: number;
   readonly valueBytes?: number;
-  /** False leaves out keys that had a lease which is gone, too. Default true. */
+  /** False omits keys whose lease no longer exists. Default true. */
   readonly leased?: boolean;
   readonly from?: Next;
 }
 
-/** The bin: keys that are deleted now and whose last value can still be read. In order of keys. */
+/** Keys that are currently deleted and whose last value is still readable, in key order. */
 export interface DeletedAnswer extends Page {
   readonly keys: readonly DeletedKey[];
   readonly compactRevision: Int64;
 }
 
 export interface DeletedKey {
-  /** When it was deleted. */
+  /** The revision of the deletion. */
   readonly revision: Int64;
   readonly time?: Time;
-  /** As it was right before: read the whole value with `call/kv/range` at `revision - 1`. */
+  /** The key's last version. Read the whole value with `call/kv/range` at `revision - 1`. */
   readonly last: KeyRow;
-  /** It had a lease that is gone: as a rule, it went with it. */
+  /** The key's lease no longer exists, which usually means that its end deleted the key. */
   readonly leaseGone: boolean;
 }
 
 export interface ChangesRequest {
   readonly prefix?: Bytes;
-  /** Only changes at or below it, or above it. Default: all that are left. */
+  /** Selects changes in (`after`, `upTo`]. Default: all that have not been compacted. */
   readonly upTo?: Int64;
   readonly after?: Int64;
-  /** Changes in an answer: 1 to 1000, default 100. One revision is never parted, so there may be more. */
+  /**
+   * Changes per response: 1 to 1000, default 100. A revision is never split across pages, so a
+   * response may exceed the limit.
+   */
   readonly limit?: number;
   readonly valueBytes?: number;
-  /** Default true; without them the answer is cheaper. */
+  /** Default true. False makes the call cheaper. */
   readonly previousSizes?: boolean;
   readonly from?: Next;
 }
 
 export interface ChangesAnswer extends Page {
-  /** Newest first; each is one request or transaction. */
+  /** Newest first. Each group is one request or transaction. */
   readonly groups: readonly ChangeGroup[];
   readonly compactRevision: Int64;
 }
@@ -278,86 +315,89 @@ export interface ChangesAnswer extends Page {
 export interface ChangeGroup {
   readonly revision: Int64;
   readonly time?: Time;
-  /** At most 1000 of them are listed. */
+  /** At most 1000 are listed. */
   readonly changes: readonly (KeyChange & { readonly previousSize?: number })[];
   readonly count: number;
 }
 
 export interface ActivityRequest {
   readonly prefix?: Bytes;
-  /** Default: from the compaction to now. */
+  /** Default: from the compaction revision to the current one. */
   readonly after?: Int64;
   readonly upTo?: Int64;
   /** 1 to 1000, default 100. */
   readonly bars?: number;
 }
 
-/** How many changes fell where: what lies behind the slider. */
+/** A histogram of changes by revision, drawn on the timeline slider. */
 export interface ActivityAnswer extends Answer {
-  /** Bar `i` is of the revisions in (after + i * width, after + (i + 1) * width]. */
+  /** Bar `i` covers the revisions in (after + i * width, after + (i + 1) * width]. */
   readonly after: Int64;
   readonly width: number;
   readonly bars: readonly number[];
 }
 
 export interface TimesRequest {
-  /** When were these? Up to 1000. */
+  /** Up to 1000 revisions to map to times. */
   readonly revisions?: readonly Int64[];
-  /** Which revision was the newest then? Up to 1000. */
+  /** Up to 1000 times to map to the revision that was current at each. */
   readonly times?: readonly Time[];
 }
 
 export interface TimesAnswer extends Answer {
-  /** In the order of the request; null: not known. By this member's clock. */
+  /** In request order, by this member's clock. Null if unknown. */
   readonly times: readonly (Time | null)[];
   readonly revisions: readonly (Int64 | null)[];
-  /** The oldest and newest that are known; absent when none is. */
+  /** The oldest and newest revisions with a known time. Absent if there are none. */
   readonly oldest?: { readonly revision: Int64; readonly time: Time };
   readonly newest?: { readonly revision: Int64; readonly time: Time };
 }
 
 export type WritesRequest = Record<string, never>;
 
-/** What was written by this member's console: by anybody for root, else by who asks. */
+/** Writes made through this member's console. Root sees all of them; other users see their own. */
 export interface WritesAnswer {
-  /** Newest first, 200 at most. */
+  /** Newest first, at most 200. */
   readonly writes: readonly ConsoleWrite[];
 }
 
 export interface ConsoleWrite {
   readonly time: Time;
-  /** As gRPC names it: "Put", "DeleteRange", "Txn", "LeaseRevoke" ... */
+  /** The gRPC method name, such as "Put", "DeleteRange", "Txn" or "LeaseRevoke". */
   readonly action: string;
-  /** False also for a transaction whose conditions did not hold. */
+  /** Also false for a transaction whose comparisons failed. */
   readonly succeeded: boolean;
-  /** Of the store behind it. */
+  /** The store's revision after the write. */
   readonly revision?: Int64;
   readonly user?: string;
   readonly address: string;
-  /** 20 at most; of a range the first. */
+  /** At most 20. A range is represented by its start key. */
   readonly keys: readonly Bytes[];
   readonly count: number;
 }
 
-// -- the socket -------------------------------------------------------------------------------------------------------------------------
+// -- WebSocket --
 
 export type TicketRequest = Record<string, never>;
 
-/** Opens one socket, once, within ten seconds, in the name of who asked. */
+/** A single-use ticket that opens one socket as the requesting user. It expires in ten seconds. */
 export interface TicketAnswer {
   readonly ticket: string;
 }
 
-/** Calls and watches share a socket: `id` is the page's, any number that is not in use. The socket ends when users are enabled or disabled. */
+/**
+ * Calls and watches share one socket. The page chooses `id`, which can be any unused number. The
+ * socket closes when authentication is enabled or disabled.
+ */
 export type SocketRequest = SocketCall | LiveRequest;
 
-/** Any call but `ticket`. It gets one `answer` or one `failure`, also when it is cancelled. */
+/** Any call except `ticket`. It gets exactly one `answer` or `failure`, even if it is cancelled. */
 export interface SocketCall {
   readonly type: "call";
   readonly id: number;
   readonly name: ConsoleCall;
   readonly request: object;
-  /** As {@link SEEN_HEADER}. */
+  /** See {@link SEEN_HEADER}. */
   readonly seen?: number | undefined;
 }
 
@@ -371,54 +411,61 @@ export type LiveRequest =
       readonly type: "watch";
       readonly id: number;
       readonly prefix: Bytes;
-      /** The first revision to count; default: from now on. Changes before now are not told one by one, and not counted where they are compacted. */
+      /**
+       * The first revision to count. Default: the next one. Past changes are counted but not sent
+       * individually, and compacted changes are not counted.
+       */
       readonly revision?: Int64;
       readonly valueBytes?: number;
     }
   /**
-   * What is on the screen, as it was at `revision`: from now on only changes of keys in these ranges [from, to), of which there are four at most, are told. All are counted.
+   * Reports the visible key ranges [from, to), at most four, as read at `revision`. From then on,
+   * only changes in these ranges are sent. All changes are still counted.
    */
   | { readonly type: "show"; readonly id: number; readonly ranges: readonly (readonly [Bytes, Bytes])[]; readonly revision: Int64 }
   | { readonly type: "cancel"; readonly id: number };
 
 export type LiveAnswer =
-  /** It watches; `revision` is the newest. */
+  /** The watch is established. `revision` is the current revision. */
   | { readonly type: "watching"; readonly id: number; readonly revision: Int64 }
-  /** What happened since the last one, five times a second at most. */
+  /** The changes since the previous message. Sent at most five times per second. */
   | {
       readonly type: "changes";
       readonly id: number;
       readonly revision: Int64;
-      /** All of them. */
+      /** The number of all changes, including those not listed. */
       readonly count: number;
-      /** Those that made or deleted a key: without any, all keys are at the places where they were. */
+      /** The number of creations and deletions. If it is 0, no key has changed its position. */
       readonly moves: number;
-      /** Oldest first, 200 at most. Of what is shown the last change of each key; else the newest changes. */
+      /**
+       * Oldest first, at most 200. With visible ranges, this is the last change to each key in
+       * them. Otherwise it is the most recent changes.
+       */
       readonly changes: readonly KeyChange[];
-      /** There were others that should have been told: what is shown has to be read again. */
+      /** Some relevant changes were omitted, so the page must read the visible keys again. */
       readonly cut: boolean;
     }
   | { readonly type: "ended"; readonly id: number; readonly error?: ErrorAnswer };
 
-// -- locks ------------------------------------------------------------------------------------------------------------------------------
+// -- Locks and leases --
 
 export interface LocksRequest {
-  /** Only those whose name begins so. */
+  /** Only locks whose name has this prefix. */
   readonly prefix?: Bytes;
   /** 1 to 1000, default 100. */
   readonly limit?: number;
   readonly from?: Next;
 }
 
-/** Locks and elections: keys `NAME/LEASE` that hang on that lease. In order of names. */
+/** Locks and elections in name order, detected as keys `NAME/LEASE` attached to that lease. */
 export interface LocksAnswer extends Page {
   readonly locks: readonly Lock[];
 }
 
 export interface Lock {
-  /** Without the slash before the id. */
+  /** Without the slash that precedes the lease ID. */
   readonly name: Bytes;
-  /** The first holds it, the others wait, in this order. At most 100 are listed. */
+  /** The holder, followed by the waiters in queue order. At most 100 are listed. */
   readonly claims: readonly Claim[];
   readonly count: number;
 }
@@ -428,10 +475,10 @@ export interface Claim {
   readonly lease: Int64;
   readonly createRevision: Int64;
   readonly since?: Time;
-  /** Its first 1024 bytes: who it says it is. */
+  /** The first 1024 bytes of the value, which usually identifies the client. */
   readonly value: Bytes;
   readonly size: number;
-  /** Seconds; `left` is absent when the leader could not be asked. */
+  /** In seconds. `left` is absent if the leader could not be reached. */
   readonly grantedTtl: number;
   readonly left?: number;
 }
@@ -442,37 +489,37 @@ export interface LeasesRequest {
   readonly from?: Next;
 }
 
-/** In the order of their ids, for those who may list leases by `/v3/`. */
+/** Leases in ID order. Needs the same permission as listing leases through `/v3/`. */
 export interface LeasesAnswer extends Page {
-  /** Of all pages. */
+  /** The total across all pages. */
   readonly count: number;
-  /** How many stand before the first of these. */
+  /** The number of leases before this page. */
   readonly rank: number;
   readonly leases: readonly LeaseRow[];
 }
 
 export interface LeaseRow {
   readonly id: Int64;
-  /** Seconds; `left` is absent when the leader could not be asked. */
+  /** In seconds. `left` is absent if the leader could not be reached. */
   readonly grantedTtl: number;
   readonly left?: number;
-  /** How many hang on it, and the first 256 bytes of one of them. */
+  /** The number of attached keys. `key` is the first 256 bytes of one of them. */
   readonly keys: number;
   readonly key?: Bytes;
 }
 
-// -- the cluster ------------------------------------------------------------------------------------------------------------------------
+// -- Cluster --
 
 export type MembersRequest = Record<string, never>;
 
 export interface MembersAnswer extends Answer {
   readonly members: readonly MemberRow[];
-  /** Those of the member that answers. */
+  /** The certificates of the responding member. */
   readonly certificates: readonly CertificateTimes[];
 }
 
 export interface CertificateTimes {
-  /** Which names the file, such as "--peer-cert-file". */
+  /** The flag that configures the file, such as "--peer-cert-file". */
   readonly flag: string;
   readonly from: Time;
   readonly until: Time;
@@ -480,19 +527,19 @@ export interface CertificateTimes {
 
 export interface MemberRow {
   readonly id: Int64;
-  /** "" until it has started. */
+  /** "" until the member has started. */
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
   readonly isLeader: boolean;
-  /** The one that answers here. */
+  /** This is the responding member. */
   readonly isThis: boolean;
-  /** Absent: no answer within a second, or {@link MemberRow.problem}. */
+  /** Absent if the member did not respond within a second or failed ({@link MemberRow.problem}). */
   readonly status?: MemberStatus;
   /** Why there is no status. */
   readonly problem?: string;
-  /** When it answered this member last; absent: never since this one has started. */
+  /** When it last responded to this member. Absent if it has not since this member started. */
   readonly lastAnswer?: Time;
 }
 
@@ -501,33 +548,35 @@ export interface MemberStatus {
   readonly term: Int64;
   readonly raftIndex: Int64;
   readonly appliedIndex: Int64;
-  /** Entries that the leader has applied and this one has not; absent without an answer of the leader. */
+  /**
+   * How far this member's applied index lags the leader's. Absent if the leader did not respond.
+   */
   readonly behind?: number;
   readonly roundTripMs: number;
   readonly storeBytes: number;
   readonly storeBytesInUse: number;
-  /** Absent: no limit. */
+  /** Absent if there is no quota. */
   readonly quotaBytes?: number;
-  /** Alarms and the like, as `endpoint status` shows them. */
+  /** Alarms and other errors, as shown by `endpoint status`. */
   readonly errors: readonly string[];
 }
 
 export interface SeriesRequest {
-  /** Only what came after it. */
+  /** Only samples taken after this time. */
   readonly after?: Time;
   /** Default: all. */
   readonly names?: readonly SeriesName[];
 }
 
-/** Of this member: one reading every five seconds, an hour at most. */
+/** This member's metrics: one sample every five seconds, for up to an hour. */
 export interface SeriesAnswer extends Answer {
   readonly everyMs: number;
   readonly times: readonly Time[];
-  /** Each as long as `times`; null: not known. */
+  /** Each series has the same length as `times`. Null marks an unknown value. */
   readonly series: Readonly<Partial<Record<SeriesName, readonly (number | null)[]>>>;
 }
 
-/** Per second, in seconds, in bytes, or as it stands. */
+/** The suffix gives the unit. Names without a unit are plain counts or ratios. */
 export type SeriesName =
   | "writes-per-second"
   | "reads-per-second"
@@ -558,7 +607,7 @@ export type SeriesName =
 export interface StorageRequest {
   readonly prefix?: Bytes;
   readonly separator?: Bytes;
-  /** Folders in an answer: 1 to 200, default 50. */
+  /** Folders per response: 1 to 200, default 50. */
   readonly limit?: number;
   readonly from?: Next;
 }
@@ -568,45 +617,56 @@ export interface StorageAnswer extends Page {
   readonly storeBytesInUse: number;
   readonly quotaBytes?: number;
   readonly compactRevision: Int64;
-  /** Everything below the prefix. */
+  /** The total under the prefix. */
   readonly all: Usage;
   readonly folders: readonly (Usage & { readonly prefix: Bytes })[];
 }
 
 export interface Usage {
-  /** Exact. */
+  /** An exact count. */
   readonly keys: number;
-  /** Keys and values as they are now: estimated from `sampled` keys, drawn evenly; exact if those are all. */
+  /**
+   * The size of the current keys and values, estimated from `sampled` evenly spaced keys. It is
+   * exact if all keys were sampled.
+   */
   readonly bytes: number;
   readonly sampled: number;
-  /** Changes that are kept although they are not the newest: old versions and deletions. */
+  /** The number of superseded versions and tombstones that have not been compacted. */
   readonly oldVersions: number;
 }
 
-// -- rights -----------------------------------------------------------------------------------------------------------------------------
+// -- Permissions --
 
 export interface AccessRequest {
-  /** Whose; only root may ask for others. Default: who calls. */
+  /** The user to check. Only root can check other users. Default: the caller. */
   readonly user?: string;
-  /** May they read and write this key (or, with `rangeEnd` as in `/v3/`, all of this range)? */
+  /**
+   * The key to check for read and write access. With `rangeEnd` (as in `/v3/`), the whole range.
+   */
   readonly key?: Bytes;
   readonly rangeEnd?: Bytes;
 }
 
 export interface AccessAnswer extends Answer {
   readonly enabled: boolean;
-  /** Absent while users are not enabled and none was named. */
+  /** Absent if authentication is disabled and the request named no user. */
   readonly user?: string;
   readonly isRoot: boolean;
   readonly roles: readonly string[];
-  /** What the roles allow, each in the form of `/v3/`: `rangeEnd` "" is one key, a zero byte ("AA==") everything from `key` on. */
+  /**
+   * The permissions of the roles, in `/v3/` form. A `rangeEnd` of "" means a single key, and a zero
+   * byte ("AA==") means all keys from `key` onward.
+   */
   readonly ranges: readonly {
     readonly role: string;
     readonly type: "READ" | "WRITE" | "READWRITE";
     readonly key: Bytes;
     readonly rangeEnd: Bytes;
   }[];
-  /** If a key was asked for: `role` is the one that allows it alone; absent when it takes several together, or root. */
+  /**
+   * Present if the request had a key. `role` is a role that grants the access on its own. It is
+   * absent for root, and if the access needs several roles combined.
+   */
   readonly read?: { readonly allowed: boolean; readonly role?: string };
   readonly write?: { readonly allowed: boolean; readonly role?: string };
 }

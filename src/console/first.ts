@@ -1,15 +1,15 @@
 /**
- * Loads the page's program, and asks for what it begins with while it is still on its way; `member/calls.ts` takes the answers. The build writes this into the page itself, so it is
- * as short as can be.
+ * Loads the main bundle and prefetches the first API responses while it downloads.
+ * `member/calls.ts` consumes them. The build inlines this script into the HTML, so keep it small.
  */
 import { API_PATH, CONSOLE_HEADER, SEEN_HEADER } from "./contract.ts";
-import { FIRST_KEYS, FIRST_QUESTIONS, type FirstAnswers, topFolders } from "./member/first-questions.ts";
+import { FIRST_KEYS, PREFETCH_GLOBAL, type PrefetchedResponses, topFolders } from "./member/prefetch.ts";
 import { SEPARATOR, TOKEN } from "./member/stored.ts";
 
-/** Its path; the build puts it in. */
+/** The path of the main bundle, substituted by the build. */
 declare const PROGRAM: string;
 
-const answers: FirstAnswers = new Map();
+const answers: PrefetchedResponses = new Map();
 const token = sessionStorage.getItem(TOKEN);
 
 function ask(name: string, request: object): void {
@@ -17,7 +17,7 @@ function ask(name: string, request: object): void {
   const body = JSON.stringify(request);
   const headers = { "content-type": "application/json", [CONSOLE_HEADER]: "1", [SEEN_HEADER]: "0", ...(token && { authorization: token }) };
   const answer = fetch(path, { method: "POST", headers, body, cache: "no-store" });
-  // Whoever takes it asks again.
+  // The consumer retries a failed prefetch.
   answer.catch(() => undefined);
   answers.set(`${path} ${body}`, answer);
 }
@@ -31,9 +31,10 @@ function begin(): void {
     ask("tree", topFolders(localStorage.getItem(SEPARATOR) ?? "/"));
     if (folders.join("") === "") ask("keys", FIRST_KEYS);
   }
-  (globalThis as { [FIRST_QUESTIONS]?: FirstAnswers })[FIRST_QUESTIONS] = answers;
+  (globalThis as { [PREFETCH_GLOBAL]?: PrefetchedResponses })[PREFETCH_GLOBAL] = answers;
 }
 
-// Behind the first frame, which this work would hold up where processors are few. A tab in the background paints none.
+// Start after the first frame, which this work would delay on a machine with few cores. A
+// background tab paints no frames, so it starts immediately.
 if (document.hidden) begin();
 else requestAnimationFrame(() => setTimeout(begin));

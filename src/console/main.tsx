@@ -1,4 +1,4 @@
-/** The page that every member serves of itself. */
+/** The entry point of the web console that every member serves. */
 import { render } from "preact";
 import { Frame } from "./frame/frame.tsx";
 

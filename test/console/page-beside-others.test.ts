@@ -48,17 +48,17 @@ describe("the console's page", { timeout: 300_000 }, () => {
     it("says who leads, hands over, and names a member that is gone with what follows", async () => {
       const [heir = "", other = ""] = cluster.names.filter((name) => name !== leader);
       await ConsolePage.use(browser, `${consoleOf(leader)}#/cluster/`, async (page) => {
-        await page.sees(`All 3 members answer, and ${leader} leads`);
-        await page.button(`Make ${heir} the leader`);
+        await page.sees(`Cluster healthy: 3 members, leader ${leader}`);
+        await page.button(`Transfer leadership to ${heir}`);
         await page.press("Enter");
-        await page.sees(page.page.getByRole("dialog", { name: `Make ${heir} the leader?` }));
+        await page.sees(page.page.getByRole("dialog", { name: `Transfer leadership to ${heir}?` }));
         await page.press("Enter");
-        await page.sees(`All 3 members answer, and ${heir} leads`);
+        await page.sees(`Cluster healthy: 3 members, leader ${heir}`);
         await cluster.stop(other);
-        await page.sees(`${other} does not answer.`);
-        await page.sees("if one more fails, nothing can be written");
+        await page.sees(`${other} is unreachable.`);
+        await page.sees("one more failure will lose quorum");
         await cluster.start(other);
-        await page.sees(`All 3 members answer, and ${heir} leads`);
+        await page.sees(`Cluster healthy: 3 members, leader ${heir}`);
       });
     });
 
@@ -69,7 +69,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await ConsolePage.use(browser, `${consoleOf(asked)}#/keys/?key=config/color`, async (page) => {
         await page.sees(page.page.getByRole("button", { name: "Edit" }));
         await page.press("e");
-        await page.sees("Open the lock for writing?");
+        await page.sees("Unlock editing?");
         await page.press("Enter");
         await page.tabTo(page.page.getByRole("textbox", { name: "New value" }));
         await page.press("Control+a");
@@ -79,7 +79,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
         await page.sees("1 line added, 1 line removed");
         await cluster.leader();
         await page.press("Enter");
-        await page.sees("config/color changed");
+        await page.sees("config/color updated");
         expect((await cluster.client.get("config/color"))?.value).toBe("blue");
       });
       await cluster.start(old);
@@ -131,11 +131,11 @@ describe("the console's page", { timeout: 300_000 }, () => {
       }
       await cluster.client.delete("trash/", { prefix: true });
       await ConsolePage.use(browser, `${consoleOf(await cluster.leader())}#/keys/trash/`, async (page) => {
-        await page.button("Bin");
-        await page.button(/^Put .* back$/);
-        await page.sees("Open the lock for writing?");
+        await page.button("Deleted keys");
+        await page.button(/^Restore /);
+        await page.sees("Unlock editing?");
         await page.press("Enter");
-        await page.sees("10,000 keys put back");
+        await page.sees("10,000 keys restored");
       });
       const { kvs } = await cluster.client.range("trash/", { prefix: true });
       expect(kvs.filter(({ key, value }) => value === `value of ${key}`)).toHaveLength(TRASH);
@@ -157,7 +157,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       const work = async (page: ConsolePage): Promise<void> => {
         await page.sees("The certificate of secure (--cert-file) expires in 3 d.");
         issue(2000);
-        await page.sees("One member, and it serves");
+        await page.sees("Cluster healthy: single member");
       };
       await ConsolePage.use(browser, `${member.url}/console/#/cluster/`, work, { ignoreHTTPSErrors: true });
     } finally {
@@ -172,8 +172,8 @@ describe("the console's page", { timeout: 300_000 }, () => {
     const origin = new URL(member.url).origin;
     const clientCertificates = [{ origin, cert: Buffer.from(anna.cert), key: Buffer.from(anna.key) }];
     const work = async (page: ConsolePage): Promise<void> => {
-      await page.sees("You are anna");
-      await page.sees("May read and write everything below");
+      await page.sees("Signed in as anna");
+      await page.sees("Read and write all keys under");
     };
     await ConsolePage.use(browser, `${member.url}/console/#/access/`, work, { clientCertificates, ignoreHTTPSErrors: true });
   });

@@ -75,14 +75,14 @@ describe("the console's page", { timeout: 300_000 }, () => {
   async function edit(page: ConsolePage): Promise<void> {
     await page.sees(page.page.getByRole("button", { name: "Edit" }));
     await page.press("e");
-    await page.sees("Open the lock for writing?");
+    await page.sees("Unlock editing?");
     await page.press("Enter");
     await page.tabTo(page.page.getByRole("textbox", { name: "New value" }));
   }
 
   it("tells a newcomer what an empty store is, and takes the first key", async () => {
     await use("", async (page) => {
-      await page.sees("This store is empty");
+      await page.sees("No keys yet");
       await page.button("Create");
       await page.sees(page.page.getByRole("article", { name: "Key greetings/first" }));
       expect((await client.get("greetings/first"))?.value).toBe("Hello from n1");
@@ -167,14 +167,14 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.press("Home", "ArrowDown", "Enter");
       await page.sees(page.page.getByRole("article", { name: "Key many/0000001" }));
       await page.press("/");
-      await page.sees(page.page.getByRole("combobox", { name: "Find or go to" }));
+      await page.sees(page.page.getByRole("combobox", { name: "Search" }));
       await page.type("needle");
       await page.sees(page.page.getByRole("option", { name: /needle/ }));
       await page.press("Enter");
       await page.sees(page.page.getByRole("article", { name: "Key many/0004711-needle" }));
       await page.press("/");
       await page.type("found");
-      await page.button("Search in values below many/");
+      await page.button("Search values under many/");
       await page.sees(page.page.getByRole("option", { name: /needle/ }));
     });
   });
@@ -218,9 +218,9 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.go("#/keys/read/?key=read/bytes");
       await page.sees(/00 ff 41/);
       await page.go("#/keys/read/?key=read/db-password");
-      await page.sees("Covered");
+      await page.sees("Value hidden");
       expect(await page.page.getByText("hunter2").count()).toBe(0);
-      await page.button("Show it");
+      await page.button("Reveal");
       await page.sees("hunter2");
     });
   });
@@ -249,7 +249,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.sees("1 line added, 1 line removed");
       expect((await client.get("edit/plain"))?.value).toBe("one\ntwo\nthree");
       await page.press("Enter");
-      await page.sees("edit/plain changed");
+      await page.sees("edit/plain updated");
       expect((await client.get("edit/plain"))?.value).toBe("one\n2\nthree");
       await page.press("u");
       await eventually("it is undone", async () => (await client.get("edit/plain"))?.value === "one\ntwo\nthree");
@@ -267,10 +267,10 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.sees("1 line added");
       await client.put("edit/raced", "theirs");
       await page.press("Enter");
-      await page.sees("Nothing was written");
+      await page.sees("Not saved");
       expect((await client.get("edit/raced"))?.value).toBe("theirs");
       await page.sees("my own value");
-      await page.button("Replace theirs with mine");
+      await page.button("Overwrite their changes");
       await eventually("mine is written", async () => (await client.get("edit/raced"))?.value === "my own value");
     });
   });
@@ -285,7 +285,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.press("Control+s");
       await page.sees("1 line added");
       await page.press("Enter");
-      await page.sees("edit/leased changed");
+      await page.sees("edit/leased updated");
       expect((await client.get("edit/leased"))?.lease).toBe(lease.id);
     });
   });
@@ -296,7 +296,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     for (const name of names) await client.put(name, `value of ${name}`);
     await use("#/keys/trash/", async (page) => {
       await page.button("Delete folder");
-      await page.sees("Open the lock for writing?");
+      await page.sees("Unlock editing?");
       await page.press("Enter");
       await page.sees(`${all} keys`);
       await page.tabTo(page.page.getByRole("textbox", { name: /Type trash/ }));
@@ -304,9 +304,9 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.press("Enter");
       await page.sees(`${all} keys deleted`);
       expect(await client.count("trash/", { prefix: true })).toBe(0);
-      await page.button("Bin");
-      await page.button(/^Put .* back$/);
-      await page.sees(`${all} keys put back`);
+      await page.button("Deleted keys");
+      await page.button(/^Restore /);
+      await page.sees(`${all} keys restored`);
       const { kvs } = await client.range("trash/", { prefix: true });
       expect(kvs.map(({ key, value }) => value === `value of ${key}`)).toEqual(names.map(() => true));
     });
@@ -319,12 +319,12 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await client.put("past/b", "new");
     await use(`#/keys/past/?key=past/a&at=${then}`, async (page) => {
       await page.sees("first form");
-      await page.sees("reading only");
+      await page.sees("Read-only");
       expect(await page.page.getByRole("button", { name: "Edit" }).isDisabled()).toBe(true);
       await page.tabTo(page.page.getByRole("slider"));
       await page.press("ArrowRight");
       await page.sees("second form");
-      await page.button("back to now");
+      await page.button("Back to now");
       await page.sees("locked");
     });
   });
@@ -348,16 +348,16 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await client.put("story/brief", "d");
     await client.delete("story/brief");
     await use("#/changes/story/", async (page) => {
-      await page.button(/changed kept/);
+      await page.button(/updated kept/);
       await page.sees("1 line added, 1 line removed");
-      await page.button("Compare two moments");
+      await page.button("Compare revisions");
       const from = page.page.getByRole("spinbutton", { name: "From revision" });
       await page.tabTo(from);
       await page.press("Control+a");
       await page.type(String(before));
       await page.press("Enter");
       await page.sees("1 added");
-      await page.sees("1 changed");
+      await page.sees("1 updated");
       await page.sees("0 deleted");
     });
   });
@@ -368,10 +368,10 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await client.put(`deploy/${waiter.id.toString(16)}`, "", { lease: waiter.id });
       await use("#/locks/", async (page) => {
         await page.button("deploy");
-        await page.sees("holds it");
-        await page.sees("is next");
-        await page.sees("Who held it when");
-        await page.sees("still waits");
+        await page.sees(page.page.getByRole("listitem").getByText("Holder"));
+        await page.sees("Next in line");
+        await page.sees("Lock history");
+        await page.sees("still waiting");
       });
     });
   });
@@ -407,7 +407,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
         const visit = async (): Promise<boolean> => {
           asked.length = 0;
           await page.go("#/storage/");
-          await page.sees(/^The store takes/);
+          await page.sees(/^Database size/);
           await page.go("#/changes/ways/");
           await page.sees(page.page.getByRole("button", { name: /^created/ }));
           return asked.includes("storage");
@@ -420,10 +420,10 @@ describe("the console's page", { timeout: 300_000 }, () => {
   inFull("says how the cluster is, and what fills the disk", async () => {
     await client.put("heavy/a", "x".repeat(100_000));
     await use("#/cluster/", async (page) => {
-      await page.sees("One member, and it serves");
-      await page.sees(page.page.getByRole("heading", { name: /^n1 since \d/ }));
+      await page.sees("Cluster healthy: single member");
+      await page.sees(page.page.getByRole("heading", { name: /^Metrics for n1 since \d/ }));
       await page.go("#/storage/");
-      await page.sees(/^The store takes/);
+      await page.sees(/^Database size/);
       await page.sees(page.page.getByRole("row", { name: /heavy\/.* 100 kB/ }));
     });
   });
@@ -444,7 +444,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
         const result = `${JSON.stringify({ result: { blob: btoa("x".repeat(1024)) } })}\n`;
         const failed = `${JSON.stringify({ error: { code: 14, message: "etcdserver: server stopped" } })}\n`;
         for (const [status, body, told] of [
-          [200, result, "the backup has not come whole"],
+          [200, result, "the backup download is incomplete"],
           [200, result + failed, "etcdserver: server stopped"],
           [403, failed.replace("server stopped", "permission denied"), /^etcdserver: permission denied$/],
         ] as const) {
@@ -482,7 +482,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
         await page.sees(page.page.getByRole("row", { name }));
         await page.sees(page.page.getByRole("button", { name: `Defragment ${name}` }));
         await page.go("#/storage/");
-        await page.sees(`Counted by the member ${name}`);
+        await page.sees(`Measured on member ${name}`);
       });
     } finally {
       await named.close();
@@ -498,7 +498,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.press("Control+s");
       await page.sees("1 line added");
       await page.press("Enter");
-      await page.sees("authors/a changed");
+      await page.sees("authors/a updated");
       await page.go("#/changes/authors/");
       const author = /^by 127\.0\.0\.1.*, in this console$/;
       await page.sees(page.page.locator(".groups > li").first().getByText(author));
@@ -524,7 +524,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await call("user/grant", { user: MARKUP[1], role: "<b>settings</b>" });
       await call("enable", {});
       await use(consoleOf(guarded), async (page) => {
-        await page.sees("This cluster has users");
+        await page.sees("Authentication is enabled");
         await page.type(MARKUP[1] as string);
         await page.press("Tab");
         await page.type("wrong");
@@ -540,11 +540,11 @@ describe("the console's page", { timeout: 300_000 }, () => {
         await root.put("config/size", "3");
         await page.sees(page.page.getByRole("row", { name: /^size / }));
         await page.go("#/access/");
-        await page.sees("through the role <b>settings</b>");
+        await page.sees("via role <b>settings</b>");
         await page.tabTo(page.page.getByRole("textbox", { name: "Key" }));
         await page.type("payroll/anna");
         await page.press("Enter");
-        await page.sees(/may not read it/);
+        await page.sees(/cannot read this key/);
       });
     } finally {
       await guarded.close();
@@ -556,21 +556,21 @@ describe("the console's page", { timeout: 300_000 }, () => {
     try {
       await use(`${consoleOf(fresh)}#/access/`, async (page) => {
         const field = (name: string) => page.page.getByRole("dialog").getByRole("textbox", { name });
-        await page.button("Begin with users");
+        await page.button("Enable authentication");
         await page.press("Enter");
-        await page.sees("From then on every program");
+        await page.sees("All clients must then authenticate");
         await page.type("secret");
         await page.press("Enter");
-        await page.sees("You are root");
+        await page.sees("Signed in as root");
         await page.button("New role");
         await page.tabTo(field("Role"));
         await page.type("<i>settings</i>");
         await page.press("Enter");
-        await page.button(/^Allow/);
+        await page.button(/^Grant/);
         await page.tabTo(field("Key"));
         await page.type("config/");
         await page.press("Enter");
-        await page.sees("everything below config/");
+        await page.sees("all keys under config/");
         await page.button("New user");
         await page.tabTo(field("User"));
         await page.type("anna");
@@ -591,11 +591,11 @@ describe("the console's page", { timeout: 300_000 }, () => {
         await anna.put("config/color", "green");
         await expect(anna.put("payroll", "x")).rejects.toThrow("permission denied");
         anna.close();
-        await page.button("Do without users");
-        await page.tabTo(field("Type root to do it"));
+        await page.button("Disable authentication");
+        await page.tabTo(field("Type root to confirm"));
         await page.type("root");
         await page.press("Enter");
-        await page.sees("Everybody who reaches this port");
+        await page.sees("Authentication is disabled");
       });
     } finally {
       await fresh.close();
@@ -621,7 +621,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.type("typed meanwhile, ");
       await mortal.close();
       await page.sees("this member cannot be reached");
-      await page.sees(/What you see is from/);
+      await page.sees(/Last updated/);
       expect(await page.page.getByRole("textbox", { name: "New value" }).inputValue()).toContain("typed meanwhile");
       await page.sees(page.page.getByRole("row", { name: /^a / }));
     });

@@ -1,19 +1,22 @@
-/** Who may do what: first of oneself, in sentences; then a question about any key; and for those who may see them, all users and roles. */
+/**
+ * The Access page: the current user's permissions, a permission check for any key and, for root,
+ * all users and roles.
+ */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { type ByteText, fromBase64, isRangeOfPrefix } from "../bytes/byte-text.ts";
 import type { AccessAnswer } from "../contract.ts";
 import { addressOf } from "../member/address.ts";
-import { useAnswer } from "../member/answers.ts";
+import { useAnswer } from "../member/polling.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
+import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Trouble, Waiting } from "../parts/trouble.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
-import { MayTheyForm } from "./may-they.tsx";
-import { People } from "./people.tsx";
-import { SwitchOn } from "./user-tasks.tsx";
+import { PermissionCheck } from "./permission-check.tsx";
+import { EnableAuth } from "./user-dialogs.tsx";
+import { UsersAndRoles } from "./users-and-roles.tsx";
 
 export function AccessPage() {
   const access = useAnswer("access", {}, { every: 30_000 });
@@ -21,12 +24,12 @@ export function AccessPage() {
   return (
     <div class="page">
       <section class="panel padded" aria-label={texts.pages.access}>
-        <Trouble error={access.error} at={access.at} />
-        {value === undefined && access.error === undefined && <Waiting />}
+        <ErrorMessage error={access.error} at={access.at} />
+        {value === undefined && access.error === undefined && <Loading />}
         {value !== undefined && (value.enabled ? <Own access={value} /> : <Open reload={access.reload} />)}
       </section>
-      {value?.enabled === true && <MayTheyForm isRoot={value.isRoot} />}
-      {value?.enabled === true && value.isRoot && <People reload={access.reload} />}
+      {value?.enabled === true && <PermissionCheck isRoot={value.isRoot} />}
+      {value?.enabled === true && value.isRoot && <UsersAndRoles reload={access.reload} />}
     </div>
   );
 }
@@ -39,28 +42,28 @@ function Open({ reload }: { readonly reload: () => void }) {
   };
   return (
     <>
-      <h1>{texts.everybodyMay}</h1>
+      <h1>{texts.authDisabled}</h1>
       <p>
         <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setAsked(true))}>
-          {texts.switchOn} …
+          {texts.enableAuth} …
         </button>
       </p>
-      <p>{texts.whatUsersChange}</p>
+      <p>{texts.authDisabledEffect}</p>
       <Copyable text={commands.any("user", "add", "root")} />
       <Copyable text={commands.any("user", "grant-role", "root", "root")} />
       <Copyable text={commands.any("auth", "enable")} />
-      {asked && <SwitchOn close={close} />}
+      {asked && <EnableAuth close={close} />}
     </>
   );
 }
 
 function Own({ access }: { readonly access: AccessAnswer }) {
-  if (access.user === undefined) return <h1>{texts.nobodySignedIn}</h1>;
+  if (access.user === undefined) return <h1>{texts.notSignedIn}</h1>;
   return (
     <>
-      <h1>{texts.youAre(access.user)}</h1>
-      {access.isRoot ? <p>{texts.rootMay}</p> : <Ranges ranges={access.ranges} />}
-      {!access.isRoot && access.ranges.length === 0 && <p>{texts.mayNothing}</p>}
+      <h1>{texts.signedInAs(access.user)}</h1>
+      {access.isRoot ? <p>{texts.fullAccess}</p> : <Ranges ranges={access.ranges} />}
+      {!access.isRoot && access.ranges.length === 0 && <p>{texts.noAccess}</p>}
     </>
   );
 }
@@ -69,7 +72,7 @@ type Range = AccessAnswer["ranges"][number];
 
 interface RangesProps {
   readonly ranges: readonly Range[];
-  /** In the place of the role's name. */
+  /** Rendered instead of the role name. */
   readonly beside?: (range: Range) => VNode;
 }
 
@@ -80,7 +83,7 @@ export function Ranges({ ranges, beside }: RangesProps) {
         const key = fromBase64(range.key);
         return (
           <li key={`${range.role} ${range.type} ${range.key} ${range.rangeEnd}`}>
-            {texts.may[range.type]} <RangeName from={key} end={fromBase64(range.rangeEnd)} />{" "}
+            {texts.permissionTypes[range.type]} <RangeName from={key} end={fromBase64(range.rangeEnd)} />{" "}
             {beside === undefined ? <span class="muted">{texts.throughRole(range.role)}</span> : beside(range)}
           </li>
         );
@@ -89,7 +92,7 @@ export function Ranges({ ranges, beside }: RangesProps) {
   );
 }
 
-/** A range as people name it: one key, a folder, everything from somewhere on. */
+/** Describes a key range as a single key, a prefix, or a start key with an optional end. */
 function RangeName({ from, end }: { readonly from: ByteText; readonly end: ByteText }) {
   const name = (
     <a

@@ -1,4 +1,4 @@
-/** Numbers for people, with their units. */
+/** Formats counts, sizes, durations and times for display. */
 const COUNT = new Intl.NumberFormat("en");
 
 export function count(value: number | string): string {
@@ -33,7 +33,7 @@ export function duration(seconds: number): string {
   return hours % 24 === 0 ? `${Math.floor(hours / 24)} d` : `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
-/** The time of day; with the date if it is not today's. */
+/** The time of day, preceded by the date unless it is today. */
 export function moment(time: number, now: number): string {
   const at = new Date(time);
   const clock = at.toLocaleTimeString("en-GB");
@@ -41,13 +41,13 @@ export function moment(time: number, now: number): string {
   return `${at.toLocaleDateString("en-GB", { day: "numeric", month: "short" })} ${clock}`;
 }
 
-/** How long ago: "now", "12 s ago". */
+/** A relative time: "just now", "12 s ago". */
 export function ago(time: number, now: number): string {
   const seconds = (now - time) / 1000;
   return seconds < 2 ? "just now" : `${duration(seconds)} ago`;
 }
 
-/** Ids as etcd's tools print them. */
+/** Formats an ID in hexadecimal, as etcd's tools do. */
 export function hexId(id: string): string {
   return BigInt.asUintN(64, BigInt(id)).toString(16);
 }

@@ -1,4 +1,7 @@
-/** What a value is, and how it reads: the bytes are never changed by looking, and numbers keep all their digits. */
+/**
+ * Detects and formats the type of a value. Formatting never alters the stored bytes, and numbers
+ * keep all their digits.
+ */
 import { type ByteText, toText } from "./byte-text.ts";
 
 export type Form = "text" | "json" | "yaml" | "hex";
@@ -6,11 +9,11 @@ export type Form = "text" | "json" | "yaml" | "hex";
 export interface Recognised {
   readonly form: Form;
   readonly name: string;
-  /** Why it must not be edited here. */
-  readonly sealed?: string;
+  /** Why the value cannot be edited in the console, if it cannot. */
+  readonly readOnlyReason?: string;
 }
 
-/** What the objects in a Kubernetes' store begin with. */
+/** The magic prefix of objects stored by Kubernetes. */
 export const KUBERNETES = "k8s\0";
 
 export function recognise(bytes: ByteText): Recognised {
@@ -18,11 +21,11 @@ export function recognise(bytes: ByteText): Recognised {
     return {
       form: "yaml",
       name: "Kubernetes object",
-      sealed: "Kubernetes stores this object in a binary form of its own. Change it with kubectl.",
+      readOnlyReason: "Kubernetes stores this object in its own binary format. Edit it with kubectl.",
     };
   }
   if (bytes.startsWith("k8s:enc:")) {
-    return { form: "hex", name: "encrypted by Kubernetes", sealed: "Only the Kubernetes API server has the key to this value." };
+    return { form: "hex", name: "Encrypted by Kubernetes", readOnlyReason: "Only the Kubernetes API server can decrypt this value." };
   }
   const text = toText(bytes);
   if (text === undefined || /[^\P{Cc}\s]/u.test(text)) return { form: "hex", name: "binary" };
@@ -33,7 +36,7 @@ function isJson(text: string): boolean {
   return jsonProblem(text) === undefined;
 }
 
-/** Why this is no JSON; undefined if it is. */
+/** Returns the JSON parse error, or undefined if `text` is valid JSON. */
 export function jsonProblem(text: string): string | undefined {
   try {
     JSON.parse(text);
@@ -50,7 +53,10 @@ export interface Token {
 
 const TOKENS = /"(?:[^"\\]|\\.)*"(\s*:)?|-?\d[\d.eE+-]*|[a-z]+|[[\]{},]/g;
 
-/** The text's own pieces, indented. Nothing is parsed into numbers or objects, so that long numbers and doubled names stay. */
+/**
+ * Indents JSON token by token. It does not parse, so large numbers and duplicate names are
+ * preserved.
+ */
 export function prettyJson(text: string): Token[] {
   const tokens: Token[] = [];
   let depth = 0;
@@ -80,7 +86,7 @@ function kindOf(piece: string): Token["kind"] {
   return /^[a-z]/.test(piece) ? "word" : "mark";
 }
 
-/** Lines of sixteen bytes: place, hexadecimal, and what is printable. */
+/** A hex dump with 16 bytes per line: offset, hexadecimal bytes and printable characters. */
 export function hexLines(bytes: ByteText): string {
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += 16) {
@@ -92,7 +98,7 @@ export function hexLines(bytes: ByteText): string {
   return lines.join("\n");
 }
 
-/** Screens are shared: such values are covered until somebody asks for them. */
+/** Whether to hide the key's value until the user reveals it, in case the screen is shared. */
 export function isSecret(key: ByteText): boolean {
   return /passw|secret|token|credential|private.?key|api.?key/i.test(key);
 }

@@ -1,12 +1,12 @@
-/** One change of one key: what it was before, and after. */
+/** Shows the diff of one change to one key. */
 import type { ByteText } from "../bytes/byte-text.ts";
 import { addressOf } from "../member/address.ts";
-import { useFresh } from "../member/answers.ts";
+import { useFresh } from "../member/polling.ts";
 import { go } from "../member/route.ts";
 import { readKey } from "../member/writes.ts";
 import { Difference } from "../parts/difference.tsx";
+import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Trouble, Waiting } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 
 export function ChangeView({ bytes, revision }: { readonly bytes: ByteText; readonly revision: string }) {
@@ -32,16 +32,16 @@ export function ChangeView({ bytes, revision }: { readonly bytes: ByteText; read
         {texts.inRevision(revision)}{" "}
         {states.value !== undefined && whatHappened(states.value.then !== undefined, states.value.after !== undefined)}
       </p>
-      <Trouble error={states.error} />
+      <ErrorMessage error={states.error} />
       {states.value === undefined ? (
-        states.error === undefined && <Waiting />
+        states.error === undefined && <Loading />
       ) : (
         <Difference before={states.value.then?.value ?? ""} after={states.value.after?.value ?? ""} />
       )}
       <p>
         <a href={addressOf({ page: "keys", prefix: "", key: bytes })}>{texts.keyAndHistory}</a>
         {" · "}
-        <a href={addressOf({ page: "keys", prefix: "", key: bytes, at: revision })}>{texts.wholeStoreThen}</a>
+        <a href={addressOf({ page: "keys", prefix: "", key: bytes, at: revision })}>{texts.browseAtRevision}</a>
       </p>
     </article>
   );

@@ -1,4 +1,4 @@
-/** What two moments differ by, below a prefix: not each change, but what came of them. */
+/** Shows the net difference between two revisions under a prefix. */
 import { useState } from "preact/hooks";
 import { plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64 } from "../bytes/byte-text.ts";
@@ -6,11 +6,11 @@ import { about } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
 import { type CallError, call } from "../member/calls.ts";
 import { download } from "../parts/download.ts";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Trouble } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 
-/** Changes that are looked through at most. */
+/** The maximum number of changes to scan. */
 const CHANGES_MAX = 50_000;
 const SHOWN = 500;
 
@@ -20,7 +20,7 @@ interface Result {
   readonly after: string;
   readonly upTo: string;
   readonly kinds: Readonly<Record<Kind, readonly ByteText[]>>;
-  /** Not everything was looked at. */
+  /** The scan stopped at `CHANGES_MAX`. */
   readonly isCut: boolean;
 }
 
@@ -44,7 +44,7 @@ export function Comparison({ prefix }: { readonly prefix: ByteText }) {
     setLooked(undefined);
   };
   return (
-    <section aria-label={texts.compareTimes}>
+    <section aria-label={texts.compareRevisions}>
       <h2>{texts.comparisonOf(prefix)}</h2>
       <form class="tools compare-form" onSubmit={(event) => void compare(event)}>
         <label>
@@ -56,10 +56,10 @@ export function Comparison({ prefix }: { readonly prefix: ByteText }) {
           <input type="number" min={oldest} max={newest} required value={upTo} onInput={(event) => setUpTo(event.currentTarget.value)} />
         </label>
         <button type="submit" class="main" disabled={looked !== undefined}>
-          {looked === undefined ? texts.compare : texts.lookedAt(looked)}
+          {looked === undefined ? texts.compare : texts.changesScanned(looked)}
         </button>
       </form>
-      <Trouble error={error} />
+      <ErrorMessage error={error} />
       {result !== undefined && <Net result={result} prefix={prefix} />}
     </section>
   );
@@ -121,8 +121,8 @@ function Keys({
   );
 }
 
-/** Of each key the first and the last change between the two, which say what came of it. */
-async function netChanges(prefix: ByteText, after: string, upTo: string, tell: (looked: number) => void): Promise<Result> {
+/** Derives each key's net change from its first and last change between the two revisions. */
+async function netChanges(prefix: ByteText, after: string, upTo: string, onProgress: (looked: number) => void): Promise<Result> {
   const found = new Map<string, { wasThere: boolean; isThere: boolean }>();
   let looked = 0;
   let from: string | undefined;
@@ -132,11 +132,11 @@ async function netChanges(prefix: ByteText, after: string, upTo: string, tell: (
       const wasThere = change.type === "delete" || change.version !== "1";
       const known = found.get(change.key);
       if (known === undefined) found.set(change.key, { wasThere, isThere: change.type === "put" });
-      // Newest first: the oldest that is seen decides what was there before.
+      // Changes arrive newest first, so the last one seen shows whether the key existed before.
       else known.wasThere = wasThere;
       looked += 1;
     }
-    tell(looked);
+    onProgress(looked);
     from = page.next;
   } while (from !== undefined && looked < CHANGES_MAX);
   const kinds: Record<Kind, ByteText[]> = { added: [], changed: [], removed: [] };
@@ -147,7 +147,7 @@ async function netChanges(prefix: ByteText, after: string, upTo: string, tell: (
   return { after, upTo, kinds, isCut: from !== undefined };
 }
 
-/** One line of JSON for each key: for people, and exact for programs. */
+/** Exports one JSON line per key, with the key in both readable and base64 form. */
 function exportLines({ after, upTo, kinds }: Result): void {
   const lines = Object.entries(kinds).flatMap(([kind, keys]) =>
     keys.map((key) => JSON.stringify({ kind, key: shown(key), base64: toBase64(key) })),

@@ -1,14 +1,17 @@
-/** What happened below a prefix, newest first, in the groups in which it happened; or what two moments differ by. */
+/**
+ * The Changes page: changes under a prefix grouped by revision, newest first, or a comparison of
+ * two revisions.
+ */
 import { useState } from "preact/hooks";
 import { count, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64, typed } from "../bytes/byte-text.ts";
 import type { ChangeGroup } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
-import { useAnswer } from "../member/answers.ts";
 import { useFullPage } from "../member/full-pages.ts";
+import { useAnswer } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
+import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Size, Trouble, Waiting } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 import { ChangeView } from "./change-view.tsx";
 import { Comparison } from "./comparison.tsx";
@@ -41,11 +44,11 @@ export function ChangesPage() {
             aria-pressed={isComparing}
             onClick={() => go({ view: isComparing ? undefined : "compare", key: undefined })}
           >
-            {texts.compareTimes}
+            {texts.compareRevisions}
           </button>
         </div>
-        <Trouble error={changes.error} at={changes.at} />
-        {changes.value === undefined && changes.error === undefined && <Waiting />}
+        <ErrorMessage error={changes.error} at={changes.at} />
+        {changes.value === undefined && changes.error === undefined && <Loading />}
         {changes.value !== undefined && (
           <>
             <ol class="groups">
@@ -105,7 +108,7 @@ export function PrefixField({ prefix }: { readonly prefix: ByteText }) {
       }}
     >
       <label>
-        {texts.below}
+        {texts.prefix}
         <input
           value={text ?? shown(prefix)}
           placeholder={texts.everything}
@@ -119,7 +122,7 @@ export function PrefixField({ prefix }: { readonly prefix: ByteText }) {
 
 interface GroupProps {
   readonly group: ChangeGroup;
-  /** Who wrote it by this member's console; of other writes nobody knows. */
+  /** The author, which is known only for writes made through this member's console. */
   readonly author: string | undefined;
   readonly prefix: ByteText;
   readonly chosen: string;

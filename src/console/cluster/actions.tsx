@@ -1,12 +1,15 @@
-/** What an operator does now and then, each with what stands still meanwhile. Members are added and removed by command: that takes more than a click. */
+/**
+ * Maintenance actions, each with a description of its impact. Membership changes need steps outside
+ * the console, so they are left to the command line.
+ */
 import { useState } from "preact/hooks";
 import { hexId } from "../bytes/amounts.ts";
 import type { MemberRow } from "../contract.ts";
 import { about } from "../member/about.ts";
 import { callV3 } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
+import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { Copyable } from "../parts/copy.tsx";
-import { Task } from "../parts/task.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 import { Backup } from "./backup.tsx";
@@ -21,14 +24,14 @@ interface Action {
 export function Actions({ rows }: { readonly rows: readonly MemberRow[] }) {
   const [action, setAction] = useState<Action | undefined>(undefined);
   const leader = rows.find((row) => row.isLeader);
-  const heirs = leader?.isThis === true ? rows.filter((row) => !row.isLeader && !row.isLearner && row.status !== undefined) : [];
+  const transferees = leader?.isThis === true ? rows.filter((row) => !row.isLeader && !row.isLearner && row.status !== undefined) : [];
   const alarms = about.value?.alarms ?? [];
   const actions: Action[] = [
-    ...heirs.map((heir) => ({
-      title: texts.handOver(heir.name),
-      effect: texts.handOverEffect,
-      command: commands.any("move-leader", hexId(heir.id)),
-      run: () => callV3("maintenance/transfer-leadership", { targetID: heir.id }),
+    ...transferees.map((transferee) => ({
+      title: texts.transferLeadership(transferee.name),
+      effect: texts.transferLeadershipEffect,
+      command: commands.any("move-leader", hexId(transferee.id)),
+      run: () => callV3("maintenance/transfer-leadership", { targetID: transferee.id }),
     })),
     {
       title: texts.defragment(about.value?.member.name ?? ""),
@@ -44,8 +47,8 @@ export function Actions({ rows }: { readonly rows: readonly MemberRow[] }) {
     })),
   ];
   return (
-    <section class="panel padded" aria-label={texts.actions}>
-      <h2>{texts.actions}</h2>
+    <section class="panel padded" aria-label={texts.maintenance}>
+      <h2>{texts.maintenance}</h2>
       <div class="tools">
         {actions.map((one) => (
           <button key={one.title} type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setAction(one))}>
@@ -63,9 +66,15 @@ export function Actions({ rows }: { readonly rows: readonly MemberRow[] }) {
         </div>
       </div>
       {action !== undefined && (
-        <Task title={`${action.title}?`} verb={action.title} command={action.command} run={action.run} close={() => setAction(undefined)}>
+        <ConfirmDialog
+          title={`${action.title}?`}
+          verb={action.title}
+          command={action.command}
+          run={action.run}
+          close={() => setAction(undefined)}
+        >
           <p>{action.effect}</p>
-        </Task>
+        </ConfirmDialog>
       )}
     </section>
   );

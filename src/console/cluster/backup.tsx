@@ -1,4 +1,4 @@
-/** A backup, as a download and as a command. */
+/** Offers a backup as a download and shows the equivalent command. */
 import { useEffect, useState } from "preact/hooks";
 import { about } from "../member/about.ts";
 import { fetchBackup } from "../member/backup.ts";
@@ -6,7 +6,7 @@ import type { CallError } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { download } from "../parts/download.ts";
-import { Trouble } from "../parts/trouble.tsx";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
 
 export function Backup() {
@@ -38,7 +38,7 @@ export function Backup() {
         )}
         <Copyable text={commands.any("snapshot", "save", "backup.db")} />
       </div>
-      <Trouble error={error} />
+      <ErrorMessage error={error} />
     </div>
   );
 }

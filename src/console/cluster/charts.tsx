@@ -1,10 +1,10 @@
-/** The last hour of this member. It has kept the numbers although nobody looked. */
+/** Charts of this member's last hour. The member collects samples even while no console is open. */
 import { count, moment, size } from "../bytes/amounts.ts";
 import type { SeriesAnswer, SeriesName } from "../contract.ts";
 import { about } from "../member/about.ts";
-import { type Fresh, useAnswer } from "../member/answers.ts";
+import { type Fresh, useAnswer } from "../member/polling.ts";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { Sparkline } from "../parts/sparkline.tsx";
-import { Trouble } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 
 const EVERY_MS = 5000;
@@ -40,13 +40,13 @@ export function useSeries(): Fresh<SeriesAnswer> {
 export function Charts({ series }: { readonly series: Fresh<SeriesAnswer> }) {
   const { value } = series;
   const member = about.value?.member.name ?? "";
-  // The lines fill their width however short the member has run.
+  // The charts span the available samples, even if the member has run for less than an hour.
   const [first, last] = [value?.times[0], value?.times.at(-1) ?? 0];
   const title = first === undefined ? texts.lastHour(member) : texts.memberSince(member, moment(first, last));
   return (
     <section class="panel padded" aria-label={title}>
       <h2>{title}</h2>
-      <Trouble error={series.error} at={series.at} />
+      <ErrorMessage error={series.error} at={series.at} />
       {value !== undefined && value.times.length < 2 && <p class="muted">{texts.firstReadings}</p>}
       {value !== undefined && value.times.length >= 2 && (
         <div class="charts">

@@ -3,11 +3,11 @@ import type { MemberRow } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
 import { texts } from "../texts.ts";
 
-/** Those that do not answer stay in the table: a gap is what one looks for. */
+/** The member table. Unreachable members stay listed, since operators look for exactly those. */
 export function Members({ rows }: { readonly rows: readonly MemberRow[] }) {
   if (rows.length === 0) return null;
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls must be reached by the keyboard.
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: must be keyboard-scrollable.
     <section class="scrolls" aria-label={texts.members} tabIndex={0}>
       <table class="members">
         <thead>

@@ -1,4 +1,4 @@
-/** What surrounds every page: who answers, how it is, what time is looked at, and whether one may write. */
+/** The layout around every page: member status, navigation, revision timeline and write lock. */
 import type { FunctionComponent } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { AccessPage } from "../access/page.tsx";
@@ -8,23 +8,23 @@ import { ClusterPage } from "../cluster/page.tsx";
 import type { AboutAnswer } from "../contract.ts";
 import { KeysPage } from "../keys/page.tsx";
 import { LocksPage } from "../locks/page.tsx";
-import { about, learn } from "../member/about.ts";
+import { about, setAbout } from "../member/about.ts";
 import { addressOf, PAGES, type PageName } from "../member/address.ts";
-import { type Fresh, useAnswer } from "../member/answers.ts";
+import { type Fresh, useAnswer } from "../member/polling.ts";
 import { past, route } from "../member/route.ts";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
-import { Trouble } from "../parts/trouble.tsx";
-import { UnlockQuestion, WriteLock } from "../parts/write-lock.tsx";
+import { UnlockDialog, WriteLock } from "../parts/write-lock.tsx";
 import { StoragePage } from "../storage/page.tsx";
 import { texts } from "../texts.ts";
 import { Help } from "./help.tsx";
-import { Jump } from "./jump.tsx";
 import { Notices } from "./notices.tsx";
-import { SignIn, WhoIsIt } from "./sign-in.tsx";
+import { SearchDialog } from "./search-dialog.tsx";
+import { CurrentUser, SignIn } from "./sign-in.tsx";
 import { ThemeSwitch } from "./theme.tsx";
 import { TimeLine } from "./time-line.tsx";
 
-/** How often the frame asks how things are. */
+/** The polling interval for the member's status. */
 const EVERY_MS = 2000;
 
 const PAGE_OF: Readonly<Record<PageName, FunctionComponent>> = {
@@ -39,7 +39,7 @@ const PAGE_OF: Readonly<Record<PageName, FunctionComponent>> = {
 export function Frame() {
   const answer = useAnswer("about", {}, { every: EVERY_MS });
   useLayoutEffect(() => {
-    if (answer.value !== undefined) learn(answer.value);
+    if (answer.value !== undefined) setAbout(answer.value);
   }, [answer.value]);
   const [open, setOpen] = useState<"jump" | "help" | undefined>(undefined);
   useKeys({ "/": () => setOpen("jump"), "?": () => setOpen("help") });
@@ -73,13 +73,13 @@ export function Frame() {
           {texts.jumpTo} <kbd>/</kbd>
         </button>
         <WriteLock />
-        <WhoIsIt />
+        <CurrentUser />
         <ThemeSwitch />
         <button type="button" class="quiet keyboard" aria-label={texts.help} title={texts.help} onClick={() => setOpen("help")}>
           ?
         </button>
       </header>
-      <div class="ways-in">
+      <div class="navbar">
         <nav aria-label={texts.pagesName}>
           {PAGES.map((one) => (
             <a
@@ -93,14 +93,14 @@ export function Frame() {
         </nav>
         <TimeLine />
       </div>
-      <Trouble error={answer.error} at={answer.at} />
+      <ErrorMessage error={answer.error} at={answer.at} />
       <main id="main" tabIndex={-1}>
         <Page />
       </main>
       <Notices />
-      <UnlockQuestion />
+      <UnlockDialog />
       <SignIn />
-      {open === "jump" && <Jump close={() => setOpen(undefined)} />}
+      {open === "jump" && <SearchDialog close={() => setOpen(undefined)} />}
       {open === "help" && <Help close={() => setOpen(undefined)} />}
     </div>
   );

@@ -1,7 +1,7 @@
 import { Dialog } from "../parts/dialog.tsx";
 import { texts } from "../texts.ts";
 
-/** All keys that do something. */
+/** Lists the keyboard shortcuts. */
 export function Help({ close }: { readonly close: () => void }) {
   return (
     <Dialog title={texts.keyboard} close={close}>

@@ -1,16 +1,16 @@
-/** What was written from here, each with the way back for as long as history reaches. */
+/** Shows the last write made in this tab, with an undo button until its history is compacted. */
 import { useState } from "preact/hooks";
 import { about } from "../member/about.ts";
 import type { CallError } from "../member/calls.ts";
 import { type Done, done, forget } from "../member/writes.ts";
 import { inWords } from "../parts/commands.ts";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
-import { Trouble } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 
 export function Notices() {
   const compacted = BigInt(about.value?.compactRevision ?? -1);
-  // A write at the compacted revision itself still needs what was before it.
+  // Undoing a write needs the previous revision, so that must not be compacted either.
   const open = done.value.filter((entry) => BigInt(entry.revision) > compacted + 1n);
   const last = open.at(-1);
   const [isBusy, setBusy] = useState(false);
@@ -45,7 +45,7 @@ export function Notices() {
             ✕
           </button>
           {failure?.entry === last &&
-            (failure.error === undefined ? <p class="trouble">{texts.notUndone}</p> : <Trouble error={failure.error} />)}
+            (failure.error === undefined ? <p class="trouble">{texts.notUndone}</p> : <ErrorMessage error={failure.error} />)}
         </div>
       )}
     </div>

@@ -1,12 +1,15 @@
-/** Who one is. The question comes above the page when the member wants to know, and what was typed below it stays. */
+/**
+ * The current user and the sign-in dialog. The dialog opens over the page when the member requires
+ * authentication, so unsaved input is kept.
+ */
 import { useState } from "preact/hooks";
 import { about } from "../member/about.ts";
 import { type CallError, signIn, signInWanted, signOut } from "../member/calls.ts";
 import { Dialog } from "../parts/dialog.tsx";
-import { Trouble } from "../parts/trouble.tsx";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
 
-export function WhoIsIt() {
+export function CurrentUser() {
   const auth = about.value?.auth;
   if (auth === undefined || !auth.enabled) return null;
   if (auth.user === undefined) {
@@ -52,7 +55,7 @@ export function SignIn() {
     <Dialog title={texts.signIn} close={() => (signInWanted.value = false)}>
       <form onSubmit={(event) => void submit(event)}>
         <p class="muted">{texts.whyToSignIn}</p>
-        <Trouble error={error} />
+        <ErrorMessage error={error} />
         <label>
           {texts.userName}
           <input

@@ -1,4 +1,4 @@
-/** Dark and light follow the system until somebody says otherwise. */
+/** The theme switch. The theme follows the system until the user chooses light or dark. */
 import { signal } from "@preact/signals";
 import { texts } from "../texts.ts";
 

@@ -1,16 +1,19 @@
-/** The time that all pages look at: now, or any revision that can still be read, with a bar for how much happened when. */
+/**
+ * Selects the revision that all pages show: the current one or any that is not compacted. A
+ * histogram shows how many changes happened when.
+ */
 import { useEffect, useState } from "preact/hooks";
 import { count, moment } from "../bytes/amounts.ts";
 import { toBase64 } from "../bytes/byte-text.ts";
 import { about, memberNow } from "../member/about.ts";
-import { useAnswer } from "../member/answers.ts";
 import { call } from "../member/calls.ts";
 import { fullPage } from "../member/full-pages.ts";
+import { useAnswer } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
 import { texts } from "../texts.ts";
 
 const BARS = 160;
-/** While the slider moves, the pages follow at most so often. */
+/** The debounce delay between moving the slider and updating the page. */
 const PAUSE_MS = 80;
 
 export function TimeLine() {
@@ -104,13 +107,13 @@ function Slider({ at, time }: { readonly at: string | undefined; readonly time: 
   );
 }
 
-/** The nearest revision in which something below the prefix was changed. */
+/** Finds the nearest revision that changed a key under the prefix. */
 async function nextChange(prefix: string, from: number, newest: number, forward: boolean): Promise<number | undefined> {
   if (!forward) {
     const { groups } = await fullPage("changes", { prefix, upTo: String(from - 1), limit: 1 });
     return groups[0] === undefined ? undefined : Number(groups[0].revision);
   }
-  // Answers begin with the newest: a window that grows finds the nearest without reading everything.
+  // Changes are returned newest first. Grow a window to find the nearest without reading them all.
   for (let width = 64; ; width *= 8) {
     const upTo = Math.min(newest, from + width);
     const bars = await call("activity", { prefix, after: String(from), upTo: String(upTo), bars: Math.min(1000, upTo - from || 1) });

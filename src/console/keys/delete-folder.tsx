@@ -1,17 +1,20 @@
-/** Everything below a prefix goes at once, if it is still what was shown: the number, the first and the last, and the name typed by hand. */
+/**
+ * Deletes all keys under a prefix atomically, unless one was written after the preview. The preview
+ * shows the count and the first and last keys. The user confirms by typing the prefix.
+ */
 import { useState } from "preact/hooks";
 import { plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64 } from "../bytes/byte-text.ts";
-import { useFresh } from "../member/answers.ts";
 import { type CallError, call } from "../member/calls.ts";
+import { useFresh } from "../member/polling.ts";
 import { deleteFolder, didDeleteFolder } from "../member/writes.ts";
 import { commands, inWords } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { Dialog } from "../parts/dialog.tsx";
+import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Trouble, Waiting } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
-import { restoreDeletion } from "./put-back.ts";
+import { restoreDeletion } from "./restore.ts";
 
 const SHOWN = 5;
 
@@ -55,14 +58,14 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
   return (
     <Dialog title={texts.deleteThis(inWords(prefix))} close={close}>
       <form onSubmit={(event) => void remove(event)}>
-        <Trouble error={error ?? seen.error} />
+        <ErrorMessage error={error ?? seen.error} />
         {isChanged && (
           <p class="trouble" role="alert">
             {texts.folderChanged}
           </p>
         )}
         {seen.value === undefined ? (
-          <Waiting />
+          <Loading />
         ) : (
           <>
             <p>
@@ -72,7 +75,7 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
             <ul class="sample">
               {[...seen.value.first, ...seen.value.last.filter((row) => !seen.value?.first.some((other) => other.key === row.key))].map(
                 (row, at) => (
-                  <li key={row.key} class={at === SHOWN && (seen.value?.count ?? 0) > 2 * SHOWN ? "behind-gap" : ""}>
+                  <li key={row.key} class={at === SHOWN && (seen.value?.count ?? 0) > 2 * SHOWN ? "after-gap" : ""}>
                     <KeyName bytes={fromBase64(row.key)} />
                   </li>
                 ),
@@ -84,7 +87,7 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
           {texts.typeToDelete(wanted)}
           <input value={name} spellcheck={false} autocomplete="off" autofocus onInput={(event) => setName(event.currentTarget.value)} />
         </label>
-        <p class="muted">{texts.canBePutBack}</p>
+        <p class="muted">{texts.canBeRestored}</p>
         <Copyable text={commands.deletePrefix(prefix)} />
         <footer>
           <button type="submit" class="danger" disabled={seen.value === undefined || name !== wanted}>

@@ -1,4 +1,4 @@
-/** Asks before a key goes, with its value before one's eyes. */
+/** Confirms the deletion of a key and shows its value. */
 import { useState } from "preact/hooks";
 import { toText } from "../bytes/byte-text.ts";
 import { hexLines, isSecret } from "../bytes/values.ts";
@@ -7,7 +7,7 @@ import { deleteKey, type StoredKey } from "../member/writes.ts";
 import { commands, inWords } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { Dialog } from "../parts/dialog.tsx";
-import { Trouble } from "../parts/trouble.tsx";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
 
 const SHOWN = 2000;
@@ -28,10 +28,10 @@ export function DeleteKey({ from, close }: { readonly from: StoredKey; readonly 
   return (
     <Dialog title={texts.deleteThis(inWords(from.key))} close={close}>
       <form onSubmit={(event) => void remove(event)}>
-        <Trouble error={error} />
+        <ErrorMessage error={error} />
         {isChanged && <p class="trouble">{texts.changedNotDeleted}</p>}
         {!isSecret(from.key) && <pre>{toText(part) ?? hexLines(part.slice(0, 256))}</pre>}
-        <p class="muted">{texts.canBePutBack}</p>
+        <p class="muted">{texts.canBeRestored}</p>
         <Copyable text={commands.delete(from.key)} />
         <footer>
           <button type="submit" class="danger" disabled={isChanged} autofocus>

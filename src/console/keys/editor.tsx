@@ -1,17 +1,20 @@
-/** Changes a value in two steps: type, then see the difference. Whoever was faster is shown, and nothing that was typed is lost. */
+/**
+ * Edits a value in two steps: type, then review the diff. On a conflict, the editor shows the other
+ * client's change and keeps the user's input.
+ */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type ByteText, fromText, toText } from "../bytes/byte-text.ts";
 import { jsonProblem, recognise } from "../bytes/values.ts";
 import type { CallError } from "../member/calls.ts";
 import { changeKey, createKey, type StoredKey } from "../member/writes.ts";
 import { Difference } from "../parts/difference.tsx";
-import { Trouble } from "../parts/trouble.tsx";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
 
 interface EditorProps {
-  /** What was there when the editing began. */
+  /** The key when editing began. */
   readonly from: StoredKey;
-  /** What is there now. */
+  /** The key's current state. */
   readonly current: StoredKey | undefined;
   readonly close: () => void;
   readonly saved: () => void;
@@ -21,9 +24,9 @@ export function Editor({ from, current, close, saved }: EditorProps) {
   const original = toText(from.value);
   const [text, setText] = useState(original ?? "");
   const [step, setStep] = useState<"type" | "compare">("type");
-  /** What the difference is against, and what must be unchanged when it is written. */
+  /** The base of the diff. Saving succeeds only if the key still has this version. */
   const [base, setBase] = useState<StoredKey | undefined>(from);
-  const [rival, setRival] = useState<{ readonly value: StoredKey | undefined } | undefined>(undefined);
+  const [conflicting, setConflicting] = useState<{ readonly value: StoredKey | undefined } | undefined>(undefined);
   const [error, setError] = useState<CallError | undefined>(undefined);
   const [isBusy, setBusy] = useState(false);
   const area = useRef<HTMLTextAreaElement>(null);
@@ -34,7 +37,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
   const value = fromText(text);
   const isJson = recognise(from.value).form === "json";
   const problem = isJson ? jsonProblem(text) : undefined;
-  const isStale = rival === undefined && current?.modRevision !== from.modRevision;
+  const isStale = conflicting === undefined && current?.modRevision !== from.modRevision;
 
   const save = async (): Promise<void> => {
     setBusy(true);
@@ -45,7 +48,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
         close();
         return;
       }
-      setRival({ value: outcome.current });
+      setConflicting({ value: outcome.current });
       setBase(outcome.current);
       setError(undefined);
     } catch (failure) {
@@ -70,13 +73,13 @@ export function Editor({ from, current, close, saved }: EditorProps) {
 
   return (
     <form class="editor" onSubmit={submit} onKeyDown={pressed}>
-      <Trouble error={error} />
+      <ErrorMessage error={error} />
       {isStale && (
         <p class="trouble" role="status">
           {texts.changedMeanwhile}
         </p>
       )}
-      {rival !== undefined && <Conflict from={from} rival={rival.value} />}
+      {conflicting !== undefined && <Conflict from={from} conflicting={conflicting.value} />}
       {step === "type" ? (
         <>
           <textarea
@@ -87,23 +90,23 @@ export function Editor({ from, current, close, saved }: EditorProps) {
             spellcheck={false}
             onInput={(event) => setText(event.currentTarget.value)}
           />
-          {problem !== undefined && <p class="muted">{texts.noJsonAnyMore(problem)}</p>}
+          {problem !== undefined && <p class="muted">{texts.invalidJson(problem)}</p>}
         </>
       ) : (
         <Difference before={base?.value ?? ""} after={value} />
       )}
       <footer>
         {step === "type" ? (
-          <button type="submit" class="main" disabled={value === from.value && rival === undefined}>
+          <button type="submit" class="main" disabled={value === from.value && conflicting === undefined}>
             {texts.compare}
           </button>
         ) : (
           <>
             <button type="submit" class="main" disabled={isBusy} ref={focusNow}>
-              {rival === undefined ? texts.save : texts.replaceTheirs}
+              {conflicting === undefined ? texts.save : texts.replaceTheirs}
             </button>
             <button type="button" onClick={() => setStep("type")}>
-              {texts.goOnTyping}
+              {texts.continueEditing}
             </button>
           </>
         )}
@@ -115,21 +118,21 @@ export function Editor({ from, current, close, saved }: EditorProps) {
   );
 }
 
-/** The next key press saves. */
+/** Focuses the button so that Enter saves. */
 function focusNow(button: HTMLButtonElement | null): void {
   button?.focus();
 }
 
-function Conflict({ from, rival }: { readonly from: StoredKey; readonly rival: StoredKey | undefined }) {
+function Conflict({ from, conflicting }: { readonly from: StoredKey; readonly conflicting: StoredKey | undefined }) {
   return (
     <section class="conflict">
       <p class="trouble" role="alert">
-        <span aria-hidden="true">▲</span> {rival === undefined ? texts.deletedMeanwhile : texts.somebodyWasFaster(rival.modRevision)}
+        <span aria-hidden="true">▲</span> {conflicting === undefined ? texts.deletedMeanwhile : texts.editConflict(conflicting.modRevision)}
       </p>
-      {rival !== undefined && (
+      {conflicting !== undefined && (
         <details open>
           <summary>{texts.whatTheyChanged}</summary>
-          <Difference before={from.value as ByteText} after={rival.value} />
+          <Difference before={from.value as ByteText} after={conflicting.value} />
         </details>
       )}
     </section>

@@ -1,21 +1,24 @@
-/** All versions of a key that can still be read, deletions too; each can be compared with what is there now, and put back. */
+/**
+ * Lists a key's uncompacted versions and deletions. Each version can be compared with the current
+ * one and restored.
+ */
 import { useState } from "preact/hooks";
 import { moment } from "../bytes/amounts.ts";
 import type { ByteText } from "../bytes/byte-text.ts";
 import type { HistoryAnswer, KeyChange } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
-import { type Fresh, useFresh } from "../member/answers.ts";
 import type { CallError } from "../member/calls.ts";
+import { type Fresh, useFresh } from "../member/polling.ts";
 import { go, past } from "../member/route.ts";
 import { changeKey, createKey, readKey, type StoredKey } from "../member/writes.ts";
 import { Difference } from "../parts/difference.tsx";
-import { Size, Trouble } from "../parts/trouble.tsx";
+import { ErrorMessage, Size } from "../parts/error-message.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 
 interface HistoryProps {
   readonly bytes: ByteText;
-  /** What is there now, or at the revision that is looked at. */
+  /** The key at the selected revision, which is the current one by default. */
   readonly current: StoredKey | undefined;
   readonly history: Fresh<HistoryAnswer>;
 }
@@ -26,7 +29,7 @@ export function History({ bytes, current, history }: HistoryProps) {
   return (
     <section class="history" aria-label={texts.history}>
       <h3>{texts.history}</h3>
-      <Trouble error={history.error} at={history.at} />
+      <ErrorMessage error={history.error} at={history.at} />
       <ol>
         {changes.map((change) => (
           <li key={change.modRevision}>
@@ -73,7 +76,7 @@ function Version({
   const { value: found, error } = useFresh(`${bytes} ${revision}`, (signal) => readKey(bytes, revision, signal));
   const [failure, setFailure] = useState<CallError | undefined>(undefined);
   const [taken, setTaken] = useState(false);
-  const putBack = async (value: ByteText): Promise<void> => {
+  const restoreNow = async (value: ByteText): Promise<void> => {
     try {
       const outcome = await (current === undefined ? createKey(bytes, value) : changeKey(current, value));
       setTaken(!outcome.written);
@@ -81,21 +84,21 @@ function Version({
       setFailure(reason as CallError);
     }
   };
-  if (found === undefined) return <Trouble error={error} />;
+  if (found === undefined) return <ErrorMessage error={error} />;
   const isSame = found.modRevision === current?.modRevision;
   return (
     <div class="version">
-      <Trouble error={failure} />
+      <ErrorMessage error={failure} />
       {taken && <p class="trouble">{texts.changedMeanwhile}</p>}
       {isSame ? <p class="muted">{texts.isWhatYouSee}</p> : <Difference before={current?.value ?? ""} after={found.value} />}
       <p>
         {!isSame && (
-          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => void putBack(found.value))}>
-            {texts.putBack}
+          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => void restoreNow(found.value))}>
+            {texts.restoreVersion}
           </button>
         )}{" "}
         <button type="button" class="link" onClick={() => go({ at: revision })}>
-          {texts.wholeStoreThen}
+          {texts.browseAtRevision}
         </button>
       </p>
     </div>

@@ -1,20 +1,20 @@
-/** One key: its value first, then what is known about it, then its history. */
+/** The detail view of a key: metadata, value and history. */
 import { useState } from "preact/hooks";
 import { count, duration, moment } from "../bytes/amounts.ts";
 import { type ByteText, folderOf, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import { recognise } from "../bytes/values.ts";
 import type { KeyChange } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
-import { useFresh } from "../member/answers.ts";
 import { callV3 } from "../member/calls.ts";
 import { useFullPage } from "../member/full-pages.ts";
+import { useFresh } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
 import { readKey, type StoredKey } from "../member/writes.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
+import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
-import { Size, Trouble, Waiting } from "../parts/trouble.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 import { DeleteKey } from "./delete-key.tsx";
@@ -22,17 +22,17 @@ import { Editor } from "./editor.tsx";
 import { History } from "./history.tsx";
 import { ValueView } from "./value-view.tsx";
 
-export function KeyView({ bytes, turn }: { readonly bytes: ByteText; readonly turn: number }) {
+export function KeyView({ bytes, generation }: { readonly bytes: ByteText; readonly generation: number }) {
   const at = past.value;
   const read = useFresh(`${toBase64(bytes)} ${at ?? ""}`, async (signal) => ({ found: await readKey(bytes, at, signal) }), {
-    changed: turn,
+    changed: generation,
   });
-  const history = useFullPage("history", { key: toBase64(bytes), limit: 100 }, { changed: turn });
+  const history = useFullPage("history", { key: toBase64(bytes), limit: 100 }, { changed: generation });
   const [task, setTask] = useState<{ name: "edit" | "delete"; from: StoredKey } | undefined>(undefined);
   const found = read.value?.found;
   const last = history.value?.changes.find((change) => change.type === "put" && change.modRevision === found?.modRevision);
   const begin = (name: "edit" | "delete"): void => {
-    if (found !== undefined && allowWriting.peek() && recognise(found.value).sealed === undefined)
+    if (found !== undefined && allowWriting.peek() && recognise(found.value).readOnlyReason === undefined)
       whenUnlocked(() => setTask({ name, from: found }));
   };
   const close = (): void => go({ key: undefined, view: undefined });
@@ -51,8 +51,8 @@ export function KeyView({ bytes, turn }: { readonly bytes: ByteText; readonly tu
           ✕
         </button>
       </header>
-      <Trouble error={read.error} at={read.at} />
-      {read.value === undefined && read.error === undefined && <Waiting />}
+      <ErrorMessage error={read.error} at={read.at} />
+      {read.value === undefined && read.error === undefined && <Loading />}
       {read.value !== undefined && found === undefined && <Gone changes={history.value?.changes ?? []} />}
       {task?.name === "edit" ? (
         <Editor from={task.from} current={found} close={() => setTask(undefined)} saved={read.reload} />
@@ -111,7 +111,7 @@ function Facts({ found, time }: { readonly found: StoredKey; readonly time: numb
   );
 }
 
-/** How long the key lives, counted down in the page and asked for now and then. */
+/** Shows the lease's remaining TTL, counted down locally and refreshed periodically. */
 function LeaseFact({ id }: { readonly id: string }) {
   const { value, at } = useFresh(id, (signal) => callV3<{ TTL?: string; grantedTTL?: string }>("lease/timetolive", { ID: id }, signal), {
     every: 10_000,
@@ -128,18 +128,18 @@ function LeaseFact({ id }: { readonly id: string }) {
   );
 }
 
-/** It is not there; if it was, this is where to find it. */
+/** Shown for a missing key. Links to its last version if there is one. */
 function Gone({ changes }: { readonly changes: readonly KeyChange[] }) {
   const at = route.value.at;
   const deletion = changes.find(({ type }) => type === "delete");
   const last = changes.find(({ type }) => type === "put");
-  if (at !== undefined) return <p>{texts.notThereThen}</p>;
+  if (at !== undefined) return <p>{texts.keyNotFoundAtRevision}</p>;
   return (
     <p>
-      {deletion === undefined ? texts.notThere : texts.deletedAt(deletion.modRevision)}{" "}
+      {deletion === undefined ? texts.keyNotFound : texts.deletedAt(deletion.modRevision)}{" "}
       {last !== undefined && (
         <button type="button" class="link" onClick={() => go({ at: last.modRevision, key: fromBase64(last.key) })}>
-          {texts.seeItThen}
+          {texts.viewLastVersion}
         </button>
       )}
     </p>

@@ -1,19 +1,19 @@
-/** All keys of a folder in one table, however many there are. */
+/** A virtualized table of all keys in a folder. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { count } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64 } from "../bytes/byte-text.ts";
 import type { KeyRow } from "../contract.ts";
 import { go, past } from "../member/route.ts";
+import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { useLongList } from "../parts/long-list.ts";
-import { Size, Trouble, Waiting } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 import type { LiveFolder } from "./live-folder.ts";
 import { useRows } from "./rows.ts";
 
 const ROW = 28;
 const HEAD = 30;
-/** While somebody scrolls, nothing is shown for long. */
+/** How long scrolling must pause before the visible range is reported to the member. */
 const SETTLE_MS = 150;
 
 interface ListProps {
@@ -67,15 +67,15 @@ export function KeyList({ prefix, chosen, live }: ListProps) {
     event.preventDefault();
   };
 
-  if (rows.count === undefined) return rows.error === undefined ? <Waiting /> : <Trouble error={rows.error} />;
+  if (rows.count === undefined) return rows.error === undefined ? <Loading /> : <ErrorMessage error={rows.error} />;
   const visible = Array.from({ length: Math.max(0, last - first + 1) }, (_, at) => first + at);
   return (
     <>
-      <Trouble error={rows.error} at={rows.answered} />
+      <ErrorMessage error={rows.error} at={rows.answered} />
       <div ref={box} class="long-list">
         <div style={{ height: `${list.height}px` }}>
           <table
-            // biome-ignore lint/a11y/noNoninteractiveElementToInteractiveRole: a grid is a table in which the keyboard moves.
+            // biome-ignore lint/a11y/noNoninteractiveElementToInteractiveRole: ARIA grid.
             role="grid"
             aria-label={texts.keysBelow(prefix)}
             aria-rowcount={total + 1}
@@ -116,7 +116,7 @@ export function KeyList({ prefix, chosen, live }: ListProps) {
   );
 }
 
-/** The member tells of single changes only where they can be seen. */
+/** Reports the visible ranges to the member, which sends individual changes only for those. */
 function useShown(
   rows: ReturnType<typeof useRows>,
   { show }: LiveFolder,
@@ -129,19 +129,19 @@ function useShown(
   useEffect(() => {
     if (!ready) return undefined;
     const ranges: (readonly [ByteText, ByteText])[] = [];
-    if (from !== undefined && to !== undefined) ranges.push([fromBase64(from), behind(fromBase64(to))]);
-    if (chosen !== undefined) ranges.push([chosen, behind(chosen)]);
-    // As old as what is shown now: whatever comes until the member hears of it counts as missed.
+    if (from !== undefined && to !== undefined) ranges.push([fromBase64(from), keyAfter(fromBase64(to))]);
+    if (chosen !== undefined) ranges.push([chosen, keyAfter(chosen)]);
+    // Send the revision of the visible rows, so the member detects changes missed since then.
     const revision = known?.revision ?? "0";
     const timer = setTimeout(() => show({ ranges, revision }), SETTLE_MS);
     return () => clearTimeout(timer);
   }, [show, ready, from, to, chosen]);
 }
 
-/** The end of a range whose last key that is. */
-const behind = (key: ByteText): ByteText => `${key}\0`;
+/** The exclusive end of a range whose last key is `key`. */
+const keyAfter = (key: ByteText): ByteText => `${key}\0`;
 
-/** The key that the address names is shown in its place. */
+/** Scrolls to the key that the URL selects. */
 function useShowChosen(rows: ReturnType<typeof useRows>, chosen: ByteText | undefined, show: (rank: number) => void): void {
   const ready = rows.count !== undefined;
   const latest = useRef(show);
@@ -151,7 +151,7 @@ function useShowChosen(rows: ReturnType<typeof useRows>, chosen: ByteText | unde
     const ended = new AbortController();
     rows.rankOf(chosen, ended.signal).then(
       (rank) => latest.current(rank),
-      // The list tells about its own troubles; without the place it stays where it is.
+      // The list reports its own errors. Without a position, it just does not scroll.
       () => undefined,
     );
     return () => ended.abort();

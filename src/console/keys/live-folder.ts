@@ -1,42 +1,45 @@
-/** What is happening below a prefix, in a form that a page can show without being redrawn, and without asking anything, for every change. */
+/**
+ * Watches a prefix and batches its changes, so that the page neither renders nor fetches for each
+ * one.
+ */
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { type ByteText, toBase64 } from "../bytes/byte-text.ts";
 import type { KeyChange } from "../contract.ts";
 import type { CallError } from "../member/calls.ts";
 import { live, type Shown } from "../member/live.ts";
 
-/** How long a row that has changed stands out. */
+/** How long a changed row stays highlighted. */
 const RECENT_MS = 2500;
-/** The page shows news at most so often; the first after a while at once. */
+/** The minimum interval between updates. The first update after a quiet period is immediate. */
 const PAUSE_MS = 400;
 
 export interface LiveState {
-  /** Counts up when keys have come or gone, so that counts and places are others. */
+  /** Incremented when keys are created or deleted, which changes counts and positions. */
   readonly moved: number;
-  /** Counts up when rows of the list may have changed without being told. */
+  /** Incremented when changes to visible rows may have been omitted. */
   readonly stale: number;
-  /** Counts up with every change. */
-  readonly turn: number;
-  /** Counts up when the open key may have changed. */
+  /** Incremented for every batch of changes. */
+  readonly generation: number;
+  /** Incremented when the open key may have changed. */
   readonly opened: number;
-  /** The last changes of keys that are on the screen. */
+  /** The latest change to each visible key. */
   readonly changes: readonly KeyChange[];
-  /** Keys, as base64, that have just changed. */
+  /** The recently changed keys, in base64. */
   readonly recent: ReadonlySet<string>;
-  /** All changes since it began, also those that were not shown. */
+  /** The number of changes since the watch began, including those outside the visible range. */
   readonly count: number;
   readonly error: CallError | undefined;
 }
 
 export interface LiveFolder extends LiveState {
-  /** Has to be told what is on the screen: only changes of that are heard one by one. */
+  /** Reports the visible ranges. The member sends individual changes only for those. */
   readonly show: (shown: Shown) => void;
 }
 
-const QUIET: LiveState = { moved: 0, stale: 0, turn: 0, opened: 0, changes: [], recent: new Set(), count: 0, error: undefined };
+const QUIET: LiveState = { moved: 0, stale: 0, generation: 0, opened: 0, changes: [], recent: new Set(), count: 0, error: undefined };
 
-/** News that the page has not shown yet. */
-class News {
+/** Changes that have not been rendered yet. */
+class PendingChanges {
   count = 0;
   places = false;
   rows = false;
@@ -53,24 +56,24 @@ export function useLiveFolder(prefix: ByteText, wanted: boolean, open: ByteText 
   useEffect(() => {
     if (!wanted) return undefined;
     const recent = new Map<string, number>();
-    let news = new News();
-    let [timer, toldAt] = [0, 0];
-    const tell = (): void => {
+    let pending = new PendingChanges();
+    let [timer, renderedAt] = [0, 0];
+    const flush = (): void => {
       timer = 0;
       if (document.hidden) {
         later(RECENT_MS);
         return;
       }
       const now = Date.now();
-      toldAt = now;
+      renderedAt = now;
       for (const [key, until] of recent) if (until < now) recent.delete(key);
-      const { count, places, rows, opened, changes } = news;
-      news = new News();
+      const { count, places, rows, opened, changes } = pending;
+      pending = new PendingChanges();
       setState((last) => ({
         ...last,
         moved: last.moved + (places ? 1 : 0),
         stale: last.stale + (rows ? 1 : 0),
-        turn: last.turn + (count > 0 || places ? 1 : 0),
+        generation: last.generation + (count > 0 || places ? 1 : 0),
         opened: last.opened + (opened ? 1 : 0),
         changes: [...changes.values()],
         recent: new Set(recent.keys()),
@@ -79,36 +82,36 @@ export function useLiveFolder(prefix: ByteText, wanted: boolean, open: ByteText 
       if (recent.size > 0) later(RECENT_MS);
     };
     const later = (ms: number): void => {
-      if (timer === 0) timer = window.setTimeout(tell, ms);
+      if (timer === 0) timer = window.setTimeout(flush, ms);
     };
     const soon = (): void => {
       clearTimeout(timer);
       timer = 0;
-      later(Math.max(0, toldAt + PAUSE_MS - Date.now()));
+      later(Math.max(0, renderedAt + PAUSE_MS - Date.now()));
     };
-    /** What was missed may be anything. */
+    /** Invalidates everything after a reconnect, since any change may have been missed. */
     const missed = (): void => {
-      news.places = true;
-      news.opened = true;
+      pending.places = true;
+      pending.opened = true;
       soon();
     };
-    /** What the page has read may be older than where the watch begins. */
+    /** True until the first changes arrive. The page's data may predate the start of the watch. */
     let isNew = true;
     const watch = live.watch(prefix, {
       watching: () => {
         isNew = true;
       },
       changes: ({ count, moves, changes, cut }) => {
-        news.count += count;
-        news.places ||= moves > 0 || (cut && isNew);
-        news.rows ||= cut;
-        news.opened ||= cut;
+        pending.count += count;
+        pending.places ||= moves > 0 || (cut && isNew);
+        pending.rows ||= cut;
+        pending.opened ||= cut;
         isNew = false;
         const until = Date.now() + RECENT_MS;
         for (const change of changes) {
           recent.set(change.key, until);
-          news.changes.set(change.key, change);
-          if (change.key === openKey.current) news.opened = true;
+          pending.changes.set(change.key, change);
+          if (change.key === openKey.current) pending.opened = true;
         }
         soon();
       },

@@ -1,4 +1,4 @@
-/** Makes a key that is not there yet. */
+/** Creates a key if it does not exist. */
 import { useState } from "preact/hooks";
 import { type ByteText, fromText, shown, typed } from "../bytes/byte-text.ts";
 import type { CallError } from "../member/calls.ts";
@@ -7,7 +7,7 @@ import { createKey } from "../member/writes.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { Dialog } from "../parts/dialog.tsx";
-import { Trouble } from "../parts/trouble.tsx";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
 
 interface NewKeyProps {
@@ -23,7 +23,7 @@ export function NewKey({ prefix, close }: NewKeyProps) {
   );
 }
 
-/** Also stands in an empty store, with something to begin with. */
+/** Also shown for an empty store, prefilled with `example`. */
 export function NewKeyForm({
   prefix,
   made,
@@ -51,7 +51,7 @@ export function NewKeyForm({
   };
   return (
     <form class="new-key" onSubmit={(event) => void create(event)}>
-      <Trouble error={error} />
+      <ErrorMessage error={error} />
       <label>
         {texts.key}
         <input
@@ -77,7 +77,7 @@ export function NewKeyForm({
               go({ key, view: undefined });
             }}
           >
-            {texts.lookAtIt}
+            {texts.openKey}
           </button>
         </p>
       )}

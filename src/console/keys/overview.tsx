@@ -1,30 +1,33 @@
-/** What a folder holds and what happens in it; for the whole store also what a store is, for whoever has just started one. */
+/**
+ * Summarizes a folder's keys and recent changes. At the top level it also introduces holdfast to
+ * new users.
+ */
 import { count, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import { about, memberNow } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
-import { type Fresh, useAnswer } from "../member/answers.ts";
 import { useFullPage } from "../member/full-pages.ts";
+import { type Fresh, useAnswer } from "../member/polling.ts";
 import { go, past } from "../member/route.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Trouble } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 
 const NEWEST = 12;
 
 interface OverviewProps {
   readonly prefix: ByteText;
-  /** Counts up when keys have come or gone. */
+  /** Incremented when keys are created or deleted. */
   readonly moved: number;
-  /** Counts up with every change. */
-  readonly turn: number;
-  /** Of everything; it has the number of all keys. */
+  /** Incremented for every batch of changes. */
+  readonly generation: number;
+  /** The top-level tree response, which has the total key count. */
   readonly top: Fresh<{ readonly count: number }>;
 }
 
-export function Overview({ prefix, moved, turn, top }: OverviewProps) {
+export function Overview({ prefix, moved, generation, top }: OverviewProps) {
   const at = past.value;
   const range = { prefix: toBase64(prefix) };
   const isTop = prefix === "" && top.value !== undefined;
@@ -37,7 +40,7 @@ export function Overview({ prefix, moved, turn, top }: OverviewProps) {
   const changes = useFullPage(
     "changes",
     { ...range, limit: NEWEST, previousSizes: false, ...(at === undefined ? {} : { upTo: at }) },
-    { changed: turn },
+    { changed: generation },
   );
   const groups = changes.value?.groups ?? [];
   const rows = groups.flatMap((group) => group.changes.map((change) => ({ ...change, time: change.time ?? group.time }))).slice(0, NEWEST);
@@ -45,7 +48,7 @@ export function Overview({ prefix, moved, turn, top }: OverviewProps) {
     <section class="overview" aria-label={texts.overview}>
       <h2>{prefix === "" ? texts.thisStore : <KeyName bytes={prefix} />}</h2>
       {prefix === "" && <p>{texts.whatAStoreIs}</p>}
-      <Trouble error={keys.error ?? changes.error} at={keys.at} />
+      <ErrorMessage error={keys.error ?? changes.error} at={keys.at} />
       <dl class="figures">
         <div>
           <dt>{texts.keysNow(at !== undefined)}</dt>
@@ -58,7 +61,7 @@ export function Overview({ prefix, moved, turn, top }: OverviewProps) {
               <dd>{count(at ?? about.value.revision)}</dd>
             </div>
             <div>
-              <dt title={texts.whatHistoryIs}>{texts.readableSince}</dt>
+              <dt title={texts.whatHistoryIs}>{texts.oldestRevision}</dt>
               <dd>{count(Math.max(1, Number(about.value.compactRevision)))}</dd>
             </div>
           </>
@@ -91,7 +94,7 @@ export function Overview({ prefix, moved, turn, top }: OverviewProps) {
           <a href={addressOf({ page: "changes", prefix, at })}>{texts.allChanges}</a>
         </p>
       )}
-      <h3>{texts.fromAProgram}</h3>
+      <h3>{texts.commandLine}</h3>
       <Copyable text={commands.list(prefix, at)} />
       <Copyable text={commands.watch(prefix)} />
       {prefix === "" && <p class="muted">{texts.anyClient(location.host)}</p>}

@@ -1,16 +1,19 @@
-/** Where somebody with few rights may read: the page opens there, instead of showing what is refused. */
+/**
+ * The ranges that a restricted user can read. The Keys page opens at these instead of showing a
+ * permission error.
+ */
 import { type ByteText, fromBase64, isRangeOfPrefix } from "../bytes/byte-text.ts";
 import type { AccessAnswer } from "../contract.ts";
 import { about } from "../member/about.ts";
-import { useAnswer } from "../member/answers.ts";
+import { useAnswer } from "../member/polling.ts";
 
 export interface OwnRanges {
   readonly folders: readonly ByteText[];
-  /** Single ones. */
+  /** Individual keys. */
   readonly keys: readonly ByteText[];
 }
 
-/** "all": everything; undefined: not known yet. */
+/** Returns "all" if the user can read every key, and undefined while loading. */
 export function useOwnRanges(): OwnRanges | "all" | undefined {
   const auth = about.value?.auth;
   const isLimited = auth?.enabled === true && !auth.isRoot;

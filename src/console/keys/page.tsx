@@ -1,17 +1,17 @@
-/** The first page: folders, their keys, and the one that is open. */
+/** The Keys page (the start page): folder tree, key list and details of the open key. */
 import { useEffect, useState } from "preact/hooks";
 import { count } from "../bytes/amounts.ts";
 import { type ByteText, toBase64 } from "../bytes/byte-text.ts";
 import { about } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
 import { go, past, route } from "../member/route.ts";
+import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
-import { Trouble, Waiting } from "../parts/trouble.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
-import { Bin } from "./bin.tsx";
 import { DeleteFolder } from "./delete-folder.tsx";
+import { DeletedKeys } from "./deleted-keys.tsx";
 import { KeyView } from "./key-view.tsx";
 import { KeyList } from "./list.tsx";
 import { useLiveFolder } from "./live-folder.ts";
@@ -30,14 +30,14 @@ export function KeysPage() {
   useEffect(() => {
     if (isOutside && first !== undefined) go({ prefix: first }, { replace: true });
   }, [isOutside, first]);
-  if (own === undefined || (isOutside && first !== undefined)) return <Waiting />;
+  if (own === undefined || (isOutside && first !== undefined)) return <Loading />;
   if (isOutside) return <FewKeys keys={limits?.keys ?? []} />;
   return <Keys limits={limits} />;
 }
 
-/** For whoever may read no folder at all, but some keys. */
+/** For a user who can read individual keys but no prefix. */
 function FewKeys({ keys }: { readonly keys: readonly ByteText[] }) {
-  return <section class="panel padded">{keys.length === 0 ? <p>{texts.mayNothing}</p> : <SingleKeys keys={keys} />}</section>;
+  return <section class="panel padded">{keys.length === 0 ? <p>{texts.noAccess}</p> : <SingleKeys keys={keys} />}</section>;
 }
 
 function SingleKeys({ keys }: { readonly keys: readonly ByteText[] }) {
@@ -60,7 +60,7 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
   const [isLive, setLive] = useState(true);
   const live = useLiveFolder(limits === undefined ? "" : prefix, isNow && isLive, key);
   const [task, setTask] = useState<"new" | "delete" | undefined>(undefined);
-  // Without a socket, the revision that the frame asks for tells that something has happened.
+  // Without a WebSocket, fall back to the revision that the frame polls to detect changes.
   const otherwise = live.error === undefined || !isLive ? 0 : Number(about.value?.revision ?? 0);
   const moved = live.moved + otherwise;
   const top = useTopFolders(moved, limits === undefined);
@@ -71,14 +71,14 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
   return (
     <div class={key === undefined && view === undefined ? "keys-page" : "keys-page opened"}>
       <nav class="panel folders" aria-label={texts.folders}>
-        <FolderTree turn={moved} top={top} starts={limits?.folders} />
+        <FolderTree generation={moved} top={top} starts={limits?.folders} />
         {limits !== undefined && limits.keys.length > 0 && <SingleKeys keys={limits.keys} />}
         <label class="separator">
-          {texts.foldersEndAt}
+          {texts.separator}
           <select value={separator.value} onChange={(event) => separateBy(event.currentTarget.value)}>
             {SEPARATORS.map((text) => (
               <option key={text} value={text}>
-                {text === "" ? texts.nothing : text}
+                {text === "" ? texts.noSeparator : text}
               </option>
             ))}
           </select>
@@ -115,16 +115,16 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
             )}
           </span>
         </div>
-        <Trouble error={live.error} />
+        <ErrorMessage error={live.error} />
         <KeyList prefix={prefix} chosen={key} live={{ ...live, moved }} />
       </section>
       <div class="panel detail">
         {key !== undefined ? (
-          <KeyView key={toBase64(key)} bytes={key} turn={live.opened + otherwise} />
+          <KeyView key={toBase64(key)} bytes={key} generation={live.opened + otherwise} />
         ) : view === "bin" ? (
-          <Bin key={toBase64(prefix)} prefix={prefix} turn={moved} />
+          <DeletedKeys key={toBase64(prefix)} prefix={prefix} generation={moved} />
         ) : (
-          <Overview prefix={prefix} moved={moved} turn={live.turn + otherwise} top={top} />
+          <Overview prefix={prefix} moved={moved} generation={live.generation + otherwise} top={top} />
         )}
       </div>
       {task === "new" && <NewKey prefix={prefix} close={() => setTask(undefined)} />}
@@ -133,7 +133,7 @@ function Keys({ limits }: { readonly limits: OwnRanges | undefined }) {
   );
 }
 
-/** Where the list is, and the way up. */
+/** Breadcrumbs for the open folder. */
 function Path({ prefix }: { readonly prefix: ByteText }) {
   const parts = separator.value === "" ? [prefix] : prefix.split(separator.value).slice(0, -1);
   let below = "";

@@ -1,23 +1,26 @@
-/** The keys of a folder by their place: only what is on the screen is asked for, in pages, and what has changed replaces what was there without a gap. */
+/**
+ * A page cache for a folder's keys, indexed by position. It fetches only the visible pages, and
+ * keeps showing stale rows until their replacements arrive.
+ */
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { type ByteText, toBase64 } from "../bytes/byte-text.ts";
 import type { KeyChange, KeyRow } from "../contract.ts";
-import { restAfter } from "../member/answers.ts";
 import { type CallError, call, caller } from "../member/calls.ts";
-import { ROWS } from "../member/first-questions.ts";
+import { cooldownMs } from "../member/polling.ts";
+import { ROWS } from "../member/prefetch.ts";
 
-/** Kept for scrolling back. */
+/** The number of pages cached for scrolling back. */
 const PAGES_MAX = 40;
 const RETRY_MS = 2000;
-/** Until it is looked again whether an answer has come. */
-const ASKING_MS = 100;
-/** Changes that are newer than an answer which is still on its way. */
+/** How often a refresh checks whether the pending requests have finished. */
+const IN_FLIGHT_POLL_MS = 100;
+/** The maximum number of live changes kept to apply to responses that are still in flight. */
 const PATCHES_MAX = 200;
 
 interface Page {
   readonly rows: readonly KeyRow[];
-  readonly turn: number;
-  /** Of the answer that it is. */
+  readonly generation: number;
+  /** The revision that the page was read at. */
   readonly revision: string;
 }
 
@@ -26,16 +29,16 @@ export class Rows {
   readonly #at: string | undefined;
   readonly #redraw: () => void;
   readonly #pages = new Map<number, Page>();
-  readonly #asked = new Map<number, AbortController>();
+  readonly #inFlight = new Map<number, AbortController>();
   #wanted: readonly [number, number] = [0, 0];
   readonly #patches = new Map<string, KeyRow>();
-  #turn = 0;
-  #restsUntil = 0;
+  #generation = 0;
+  #cooldownUntil = 0;
   #timer = 0;
-  /** Undefined until the first answer. */
+  /** Undefined until the first response. */
   count: number | undefined;
   error: CallError | undefined;
-  /** When the last answer came. */
+  /** When the last response arrived. */
   answered = 0;
 
   constructor(prefix: ByteText, at: string | undefined, redraw: () => void) {
@@ -44,12 +47,15 @@ export class Rows {
     this.#redraw = redraw;
   }
 
-  /** Undefined: on its way. */
+  /** Undefined while the row is loading. */
   row(rank: number): KeyRow | undefined {
     return this.#pages.get(Math.floor(rank / ROWS))?.rows[rank % ROWS];
   }
 
-  /** The keys from one place to another, as far as they are known, and of which revision they are at least; undefined if none is. */
+  /**
+   * The first and last loaded keys between two positions, and the oldest revision they were read
+   * at. Undefined if none is loaded.
+   */
   known(first: number, last: number): { readonly from: string; readonly to: string; readonly revision: string } | undefined {
     let [from, to]: (string | undefined)[] = [];
     for (let rank = first; rank <= last; rank++) {
@@ -62,34 +68,34 @@ export class Rows {
     return from === undefined || to === undefined ? undefined : { from, to, revision: oldest };
   }
 
-  /** What is on the screen, first and last place. */
+  /** Sets the visible positions, fetches their pages and cancels requests for others. */
   want(first: number, last: number): void {
     this.#wanted = [Math.floor(first / ROWS), Math.floor(last / ROWS)];
-    for (const [page, asked] of this.#asked) {
+    for (const [page, asked] of this.#inFlight) {
       if (page < this.#wanted[0] || page > this.#wanted[1]) {
         asked.abort();
-        this.#asked.delete(page);
+        this.#inFlight.delete(page);
       }
     }
     for (let page = this.#wanted[0]; page <= this.#wanted[1]; page++) {
-      if (this.#pages.get(page)?.turn !== this.#turn && !this.#asked.has(page)) void this.#ask(page);
+      if (this.#pages.get(page)?.generation !== this.#generation && !this.#inFlight.has(page)) void this.#fetchPage(page);
     }
   }
 
-  /** Something has changed: what is shown is read again, as soon as the member has had a rest. */
+  /** Reloads the visible pages after a change, throttled to limit the load on the member. */
   refresh(): void {
     clearTimeout(this.#timer);
-    // What is under way arrives first: news that come faster than answers must not keep them from arriving.
-    const restMs = this.#asked.size > 0 ? ASKING_MS : this.#restsUntil - performance.now();
-    if (restMs > 0) {
-      this.#timer = window.setTimeout(() => this.refresh(), restMs);
+    // Let pending requests finish. Otherwise frequent changes could keep any from completing.
+    const waitMs = this.#inFlight.size > 0 ? IN_FLIGHT_POLL_MS : this.#cooldownUntil - performance.now();
+    if (waitMs > 0) {
+      this.#timer = window.setTimeout(() => this.refresh(), waitMs);
       return;
     }
-    this.#turn += 1;
+    this.#generation += 1;
     this.#wantAgain();
   }
 
-  /** Keys that are where they were have changed: nothing has to be asked for that. */
+  /** Applies updates to existing keys in place, without a request. */
   patch(changes: readonly KeyChange[]): void {
     for (const change of changes) {
       if (change.type === "delete") continue;
@@ -111,40 +117,40 @@ export class Rows {
     this.want(this.#wanted[0] * ROWS, this.#wanted[1] * ROWS);
   }
 
-  /** The place of a key, or where it would be. */
+  /** The position of a key, or the position it would have. */
   async rankOf(key: ByteText, signal: AbortSignal): Promise<number> {
     return (await call("keys", { ...this.#range(), key: toBase64(key), limit: 1 }, signal)).rank;
   }
 
   close(): void {
     clearTimeout(this.#timer);
-    for (const asked of this.#asked.values()) asked.abort();
+    for (const asked of this.#inFlight.values()) asked.abort();
   }
 
   #range(): { prefix: string; revision?: string } {
     return { prefix: toBase64(this.#prefix), ...(this.#at === undefined ? {} : { revision: this.#at }) };
   }
 
-  async #ask(page: number): Promise<void> {
+  async #fetchPage(page: number): Promise<void> {
     const asked = new AbortController();
-    const turn = this.#turn;
+    const generation = this.#generation;
     const start = performance.now();
-    this.#asked.set(page, asked);
+    this.#inFlight.set(page, asked);
     try {
       const answer = await call("keys", { ...this.#range(), rank: page * ROWS, limit: ROWS }, asked.signal);
       if (asked.signal.aborted) return;
-      this.#asked.delete(page);
+      this.#inFlight.delete(page);
       this.#pages.delete(page);
-      this.#pages.set(page, { rows: answer.keys.map((row) => this.#newest(row)), turn, revision: answer.revision });
+      this.#pages.set(page, { rows: answer.keys.map((row) => this.#newest(row)), generation, revision: answer.revision });
       this.#forgetOld();
       this.count = answer.count;
       this.error = undefined;
       this.answered = Date.now();
-      this.#restsUntil = performance.now() + restAfter(performance.now() - start);
+      this.#cooldownUntil = performance.now() + cooldownMs(performance.now() - start);
       this.#wantAgain();
     } catch (error) {
       if (asked.signal.aborted) return;
-      this.#asked.delete(page);
+      this.#inFlight.delete(page);
       this.error = error as CallError;
       clearTimeout(this.#timer);
       this.#timer = window.setTimeout(() => this.refresh(), RETRY_MS);

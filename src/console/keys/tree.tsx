@@ -1,20 +1,23 @@
-/** The folders of the store, each with the exact number of its keys. Keys have no folders of their own: they are what stands between separators. */
+/**
+ * The folder tree, with exact key counts. The key space is flat: a folder is a prefix that ends
+ * with the separator.
+ */
 import { signal } from "@preact/signals";
 import { useEffect, useState } from "preact/hooks";
 import { count } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import type { Folder, TreeAnswer } from "../contract.ts";
-import { type Fresh, useAnswer } from "../member/answers.ts";
-import { topFolders } from "../member/first-questions.ts";
 import { useFullPage } from "../member/full-pages.ts";
+import { type Fresh, useAnswer } from "../member/polling.ts";
+import { topFolders } from "../member/prefetch.ts";
 import { go, past, route } from "../member/route.ts";
 import { SEPARATOR } from "../member/stored.ts";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Trouble } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 
 export const SEPARATORS = ["/", ":", ".", ""] as const;
-/** "": no folders at all. */
+/** "" disables folders. */
 export const separator = signal(localStorage.getItem(SEPARATOR) ?? "/");
 
 export function separateBy(text: string): void {
@@ -23,7 +26,10 @@ export function separateBy(text: string): void {
   unfolded.value = new Map();
 }
 
-/** True and false are what somebody wants; others open when they are the only one at their level. */
+/**
+ * Folders that were explicitly expanded or collapsed. Others expand automatically if they are the
+ * only entry at their level.
+ */
 const unfolded = signal<ReadonlyMap<ByteText, boolean>>(new Map());
 
 function unfold(prefix: ByteText, open: boolean): void {
@@ -31,37 +37,41 @@ function unfold(prefix: ByteText, open: boolean): void {
 }
 
 interface FolderTreeProps {
-  /** Counts up when the numbers may have changed. */
-  readonly turn: number;
-  /** The first level, for whoever may read everything. */
+  /** Incremented when the counts may have changed. */
+  readonly generation: number;
+  /** The top level, for a user who can read all keys. */
   readonly top: Fresh<TreeAnswer>;
-  /** Where somebody may read who may not read everything. */
+  /** The readable prefixes of a restricted user. */
   readonly starts: readonly ByteText[] | undefined;
 }
 
-/** The folders of everything. */
-export function useTopFolders(turn: number, wanted: boolean): Fresh<TreeAnswer> {
+/** Fetches the top-level folders. */
+export function useTopFolders(generation: number, wanted: boolean): Fresh<TreeAnswer> {
   const at = past.value;
-  return useFullPage("tree", { ...topFolders(separator.value), ...(at === undefined ? {} : { revision: at }) }, { changed: turn, wanted });
+  return useFullPage(
+    "tree",
+    { ...topFolders(separator.value), ...(at === undefined ? {} : { revision: at }) },
+    { changed: generation, wanted },
+  );
 }
 
-export function FolderTree({ turn, top, starts }: FolderTreeProps) {
+export function FolderTree({ generation, top, starts }: FolderTreeProps) {
   return (
-    // biome-ignore lint/a11y/noNoninteractiveElementToInteractiveRole: no element means this; lists and tables come closest.
+    // biome-ignore lint/a11y/noNoninteractiveElementToInteractiveRole: no native element.
     <ul role="tree" aria-label={texts.folders} class="tree" onKeyDown={pressed}>
       {starts === undefined ? (
-        <Root turn={turn} top={top} />
+        <Root generation={generation} top={top} />
       ) : (
-        starts.map((prefix) => <Start key={toBase64(prefix)} prefix={prefix} turn={turn} />)
+        starts.map((prefix) => <Start key={toBase64(prefix)} prefix={prefix} generation={generation} />)
       )}
     </ul>
   );
 }
 
-function Root({ turn, top }: { readonly turn: number; readonly top: Fresh<TreeAnswer> }) {
+function Root({ generation, top }: { readonly generation: number; readonly top: Fresh<TreeAnswer> }) {
   const isChosen = route.value.prefix === "";
   return (
-    // biome-ignore lint/a11y/useKeyWithClickEvents: the tree, list or field around it has the keys for all of them.
+    // biome-ignore lint/a11y/useKeyWithClickEvents: the parent handles the keyboard.
     <li
       role="treeitem"
       aria-level={1}
@@ -76,15 +86,15 @@ function Root({ turn, top }: { readonly turn: number; readonly top: Fresh<TreeAn
         <span class="name">{texts.everything}</span>
         <span class="number">{top.value === undefined ? "" : count(top.value.count)}</span>
       </div>
-      <Trouble error={top.error} at={top.at} />
-      {separator.value !== "" && top.value !== undefined && <Folders answer={top.value} prefix="" level={2} turn={turn} />}
+      <ErrorMessage error={top.error} at={top.at} />
+      {separator.value !== "" && top.value !== undefined && <Folders answer={top.value} prefix="" level={2} generation={generation} />}
     </li>
   );
 }
 
-function Start({ prefix, turn }: { readonly prefix: ByteText; readonly turn: number }) {
-  const { value } = useAnswer("tree", treeOf(prefix, 1), { changed: turn });
-  return <Item folder={{ prefix: toBase64(prefix), count: value?.count ?? 0, isKey: false }} parent="" level={1} turn={turn} />;
+function Start({ prefix, generation }: { readonly prefix: ByteText; readonly generation: number }) {
+  const { value } = useAnswer("tree", treeOf(prefix, 1), { changed: generation });
+  return <Item folder={{ prefix: toBase64(prefix), count: value?.count ?? 0, isKey: false }} parent="" level={1} generation={generation} />;
 }
 
 function treeOf(prefix: ByteText, limit = 200, from?: string) {
@@ -100,17 +110,17 @@ function treeOf(prefix: ByteText, limit = 200, from?: string) {
 interface BranchProps {
   readonly prefix: ByteText;
   readonly level: number;
-  readonly turn: number;
+  readonly generation: number;
   readonly from?: string | undefined;
 }
 
-function Branch({ prefix, level, turn, from }: BranchProps) {
-  const { value, error } = useFullPage("tree", treeOf(prefix, 200, from), { changed: turn });
-  if (value === undefined) return error === undefined ? null : <Trouble error={error} />;
-  return <Folders answer={value} prefix={prefix} level={level} turn={turn} from={from} />;
+function Branch({ prefix, level, generation, from }: BranchProps) {
+  const { value, error } = useFullPage("tree", treeOf(prefix, 200, from), { changed: generation });
+  if (value === undefined) return error === undefined ? null : <ErrorMessage error={error} />;
+  return <Folders answer={value} prefix={prefix} level={level} generation={generation} from={from} />;
 }
 
-function Folders({ answer: value, prefix, level, turn, from }: BranchProps & { readonly answer: TreeAnswer }) {
+function Folders({ answer: value, prefix, level, generation, from }: BranchProps & { readonly answer: TreeAnswer }) {
   const [more, setMore] = useState(false);
   const only = value.folders.length === 1 && from === undefined && value.next === undefined ? value.folders[0] : undefined;
   const onlyPrefix = only !== undefined && only.count === value.count ? fromBase64(only.prefix) : undefined;
@@ -123,9 +133,11 @@ function Folders({ answer: value, prefix, level, turn, from }: BranchProps & { r
       {texts.moreFolders}
     </button>
   );
-  const items = value.folders.map((folder) => <Item key={folder.prefix} folder={folder} parent={prefix} level={level} turn={turn} />);
-  const next = more && value.next !== undefined ? <Branch prefix={prefix} level={level} turn={turn} from={value.next} /> : rest;
-  // biome-ignore lint/a11y/useSemanticElements: no element means this.
+  const items = value.folders.map((folder) => (
+    <Item key={folder.prefix} folder={folder} parent={prefix} level={level} generation={generation} />
+  ));
+  const next = more && value.next !== undefined ? <Branch prefix={prefix} level={level} generation={generation} from={value.next} /> : rest;
+  // biome-ignore lint/a11y/useSemanticElements: no native element.
   return from === undefined ? <ul role="group">{[...items, next]}</ul> : [...items, next];
 }
 
@@ -133,15 +145,15 @@ interface ItemProps {
   readonly folder: Folder;
   readonly parent: ByteText;
   readonly level: number;
-  readonly turn: number;
+  readonly generation: number;
 }
 
-function Item({ folder, parent, level, turn }: ItemProps) {
+function Item({ folder, parent, level, generation }: ItemProps) {
   const prefix = fromBase64(folder.prefix);
   const chosen = route.value.prefix;
   const isOpen = unfolded.value.get(prefix) ?? (chosen.startsWith(prefix) && chosen !== prefix);
   return (
-    // biome-ignore lint/a11y/useKeyWithClickEvents: the tree, list or field around it has the keys for all of them.
+    // biome-ignore lint/a11y/useKeyWithClickEvents: the parent handles the keyboard.
     <li
       role="treeitem"
       aria-level={level}
@@ -165,7 +177,7 @@ function Item({ folder, parent, level, turn }: ItemProps) {
         </span>
         <span class="number">{count(folder.count)}</span>
       </div>
-      {isOpen && <Branch prefix={prefix} level={level + 1} turn={turn} />}
+      {isOpen && <Branch prefix={prefix} level={level + 1} generation={generation} />}
     </li>
   );
 }
@@ -176,7 +188,9 @@ function choose(event: Event, prefix: ByteText): void {
   go({ prefix, key: undefined, view: undefined });
 }
 
-/** Moves as in every tree: up and down, right into a folder, left out of it. */
+/**
+ * Standard tree navigation: up and down move, right expands or enters, left collapses or leaves.
+ */
 function pressed(event: KeyboardEvent): void {
   if (event.ctrlKey || event.metaKey || event.altKey) return;
   const root = event.currentTarget as HTMLElement;

@@ -1,4 +1,4 @@
-/** A value as what it is: text, JSON, an object of Kubernetes or bytes. Looking never changes it. */
+/** Displays a value as text, JSON, a Kubernetes object or hex, without modifying it. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { size } from "../bytes/amounts.ts";
@@ -9,12 +9,12 @@ import type { StoredKey } from "../member/writes.ts";
 import { download } from "../parts/download.ts";
 import { texts } from "../texts.ts";
 
-/** Longer values begin with so much. */
+/** Longer values are initially truncated to this size. */
 const FIRST_BYTES = 64 * 1024;
 
 interface ValueViewProps {
   readonly found: StoredKey;
-  /** What can be done with it. */
+  /** Action buttons. */
   readonly children: ComponentChildren;
 }
 
@@ -47,26 +47,26 @@ export function ValueView({ found, children }: ValueViewProps) {
           ))}
         </fieldset>
         <span class="space" />
-        {known.sealed === undefined ? children : null}
+        {known.readOnlyReason === undefined ? children : null}
         <button type="button" onClick={() => save(found)}>
           {texts.download}
         </button>
       </div>
-      {known.sealed !== undefined && (
+      {known.readOnlyReason !== undefined && (
         <p class="muted">
-          {known.name}. {known.sealed}
+          {known.name}. {known.readOnlyReason}
         </p>
       )}
       {value === "" ? (
         <p class="muted">{texts.emptyValue}</p>
       ) : uncovered ? (
-        // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls must be reached by the keyboard.
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: must be keyboard-scrollable.
         <pre tabIndex={0}>{chosen === "hex" ? hexLines(part) : <Text bytes={part} isJson={chosen === "json" && !isCut} />}</pre>
       ) : (
         <p>
-          {texts.covered}{" "}
+          {texts.secretHidden}{" "}
           <button type="button" onClick={() => setUncovered(true)}>
-            {texts.uncover}
+            {texts.reveal}
           </button>
         </p>
       )}
@@ -82,7 +82,7 @@ export function ValueView({ found, children }: ValueViewProps) {
   );
 }
 
-/** All that make sense, the best first. */
+/** The formats that apply to the value, best first. */
 function formsOf(known: Form, value: ByteText): readonly Form[] {
   if (known === "json") return ["json", "text", "hex"];
   if (known === "yaml") return ["yaml", "hex"];
@@ -90,7 +90,7 @@ function formsOf(known: Form, value: ByteText): readonly Form[] {
 }
 
 function Text({ bytes, isJson }: { readonly bytes: ByteText; readonly isJson: boolean }) {
-  // A character that was cut in two at the end is left out.
+  // Drop a final character that the truncation split.
   const text = toText(bytes) ?? toText(bytes.replace(/[\xc0-\xff][\x80-\xbf]{0,3}$/, "")) ?? hexLines(bytes);
   if (!isJson || bytes.length > FIRST_BYTES) return <>{text}</>;
   return (

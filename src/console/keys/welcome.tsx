@@ -1,4 +1,4 @@
-/** An empty store says what it is for, and how to put the first key into it. */
+/** Shown for an empty store. Introduces holdfast and explains how to write the first key. */
 import { useState } from "preact/hooks";
 import { about, unlock } from "../member/about.ts";
 import { commands } from "../parts/commands.ts";
@@ -38,7 +38,7 @@ export function Welcome() {
         <section>
           <h2>{texts.whatItDoes}</h2>
           <ul class="plain">
-            {texts.promises.map(([what, how]) => (
+            {texts.features.map(([what, how]) => (
               <li key={what}>
                 <strong>{what}</strong> {how}
               </li>

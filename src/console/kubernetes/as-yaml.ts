@@ -1,9 +1,9 @@
-/** The table of Kubernetes' kinds is loaded by whoever sees the first of its objects. */
+/** Converts Kubernetes objects to YAML. The schema table is loaded on first use. */
 import { useEffect, useState } from "preact/hooks";
 import { type ByteText, fromText } from "../bytes/byte-text.ts";
 import { KUBERNETES } from "../bytes/values.ts";
 
-/** The text of an object; "" for everything else, also for kinds of a later Kubernetes and for damaged objects. */
+/** Returns the object as YAML, or "" for other values, unknown kinds and corrupt objects. */
 export async function asYaml(bytes: ByteText): Promise<ByteText> {
   if (!bytes.startsWith(KUBERNETES)) return "";
   const { readObject } = await import("./object.ts");
@@ -14,7 +14,7 @@ export async function asYaml(bytes: ByteText): Promise<ByteText> {
   }
 }
 
-/** Undefined until it is known. */
+/** Undefined while loading. */
 export function useYaml(bytes: ByteText): ByteText | undefined {
   const [known, setKnown] = useState<{ readonly of: ByteText; readonly yaml: ByteText } | undefined>(undefined);
   useEffect(() => {

@@ -1,4 +1,7 @@
-/** Reads what Kubernetes' API server stores: `k8s`, a zero byte, and a protobuf message that names the kind of the object inside. */
+/**
+ * Decodes the storage format of the Kubernetes API server: `k8s`, a zero byte, and a protobuf
+ * envelope with the object's kind and body.
+ */
 import { type ByteText, fromArray, toArray } from "../bytes/byte-text.ts";
 import { KUBERNETES } from "../bytes/values.ts";
 import { FIELDS } from "./fields.ts";
@@ -19,7 +22,7 @@ const LINES = FIELDS.split("\n");
 const LINE_OF = new Map(LINES.map((line, at) => [line.slice(0, line.indexOf(",")), at]));
 const messages = new Map<number, Message>();
 
-/** Lists, and what else has a form of its own in JSON. */
+/** Messages that have a custom JSON representation. */
 const OWN_FORMS: Readonly<Record<string, (fields: ReadonlyMap<string, Value>) => Value | undefined>> = {
   "meta.v1.Time": (fields) => time(fields, 0),
   "meta.v1.MicroTime": (fields) => time(fields, 6),
@@ -28,7 +31,10 @@ const OWN_FORMS: Readonly<Record<string, (fields: ReadonlyMap<string, Value>) =>
   "util.intstr.IntOrString": (fields) => fields.get(numberIn(fields, "type") === 0 ? "intVal" : "strVal") ?? { raw: "0" },
 };
 
-/** As YAML; undefined if this is no object of a kind that is known here. @throws RangeError when its bytes are damaged */
+/**
+ * Returns the object as YAML, or undefined if its kind is unknown.
+ * @throws RangeError if the bytes are corrupt
+ */
 export function readObject(bytes: ByteText): string | undefined {
   const outer = new Reader(toArray(bytes.slice(KUBERNETES.length)));
   let kind = new Map<number, Uint8Array>();
@@ -43,7 +49,7 @@ export function readObject(bytes: ByteText): string | undefined {
   if (line === undefined || body === undefined) return undefined;
   const fields = readMessage(line, body) as Map<string, Value>;
   const metadata = fields.get("metadata");
-  // Who last set which field: longer than all the rest, and left out by kubectl, too.
+  // managedFields is longer than the rest of the object, and kubectl omits it too.
   if (metadata instanceof Map) metadata.delete("managedFields");
   return toYaml(new Map([["apiVersion", apiVersion as string], ["kind", name as string], ...fields]));
 }
@@ -77,7 +83,7 @@ function readMessage(line: number, bytes: Uint8Array): Value | undefined {
   const found = new Map<string, Value>();
   for (const part of new Reader(bytes).fields()) {
     const field = fields.get(part.number);
-    // Of a later Kubernetes.
+    // Skip fields from newer Kubernetes versions.
     if (field === undefined) continue;
     const { mark, type } = field;
     if (mark === "%") {
@@ -86,7 +92,7 @@ function readMessage(line: number, bytes: Uint8Array): Value | undefined {
       found.set(field.name, entries.set(key, value));
       continue;
     }
-    // JSON within an object stays as it is, which is YAML, too.
+    // Embedded JSON is valid YAML, so it is kept as it is.
     const value =
       field.name === "-"
         ? {
@@ -101,7 +107,7 @@ function readMessage(line: number, bytes: Uint8Array): Value | undefined {
   }
   const whole = found.get("=") ?? found.get("-");
   if (whole !== undefined) return whole;
-  // One of several forms: whichever is there, the later one if it is a truth and a schema.
+  // A union: use the field that is set, or the later one if both a boolean and a schema are.
   if (name.includes(".JSONSchemaPropsOr")) return [...found.values()].at(-1);
   return OWN_FORMS[name] === undefined ? found : OWN_FORMS[name](found);
 }
@@ -135,7 +141,7 @@ function numberIn(fields: ReadonlyMap<string, Value>, name: string): number {
   return Number((fields.get(name) as { raw: string } | undefined)?.raw ?? 0);
 }
 
-/** Undefined for the time that means none. */
+/** Undefined for the zero time. */
 function time(fields: ReadonlyMap<string, Value>, digits: number): Value | undefined {
   if (!fields.has("seconds")) return undefined;
   const [whole] = new Date(numberIn(fields, "seconds") * 1000).toISOString().split(".");
@@ -143,7 +149,7 @@ function time(fields: ReadonlyMap<string, Value>, digits: number): Value | undef
   return `${whole}${fraction}Z`;
 }
 
-/** As Go writes it, such as 1h0m30s. */
+/** Formats like Go's `time.Duration`, for example 1h0m30s. */
 function duration(nanoseconds: number): string {
   const seconds = nanoseconds / 1e9;
   const [hours, minutes] = [Math.floor(seconds / 3600), Math.floor((seconds % 3600) / 60)];
@@ -160,7 +166,7 @@ interface Part {
   readonly number64?: bigint;
 }
 
-/** Protobuf's wire format, as far as these messages need it. */
+/** Reads the subset of the protobuf wire format that these messages use. */
 class Reader {
   readonly #bytes: Uint8Array;
   #at = 0;
@@ -176,28 +182,28 @@ class Reader {
       if ((tag & 7) === 0) yield { number, number64: this.#varint() };
       else if ((tag & 7) === 1) yield { number, number64: this.#fixed(8) };
       else if ((tag & 7) === 5) yield { number, number64: this.#fixed(4) };
-      else if ((tag & 7) === 2) yield { number, bytes: this.#take(Number(this.#varint())) };
-      else throw new RangeError(`no field begins at byte ${this.#at}`);
+      else if ((tag & 7) === 2) yield { number, bytes: this.#onMessage(Number(this.#varint())) };
+      else throw new RangeError(`invalid protobuf wire type at byte ${this.#at}`);
     }
   }
 
-  #take(length: number): Uint8Array {
-    if (this.#at + length > this.#bytes.length) throw new RangeError("the object is cut off");
+  #onMessage(length: number): Uint8Array {
+    if (this.#at + length > this.#bytes.length) throw new RangeError("the object is truncated");
     this.#at += length;
     return this.#bytes.subarray(this.#at - length, this.#at);
   }
 
   #fixed(length: number): bigint {
-    return this.#take(length).reduceRight((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
+    return this.#onMessage(length).reduceRight((sum, byte) => (sum << 8n) | BigInt(byte), 0n);
   }
 
   #varint(): bigint {
     let value = 0n;
     for (let shift = 0n; shift < 70n; shift += 7n) {
-      const [byte] = this.#take(1) as unknown as [number];
+      const [byte] = this.#onMessage(1) as unknown as [number];
       value |= BigInt(byte & 0x7f) << shift;
       if (byte < 0x80) return value;
     }
-    throw new RangeError("a number is too long");
+    throw new RangeError("a varint is too long");
   }
 }

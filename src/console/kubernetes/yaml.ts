@@ -1,22 +1,25 @@
-/** YAML as Kubernetes' own tools write it: names in their order, lists not indented, long texts as blocks. */
+/**
+ * Writes YAML in the style of the Kubernetes tools: sorted keys, unindented lists, and block
+ * scalars for multi-line strings.
+ */
 
-/** A text, what is written as it stands (numbers, truth, JSON), a list, or fields by their names. */
+/** A string, a raw literal (number, boolean or JSON), a list or a map. */
 export type Value = string | { readonly raw: string } | readonly Value[] | ReadonlyMap<string, Value>;
 
-/** Needs no quotes, and cannot be taken for anything but a text. */
+/** Matches strings that need no quotes and cannot be parsed as another type. */
 const PLAIN = /^(?!(?:true|false|yes|no|on|off|null|y|n)$)[a-z_/][\w./$@+,=()%-]*(?:[ :][\w./$@+,=()%-]+)*$/i;
-/** Would come back as another text from a block. */
+/** Matches strings that would not survive a round trip through a block scalar. */
 const UNFIT_FOR_BLOCK = /^\s|[^\P{C}\n\t]|[ \t]$/mu;
 
 export function toYaml(fields: ReadonlyMap<string, Value>, indent = ""): string {
   return [...fields]
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, value]) => `${indent}${PLAIN.test(name) ? name : JSON.stringify(name)}:${behind(value, indent)}`)
+    .map(([name, value]) => `${indent}${PLAIN.test(name) ? name : JSON.stringify(name)}:${afterColon(value, indent)}`)
     .join("");
 }
 
-/** What stands behind the colon, to the end of the last line. */
-function behind(value: Value, indent: string): string {
+/** Renders what follows the colon, including the final newline. */
+function afterColon(value: Value, indent: string): string {
   if (typeof value === "string") return ` ${text(value, `${indent}  `)}\n`;
   if (value instanceof Map) return value.size === 0 ? " {}\n" : `\n${toYaml(value, `${indent}  `)}`;
   if (isList(value)) return value.length === 0 ? " []\n" : `\n${value.map((one) => item(one, indent)).join("")}`;
@@ -25,7 +28,7 @@ function behind(value: Value, indent: string): string {
 
 function item(value: Value, indent: string): string {
   if (value instanceof Map && value.size > 0) return `${indent}- ${toYaml(value, `${indent}  `).slice(indent.length + 2)}`;
-  return `${indent}-${behind(value, `${indent}  `)}`;
+  return `${indent}-${afterColon(value, `${indent}  `)}`;
 }
 
 function isList(value: Value): value is readonly Value[] {

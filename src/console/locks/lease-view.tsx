@@ -1,17 +1,17 @@
-/** One lease: what hangs on it, and its end, which takes all of that along. */
+/** The detail view of a lease: its TTL, its attached keys and a button to revoke it. */
 import { useState } from "preact/hooks";
 import { duration, hexId, plural } from "../bytes/amounts.ts";
 import { fromBase64 } from "../bytes/byte-text.ts";
 import { now } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
-import { useFresh } from "../member/answers.ts";
 import { callV3 } from "../member/calls.ts";
+import { useFresh } from "../member/polling.ts";
 import { go } from "../member/route.ts";
 import { commands } from "../parts/commands.ts";
+import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { Copyable } from "../parts/copy.tsx";
+import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Task } from "../parts/task.tsx";
-import { Trouble, Waiting } from "../parts/trouble.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 
@@ -19,7 +19,7 @@ const EVERY_MS = 10_000;
 const SHOWN = 500;
 
 interface LeaseState {
-  /** Seconds; -1: it is gone. */
+  /** In seconds; -1 if the lease no longer exists. */
   readonly TTL?: string;
   readonly grantedTTL?: string;
   readonly keys?: readonly string[];
@@ -55,8 +55,8 @@ export function LeaseView({ id }: { readonly id: string }) {
           ✕
         </button>
       </header>
-      <Trouble error={lease.error} at={lease.at} />
-      {lease.value === undefined && lease.error === undefined && <Waiting />}
+      <ErrorMessage error={lease.error} at={lease.at} />
+      {lease.value === undefined && lease.error === undefined && <Loading />}
       {isGone && <p>{texts.leaseIsGone}</p>}
       {lease.value !== undefined && !isGone && (
         <>
@@ -64,26 +64,26 @@ export function LeaseView({ id }: { readonly id: string }) {
             {texts.left(duration(Number(lease.value.TTL ?? 0) - Math.max(0, Math.floor((now.value - lease.at) / 1000))))},{" "}
             {texts.grantedFor(duration(Number(lease.value.grantedTTL ?? 0)))}
           </p>
-          <h3>{texts.hangsOnIt(keys.length)}</h3>
+          <h3>{texts.attachedKeys(keys.length)}</h3>
           {list}
           {keys.length > SHOWN && <p class="muted">{texts.andMore(plural(keys.length - SHOWN, "key"))}</p>}
           <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setAsking(true))}>
-            {texts.endIt}
+            {texts.revokeLease}
           </button>
           <Copyable text={commands.any("lease", "timetolive", hexId(id), "--keys")} />
         </>
       )}
       {isAsking && (
-        <Task
-          title={texts.endThisLease(hexId(id))}
-          verb={texts.endIt}
+        <ConfirmDialog
+          title={texts.confirmRevoke(hexId(id))}
+          verb={texts.revokeLease}
           command={commands.any("lease", "revoke", hexId(id))}
           run={revoke}
           close={() => setAsking(false)}
         >
-          <p>{texts.goesAlong(keys.length)}</p>
+          <p>{texts.revokeEffect(keys.length)}</p>
           {list}
-        </Task>
+        </ConfirmDialog>
       )}
     </article>
   );

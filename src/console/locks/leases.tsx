@@ -1,21 +1,24 @@
-/** All leases, a page at a time, each with its time left. */
+/** A paginated list of leases with their remaining TTLs. */
 import { useState } from "preact/hooks";
 import { duration, hexId } from "../bytes/amounts.ts";
 import { fromBase64 } from "../bytes/byte-text.ts";
 import { about, now } from "../member/about.ts";
-import { useAnswer } from "../member/answers.ts";
+import { useAnswer } from "../member/polling.ts";
 import { go } from "../member/route.ts";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Trouble } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 
 const SHOWN = 40;
 const EVERY_MS = 10_000;
 
 export function Leases() {
-  /** Where each page begins that was turned to. Once there were any the buttons stay, and the keyboard with them. */
-  const [turned, setTurned] = useState<readonly string[]>();
-  const from = turned?.at(-1);
+  /**
+   * The cursors of the visited pages. Once set, the paging buttons stay rendered, so they keep the
+   * keyboard focus.
+   */
+  const [cursors, setCursors] = useState<readonly string[]>();
+  const from = cursors?.at(-1);
   const leases = useAnswer(
     "leases",
     { limit: SHOWN, ...(from === undefined ? {} : { from }) },
@@ -26,7 +29,7 @@ export function Leases() {
   return (
     <section aria-label={texts.leases}>
       <h3>{texts.leases}</h3>
-      <Trouble error={leases.error} at={leases.at} />
+      <ErrorMessage error={leases.error} at={leases.at} />
       {value !== undefined && value.count === 0 && <p class="muted">{texts.whatALeaseIs}</p>}
       {value !== undefined && value.count > 0 && (
         <div class="scrolls">
@@ -69,15 +72,15 @@ export function Leases() {
           </table>
         </div>
       )}
-      {(turned !== undefined || next !== undefined) && (
+      {(cursors !== undefined || next !== undefined) && (
         <p class="muted">
-          <button type="button" aria-disabled={from === undefined} onClick={() => setTurned(turned?.slice(0, -1))}>
+          <button type="button" aria-disabled={from === undefined} onClick={() => setCursors(cursors?.slice(0, -1))}>
             {texts.previousLeases}
           </button>{" "}
           <button
             type="button"
             aria-disabled={next === undefined}
-            onClick={() => next !== undefined && setTurned([...(turned ?? []), next])}
+            onClick={() => next !== undefined && setCursors([...(cursors ?? []), next])}
           >
             {texts.nextLeases}
           </button>{" "}

@@ -1,10 +1,13 @@
-/** Who held a lock when: a bar for each claim, light while it waited, full while it held. Taken from the changes below the lock's name. */
+/**
+ * A lock's timeline, derived from the changes under its name. Each claim has a bar that is light
+ * while it waited and solid while it held the lock.
+ */
 import { duration, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64 } from "../bytes/byte-text.ts";
 import type { ChangeGroup } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
-import { Trouble } from "../parts/trouble.tsx";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
 
 const CHANGES = 400;
@@ -14,7 +17,7 @@ interface Tenure {
   readonly key: string;
   readonly who: string;
   readonly asked: number;
-  /** Undefined: it never held it, or not yet. */
+  /** When the lock was acquired; undefined if it has not been. */
   held?: number;
   ended?: number;
 }
@@ -31,9 +34,9 @@ export function LockHistory({ name }: { readonly name: ByteText }) {
   const place = (time: number): string => `${(((time - from) / (now - from)) * 100).toFixed(2)}%`;
   const width = (begin: number, end: number): string => `max(2px, ${(((end - begin) / (now - from)) * 100).toFixed(2)}%)`;
   return (
-    <section aria-label={texts.whoHeldIt}>
-      <h3>{texts.whoHeldIt}</h3>
-      <Trouble error={changes.error} />
+    <section aria-label={texts.lockHistory}>
+      <h3>{texts.lockHistory}</h3>
+      <ErrorMessage error={changes.error} />
       {changes.value !== undefined && tenures.length === 0 && <p class="muted">{texts.noTimesYet}</p>}
       {tenures.length > 0 && (
         <table class="tenures">
@@ -79,7 +82,10 @@ function heldFor({ held, ended }: Tenure, now: number): string {
   return ended === undefined ? texts.stillWaits : texts.neverHeld;
 }
 
-/** Newest first. Whoever asked first among those that are there holds it. Changes without a time cannot be drawn. */
+/**
+ * Returns the claims, newest first. The oldest existing claim holds the lock. Changes without a
+ * timestamp are skipped.
+ */
 function tenuresOf(groups: readonly ChangeGroup[]): Tenure[] {
   const all: Tenure[] = [];
   const queue = new Map<string, Tenure>();

@@ -1,4 +1,4 @@
-/** Who holds what: locks and elections with their queues, and the leases below them. */
+/** The Locks page: locks and elections with their queues, followed by the leases. */
 import { duration, hexId, moment, plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown } from "../bytes/byte-text.ts";
 import type { Claim, Lock } from "../contract.ts";
@@ -7,8 +7,8 @@ import { useFullPage } from "../member/full-pages.ts";
 import { go, route } from "../member/route.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
+import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Trouble, Waiting } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 import { LeaseView } from "./lease-view.tsx";
 import { Leases } from "./leases.tsx";
@@ -25,8 +25,8 @@ export function LocksPage() {
     <div class={view !== undefined || prefix !== "" ? "two-panels opened" : "two-panels"}>
       <section class="panel padded" aria-label={texts.pages.locks}>
         <h2>{texts.locksAndElections}</h2>
-        <Trouble error={locks.error} at={locks.at} />
-        {locks.value === undefined && locks.error === undefined && <Waiting />}
+        <ErrorMessage error={locks.error} at={locks.at} />
+        {locks.value === undefined && locks.error === undefined && <Loading />}
         {locks.value !== undefined && found.length === 0 && <NoLocks />}
         {found.length > 0 && (
           <div class="scrolls">
@@ -92,7 +92,7 @@ function LockRow({ lock, isChosen }: { readonly lock: Lock; readonly isChosen: b
   );
 }
 
-/** What it says it is, or at least its lease. */
+/** Identifies a claimant by its key's value, or by its lease if the value is empty. */
 function Who({ claim }: { readonly claim: Claim }) {
   const value = fromBase64(claim.value);
   return value === "" ? (

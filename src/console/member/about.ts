@@ -1,4 +1,4 @@
-/** What every page shows of the member, and whether the page may write. */
+/** Member status shared by all pages, and the state of the write lock. */
 import { computed, signal } from "@preact/signals";
 import type { AboutAnswer } from "../contract.ts";
 import { past } from "./route.ts";
@@ -6,13 +6,13 @@ import { past } from "./route.ts";
 const OPEN_MS = 15 * 60_000;
 
 export const about = signal<AboutAnswer | undefined>(undefined);
-/** The page's clock, in seconds; everything that counts down looks at it. */
+/** The current time in milliseconds, updated every second. All countdowns use it. */
 export const now = signal(Date.now());
 setInterval(() => {
   now.value = Date.now();
 }, 1000);
 
-/** Until when this tab may write. */
+/** The time until which editing is unlocked in this tab. */
 const openUntil = signal(0);
 export const unlocked = computed(() => openUntil.value > now.value);
 export const unlockedFor = computed(() => Math.max(0, openUntil.value - now.value) / 1000);
@@ -26,19 +26,21 @@ export function lock(): void {
   openUntil.value = 0;
 }
 
-/** Why nothing can be written at all, whatever the lock says. */
-export const sealed = computed(() => {
-  if (past.value !== undefined) return "This is the past. Go back to now to change something.";
-  if (about.value?.readOnly === true) return "This member serves the console for reading only (--console read-only).";
+/** Why the console is read-only regardless of the write lock; undefined if it is not. */
+export const readOnlyReason = computed(() => {
+  if (past.value !== undefined) return "You are viewing a past revision. Go back to now to edit.";
+  if (about.value?.readOnly === true) return "The console is read-only on this member (--console read-only).";
   return undefined;
 });
 
-/** The browser's clock may be wrong: times of the member are compared with the member's own. */
+/**
+ * The offset of the member's clock from the browser's, used to interpret the member's timestamps.
+ */
 const drift = computed(() => (about.value === undefined ? 0 : about.value.now - received.value));
 const received = signal(0);
 export const memberNow = computed(() => now.value + drift.value);
 
-export function learn(answer: AboutAnswer): void {
+export function setAbout(answer: AboutAnswer): void {
   received.value = Date.now();
   about.value = answer;
 }

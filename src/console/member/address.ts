@@ -1,4 +1,7 @@
-/** The form of the page's addresses. All of it is in the fragment: everything can be bookmarked, and no key reaches the log of a server or a proxy. */
+/**
+ * The console's URL format. All state is in the fragment, so every view can be bookmarked and no
+ * key appears in server or proxy logs.
+ */
 import type { ByteText } from "../bytes/byte-text.ts";
 
 export const PAGES = ["keys", "changes", "locks", "cluster", "storage", "access"] as const;
@@ -6,17 +9,17 @@ export type PageName = (typeof PAGES)[number];
 
 export interface Route {
   readonly page: PageName;
-  /** What the page is about: keys that begin so. */
+  /** The key prefix that the page shows. */
   readonly prefix: ByteText;
-  /** One key that is open. */
+  /** The open key. */
   readonly key?: ByteText | undefined;
-  /** The revision that is looked at; undefined: now. */
+  /** The selected revision; undefined for the current one. */
   readonly at?: string | undefined;
-  /** Another view of the same page. */
+  /** An alternative view within the page. */
   readonly view?: string | undefined;
 }
 
-/** Bytes as they may stand in an address; slashes stay, so that it can be read. */
+/** Percent-encodes bytes for a URL. Slashes are kept for readability. */
 function encode(bytes: ByteText): string {
   return bytes.replace(/[^\w\-.~/:@,]/g, (byte) => `%${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
 }

@@ -1,11 +1,11 @@
-/** Fetches a backup: the same file that `snapshot save` writes. */
+/** Downloads a backup: the same file that `snapshot save` writes. */
 import { fromBase64, toArray } from "../bytes/byte-text.ts";
 import type { ErrorAnswer } from "../contract.ts";
 import { CallError, streamV3, UNREACHABLE } from "./calls.ts";
 
-/** Handed to the browser at a time, which may keep it on its disk. */
+/** The size of each Blob. The browser may move finished Blobs to disk. */
 const PART_BYTES = 8 << 20;
-/** A store's file has whole sectors, and its checksum follows. */
+/** A backup consists of whole sectors followed by a checksum. */
 const SECTOR_BYTES = 512;
 const CHECKSUM_BYTES = 32;
 
@@ -14,7 +14,10 @@ interface Line {
   readonly error?: ErrorAnswer;
 }
 
-/** `onProgress` gets the share that has come. @throws CallError, the signal's reason */
+/**
+ * `onProgress` receives the fraction downloaded.
+ * @throws CallError, or the signal's reason
+ */
 export async function fetchBackup(signal: AbortSignal, onProgress: (share: number) => void): Promise<Blob> {
   const parts: Blob[] = [];
   let pieces: BlobPart[] = [];
@@ -29,7 +32,7 @@ export async function fetchBackup(signal: AbortSignal, onProgress: (share: numbe
     [pieces, handedOver] = [[], bytes];
     onProgress(bytes / (bytes + Number(result?.remaining_bytes ?? 0)));
   }
-  // A proxy may have ended the stream as if all was well.
-  if (bytes % SECTOR_BYTES !== CHECKSUM_BYTES) throw new CallError({ code: UNREACHABLE, message: "the backup has not come whole" });
+  // A proxy may have truncated the stream without an error.
+  if (bytes % SECTOR_BYTES !== CHECKSUM_BYTES) throw new CallError({ code: UNREACHABLE, message: "the backup download is incomplete" });
   return new Blob([...parts, ...pieces]);
 }

@@ -1,4 +1,7 @@
-/** Calls to the member that serves the page. All addresses are relative, so that any path before them is a proxy's business alone. */
+/**
+ * Calls to the member that serves the console. All URLs are relative, so a reverse proxy can add
+ * any path prefix.
+ */
 import { signal } from "@preact/signals";
 import {
   API_PATH,
@@ -11,15 +14,15 @@ import {
   type TicketAnswer,
 } from "../contract.ts";
 
-import { FIRST_QUESTIONS, type FirstAnswers } from "./first-questions.ts";
+import { PREFETCH_GLOBAL, type PrefetchedResponses } from "./prefetch.ts";
 import { PageSocket } from "./socket.ts";
 import { TOKEN } from "./stored.ts";
 
 const DEADLINE_MS = 30_000;
-/** Answers to what was asked before the program was there are good for so long. */
+/** How long prefetched responses remain usable after the page loads. */
 const FIRST_MS = 10_000;
 
-/** What the member refused or could not do, in its own words. */
+/** A failed call, with the member's error message. */
 export class CallError extends Error {
   readonly code: number;
   readonly reason: string | undefined;
@@ -31,25 +34,28 @@ export class CallError extends Error {
   }
 }
 
-/** There was no answer at all. */
+/** The error code used when there was no response. */
 export const UNREACHABLE = -1;
 const SIGN_IN = 16;
-/** What etcd says to whoever sends no token: a request without a user, not a caller without rights. */
-const NOBODY = /user name is empty/;
+/** etcd reports a missing token as an empty user name, not as a permission error. */
+const EMPTY_USER = /user name is empty/;
 
-/** Of who is signed in; it ends with the tab. */
+/** The signed-in user's token. It is discarded when the tab closes. */
 const token = signal(sessionStorage.getItem(TOKEN) ?? "");
-/** A call was refused for want of a valid token: the page asks for name and password, and everything else goes on afterwards. */
+/** Set when a call is rejected for lack of a valid token. Opens the sign-in dialog. */
 export const signInWanted = signal(false);
-/** Counts how often who calls has changed: all that was read before is read again. */
+/** Incremented when the user changes, which reloads all data. */
 export const caller = signal(0);
 
-/** The newest revision that this page has heard of: nothing older is shown any more. */
+/** The newest revision that this page has seen. It never shows an older one. */
 let seen = 0;
-/** Until when answers must be new, by the page's clock: what was done here may show in other ways than by a revision. */
+/**
+ * Until this time, calls bypass the member's response cache. Some writes do not advance the
+ * revision, so `seen` alone would allow a stale response.
+ */
 let newUntil = 0;
 const NEW_MS = 2000;
-/** Of etcd's calls, those that change nothing. */
+/** Matches the read-only calls of the etcd API. */
 const READS = /\/(range|leases|timetolive|list|get)$/;
 
 export function see(revision: string | undefined): void {
@@ -69,17 +75,20 @@ export async function call<Name extends ConsoleCall>(
 
 export const socket = new PageSocket(async () => (await post<TicketAnswer>(`${API_PATH}ticket`, {}, undefined)).ticket);
 
-/** Over the socket if there is one. These calls only look, so one that was lost with it can be made again. */
+/**
+ * Uses the WebSocket if it is open. These calls are read-only, so one that is lost with the socket
+ * can be retried over HTTP.
+ */
 async function ask(name: ConsoleCall, request: object, known: number | undefined, signal: AbortSignal | undefined): Promise<object> {
   const used = token.peek();
   const outcome = await socket.call({ name, request, seen: known }, signal);
   if (outcome === undefined)
     return post(`${API_PATH}${name}`, request, signal, known === undefined ? {} : { [SEEN_HEADER]: String(known) });
-  if (outcome.type === "failure") throw refused(new CallError(outcome.error), used);
+  if (outcome.type === "failure") throw promptIfUnauthenticated(new CallError(outcome.error), used);
   return outcome.answer;
 }
 
-/** A call of etcd's JSON API, such as `kv/txn`. */
+/** Calls etcd's JSON API, for example `kv/txn`. */
 export async function callV3<Answer>(path: string, request: object, signal?: AbortSignal): Promise<Answer> {
   try {
     return await post(`${CALL_PATH}${path}`, request, signal);
@@ -88,14 +97,17 @@ export async function callV3<Answer>(path: string, request: object, signal?: Abo
   }
 }
 
-/** The messages of a call of etcd's JSON API that streams its answer. @throws CallError, the signal's reason */
+/**
+ * Yields the messages of a streaming call of etcd's JSON API.
+ * @throws CallError, or the signal's reason
+ */
 export async function* streamV3<Message>(path: string, signal: AbortSignal): AsyncGenerator<Message, void, undefined> {
   const used = token.peek();
   const ending = new AbortController();
   let silence = setTimeout(() => ending.abort(), DEADLINE_MS);
   try {
     const response = await fetch(`${CALL_PATH}${path}`, requestOf({}, used, AbortSignal.any([signal, ending.signal])));
-    if (!response.ok || response.body === null) throw refused(errorOf(response, await response.text()), used);
+    if (!response.ok || response.body === null) throw promptIfUnauthenticated(errorOf(response, await response.text()), used);
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     for (let read = await reader.read(), rest = ""; !read.done; read = await reader.read()) {
       clearTimeout(silence);
@@ -118,7 +130,7 @@ function requestOf(request: object, used: string, signal: AbortSignal, more = {}
 }
 
 function unreachable(isLate: boolean): CallError {
-  return new CallError({ code: UNREACHABLE, message: isLate ? "no answer within 30 seconds" : "this member cannot be reached" });
+  return new CallError({ code: UNREACHABLE, message: isLate ? "no response within 30 seconds" : "this member cannot be reached" });
 }
 
 async function post<Answer>(path: string, request: object, signal: AbortSignal | undefined, more = {}): Promise<Answer> {
@@ -135,18 +147,21 @@ async function post<Answer>(path: string, request: object, signal: AbortSignal |
     throw unreachable(deadline.aborted);
   }
   if (response.ok) return JSON.parse(text) as Answer;
-  throw refused(errorOf(response, text), used);
+  throw promptIfUnauthenticated(errorOf(response, text), used);
 }
 
-/** `used` is the token of the call: somebody may have signed in while it was under way. */
-function refused(error: CallError, used: string): CallError {
-  if ((error.code === SIGN_IN || NOBODY.test(error.message)) && used === token.peek()) signInWanted.value = true;
+/**
+ * Opens the sign-in dialog if needed. `used` is the call's token: the user may have signed in while
+ * the call was in flight.
+ */
+function promptIfUnauthenticated(error: CallError, used: string): CallError {
+  if ((error.code === SIGN_IN || EMPTY_USER.test(error.message)) && used === token.peek()) signInWanted.value = true;
   return error;
 }
 
-const first = (globalThis as { [FIRST_QUESTIONS]?: FirstAnswers })[FIRST_QUESTIONS];
+const first = (globalThis as { [PREFETCH_GLOBAL]?: PrefetchedResponses })[PREFETCH_GLOBAL];
 
-/** Some of the first answers are on their way already (`first.ts`). Each is taken once. */
+/** Uses a prefetched response (see `first.ts`) if there is one. Each is used only once. */
 function send(path: string, request: RequestInit): Promise<Response> {
   const name = `${path} ${request.body}`;
   const answer = performance.now() < FIRST_MS ? first?.get(name) : undefined;
@@ -156,13 +171,13 @@ function send(path: string, request: RequestInit): Promise<Response> {
 
 function errorOf(response: Response, text: string): CallError {
   const whole = parsed(text);
-  // A stream that is refused says so in its first message.
+  // A rejected stream has its error in the first message.
   const answer = typeof whole?.error === "object" ? whole.error : whole;
   if (typeof answer?.message === "string") return new CallError({ code: 2, ...answer, message: answer.message });
   return new CallError({ code: UNREACHABLE, message: `${response.status} ${response.statusText} ${text.slice(0, 200)}`.trim() });
 }
 
-/** Undefined if this is not the member's: a proxy answers in its own way, and what it says is shown. */
+/** Undefined if the body is not JSON, such as a proxy's error page. That is then shown as text. */
 function parsed(text: string): (Partial<ErrorAnswer> & { readonly error?: Partial<ErrorAnswer> | string }) | undefined {
   try {
     return JSON.parse(text) as Partial<ErrorAnswer>;
@@ -173,14 +188,14 @@ function parsed(text: string): (Partial<ErrorAnswer> & { readonly error?: Partia
 
 export async function signIn(name: string, password: string): Promise<void> {
   const answer = await callV3<{ token: string }>("auth/authenticate", { name, password });
-  remember(answer.token);
+  setToken(answer.token);
 }
 
 export function signOut(): void {
-  remember("");
+  setToken("");
 }
 
-function remember(value: string): void {
+function setToken(value: string): void {
   if (value === "") sessionStorage.removeItem(TOKEN);
   else sessionStorage.setItem(TOKEN, value);
   token.value = value;

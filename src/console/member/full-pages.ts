@@ -1,13 +1,16 @@
-/** An answer ends after a fraction of a second of work, with few entries or none and the place to go on: here it goes on until there is something to fill a page with. */
+/**
+ * The member stops a call after a fraction of a second and may return a short or empty page. These
+ * helpers follow the cursor until the page is full.
+ */
 import type { ConsoleCalls } from "../contract.ts";
-import { type Fresh, type Options, useFresh } from "./answers.ts";
 import { call } from "./calls.ts";
+import { type Fresh, type Options, useFresh } from "./polling.ts";
 
-/** What each paged call gives many of. */
+/** The field that holds the entries of each paginated call. */
 const LISTS = { tree: "folders", storage: "folders", deleted: "keys", changes: "groups", history: "changes", locks: "locks" } as const;
 type Paged = keyof typeof LISTS;
 
-/** Everything but the entries is that of the first part; `next` that of the last. */
+/** Takes `next` from the last response, and the other fields except the entries from the first. */
 export async function fullPage<Name extends Paged>(
   name: Name,
   request: ConsoleCalls[Name][0] & { readonly limit: number },

@@ -1,4 +1,6 @@
-/** Changes as they happen: when the socket has come back, each watch goes on behind the last revision that was seen. */
+/**
+ * Live watches over the WebSocket. After a reconnect, each resumes after the last revision it saw.
+ */
 import type { ByteText } from "../bytes/byte-text.ts";
 import { toBase64 } from "../bytes/byte-text.ts";
 import type { KeyChange, LiveAnswer } from "../contract.ts";
@@ -7,34 +9,34 @@ import type { SocketListener } from "./socket.ts";
 
 export interface LiveChanges {
   readonly revision: string;
-  /** All of them; `changes` has those of keys that are shown. */
+  /** The number of all changes. `changes` lists only those to visible keys. */
   readonly count: number;
-  /** Of keys that have come or gone. */
+  /** The number of creations and deletions. */
   readonly moves: number;
   readonly changes: readonly KeyChange[];
-  /** What is shown has to be read again. */
+  /** Changes were omitted, so the visible keys must be read again. */
   readonly cut: boolean;
 }
 
-/** What is on the screen. */
+/** The visible part of the key space. */
 export interface Shown {
-  /** Keys from the first, up to the second. */
+  /** Half-open key ranges [from, to). */
   readonly ranges: readonly (readonly [ByteText, ByteText])[];
-  /** Of what the page has read there. */
+  /** The revision that the ranges were read at. */
   readonly revision: string;
 }
 
 export interface LiveWatch {
-  /** Only changes of this are told one by one from now on. */
+  /** Limits individual changes to these ranges from now on. */
   show(shown: Shown): void;
   end(): void;
 }
 
 export interface LiveListener {
-  /** Connected, and what is newest. */
+  /** Called with the current revision when the watch is established. */
   readonly watching?: (revision: string) => void;
   readonly changes: (changes: LiveChanges) => void;
-  /** Not connected at the moment; undefined: again. */
+  /** Called with an error when disconnected, and with undefined when reconnected. */
   readonly trouble?: (error: CallError | undefined) => void;
 }
 
@@ -88,7 +90,7 @@ class Watches implements SocketListener {
     if (shown !== undefined) this.#show(id, shown);
   }
 
-  hear(answer: LiveAnswer): void {
+  onMessage(answer: LiveAnswer): void {
     const watch = this.#watches.get(answer.id);
     if (watch === undefined) return;
     if (answer.type !== "ended") see(answer.revision);

@@ -1,16 +1,16 @@
-/** Where the page is. */
+/** The current route, kept in sync with the URL. */
 import { computed, signal } from "@preact/signals";
 import { addressOf, type Route, readAddress } from "./address.ts";
 
 export const route = signal<Route>(readAddress(location.hash));
-/** Undefined: now. In the past nothing can be changed. */
+/** The selected past revision, or undefined for the current one. Past revisions are read-only. */
 export const past = computed(() => route.value.at);
 
 window.addEventListener("hashchange", () => {
   route.value = readAddress(location.hash);
 });
 
-/** Goes on from where the page is; `undefined` removes a field. */
+/** Navigates by merging `change` into the current route. `undefined` removes a field. */
 export function go(change: Partial<Route>, { replace = false } = {}): void {
   const next = { ...route.peek(), ...change };
   const address = addressOf(next);

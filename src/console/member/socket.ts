@@ -1,34 +1,37 @@
-/** The page's one socket to the member. Any call opens it, but not within a pause after it has ended; the frame makes one every few seconds. */
+/**
+ * The page's single WebSocket to the member. Any call opens it, except during the backoff after a
+ * disconnect. The frame polls every few seconds, which reconnects it.
+ */
 import { LIVE_PATH, type LiveAnswer, SOCKET_CALLS_MAX, type SocketAnswer, type SocketCall, type SocketRequest } from "../contract.ts";
 
 const PAUSE_MS = 1000;
 const PAUSE_MAX_MS = 10_000;
-/** The member ends every call sooner: after so long the socket leads nowhere. */
+/** The member times out every call sooner, so this much silence means that the socket is dead. */
 const SILENCE_MS = 15_000;
-/** The member may count a call for a moment longer than the page does. */
+/** Leaves a margin: the member may count a call as pending slightly longer than the page does. */
 const CALLS_MAX = SOCKET_CALLS_MAX / 2;
 
 export type Outcome = Exclude<SocketAnswer, LiveAnswer>;
 
-/** Who uses the socket for longer than a call. */
+/** Receives connection events and watch messages. */
 export interface SocketListener {
   opened(): void;
-  hear(answer: LiveAnswer): void;
-  /** Why no ticket was given. */
+  onMessage(answer: LiveAnswer): void;
+  /** Called if the ticket request fails. */
   failed(error: unknown): void;
 }
 
 export class PageSocket {
   readonly #ticket: () => Promise<string>;
-  /** Undefined ends a call that has lost its socket. */
+  /** Resolvers of pending calls. They receive undefined if the socket closes. */
   readonly #calls = new Map<number, (outcome: Outcome | undefined) => void>();
   listener: SocketListener | undefined;
   #socket: WebSocket | undefined;
-  /** Of the ticket that is asked for. */
+  /** Identifies the connection attempt whose ticket request is pending. */
   #attempt: object | undefined;
   #pause = PAUSE_MS;
-  /** The timer of the pause, while that lasts. */
-  #resting: number | undefined;
+  /** The backoff timer, while it runs. */
+  #backoffTimer: number | undefined;
   #ids = 0;
 
   constructor(ticket: () => Promise<string>) {
@@ -44,30 +47,34 @@ export class PageSocket {
     return this.#ids;
   }
 
-  /** Nothing happens if it is open, on its way, or has just failed. */
+  /** Does nothing if the socket is open, connecting or backing off. */
   open(): void {
-    if (this.#socket === undefined && this.#attempt === undefined && this.#resting === undefined) void this.#connect();
+    if (this.#socket === undefined && this.#attempt === undefined && this.#backoffTimer === undefined) void this.#connect();
   }
 
-  /** A socket speaks for whoever called when it was opened. */
+  /** Reconnects after the user changes, since a socket acts as the user who opened it. */
   reopen(): void {
     this.#drop();
     this.open();
   }
 
-  /** Lost if it is not open. */
+  /** Drops the request if the socket is not open. */
   send(request: SocketRequest): void {
     if (this.isOpen) this.#socket?.send(JSON.stringify(request));
   }
 
-  /** Undefined if the socket is of no use for it, now or later: then it has to go another way. @throws the signal's reason */
+  /**
+   * Returns undefined if the socket is unavailable or closes during the call. The caller then falls
+   * back to HTTP.
+   * @throws the signal's reason
+   */
   async call(call: Omit<SocketCall, "type" | "id">, signal: AbortSignal | undefined): Promise<Outcome | undefined> {
     signal?.throwIfAborted();
     this.open();
     if (!this.isOpen || this.#calls.size >= CALLS_MAX) return undefined;
     const id = this.nextId();
     const cancel = (): void => this.send({ type: "cancel", id });
-    const silence = setTimeout(() => this.#rest(), SILENCE_MS);
+    const silence = setTimeout(() => this.#backOff(), SILENCE_MS);
     signal?.addEventListener("abort", cancel);
     this.send({ type: "call", id, ...call });
     const outcome = await new Promise<Outcome | undefined>((resolve) => this.#calls.set(id, resolve));
@@ -89,38 +96,38 @@ export class PageSocket {
           this.#pause = PAUSE_MS;
           this.listener?.opened();
         },
-        onmessage: ({ data }: MessageEvent<string>) => this.#take(JSON.parse(data) as SocketAnswer),
-        onclose: () => this.#rest(),
+        onmessage: ({ data }: MessageEvent<string>) => this.#onMessage(JSON.parse(data) as SocketAnswer),
+        onclose: () => this.#backOff(),
       });
       this.#attempt = undefined;
     } catch (error) {
       if (this.#attempt !== attempt) return;
       this.listener?.failed(error);
-      this.#rest();
+      this.#backOff();
     }
   }
 
-  #take(answer: SocketAnswer): void {
+  #onMessage(answer: SocketAnswer): void {
     if (answer.type === "answer" || answer.type === "failure") {
       this.#calls.get(answer.id)?.(answer);
       this.#calls.delete(answer.id);
-    } else this.listener?.hear(answer);
+    } else this.listener?.onMessage(answer);
   }
 
-  #rest(): void {
+  #backOff(): void {
     this.#drop();
-    this.#resting = window.setTimeout(() => {
-      this.#resting = undefined;
+    this.#backoffTimer = window.setTimeout(() => {
+      this.#backoffTimer = undefined;
     }, this.#pause);
     this.#pause = Math.min(this.#pause * 2, PAUSE_MAX_MS);
   }
 
   #drop(): void {
     if (this.#socket !== undefined) Object.assign(this.#socket, { onopen: null, onmessage: null, onclose: null }).close();
-    clearTimeout(this.#resting);
+    clearTimeout(this.#backoffTimer);
     this.#socket = undefined;
     this.#attempt = undefined;
-    this.#resting = undefined;
+    this.#backoffTimer = undefined;
     for (const end of this.#calls.values()) end(undefined);
     this.#calls.clear();
   }

@@ -1,3 +1,3 @@
-/** Names under which the browser keeps something for the page: until the tab ends, or for good. */
+/** Keys for the browser's sessionStorage (token) and localStorage (separator). */
 export const TOKEN = "holdfast-token";
 export const SEPARATOR = "holdfast-separator";

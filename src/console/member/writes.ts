@@ -1,6 +1,7 @@
 /**
- * Everything by which the page changes keys. Each write is one transaction whose guard is what was on the screen: if somebody was faster, nothing is written. What was done can
- * be undone for as long as the former state can be read.
+ * The console's key writes. Each is a transaction guarded by the version that the user saw, so
+ * nothing is written if another client changed the key first. A write can be undone until the
+ * previous state is compacted.
  */
 import { signal } from "@preact/signals";
 import { type ByteText, fromBase64, rangeEndOf, toBase64 } from "../bytes/byte-text.ts";
@@ -8,7 +9,7 @@ import type { DeletedKey, KeyRow } from "../contract.ts";
 import { about } from "./about.ts";
 import { callV3 } from "./calls.ts";
 
-/** As `/v3/` has it; what is zero or empty may be absent. */
+/** A key-value in `/v3/` form. Zero and empty fields may be absent. */
 interface RawKey {
   readonly key: string;
   readonly value?: string;
@@ -24,7 +25,7 @@ export interface StoredKey {
   readonly createRevision: string;
   readonly modRevision: string;
   readonly version: string;
-  /** "0": none. */
+  /** "0" if the key has no lease. */
   readonly lease: string;
 }
 
@@ -50,7 +51,7 @@ function stored(raw: RawKey): StoredKey {
   };
 }
 
-/** Undefined: it is not there. */
+/** Undefined if the key does not exist. */
 export async function readKey(key: ByteText, revision?: string, signal?: AbortSignal): Promise<StoredKey | undefined> {
   const request = { key: toBase64(key), serializable: true, ...(revision === undefined ? {} : { revision }) };
   const raw = (await callV3<RangeAnswer>("kv/range", request, signal)).kvs?.[0];
@@ -59,7 +60,7 @@ export async function readKey(key: ByteText, revision?: string, signal?: AbortSi
 
 export type Outcome =
   | { readonly written: true; readonly revision: string }
-  /** Somebody was faster; this is what is there now. */
+  /** Another client changed the key first. `current` is its state now. */
   | { readonly written: false; readonly current: StoredKey | undefined };
 
 const txn = (request: object): Promise<TxnAnswer> => callV3("kv/txn", request);
@@ -79,24 +80,24 @@ async function guarded(key: ByteText, guard: object, operation: object): Promise
 const unchanged = (modRevision: string): object => ({ target: "MOD", mod_revision: modRevision });
 const absent = { target: "CREATE", create_revision: "0" };
 
-/** Without it a key would outlive its lease. */
+/** `ignore_lease` keeps the key's lease. A plain put would detach it. */
 const put = (key: ByteText, value: ByteText): object => ({
   request_put: { key: toBase64(key), value: toBase64(value), ignore_lease: true },
 });
 const putNew = (key: ByteText, value: ByteText): object => ({ request_put: { key: toBase64(key), value: toBase64(value) } });
 const remove = (key: ByteText): object => ({ request_delete_range: { key: toBase64(key) } });
 
-/** Something that was done here, and the way back. */
+/** A write made in this tab, and how to undo it. */
 export interface Done {
   readonly what: "created" | "changed" | "deleted" | "restored" | "deleted-folder";
   readonly key: ByteText;
   readonly count: number;
   readonly revision: string;
-  /** False: somebody has changed it since, and nothing was undone. */
+  /** Resolves to false, without undoing, if the key has changed since. */
   readonly undo: () => Promise<boolean>;
 }
 
-/** The newest last. */
+/** Oldest first. */
 export const done = signal<readonly Done[]>([]);
 
 function did(entry: Done): void {
@@ -147,12 +148,15 @@ export async function deleteKey(before: StoredKey): Promise<Outcome> {
   return outcome;
 }
 
-/** Deletes everything below `prefix`, unless something there is newer than `revision`. Undefined: it is, and nothing was deleted. */
+/**
+ * Deletes all keys under `prefix`. If any of them is newer than `revision`, deletes nothing and
+ * returns undefined.
+ */
 export async function deleteFolder(
   prefix: ByteText,
   revision: string,
 ): Promise<{ readonly count: number; readonly revision: string } | undefined> {
-  // An empty key is none: "everything" begins with the smallest that there is.
+  // The empty key is invalid, so the range of all keys starts at the smallest valid key.
   const range = { key: toBase64(prefix === "" ? "\0" : prefix), range_end: toBase64(rangeEndOf(prefix)) };
   const answer = await txn({
     compare: [{ ...range, target: "MOD", result: "LESS", mod_revision: String(BigInt(revision) + 1n) }],
@@ -167,7 +171,7 @@ export function didDeleteFolder(key: ByteText, count: number, revision: string, 
   did({ what: "deleted-folder", key, count, revision, undo });
 }
 
-/** What one transaction may carry, less what its frame takes. */
+/** Splits keys into batches that fit in one transaction, leaving a margin for encoding overhead. */
 function* steps(keys: readonly DeletedKey[]): Generator<readonly DeletedKey[]> {
   const limits = about.value?.limits ?? { txnOps: 128, requestBytes: 1_500_000 };
   const bytesMax = limits.requestBytes * 0.6;
@@ -188,12 +192,12 @@ function* steps(keys: readonly DeletedKey[]): Generator<readonly DeletedKey[]> {
 
 export interface Restored {
   readonly restored: number;
-  /** Somebody has made them anew meanwhile: they stay as they are. */
+  /** The number of keys skipped because they had been recreated. */
   readonly kept: number;
 }
 
-/** Puts deleted keys back as they were right before, in steps; `tell` hears how many are through. */
-export async function restore(keys: readonly DeletedKey[], tell: (through: number) => void): Promise<Restored> {
+/** Restores deleted keys to their last values, in batches. Reports the number processed so far. */
+export async function restore(keys: readonly DeletedKey[], onProgress: (through: number) => void): Promise<Restored> {
   let [restored, kept] = [0, 0];
   for (const step of steps(keys)) {
     const reads = step.map(({ revision, last }) => ({ request_range: { key: last.key, revision: String(BigInt(revision) - 1n) } }));
@@ -205,13 +209,13 @@ export async function restore(keys: readonly DeletedKey[], tell: (through: numbe
     });
     if (all.succeeded === true) restored += puts.length;
     else {
-      // One that is there again must not keep the others away.
+      // Retry key by key, so that one recreated key does not block the others.
       for (const { key, value } of puts) {
         if ((await guarded(key, absent, putNew(key, value))).written) restored += 1;
         else kept += 1;
       }
     }
-    tell(restored + kept);
+    onProgress(restored + kept);
   }
   return { restored, kept };
 }

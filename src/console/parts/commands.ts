@@ -1,9 +1,9 @@
-/** The same by hand: whatever the page does can be done with the tools, and this is how. */
+/** Builds the `holdfastctl` command that is equivalent to each console action. */
 import { type ByteText, fromText, isRangeOfPrefix, shown, toText } from "../bytes/byte-text.ts";
 
 const PLAIN = /^[\w./:@%+=,-]+$/;
 
-/** For a POSIX shell. Bytes that are no text need `printf`, which puts them together. */
+/** Quotes for a POSIX shell. Unprintable bytes are produced with `printf`. */
 function quote(bytes: ByteText): string {
   const text = toText(bytes);
   if (text !== undefined && !/[^\P{C}\n\t]/u.test(text)) return PLAIN.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
@@ -25,15 +25,15 @@ export const commands = {
   deletePrefix: (prefix: ByteText) => tool("del", "--prefix", quote(prefix)),
   watch: (prefix: ByteText) => tool("watch", "--prefix", prefix === "" ? "''" : quote(prefix)),
   any: (...words: string[]) => tool(...words),
-  /** For names that people chose. */
+  /** Quotes every word. Use this for user and role names. */
   named: (...words: string[]) => tool(...words.map((word) => quote(fromText(word)))),
-  forbid: (role: string, from: ByteText, end: ByteText) => {
+  revokePermission: (role: string, from: ByteText, end: ByteText) => {
     const to = end === "" ? [] : isRangeOfPrefix(from, end) ? ["--prefix"] : end === "\0" ? ["--from-key"] : [quote(end)];
     return tool("role", "revoke-permission", quote(fromText(role)), quote(from), ...to);
   },
 } as const;
 
-/** For titles and questions, where no element can stand. */
+/** Formats a key as a shortened plain string, for titles where markup is not possible. */
 export function inWords(bytes: ByteText, longest = 60): string {
   const text = shown(bytes);
   return text.length <= longest ? text : `${text.slice(0, longest / 2 - 1)}…${text.slice(-longest / 2)}`;

@@ -1,4 +1,7 @@
-/** Text to take along. Over plain HTTP from another machine browsers give pages no clipboard: then it is selected, and the keyboard copies it. */
+/**
+ * Text with a copy button. Browsers deny clipboard access over plain HTTP from another machine. In
+ * that case the button selects the text for Ctrl+C.
+ */
 import { useRef, useState } from "preact/hooks";
 import { texts } from "../texts.ts";
 
@@ -11,7 +14,7 @@ export function Copyable({ text, label }: { readonly text: string; readonly labe
       await navigator.clipboard.writeText(text);
       setState("copied");
     } catch {
-      // Not given to this page: what is selected can be copied by hand.
+      // The clipboard is unavailable, but the user can copy the selection.
       setState("selected");
     }
     setTimeout(() => setState("ready"), 4000);

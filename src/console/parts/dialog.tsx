@@ -1,4 +1,4 @@
-/** A question above the page. The browser keeps the focus inside, and Escape closes it. */
+/** A modal dialog. The browser traps the focus inside it, and Escape closes it. */
 import type { ComponentChildren } from "preact";
 import { useId, useLayoutEffect, useRef } from "preact/hooks";
 import { texts } from "../texts.ts";
@@ -13,7 +13,7 @@ interface DialogProps {
 export function Dialog({ title, close, children, wide = false }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
   const id = useId();
-  // At once, so that the next key that is pressed arrives in it.
+  // Open synchronously, so that the next key press goes to the dialog.
   useLayoutEffect(() => {
     const before = document.activeElement;
     element.current?.showModal();

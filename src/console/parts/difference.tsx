@@ -1,4 +1,4 @@
-/** What changed between two values, line by line. The library comes when somebody looks. */
+/** A line diff of two values. The diff library is loaded on first use. */
 import { useEffect, useState } from "preact/hooks";
 import { type ByteText, toText } from "../bytes/byte-text.ts";
 import { hexLines } from "../bytes/values.ts";
@@ -6,7 +6,7 @@ import { asYaml } from "../kubernetes/as-yaml.ts";
 import { texts } from "../texts.ts";
 
 const CONTEXT = 3;
-/** Longer values are compared by their first part: comparing may take long where everything differs. */
+/** Longer values are truncated, because diffing is slow when everything differs. */
 const COMPARED_MAX = 256 * 1024;
 const LINES_MAX = 2000;
 
@@ -65,7 +65,7 @@ async function compare(before: ByteText, after: ByteText): Promise<Line[]> {
   });
 }
 
-/** Both as text, or both in hexadecimal. */
+/** Returns text if both values are valid UTF-8, and a hex dump otherwise. */
 function readable(bytes: ByteText, other: ByteText): string {
   const cut = bytes.slice(0, COMPARED_MAX);
   return (toText(other.slice(0, COMPARED_MAX)) === undefined ? undefined : toText(cut)) ?? hexLines(cut);

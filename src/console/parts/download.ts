@@ -1,4 +1,4 @@
-/** Gives data as a file: bytes of unknown type, so that no browser shows them as a page. */
+/** Saves data as a file. The generic content type keeps browsers from rendering it. */
 export function download(data: BlobPart, name: string): void {
   const address = URL.createObjectURL(new Blob([data], { type: "application/octet-stream" }));
   const link = document.createElement("a");

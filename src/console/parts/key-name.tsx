@@ -1,4 +1,4 @@
-/** A key as people read it: escapes stand out, so that nobody takes them for letters of the key. */
+/** Displays a key with its escapes highlighted, so they are not mistaken for literal characters. */
 import { type ByteText, shown } from "../bytes/byte-text.ts";
 
 const ESCAPE = /(\\(?:x[0-9a-f]{2}|u\{[0-9a-f]+\}|[nrt\\]))/;

@@ -1,6 +1,9 @@
 /**
- * Which rows of a list of any length are on the screen. Browsers do not make elements higher than some ten million pixels: beyond that the bar stands for places instead of pixels,
- * and the wheel moves the list by itself, so that one turn of it is as far as in a short list.
+ * Virtual scrolling for lists of any length.
+ *
+ * Browsers limit an element's height to some tens of millions of pixels. For taller lists, the
+ * scrollbar maps proportionally to row positions. Wheel events are then handled here, so that one
+ * notch scrolls as far as in a short list.
  */
 import type { RefObject } from "preact";
 import { useCallback, useLayoutEffect, useRef, useState } from "preact/hooks";
@@ -11,21 +14,21 @@ const MORE_ROWS = 4;
 export interface LongList {
   readonly first: number;
   readonly last: number;
-  /** Of everything, in pixels. */
+  /** The height of the scrolled content in pixels. */
   readonly height: number;
-  /** Where the row `first` stands. */
+  /** The pixel offset of row `first`. */
   readonly top: number;
-  /** Rows that fit. */
+  /** The number of rows that fit in the viewport. */
   readonly fits: number;
-  /** Scrolls as far as is needed to show it. */
+  /** Scrolls just enough to make the row visible. */
   readonly show: (row: number) => void;
 }
 
 export function useLongList(box: RefObject<HTMLElement | null>, count: number, rowHeight: number, headHeight = 0): LongList {
-  /** The place at the top of the box, in rows, with fractions. */
+  /** The fractional row position at the top of the viewport. */
   const [place, setPlace] = useState(0);
   const [boxHeight, setBoxHeight] = useState(600);
-  /** Where we scrolled to ourselves: that event tells nothing new. */
+  /** The last scroll offset set by this hook. The scroll event that it causes is ignored. */
   const own = useRef(-1);
   const full = count * rowHeight + headHeight;
   const height = Math.min(full, HEIGHT_MAX);
@@ -66,14 +69,14 @@ export function useLongList(box: RefObject<HTMLElement | null>, count: number, r
   useLayoutEffect(() => {
     const element = box.current;
     if (element === null || !isScaled) return undefined;
-    const turned = (event: WheelEvent): void => {
+    const onWheel = (event: WheelEvent): void => {
       if (event.ctrlKey || event.deltaY === 0) return;
       event.preventDefault();
       const pixels = event.deltaY * [1, rowHeight, boxHeight][event.deltaMode]!;
       moveTo(place + pixels / rowHeight);
     };
-    element.addEventListener("wheel", turned, { passive: false });
-    return () => element.removeEventListener("wheel", turned);
+    element.addEventListener("wheel", onWheel, { passive: false });
+    return () => element.removeEventListener("wheel", onWheel);
   }, [box, isScaled, place, moveTo, rowHeight, boxHeight]);
 
   const fits = Math.max(1, Math.floor(visible / rowHeight));

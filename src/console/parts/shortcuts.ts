@@ -1,4 +1,4 @@
-/** Single keys that do something on a page, as long as nobody types into a field. */
+/** Single-key shortcuts, active unless the user is typing in a field. */
 import { useEffect, useRef } from "preact/hooks";
 
 export function useKeys(actions: Readonly<Record<string, () => void>>): void {
@@ -17,7 +17,7 @@ export function useKeys(actions: Readonly<Record<string, () => void>>): void {
   }, []);
 }
 
-/** Also in a dialog, which has the keyboard for itself. */
+/** Also true inside a dialog, which handles its own keys. */
 function isTyping(target: EventTarget | null): boolean {
   return target instanceof Element && target.closest("input, textarea, select, dialog") !== null;
 }

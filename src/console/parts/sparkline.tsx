@@ -1,20 +1,20 @@
-/** One number over time: a line with its newest value beside it; the same as a table for whoever does not see lines. */
+/** A small time-series chart with its latest value, and a table for screen readers. */
 import { moment } from "../bytes/amounts.ts";
 import { memberNow } from "../member/about.ts";
 import { texts } from "../texts.ts";
 
 const WIDTH = 300;
 const HEIGHT = 44;
-/** Rows of the table: what a line tells is its course, not each reading. */
+/** The number of table rows. The table conveys the trend, not every sample. */
 const ROWS = 12;
 
 export interface SparklineProps {
   readonly title: string;
   readonly times: readonly number[];
   readonly values: readonly (number | null)[];
-  /** With its unit. */
+  /** Formats a value with its unit. */
   readonly show: (value: number) => string;
-  /** The scale reaches at least so far. */
+  /** The minimum for the top of the scale. */
   readonly atLeast?: number;
 }
 
@@ -28,7 +28,7 @@ export function Sparkline({ title, times, values, show, atLeast = 0 }: Sparkline
     const x = (((times[at] ?? 0) - first) / Math.max(1, last - first)) * WIDTH;
     return value === null ? undefined : `${x.toFixed(1)} ${(HEIGHT - 2 - (value / scale) * (HEIGHT - 6)).toFixed(1)}`;
   });
-  // Where nothing is known there is a gap, not a line.
+  // Unknown values leave a gap in the line.
   const path = points.map((point, at) => (point === undefined ? "" : `${points[at - 1] === undefined ? "M" : "L"}${point}`)).join("");
   const step = Math.max(1, Math.ceil(values.length / ROWS));
   return (

@@ -1,4 +1,4 @@
-/** A line of text in a question, as it is typed: no browser corrects, completes or remembers it. */
+/** A single-line input with spell checking and autocomplete turned off. */
 interface TextFieldProps {
   readonly label: string;
   readonly value: string;

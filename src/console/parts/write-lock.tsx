@@ -1,23 +1,26 @@
-/** The lock for writing: closed at first, open for a quarter of an hour in this tab. It keeps people from mistakes; rights are the member's business. */
+/**
+ * The write lock, which starts locked and unlocks for 15 minutes per tab. It only prevents
+ * accidental edits. The member enforces permissions.
+ */
 import { computed, signal } from "@preact/signals";
 import { duration } from "../bytes/amounts.ts";
-import { about, lock, sealed, unlock, unlocked, unlockedFor } from "../member/about.ts";
+import { about, lock, readOnlyReason, unlock, unlocked, unlockedFor } from "../member/about.ts";
 import { texts } from "../texts.ts";
 import { Dialog } from "./dialog.tsx";
 
-/** False in the past, and where the member refuses writes from here. */
-export const allowWriting = computed(() => sealed.value === undefined);
+/** False when viewing a past revision or when the member's console is read-only. */
+export const allowWriting = computed(() => readOnlyReason.value === undefined);
 
 const waiting = signal<(() => void) | undefined>(undefined);
 
-/** Goes on at once if the lock is open, and otherwise when somebody has opened it. */
+/** Runs `action` immediately if editing is unlocked, or else once the user unlocks it. */
 export function whenUnlocked(action: () => void): void {
   if (unlocked.peek()) action();
   else waiting.value = action;
 }
 
 export function WriteLock() {
-  const reason = sealed.value;
+  const reason = readOnlyReason.value;
   if (reason !== undefined) {
     return (
       <span class="lock" title={reason}>
@@ -48,8 +51,8 @@ function LockSign({ isOpen }: { readonly isOpen: boolean }) {
   );
 }
 
-/** Stands once in the page; asks when somebody wants to write while the lock is closed. */
-export function UnlockQuestion() {
+/** Rendered once per page. Prompts to unlock when the user tries to write while locked. */
+export function UnlockDialog() {
   const action = waiting.value;
   if (action === undefined) return null;
   const close = (): void => {
@@ -62,12 +65,12 @@ export function UnlockQuestion() {
     action();
   };
   return (
-    <Dialog title={texts.openTheLock} close={close}>
+    <Dialog title={texts.confirmUnlock} close={close}>
       <form onSubmit={open}>
         <p>{texts.whyTheLock(about.value?.member.name ?? "")}</p>
         <footer>
           <button type="submit" class="main" autofocus>
-            {texts.openFor15}
+            {texts.unlockFor15}
           </button>
         </footer>
       </form>

@@ -1,11 +1,13 @@
-/** When the quota is reached if the store goes on growing as it did. */
+/** Forecasts when the database will reach its quota. */
 
-/** Of less nothing can be said. */
+/** The minimum number of samples for a forecast. */
 const READINGS_MIN = 60;
-/** Whoever has longer need not think of it. */
+/** Forecasts further out than this are not shown. */
 const SECONDS_MAX = 30 * 24 * 3600;
 
-/** From the straight line that fits the readings best; undefined while the store does not grow, or not so fast that it matters. */
+/**
+ * Extrapolates with a linear regression. Undefined if the database grows too slowly or not at all.
+ */
 export function secondsUntilFull(times: readonly number[], bytes: readonly (number | null)[], quota: number): number | undefined {
   const points = times.flatMap((time, at) => (typeof bytes[at] === "number" ? [{ time: time / 1000, bytes: bytes[at] }] : []));
   const last = points.at(-1);

@@ -1,15 +1,15 @@
-/** What fills the disk: the file against its quota, the folders by size and by old versions, and what helps, in order. */
+/** The Storage page: database size and quota, steps to reclaim space, and usage by folder. */
 import { useState } from "preact/hooks";
 import { count, duration, size } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import type { StorageAnswer, Usage } from "../contract.ts";
 import { about } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
-import { useAnswer } from "../member/answers.ts";
 import { useFullPage } from "../member/full-pages.ts";
+import { useAnswer } from "../member/polling.ts";
 import { go, route } from "../member/route.ts";
+import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Trouble, Waiting } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 import { secondsUntilFull } from "./forecast.ts";
 import { Steps } from "./steps.tsx";
@@ -34,8 +34,8 @@ export function StoragePage() {
   return (
     <div class="page">
       <section class="panel padded" aria-label={texts.pages.storage}>
-        <Trouble error={storage.error} at={storage.at} />
-        {value === undefined && storage.error === undefined && <Waiting />}
+        <ErrorMessage error={storage.error} at={storage.at} />
+        {value === undefined && storage.error === undefined && <Loading />}
         {value !== undefined && <FileBar storage={value} />}
       </section>
       <Steps storage={value} reload={storage.reload} />
@@ -141,7 +141,7 @@ function Folders({ storage, prefix, open }: FoldersProps) {
         </thead>
         <tbody>
           <tr>
-            <th scope="row">{texts.allOfIt}</th>
+            <th scope="row">{texts.total}</th>
             <Numbers usage={storage.all} />
           </tr>
           {folders.map((folder) => {
@@ -152,7 +152,7 @@ function Folders({ storage, prefix, open }: FoldersProps) {
                   <button type="button" class="link name" onClick={() => open(name)}>
                     <KeyName bytes={name} below={prefix} />
                   </button>{" "}
-                  <a href={addressOf({ page: "keys", prefix: name })} aria-label={texts.lookAtKeys(name)}>
+                  <a href={addressOf({ page: "keys", prefix: name })} aria-label={texts.browseKeys(name)}>
                     →
                   </a>
                 </th>
@@ -162,7 +162,7 @@ function Folders({ storage, prefix, open }: FoldersProps) {
           })}
         </tbody>
       </table>
-      <p class="muted">{texts.howItIsKnown(about.value?.member.name ?? "")}</p>
+      <p class="muted">{texts.usageSource(about.value?.member.name ?? "")}</p>
     </div>
   );
 }

@@ -1,11 +1,11 @@
-/** What makes room, in the order in which it works: compact, then defragment, then clear the alarm. */
+/** The steps to reclaim space, in order: compact, defragment, then disarm the alarm. */
 import { useState } from "preact/hooks";
 import { count, size } from "../bytes/amounts.ts";
 import type { StorageAnswer } from "../contract.ts";
 import { about } from "../member/about.ts";
 import { callV3 } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
-import { Task } from "../parts/task.tsx";
+import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 
@@ -24,8 +24,8 @@ export function Steps({ storage, reload }: StepsProps) {
     reload();
   };
   return (
-    <section class="panel padded" aria-label={texts.makeRoom}>
-      <h2>{texts.makeRoom}</h2>
+    <section class="panel padded" aria-label={texts.reclaimSpace}>
+      <h2>{texts.reclaimSpace}</h2>
       <ol class="steps">
         <li>
           <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setTask("compact"))}>
@@ -37,7 +37,7 @@ export function Steps({ storage, reload }: StepsProps) {
           <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setTask("defragment"))}>
             {texts.defragmentShort} …
           </button>
-          <span class="effect">{texts.givesBack(size(free))}</span>
+          <span class="effect">{texts.reclaims(size(free))}</span>
         </li>
         {hasAlarm && (
           <li>
@@ -52,13 +52,13 @@ export function Steps({ storage, reload }: StepsProps) {
   );
 }
 
-/** There is no way back from this one, so the revision is typed by hand. */
+/** Compaction is irreversible, so the user must type the revision to confirm. */
 function Compact({ close }: { readonly close: () => void }) {
   const newest = about.value?.revision ?? "1";
   const [revision, setRevision] = useState(newest);
   const [typed, setTyped] = useState("");
   return (
-    <Task
+    <ConfirmDialog
       title={texts.compact}
       verb={texts.compact}
       close={close}
@@ -77,13 +77,13 @@ function Compact({ close }: { readonly close: () => void }) {
         {texts.typeRevision(revision)}
         <input inputMode="numeric" value={typed} autocomplete="off" onInput={(event) => setTyped(event.currentTarget.value)} />
       </label>
-    </Task>
+    </ConfirmDialog>
   );
 }
 
 function Defragment({ close }: { readonly close: () => void }) {
   return (
-    <Task
+    <ConfirmDialog
       title={texts.defragmentShort}
       verb={texts.defragmentShort}
       close={close}
@@ -91,6 +91,6 @@ function Defragment({ close }: { readonly close: () => void }) {
       run={() => callV3("maintenance/defragment", {})}
     >
       <p>{texts.defragmentEffect}</p>
-    </Task>
+    </ConfirmDialog>
   );
 }

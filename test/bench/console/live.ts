@@ -30,7 +30,7 @@ export async function liveView(browser: Browser, member: string, write: () => Pr
   const page = await context.newPage();
   await page.goto(`${member}/console/`);
   await page.getByRole("grid").getByRole("row").nth(2).waitFor();
-  const button = page.getByRole("button", { name: /^live/ });
+  const button = page.getByRole("button", { name: /^Live/ });
   const counted = async (): Promise<number> => Number(((await button.textContent()) ?? "").replace(/\D/g, ""));
   // It watches when it has told of a change.
   while ((await counted()) === 0) await write();

@@ -87,11 +87,11 @@ async function moving(browser: Browser, url: string, tell: (what: string, value:
   tell("jump to the other end, ms", jump);
   const search = await timesOf(3, async () => {
     await page.keyboard.press("/");
-    const field = page.getByRole("combobox", { name: "Find or go to" });
+    const field = page.getByRole("combobox", { name: "Search" });
     await field.waitFor();
     const ms = await until(
       () => page.keyboard.insertText("no such part"),
-      () => page.getByText(/^0 found among [\d,]+ keys$/).waitFor(),
+      () => page.getByText(/^0 found in [\d,]+ keys$/).waitFor(),
     );
     await page.keyboard.press("Escape");
     return ms;

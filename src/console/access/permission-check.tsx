@@ -1,12 +1,12 @@
-/** May somebody read or write this key, and through which role? Root may ask for everybody. */
+/** Checks whether a user can read or write a key, and via which role. Root can check any user. */
 import { useState } from "preact/hooks";
 import { toBase64, typed } from "../bytes/byte-text.ts";
 import type { AccessAnswer } from "../contract.ts";
 import { type CallError, call } from "../member/calls.ts";
-import { Trouble } from "../parts/trouble.tsx";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
 
-export function MayTheyForm({ isRoot }: { readonly isRoot: boolean }) {
+export function PermissionCheck({ isRoot }: { readonly isRoot: boolean }) {
   const [user, setUser] = useState("");
   const [key, setKey] = useState("");
   const [answer, setAnswer] = useState<AccessAnswer | undefined>(undefined);
@@ -22,8 +22,8 @@ export function MayTheyForm({ isRoot }: { readonly isRoot: boolean }) {
     }
   };
   return (
-    <section class="panel padded" aria-label={texts.mayTheyTitle}>
-      <h2>{texts.mayTheyTitle}</h2>
+    <section class="panel padded" aria-label={texts.checkPermissions}>
+      <h2>{texts.checkPermissions}</h2>
       <form class="tools compare-form" onSubmit={(event) => void ask(event)}>
         {isRoot && (
           <label>
@@ -42,10 +42,10 @@ export function MayTheyForm({ isRoot }: { readonly isRoot: boolean }) {
           <input value={key} required spellcheck={false} autocomplete="off" onInput={(event) => setKey(event.currentTarget.value)} />
         </label>
         <button type="submit" class="main">
-          {texts.ask}
+          {texts.check}
         </button>
       </form>
-      <Trouble error={error} />
+      <ErrorMessage error={error} />
       {answer !== undefined && (
         <ul class="plain" role="status">
           <Verdict what={texts.toRead} verdict={answer.read} user={answer.user} />

@@ -1,10 +1,10 @@
-/** Finds all deleted keys below a prefix, and puts them back. */
+/** Finds and restores the deleted keys under a prefix. */
 import { type ByteText, toBase64 } from "../bytes/byte-text.ts";
 import type { DeletedKey } from "../contract.ts";
 import { call } from "../member/calls.ts";
 import { type Restored, restore } from "../member/writes.ts";
 
-/** In pages, so that nothing of any size has to be in the memory at once. */
+/** Yields the deleted keys a page at a time, which bounds the size of each response. */
 export async function* deletedBelow(prefix: ByteText, leased: boolean): AsyncGenerator<readonly DeletedKey[]> {
   let from: string | undefined;
   do {
@@ -17,16 +17,19 @@ export async function* deletedBelow(prefix: ByteText, leased: boolean): AsyncGen
 export async function restoreAll(
   prefix: ByteText,
   options: { readonly leased: boolean; readonly only?: (key: DeletedKey) => boolean },
-  tell: (through: number) => void,
+  onProgress: (through: number) => void,
 ): Promise<Restored> {
-  // All of them first: what is put back leaves the list, and its pages would move.
+  // List all keys first: restoring removes keys from the list and would shift its pages.
   const keys: DeletedKey[] = [];
   for await (const page of deletedBelow(prefix, options.leased))
     keys.push(...(options.only === undefined ? page : page.filter(options.only)));
-  return restore(keys, tell);
+  return restore(keys, onProgress);
 }
 
-/** Undoes one deletion, with everything that went in it. False: some are there again and were left alone. */
+/**
+ * Restores all keys that one revision deleted. Returns false if some were skipped because they had
+ * been recreated.
+ */
 export async function restoreDeletion(prefix: ByteText, revision: string): Promise<boolean> {
   const { kept } = await restoreAll(prefix, { leased: true, only: (key) => key.revision === revision }, () => undefined);
   return kept === 0;

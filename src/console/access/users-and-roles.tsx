@@ -1,15 +1,15 @@
-/** All users with their roles, and all roles with their ranges, as root sees and changes them. */
+/** Lets root view and edit users with their roles, and roles with their permissions. */
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { fromBase64 } from "../bytes/byte-text.ts";
-import { useFresh } from "../member/answers.ts";
 import { callV3 } from "../member/calls.ts";
-import { Trouble } from "../parts/trouble.tsx";
+import { useFresh } from "../member/polling.ts";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 import { Ranges } from "./page.tsx";
-import { AddRole, AllowKeys, DeleteNamed, ForbidKeys } from "./role-tasks.tsx";
-import { AddUser, ChangePassword, ChooseRoles, SwitchOff } from "./user-tasks.tsx";
+import { AddRole, DeleteNamed, GrantPermission, RevokePermission } from "./role-dialogs.tsx";
+import { AddUser, ChangePassword, ChooseRoles, DisableAuth } from "./user-dialogs.tsx";
 
 const SHOWN = 100;
 
@@ -19,8 +19,8 @@ interface Permission {
   readonly range_end?: string;
 }
 
-/** Read one by one, as the API has it: only the first of very many. */
-async function readPeople(signal: AbortSignal) {
+/** The API needs one request per user and role, so only the first `SHOWN` of each are read. */
+async function readUsersAndRoles(signal: AbortSignal) {
   const users = (await callV3<{ users?: readonly string[] }>("auth/user/list", {}, signal)).users ?? [];
   const roles = (await callV3<{ roles?: readonly string[] }>("auth/role/list", {}, signal)).roles ?? [];
   const rolesOf = async (name: string) => {
@@ -38,14 +38,14 @@ async function readPeople(signal: AbortSignal) {
   };
 }
 
-type Question = (close: () => void) => VNode;
+type RenderDialog = (close: () => void) => VNode;
 
-/** `reload` asks again who may do what here. */
-export function People({ reload }: { readonly reload: () => void }) {
-  const people = useFresh("people", readPeople);
-  const [question, setQuestion] = useState<Question | undefined>(undefined);
+/** `reload` fetches the current user's permissions again. */
+export function UsersAndRoles({ reload }: { readonly reload: () => void }) {
+  const people = useFresh("people", readUsersAndRoles);
+  const [question, setQuestion] = useState<RenderDialog | undefined>(undefined);
   const { value } = people;
-  const ask = (next: Question): void => whenUnlocked(() => setQuestion(() => next));
+  const ask = (next: RenderDialog): void => whenUnlocked(() => setQuestion(() => next));
   const close = (): void => {
     setQuestion(undefined);
     people.reload();
@@ -54,7 +54,7 @@ export function People({ reload }: { readonly reload: () => void }) {
   return (
     <section class="panel padded" aria-label={texts.usersAndRoles}>
       <h2>{texts.usersAndRoles}</h2>
-      <Trouble error={people.error} at={people.at} />
+      <ErrorMessage error={people.error} at={people.at} />
       {value !== undefined && (
         <div class="ways">
           <div>
@@ -65,9 +65,9 @@ export function People({ reload }: { readonly reload: () => void }) {
                 <User key={user.name} name={user.name} roles={user.roles} all={value.roles.map(({ role }) => role)} ask={ask} />
               ))}
             </ul>
-            <Ask ask={ask} question={(done) => <AddUser close={done} />}>
+            <DialogButton ask={ask} question={(done) => <AddUser close={done} />}>
               {texts.addUser} …
-            </Ask>
+            </DialogButton>
           </div>
           <div>
             <h3>{texts.roles}</h3>
@@ -77,16 +77,16 @@ export function People({ reload }: { readonly reload: () => void }) {
                 <Role key={role} name={role} perm={perm} ask={ask} />
               ))}
             </ul>
-            <Ask ask={ask} question={(done) => <AddRole close={done} />}>
+            <DialogButton ask={ask} question={(done) => <AddRole close={done} />}>
               {texts.addRole} …
-            </Ask>
+            </DialogButton>
           </div>
         </div>
       )}
       <p>
-        <Ask ask={ask} question={(done) => <SwitchOff close={done} />}>
-          {texts.switchOff} …
-        </Ask>
+        <DialogButton ask={ask} question={(done) => <DisableAuth close={done} />}>
+          {texts.disableAuth} …
+        </DialogButton>
       </p>
       {value !== undefined && value.hidden > 0 && <p class="muted">{texts.andMore(String(value.hidden))}</p>}
       {question?.(close)}
@@ -94,17 +94,17 @@ export function People({ reload }: { readonly reload: () => void }) {
   );
 }
 
-interface AskProps {
-  readonly ask: (question: Question) => void;
+interface OpenDialogProps {
+  readonly ask: (question: RenderDialog) => void;
 }
 
-interface AskButtonProps extends AskProps {
-  readonly question: Question;
+interface DialogButtonProps extends OpenDialogProps {
+  readonly question: RenderDialog;
   readonly look?: "link";
   readonly children: ComponentChildren;
 }
 
-function Ask({ ask, question, look, children }: AskButtonProps) {
+function DialogButton({ ask, question, look, children }: DialogButtonProps) {
   return (
     <button type="button" class={look} disabled={!allowWriting.value} onClick={() => ask(question)}>
       {children}
@@ -112,7 +112,7 @@ function Ask({ ask, question, look, children }: AskButtonProps) {
   );
 }
 
-interface UserProps extends AskProps {
+interface UserProps extends OpenDialogProps {
   readonly name: string;
   readonly roles: readonly string[];
   readonly all: readonly string[];
@@ -123,22 +123,22 @@ function User({ name, roles, all, ask }: UserProps) {
     <li>
       <strong>{name}</strong> <span class="muted">{roles.length === 0 ? texts.withoutRoles : roles.join(", ")}</span>
       <fieldset class="choice">
-        <legend class="hidden">{texts.whatToDoWith(name)}</legend>
-        <Ask ask={ask} question={(done) => <ChooseRoles user={name} has={roles} all={all} close={done} />}>
+        <legend class="hidden">{texts.actionsFor(name)}</legend>
+        <DialogButton ask={ask} question={(done) => <ChooseRoles user={name} has={roles} all={all} close={done} />}>
           {texts.roles} …
-        </Ask>
-        <Ask ask={ask} question={(done) => <ChangePassword user={name} close={done} />}>
+        </DialogButton>
+        <DialogButton ask={ask} question={(done) => <ChangePassword user={name} close={done} />}>
           {texts.password} …
-        </Ask>
-        <Ask ask={ask} question={(done) => <DeleteNamed kind="user" name={name} close={done} />}>
+        </DialogButton>
+        <DialogButton ask={ask} question={(done) => <DeleteNamed kind="user" name={name} close={done} />}>
           {texts.delete} …
-        </Ask>
+        </DialogButton>
       </fieldset>
     </li>
   );
 }
 
-interface RoleProps extends AskProps {
+interface RoleProps extends OpenDialogProps {
   readonly name: string;
   readonly perm: readonly Permission[];
 }
@@ -151,29 +151,29 @@ function Role({ name, perm, ask }: RoleProps) {
     <li>
       <strong>{name}</strong>
       {name === "root" ? (
-        <span class="muted"> {texts.rootMay}</span>
+        <span class="muted"> {texts.fullAccess}</span>
       ) : (
         <>
           <Ranges
             ranges={ranges}
             beside={({ key, rangeEnd }) => (
-              <Ask
+              <DialogButton
                 ask={ask}
                 look="link"
-                question={(done) => <ForbidKeys role={name} from={fromBase64(key)} end={fromBase64(rangeEnd)} close={done} />}
+                question={(done) => <RevokePermission role={name} from={fromBase64(key)} end={fromBase64(rangeEnd)} close={done} />}
               >
-                {texts.forbid} …
-              </Ask>
+                {texts.revoke} …
+              </DialogButton>
             )}
           />
           <fieldset class="choice">
-            <legend class="hidden">{texts.whatToDoWith(name)}</legend>
-            <Ask ask={ask} question={(done) => <AllowKeys role={name} close={done} />}>
-              {texts.allow} …
-            </Ask>
-            <Ask ask={ask} question={(done) => <DeleteNamed kind="role" name={name} close={done} />}>
+            <legend class="hidden">{texts.actionsFor(name)}</legend>
+            <DialogButton ask={ask} question={(done) => <GrantPermission role={name} close={done} />}>
+              {texts.grant} …
+            </DialogButton>
+            <DialogButton ask={ask} question={(done) => <DeleteNamed kind="role" name={name} close={done} />}>
               {texts.delete} …
-            </Ask>
+            </DialogButton>
           </fieldset>
         </>
       )}

@@ -1,9 +1,12 @@
-/** What root does with roles, and deleting them or users, for which the name is typed: whoever has them loses their rights at once. */
+/**
+ * Dialogs for managing roles and for deleting a role or user. Deleting takes effect immediately, so
+ * the name must be typed to confirm it.
+ */
 import { useState } from "preact/hooks";
 import { type ByteText, rangeEndOf, toBase64, typed } from "../bytes/byte-text.ts";
 import { callV3 } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
-import { Task } from "../parts/task.tsx";
+import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { TextField } from "../parts/text-field.tsx";
 import { texts } from "../texts.ts";
 
@@ -12,7 +15,7 @@ const TYPES = ["READ", "WRITE", "READWRITE"] as const;
 export function AddRole({ close }: { readonly close: () => void }) {
   const [name, setName] = useState("");
   return (
-    <Task
+    <ConfirmDialog
       title={texts.addRole}
       verb={texts.add}
       close={close}
@@ -21,19 +24,19 @@ export function AddRole({ close }: { readonly close: () => void }) {
       run={() => callV3("auth/role/add", { name })}
     >
       <TextField label={texts.roleName} value={name} change={setName} autofocus />
-    </Task>
+    </ConfirmDialog>
   );
 }
 
-export function AllowKeys({ role, close }: { readonly role: string; readonly close: () => void }) {
+export function GrantPermission({ role, close }: { readonly role: string; readonly close: () => void }) {
   const [key, setKey] = useState("");
   const [isFolder, setFolder] = useState(true);
   const [permType, setType] = useState<(typeof TYPES)[number]>("READWRITE");
   const from = typed(key);
   return (
-    <Task
-      title={texts.allowKeysTo(role)}
-      verb={texts.allow}
+    <ConfirmDialog
+      title={texts.grantTo(role)}
+      verb={texts.grant}
       close={close}
       command={commands.named(
         "role",
@@ -53,40 +56,40 @@ export function AllowKeys({ role, close }: { readonly role: string; readonly clo
     >
       <TextField label={texts.key} value={key} change={setKey} autofocus />
       <label class="check">
-        <input type="checkbox" checked={isFolder} onChange={() => setFolder(!isFolder)} /> {texts.andAllBelow}
+        <input type="checkbox" checked={isFolder} onChange={() => setFolder(!isFolder)} /> {texts.asPrefix}
       </label>
       <label>
-        {texts.right}
+        {texts.permission}
         <select value={permType} onChange={(event) => setType(event.currentTarget.value as (typeof TYPES)[number])}>
           {TYPES.map((type) => (
             <option key={type} value={type}>
-              {texts.may[type]}
+              {texts.permissionTypes[type]}
             </option>
           ))}
         </select>
       </label>
-    </Task>
+    </ConfirmDialog>
   );
 }
 
-interface ForbidKeysProps {
+interface RevokePermissionProps {
   readonly role: string;
   readonly from: ByteText;
   readonly end: ByteText;
   readonly close: () => void;
 }
 
-export function ForbidKeys({ role, from, end, close }: ForbidKeysProps) {
+export function RevokePermission({ role, from, end, close }: RevokePermissionProps) {
   return (
-    <Task
-      title={texts.forbidKeysTo(role, from)}
-      verb={texts.forbid}
+    <ConfirmDialog
+      title={texts.revokeFrom(role, from)}
+      verb={texts.revoke}
       close={close}
-      command={commands.forbid(role, from, end)}
+      command={commands.revokePermission(role, from, end)}
       run={() => callV3("auth/role/revoke", { role, key: toBase64(from), range_end: toBase64(end) })}
     >
-      <p>{texts.losesRights}</p>
-    </Task>
+      <p>{texts.losesPermissions}</p>
+    </ConfirmDialog>
   );
 }
 
@@ -99,7 +102,7 @@ interface DeleteNamedProps {
 export function DeleteNamed({ kind, name, close }: DeleteNamedProps) {
   const [again, setAgain] = useState("");
   return (
-    <Task
+    <ConfirmDialog
       title={texts.deleteThis(name)}
       verb={texts.delete}
       close={close}
@@ -107,8 +110,8 @@ export function DeleteNamed({ kind, name, close }: DeleteNamedProps) {
       isReady={again === name}
       run={() => callV3(`auth/${kind}/delete`, kind === "user" ? { name } : { role: name })}
     >
-      <p>{texts.losesRights}</p>
+      <p>{texts.losesPermissions}</p>
       <TextField label={texts.typeTheName(name)} value={again} change={setAgain} autofocus />
-    </Task>
+    </ConfirmDialog>
   );
 }

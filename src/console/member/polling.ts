@@ -1,38 +1,44 @@
-/** Answers that keep themselves fresh: the last one stays when the next fails, and whoever shows it can say how old it is. */
+/**
+ * Hooks that fetch data and keep it fresh. If a refresh fails, the last value is kept along with
+ * its timestamp.
+ */
 import { useCallback, useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { ConsoleCall, ConsoleCalls } from "../contract.ts";
 import { type CallError, call, caller } from "./calls.ts";
 
 const RETRY_MS = 2000;
-/** News are read at most so often, and less often from a member that takes long to answer: it has other work. */
-const CALM_MS = 1000;
-const CALM_MAX_MS = 5000;
+/**
+ * The minimum interval between refreshes caused by changes. It grows if the member responds slowly,
+ * to limit the console's load on it.
+ */
+const COOLDOWN_MIN_MS = 1000;
+const COOLDOWN_MAX_MS = 5000;
 const SHARE = 5;
 
-/** How long to leave a member alone that took so long to answer. */
-export function restAfter(tookMs: number): number {
-  return Math.min(Math.max(CALM_MS, SHARE * tookMs), CALM_MAX_MS);
+/** How long to wait before refreshing after a response that took `tookMs`. */
+export function cooldownMs(tookMs: number): number {
+  return Math.min(Math.max(COOLDOWN_MIN_MS, SHARE * tookMs), COOLDOWN_MAX_MS);
 }
 
 export interface Fresh<Value> {
   readonly value: Value | undefined;
-  /** Why the last attempt failed; undefined while all is well. */
+  /** The error of the last attempt; undefined if it succeeded. */
   readonly error: CallError | undefined;
-  /** When `value` came; 0: never. */
+  /** When `value` arrived; 0 if it has not. */
   readonly at: number;
   readonly reload: () => void;
 }
 
 export interface Options {
-  /** Asked again after so many ms. Default: not. */
+  /** The polling interval in ms. Default: no polling. */
   readonly every?: number;
-  /** Asked again when it changes; the former answer stays until then. */
+  /** A change to this value triggers a refresh. The old response is kept until then. */
   readonly changed?: unknown;
-  /** False: nothing is asked. */
+  /** False disables fetching. */
   readonly wanted?: boolean;
 }
 
-/** Asks, again and again if wanted; another request begins without the answer of the former one. */
+/** Makes a console call and optionally polls it. Changing the request discards the old response. */
 export function useAnswer<Name extends ConsoleCall>(
   name: Name,
   request: ConsoleCalls[Name][0],
@@ -42,19 +48,19 @@ export function useAnswer<Name extends ConsoleCall>(
   return useFresh(key, (signal) => call(name, request, signal), options);
 }
 
-/** The same for anything that is fetched; `key` says what it is. */
+/** Like `useAnswer`, for any fetcher. `key` identifies the data. */
 export function useFresh<Value>(key: string, fetcher: (signal: AbortSignal) => Promise<Value>, options: Options = {}): Fresh<Value> {
   const { every, changed, wanted = true } = options;
   const [state, setState] = useState<State<Value>>({ key, at: 0 });
   const latest = useRef(fetcher);
   latest.current = fetcher;
-  const asking = useRef<Asking | undefined>(undefined);
+  const poller = useRef<Poller | undefined>(undefined);
   const seen = useRef(changed);
   const who = caller.value;
-  // Before the next frame is painted: a page whose parts ask after each other would wait for one frame after the other.
+  // Fetch before the next paint. Otherwise each dependent request would wait for another frame.
   useLayoutEffect(() => {
     if (!wanted) return undefined;
-    const begun = new Asking(async (signal) => {
+    const begun = new Poller(async (signal) => {
       try {
         const value = await latest.current(signal);
         if (!signal.aborted) setState({ key, value, at: Date.now() });
@@ -64,15 +70,15 @@ export function useFresh<Value>(key: string, fetcher: (signal: AbortSignal) => P
         return Math.max(every ?? 0, RETRY_MS);
       }
     });
-    asking.current = begun;
-    begun.ask();
+    poller.current = begun;
+    begun.refresh();
     return () => begun.end();
   }, [key, who, every, wanted]);
   useEffect(() => {
-    if (seen.current !== changed) asking.current?.hear();
+    if (seen.current !== changed) poller.current?.invalidate();
     seen.current = changed;
   }, [changed]);
-  const reload = useCallback(() => asking.current?.ask(), []);
+  const reload = useCallback(() => poller.current?.refresh(), []);
   const own = state.key === key ? state : { key, at: 0 };
   return { value: own.value, error: own.error, at: own.at, reload };
 }
@@ -84,34 +90,37 @@ interface State<Value> {
   readonly at: number;
 }
 
-/** One question at a time. Who asks again meanwhile gets another answer after this one: news that come faster than answers must not keep the first from arriving. */
-class Asking {
-  /** Gives after how many ms to ask again; undefined: only when somebody does. */
-  readonly #question: (signal: AbortSignal) => Promise<number | undefined>;
+/**
+ * Runs one request at a time. A refresh during a request runs afterward instead of cancelling it,
+ * so frequent changes cannot keep every response from arriving.
+ */
+class Poller {
+  /** Resolves to the delay in ms before the next poll, or undefined to wait for a refresh. */
+  readonly #request: (signal: AbortSignal) => Promise<number | undefined>;
   readonly #ended = new AbortController();
   #isRunning = false;
   #isWanted = false;
-  #hasNews = false;
-  #restsUntil = 0;
+  #isStale = false;
+  #cooldownUntil = 0;
   #timer = 0;
 
-  constructor(question: (signal: AbortSignal) => Promise<number | undefined>) {
-    this.#question = question;
+  constructor(request: (signal: AbortSignal) => Promise<number | undefined>) {
+    this.#request = request;
   }
 
-  ask(): void {
+  refresh(): void {
     this.#isWanted = true;
     if (!this.#isRunning) void this.#run();
   }
 
-  /** There is something new to read. */
-  hear(): void {
-    const restMs = this.#restsUntil - performance.now();
-    if (this.#isRunning) this.#hasNews = true;
-    else if (restMs <= 0) this.ask();
+  /** Schedules a throttled refresh because the data has changed. */
+  invalidate(): void {
+    const waitMs = this.#cooldownUntil - performance.now();
+    if (this.#isRunning) this.#isStale = true;
+    else if (waitMs <= 0) this.refresh();
     else {
       clearTimeout(this.#timer);
-      this.#later(restMs);
+      this.#later(waitMs);
     }
   }
 
@@ -126,20 +135,20 @@ class Asking {
     let pause: number | undefined;
     while (this.#isWanted && !this.#ended.signal.aborted) {
       this.#isWanted = false;
-      this.#hasNews = false;
+      this.#isStale = false;
       const start = performance.now();
-      pause = await this.#question(this.#ended.signal);
+      pause = await this.#request(this.#ended.signal);
       const now = performance.now();
-      this.#restsUntil = now + restAfter(now - start);
+      this.#cooldownUntil = now + cooldownMs(now - start);
     }
     this.#isRunning = false;
     if (this.#ended.signal.aborted) return;
     if (pause !== undefined) this.#later(pause);
-    if (this.#hasNews) this.hear();
+    if (this.#isStale) this.invalidate();
   }
 
-  /** Nobody looks at a page in the background. */
+  /** Polling is suspended while the tab is hidden. */
   #later(ms: number): void {
-    this.#timer = window.setTimeout(() => (document.hidden ? this.#later(ms) : this.ask()), ms);
+    this.#timer = window.setTimeout(() => (document.hidden ? this.#later(ms) : this.refresh()), ms);
   }
 }

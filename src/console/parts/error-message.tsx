@@ -1,15 +1,18 @@
-/** What went wrong, in the server's own words, which is what people search for; and how old the data is that is still shown. */
+/**
+ * Shows an error with the server's exact message, which users can search for, and the age of the
+ * data that is still displayed.
+ */
 import { ago, size } from "../bytes/amounts.ts";
 import { now } from "../member/about.ts";
 import { type CallError, UNREACHABLE } from "../member/calls.ts";
 import { texts } from "../texts.ts";
 
-export function Trouble({ error, at = 0 }: { readonly error: CallError | undefined; readonly at?: number }) {
+export function ErrorMessage({ error, at = 0 }: { readonly error: CallError | undefined; readonly at?: number }) {
   if (error === undefined) return null;
   return (
     <p class="trouble" role="status">
       <span aria-hidden="true">▲</span> {adviceOn(error)} <q>{error.message}</q>
-      {at > 0 && <span class="muted"> {texts.shownIsFrom(ago(at, now.value))}</span>}
+      {at > 0 && <span class="muted"> {texts.lastUpdated(ago(at, now.value))}</span>}
     </p>
   );
 }
@@ -19,12 +22,12 @@ function adviceOn({ code, reason }: CallError): string {
   if (code === 7) return reason === "console-read-only" ? texts.readOnly : texts.notAllowed;
   if (code === 16) return texts.signInFirst;
   if (code === 14) return texts.noLeader;
-  return texts.refused;
+  return texts.requestFailed;
 }
 
-/** Where nothing came yet, and nothing failed. */
-export function Waiting() {
-  return <p class="muted waiting">{texts.reading}</p>;
+/** The placeholder shown until the first response or error. */
+export function Loading() {
+  return <p class="muted waiting">{texts.loading}</p>;
 }
 
 export function Size({ bytes }: { readonly bytes: number }) {

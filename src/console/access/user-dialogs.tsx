@@ -1,12 +1,12 @@
-/** What root does with users: each a question of its own, with the same as a command. */
+/** Dialogs for managing users and authentication. Each shows the equivalent command. */
 import { useState } from "preact/hooks";
 import { callV3, signIn } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
-import { Task } from "../parts/task.tsx";
+import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { TextField } from "../parts/text-field.tsx";
 import { texts } from "../texts.ts";
 
-/** The user and the role that may do everything. */
+/** The name of both the user and the role with full access. */
 const ROOT = "root";
 
 interface UserTaskProps {
@@ -18,7 +18,7 @@ export function AddUser({ close }: { readonly close: () => void }) {
   const [name, setName] = useState("");
   const [password, setPassword] = useState("");
   return (
-    <Task
+    <ConfirmDialog
       title={texts.addUser}
       verb={texts.add}
       close={close}
@@ -28,14 +28,14 @@ export function AddUser({ close }: { readonly close: () => void }) {
     >
       <TextField label={texts.userName} value={name} change={setName} autofocus />
       <Password value={password} change={setPassword} />
-    </Task>
+    </ConfirmDialog>
   );
 }
 
 export function ChangePassword({ user, close }: UserTaskProps) {
   const [password, setPassword] = useState("");
   return (
-    <Task
+    <ConfirmDialog
       title={texts.passwordOf(user)}
       verb={texts.change}
       close={close}
@@ -44,7 +44,7 @@ export function ChangePassword({ user, close }: UserTaskProps) {
       run={() => callV3("auth/user/changepw", { name: user, password })}
     >
       <Password value={password} change={setPassword} autofocus />
-    </Task>
+    </ConfirmDialog>
   );
 }
 
@@ -74,7 +74,7 @@ interface ChooseRolesProps extends UserTaskProps {
   readonly all: readonly string[];
 }
 
-/** Only what differs is sent, so that roles which somebody else changes meanwhile stay as they are. */
+/** Sends only the difference, so that concurrent changes to other roles are preserved. */
 export function ChooseRoles({ user, has, all, close }: ChooseRolesProps) {
   const [chosen, setChosen] = useState<ReadonlySet<string>>(new Set(has));
   const granted = [...chosen].filter((role) => !has.includes(role));
@@ -89,7 +89,7 @@ export function ChooseRoles({ user, has, all, close }: ChooseRolesProps) {
     ...revoked.map((role) => commands.named("user", "revoke-role", user, role)),
   ];
   return (
-    <Task
+    <ConfirmDialog
       title={texts.rolesOf(user)}
       verb={texts.change}
       close={close}
@@ -108,14 +108,17 @@ export function ChooseRoles({ user, has, all, close }: ChooseRolesProps) {
           </label>
         ))}
       </fieldset>
-    </Task>
+    </ConfirmDialog>
   );
 }
 
-/** From here on everybody signs in. What a former try has left, such as a root without its role, is no obstacle. */
-export function SwitchOn({ close }: { readonly close: () => void }) {
+/**
+ * Enables authentication. Tolerates leftovers of an earlier attempt, such as a root user without
+ * the root role.
+ */
+export function EnableAuth({ close }: { readonly close: () => void }) {
   const [password, setPassword] = useState("");
-  const switchOn = async (): Promise<void> => {
+  const enableAuth = async (): Promise<void> => {
     const { users = [] } = await callV3<{ users?: readonly string[] }>("auth/user/list", {});
     if (users.includes(ROOT)) await callV3("auth/user/changepw", { name: ROOT, password });
     else await callV3("auth/user/add", { name: ROOT, password });
@@ -124,33 +127,33 @@ export function SwitchOn({ close }: { readonly close: () => void }) {
     await signIn(ROOT, password);
   };
   return (
-    <Task
-      title={texts.switchOn}
-      verb={texts.switchOn}
+    <ConfirmDialog
+      title={texts.enableAuth}
+      verb={texts.enableAuth}
       close={close}
       command={commands.any("auth", "enable")}
       isReady={password !== ""}
-      run={switchOn}
+      run={enableAuth}
     >
-      <p>{texts.switchOnEffect}</p>
+      <p>{texts.enableAuthEffect}</p>
       <Password value={password} change={setPassword} autofocus />
-    </Task>
+    </ConfirmDialog>
   );
 }
 
-export function SwitchOff({ close }: { readonly close: () => void }) {
+export function DisableAuth({ close }: { readonly close: () => void }) {
   const [again, setAgain] = useState("");
   return (
-    <Task
-      title={texts.switchOff}
-      verb={texts.switchOff}
+    <ConfirmDialog
+      title={texts.disableAuth}
+      verb={texts.disableAuth}
       close={close}
       command={commands.any("auth", "disable")}
       isReady={again === ROOT}
       run={() => callV3("auth/disable", {})}
     >
-      <p>{texts.switchOffEffect}</p>
+      <p>{texts.disableAuthEffect}</p>
       <TextField label={texts.typeTheName(ROOT)} value={again} change={setAgain} autofocus />
-    </Task>
+    </ConfirmDialog>
   );
 }

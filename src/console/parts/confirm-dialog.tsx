@@ -1,25 +1,25 @@
-/** Asks before something is done, shows the same as a command, and tells why it failed. */
+/** A confirmation dialog for an action. It shows the equivalent command and any error. */
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { CallError } from "../member/calls.ts";
 import { texts } from "../texts.ts";
 import { Copyable } from "./copy.tsx";
 import { Dialog } from "./dialog.tsx";
-import { Trouble } from "./trouble.tsx";
+import { ErrorMessage } from "./error-message.tsx";
 
-interface TaskProps {
+interface ConfirmDialogProps {
   readonly title: string;
-  /** On the button that does it. */
+  /** The label of the confirm button. */
   readonly verb: string;
   readonly command: string;
   readonly run: () => Promise<unknown>;
   readonly close: () => void;
-  /** False: something is still to be typed. */
+  /** False disables the confirm button while input is missing. */
   readonly isReady?: boolean;
   readonly children: ComponentChildren;
 }
 
-export function Task({ title, verb, command, run, close, isReady = true, children }: TaskProps) {
+export function ConfirmDialog({ title, verb, command, run, close, isReady = true, children }: ConfirmDialogProps) {
   const [error, setError] = useState<CallError | undefined>(undefined);
   const [isBusy, setBusy] = useState(false);
   const submit = async (event: Event): Promise<void> => {
@@ -37,7 +37,7 @@ export function Task({ title, verb, command, run, close, isReady = true, childre
   return (
     <Dialog title={title} close={close}>
       <form onSubmit={(event) => void submit(event)}>
-        <Trouble error={error} />
+        <ErrorMessage error={error} />
         {children}
         <Copyable text={command} />
         <footer>

@@ -1,4 +1,4 @@
-/** What was deleted below a prefix and can still be read, with the way back. */
+/** Lists the deleted keys under a prefix that are not yet compacted, and restores them. */
 import { useState } from "preact/hooks";
 import { count, moment, plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
@@ -8,15 +8,15 @@ import type { CallError } from "../member/calls.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { go } from "../member/route.ts";
 import { type Restored, restore } from "../member/writes.ts";
+import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Size, Trouble, Waiting } from "../parts/trouble.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
-import { restoreAll } from "./put-back.ts";
+import { restoreAll } from "./restore.ts";
 
 const SHOWN = 200;
 
-export function Bin({ prefix, turn }: { readonly prefix: ByteText; readonly turn: number }) {
+export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText; readonly generation: number }) {
   const [leased, setLeased] = useState(false);
   const [picked, setPicked] = useState<ReadonlySet<string>>(new Set());
   const [progress, setProgress] = useState<number | undefined>(undefined);
@@ -27,13 +27,13 @@ export function Bin({ prefix, turn }: { readonly prefix: ByteText; readonly turn
   const bin = useFullPage(
     "deleted",
     { prefix: toBase64(prefix), leased, limit: SHOWN, ...(from === undefined ? {} : { from }) },
-    { changed: turn },
+    { changed: generation },
   );
   const keys = bin.value?.keys ?? [];
   const chosen = keys.filter((key) => picked.has(key.last.key));
   const more = bin.value?.next !== undefined || at.length > 0;
 
-  const putBack = async (): Promise<void> => {
+  const restoreNow = async (): Promise<void> => {
     setProgress(0);
     setFailure(undefined);
     try {
@@ -61,10 +61,10 @@ export function Bin({ prefix, turn }: { readonly prefix: ByteText; readonly turn
         </button>
       </header>
       <p class="muted">{texts.whatTheBinIs}</p>
-      <Trouble error={failure ?? bin.error} at={bin.at} />
+      <ErrorMessage error={failure ?? bin.error} at={bin.at} />
       {outcome !== undefined && (
         <p class="good" role="status">
-          ✓ {texts.cameBack(outcome.restored)} {outcome.kept > 0 && texts.leftAlone(outcome.kept)}
+          ✓ {texts.restored(outcome.restored)} {outcome.kept > 0 && texts.skippedExisting(outcome.kept)}
         </p>
       )}
       <div class="tools">
@@ -72,15 +72,15 @@ export function Bin({ prefix, turn }: { readonly prefix: ByteText; readonly turn
           type="button"
           class="main"
           disabled={!allowWriting.value || keys.length === 0 || progress !== undefined}
-          onClick={() => whenUnlocked(() => void putBack())}
+          onClick={() => whenUnlocked(() => void restoreNow())}
         >
           {progress !== undefined
-            ? texts.puttingBack(progress)
+            ? texts.restoring(progress)
             : chosen.length > 0
-              ? texts.putBackCount(chosen.length)
+              ? texts.restoreCount(chosen.length)
               : more
-                ? texts.putBackAll
-                : texts.putBackCount(keys.length)}
+                ? texts.restoreAll
+                : texts.restoreCount(keys.length)}
         </button>
         <label class="check">
           <input
@@ -94,7 +94,7 @@ export function Bin({ prefix, turn }: { readonly prefix: ByteText; readonly turn
           {texts.withLeased}
         </label>
       </div>
-      {bin.value === undefined && bin.error === undefined && <Waiting />}
+      {bin.value === undefined && bin.error === undefined && <Loading />}
       {bin.value !== undefined && keys.length === 0 && !more && <p>{texts.nothingDeleted(bin.value.compactRevision)}</p>}
       {keys.length > 0 && (
         <div class="scrolls">

@@ -1,4 +1,7 @@
-/** One field for everything: a key, part of a key or of a value, a revision, a lease, a page. The member searches, in keys of the whole store, in values of the open folder. */
+/**
+ * The search dialog. It accepts a key, a substring of a key or value, a revision, a lease ID or a
+ * page name. The member searches keys in the whole store, and values in the open folder only.
+ */
 import { useEffect, useId, useState } from "preact/hooks";
 import { count } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64, typed } from "../bytes/byte-text.ts";
@@ -8,11 +11,11 @@ import { type CallError, call } from "../member/calls.ts";
 import { go, past, route } from "../member/route.ts";
 import { readKey } from "../member/writes.ts";
 import { Dialog } from "../parts/dialog.tsx";
+import { ErrorMessage } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
-import { Trouble } from "../parts/trouble.tsx";
 import { texts } from "../texts.ts";
 
-/** As long as somebody types, nothing is searched for. */
+/** The debounce delay for typing. */
 const PAUSE_MS = 180;
 const HITS_MAX = 200;
 
@@ -30,7 +33,7 @@ interface Found {
   readonly isOver: boolean;
 }
 
-export function Jump({ close }: { readonly close: () => void }) {
+export function SearchDialog({ close }: { readonly close: () => void }) {
   const [text, setText] = useState("");
   const [active, setActive] = useState(0);
   const id = useId();
@@ -82,13 +85,13 @@ export function Jump({ close }: { readonly close: () => void }) {
             setActive(0);
           }}
         />
-        <Trouble error={error} />
-        {/* biome-ignore lint/a11y/noNoninteractiveElementToInteractiveRole: no element means this; lists and tables come closest. */}
+        <ErrorMessage error={error} />
+        {/* biome-ignore lint/a11y/noNoninteractiveElementToInteractiveRole: no native element. */}
         <ul role="listbox" id={id} aria-label={texts.found}>
           {choices.map((choice, at) => (
-            // biome-ignore lint/a11y/useKeyWithClickEvents: the tree, list or field around it has the keys for all of them.
-            // biome-ignore lint/a11y/useFocusableInteractive: the focus stays in the field, which names what is chosen.
-            // biome-ignore lint/a11y/noNoninteractiveElementToInteractiveRole: no element means this; lists and tables come closest.
+            // biome-ignore lint/a11y/useKeyWithClickEvents: the parent handles the keyboard.
+            // biome-ignore lint/a11y/useFocusableInteractive: the input keeps the focus.
+            // biome-ignore lint/a11y/noNoninteractiveElementToInteractiveRole: no native element.
             <li role="option" key={choice.id} id={`${id}-${at}`} aria-selected={at === chosen} onClick={() => take(choice)}>
               <span class="name">
                 <KeyName bytes={choice.name} />
@@ -121,7 +124,7 @@ function keyChoice(kind: string, key: ByteText): Choice {
   };
 }
 
-/** What needs no search. */
+/** Returns the choices that need no request: pages, a revision and a lease ID. */
 function direct(text: string): Choice[] {
   const word = text.trim().toLowerCase();
   const pages = word === "" ? PAGES : PAGES.filter((page) => texts.pages[page].toLowerCase().startsWith(word));
@@ -130,7 +133,7 @@ function direct(text: string): Choice[] {
   );
   const newest = BigInt(about.peek()?.revision ?? 0);
   if (/^\d{1,19}$/.test(word) && BigInt(word) > 0n && BigInt(word) < newest) {
-    choices.push({ id: "revision", kind: texts.wholeStoreThen, name: word, change: { at: word } });
+    choices.push({ id: "revision", kind: texts.browseAtRevision, name: word, change: { at: word } });
   }
   if (/^[0-9a-f]{9,16}$/.test(word)) {
     const lease = BigInt.asIntN(64, BigInt(`0x${word}`));
@@ -139,7 +142,7 @@ function direct(text: string): Choice[] {
   return choices;
 }
 
-/** Searches on and on, as long as the member has more and nobody types. */
+/** Fetches pages of matches until there are no more, there are enough, or the input changes. */
 function useSearch(
   text: string,
   inValues: boolean,
@@ -151,7 +154,7 @@ function useSearch(
   useEffect(() => {
     const ended = new AbortController();
     const sought = typed(text);
-    // Whoever may not read everything searches where the page is.
+    // Value searches, and users other than root, are limited to the open folder.
     const below = inValues || about.peek()?.auth.isRoot === false ? { prefix: toBase64(route.peek().prefix) } : {};
     const revision = past.peek() === undefined ? {} : { revision: past.peek() as string };
     const search = async (): Promise<void> => {
@@ -197,7 +200,7 @@ function useSearch(
     : { found: undefined, exact: undefined, error: undefined };
 }
 
-/** Whoever may not read it finds it neither here nor by searching. */
+/** Ignores errors, so a key that the user cannot read is simply not found. */
 async function readKeyQuietly(key: ByteText, at: string | undefined, signal: AbortSignal): Promise<ByteText | undefined> {
   try {
     return (await readKey(key, at, signal))?.key;
