@@ -54,7 +54,7 @@ import { openTokens } from "./auth-tokens.ts";
 import { addressOf, boundUrl, byAddress, clientPort, handOver, portTls } from "./client-ports.ts";
 import { type EtcdConfig, type ListenUrl, type ResolvedConfig, resolveConfig, withBoundPorts } from "./config.ts";
 import { localAddressOf } from "./config-addresses.ts";
-import type { MemberMemory } from "./console/memory.ts";
+import type { ConsoleRecorder } from "./console/recorder.ts";
 import { consoleMode, consoleUrl } from "./console/url.ts";
 import { discoverCluster, type InitialCluster } from "./discovery/index.ts";
 import { listFeatures } from "./feature-gates.ts";
@@ -178,7 +178,7 @@ class Member implements EtcdServer {
   #grpc: GrpcServer | undefined;
   #tracer: Tracer | undefined;
   /** What the console remembers; only with one. */
-  #memory: MemberMemory | undefined;
+  #memory: ConsoleRecorder | undefined;
   #tokens: ServerPorts["tokens"];
   #clientIdentity: TlsIdentity | undefined;
   #peerIdentity: TlsIdentity | undefined;
@@ -671,7 +671,7 @@ class Member implements EtcdServer {
   async #remember(): Promise<void> {
     const { inMemory, dataDirectory } = this.#config.server;
     if (consoleMode(this.#config) === "off") return;
-    const { MemberMemory: Memory } = await import("./console/memory.ts");
+    const { ConsoleRecorder: Memory } = await import("./console/recorder.ts");
     const memory = await Memory.open({
       clock: this.#clock,
       logger: this.#logger,

@@ -103,8 +103,8 @@ test("a live view ends when its member stops", async () => {
   const began = (): void => {
     hasBegun = true;
   };
-  const follower = { prefix: keyStringOf(EMPTY_BYTES), after: undefined, began, hear: () => undefined, missed: () => undefined };
-  const ended = refusal((await cluster.member(name).server.console()).follow(follower, { caller: "" }));
+  const subscriber = { prefix: keyStringOf(EMPTY_BYTES), after: undefined, began, onChange: () => undefined, missed: () => undefined };
+  const ended = refusal((await cluster.member(name).server.console()).follow(subscriber, { caller: "" }));
   await eventually(() => hasBegun);
   await cluster.stop(name);
   expect(await ended).toBe("server-stopped");

@@ -1,11 +1,11 @@
 /** Who asks much waits for himself. */
 import { expect, test } from "vitest";
-import { Gate } from "../../src/server/console/gate.ts";
+import { ConcurrencyLimiter } from "../../src/server/console/concurrency-limiter.ts";
 import { settle } from "../http/support.ts";
 import { refusal } from "./support.ts";
 
 test("calls wait for those before them, of their own caller and altogether; too many are refused", async () => {
-  const gate = new Gate({ running: 2, perCaller: 1, waiting: 2 });
+  const gate = new ConcurrencyLimiter({ running: 2, perCaller: 1, waiting: 2 });
   const running = new Map<string, () => void>();
   const begun: string[] = [];
   const call = (caller: string, name: string, signal?: AbortSignal): Promise<void> =>

@@ -1,7 +1,7 @@
 /** What a member with a console remembers although nobody has looked. */
 import { expect, test } from "vitest";
 import { silentLogger } from "../../src/base/logger.ts";
-import { MemberMemory } from "../../src/embed/console/memory.ts";
+import { ConsoleRecorder } from "../../src/embed/console/recorder.ts";
 import { ServerMetrics } from "../../src/metrics/index.ts";
 import type { Server } from "../../src/server/index.ts";
 import { startTestEtcd } from "../../src/testing/index.ts";
@@ -11,7 +11,7 @@ import { b64, consoleOf } from "./support.ts";
 
 test("the revision at the start is noted at once", async () => {
   const member = () => ({ store: { revision: 7 } }) as Server;
-  const memory = await MemberMemory.open({
+  const memory = await ConsoleRecorder.open({
     clock: new SimClock(),
     logger: silentLogger,
     metrics: new ServerMetrics(),

@@ -47,8 +47,8 @@ test("a live view is for those who may read all of its keys", async () => {
   const service = await etcd.server.server.console();
   const follow = (prefix: string, who: CallContext): Promise<string> => {
     const ending = new AbortController();
-    const follower = { prefix: keyStringOf(utf8Bytes(prefix)), after: undefined, hear: () => undefined, missed: () => undefined };
-    return refusal(service.follow({ ...follower, began: () => ending.abort() }, { ...who, caller: "", signal: ending.signal }));
+    const subscriber = { prefix: keyStringOf(utf8Bytes(prefix)), after: undefined, onChange: () => undefined, missed: () => undefined };
+    return refusal(service.follow({ ...subscriber, began: () => ending.abort() }, { ...who, caller: "", signal: ending.signal }));
   };
   expect(await follow("config/", anna)).toBe("canceled");
   expect(await follow("", root)).toBe("canceled");

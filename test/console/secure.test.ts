@@ -77,7 +77,7 @@ test("what is written has a name, in the log and for the page, and values are in
   ]);
   expect((await writesOf("anna")).map(({ user }) => user)).toEqual(["anna", "anna"]);
   expect(await writesOf("nobody")).toEqual([]);
-  const lines = member.lines.filter(({ message }) => message === "written by the console");
+  const lines = member.lines.filter(({ message }) => message === "write through the console");
   expect(lines).toHaveLength(3);
   expect(lines[2]?.fields).toMatchObject({ user: "root", action: "Txn", keys: ["a/3", "a/1"] });
   expect(JSON.stringify([all, lines])).not.toMatch(new RegExp(`secret|mine|${b64("secret")}|${b64("mine")}`));

@@ -1,6 +1,6 @@
 /** Many people who look at the same thing cost the member one look. */
 import { expect, test } from "vitest";
-import { SharedAnswers } from "../../src/server/console/shared-answers.ts";
+import { ResponseCache } from "../../src/server/console/response-cache.ts";
 import { StepClock, settle } from "../support/step-clock.ts";
 import { refusal } from "./support.ts";
 
@@ -8,7 +8,7 @@ const NEVER = new AbortController().signal;
 
 class Asked {
   readonly clock = new StepClock();
-  readonly #shared = new SharedAnswers(this.clock);
+  readonly #shared = new ResponseCache(this.clock);
   readonly signals: AbortSignal[] = [];
   readonly ends: ((answer: object) => void)[] = [];
   revision = 10;
@@ -60,7 +60,7 @@ test("who leaves does not end it for the others; when all have left, nobody work
 });
 
 test("a failure is not kept", async () => {
-  const shared = new SharedAnswers(new StepClock());
+  const shared = new ResponseCache(new StepClock());
   const question = { key: "what", seen: 0, freshMs: 1000, context: { caller: "" } };
   await expect(shared.ask(question, 1, () => Promise.reject(new Error("failed")))).rejects.toThrow("failed");
   await settle();

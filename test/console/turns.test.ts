@@ -1,14 +1,14 @@
 /** The console's work waits for everybody else's. */
 import { expect, test } from "vitest";
-import { Turns } from "../../src/server/console/turns.ts";
+import { LowPriorityScheduler } from "../../src/server/console/scheduler.ts";
 import { StepClock, settle } from "../support/step-clock.ts";
 
 test("one piece of work at a time, whoever it is for, and a pause while others have work", async () => {
   const clock = new StepClock();
   const yields: (() => void)[] = [];
-  const turns = new Turns({ clock, yieldNow: () => new Promise((resolve) => yields.push(resolve)) });
+  const scheduler = new LowPriorityScheduler({ clock, yieldNow: () => new Promise((resolve) => yields.push(resolve)) });
   const done: string[] = [];
-  for (const name of ["a", "b", "c"]) void turns.next().then(() => done.push(name));
+  for (const name of ["a", "b", "c"]) void scheduler.next().then(() => done.push(name));
   /** One turn of the event loop, in which others work for so long. */
   const loop = async (othersMs = 0): Promise<void> => {
     clock.nowMs += othersMs;
@@ -21,7 +21,7 @@ test("one piece of work at a time, whoever it is for, and a pause while others h
   expect(done).toEqual(["a"]);
   // What a slice takes itself is no work of others.
   clock.nowMs += 5;
-  void turns.next().then(() => done.push("a again"));
+  void scheduler.next().then(() => done.push("a again"));
   await loop();
   expect(done).toEqual(["a", "b"]);
   await loop(5);

@@ -1,8 +1,8 @@
-/** From when to when the certificates hold that this member uses at present. */
+/** The validity periods of the certificates that this member currently uses. */
 import type { CertificateTimes } from "../../console/contract.ts";
 import { certificatesIn, type TlsIdentity, type TlsMaterial } from "../../tls/index.ts";
 
-/** Files are read anew when they change, and parsed here no more often. */
+/** A cache per loaded set of TLS files, so that certificates are parsed once per reload. */
 const known = new WeakMap<TlsMaterial, readonly CertificateTimes[]>();
 
 export function certificateTimes(client: TlsIdentity | undefined, peer: TlsIdentity | undefined): readonly CertificateTimes[] {
@@ -22,7 +22,7 @@ function read({ accept, dial }: TlsMaterial, flags: string, selfSigned: boolean)
   const named = {
     [selfSigned ? "auto-tls" : "cert-file"]: all(accept.cert)[0],
     "client-cert-file": dial.cert === accept.cert ? undefined : all(dial.cert)[0],
-    // Authorities that have been replaced often stay in the file: it is of use until the last one ends.
+    // Replaced CAs often stay in the bundle, which remains usable until its last CA expires.
     "trusted-ca-file": all(accept.ca).sort((a, b) => b.notAfterMs - a.notAfterMs)[0],
   };
   return Object.entries(named).flatMap(([name, one]) =>

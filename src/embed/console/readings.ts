@@ -1,4 +1,4 @@
-/** What the console's charts show of a member, and where each number is read. */
+/** The metrics that the console charts, and how each one is sampled. */
 import type { SeriesName } from "../../console/contract.ts";
 import type { ProcessReader, ServerMetrics } from "../../metrics/index.ts";
 import type { Server } from "../../server/index.ts";

@@ -1,19 +1,20 @@
 /**
- * Which revision was the newest when: noted once a second while revisions move, and thinned with age. A revision has no time in etcd, so this is one member's clock, and only what
- * it has seen: what came while it did not run has none.
+ * Maps revisions to wall-clock times. etcd stores no time with a revision, so the member samples
+ * its current revision once a second and downsamples old samples. Times are by this member's clock.
+ * Revisions written while it was down have no time.
  */
 
-/** Notes of an age up to `ageMs` are at least `everyMs` apart. */
+/** Samples up to `ageMs` old are at least `everyMs` apart. */
 const STEPS = [
   { ageMs: 3_600_000, everyMs: 1000 },
   { ageMs: 7 * 24 * 3_600_000, everyMs: 60_000 },
   { ageMs: Number.POSITIVE_INFINITY, everyMs: 3_600_000 },
 ] as const;
 const NOTES_MAX = 25_000;
-/** Later notes than expected are no gap: a machine may be busy. */
+/** Samples up to this many intervals apart do not count as a gap, since the machine may be busy. */
 const TOLERANCE = 2.5;
-/** Added between two looks for what can be thinned. */
-const THIN_AFTER = 600;
+/** The number of samples added between two downsampling passes. */
+const DOWNSAMPLE_AFTER = 600;
 
 export interface TimesImage {
   readonly revisions: readonly number[];
@@ -23,11 +24,11 @@ export interface TimesImage {
 export class RevisionTimes {
   #revisions: number[] = [];
   #times: number[] = [];
-  /** When the newest revision was last seen to be that. */
+  /** The last time that the newest revision was confirmed as current. */
   #checkedMs = 0;
   #added = 0;
 
-  /** What was saved before; anything else is as good as nothing. */
+  /** Loads a saved image. An invalid image is treated as empty. */
   static from(image: unknown): RevisionTimes {
     const loaded = new RevisionTimes();
     const { revisions, times } = Object(image) as Partial<Record<keyof TimesImage, unknown>>;
@@ -55,10 +56,10 @@ export class RevisionTimes {
     return this.#at(this.#revisions.length - 1);
   }
 
-  /** To be called once a second. */
+  /** Records the current revision. Call this once a second. */
   note(revision: number, nowMs: number): void {
     const last = this.newest;
-    // Another store, or a clock that was wrong.
+    // The store was replaced or the clock went backward, so start over.
     if (last !== undefined && (revision < last.revision || nowMs < last.time)) {
       this.#revisions = [];
       this.#times = [];
@@ -69,10 +70,12 @@ export class RevisionTimes {
     this.#push(revision, nowMs);
     this.#checkedMs = nowMs;
     this.#added += 1;
-    if (this.#added >= THIN_AFTER) this.#thin(nowMs);
+    if (this.#added >= DOWNSAMPLE_AFTER) this.#downsample(nowMs);
   }
 
-  /** When that revision was made: at most as long before as notes of its age are apart. */
+  /**
+   * When `revision` was written. The result is late by at most the sampling interval for its age.
+   */
   timeOf(revision: number, nowMs: number): number | undefined {
     const at = lowerBound(this.#revisions, revision);
     const time = this.#times[at];
@@ -81,7 +84,7 @@ export class RevisionTimes {
     return time - before <= TOLERANCE * everyMs(nowMs - before) ? time : undefined;
   }
 
-  /** The newest revision at that time. */
+  /** The revision that was current at `time`. */
   revisionAt(time: number): number | undefined {
     const at = lowerBound(this.#times, time + 1) - 1;
     return at < 0 || time > this.#checkedMs ? undefined : this.#revisions[at];
@@ -97,8 +100,11 @@ export class RevisionTimes {
     this.#times.push(time);
   }
 
-  /** Drops notes between two that are near enough without them. The ends of gaps and of quiet times stay. */
-  #thin(nowMs: number): void {
+  /**
+   * Drops each sample whose neighbors are close enough together. This keeps the boundaries of gaps
+   * and idle periods.
+   */
+  #downsample(nowMs: number): void {
     this.#added = 0;
     const revisions: number[] = [];
     const times: number[] = [];
@@ -124,7 +130,7 @@ function isAscending(list: unknown): list is readonly number[] {
   return Array.isArray(list) && list.every((one, i) => Number.isSafeInteger(one) && (i === 0 || one >= list[i - 1]));
 }
 
-/** The first place whose number is `wanted` or more. */
+/** The index of the first number that is at least `wanted`. */
 function lowerBound(list: readonly number[], wanted: number): number {
   let low = 0;
   let high = list.length;

@@ -1,25 +1,31 @@
-/** The last hour of a member in numbers: a ring of readings, which costs the same however long it runs. Rates and quantiles are worked out when somebody asks. */
+/**
+ * A fixed-size ring buffer with the last hour of a member's metrics. Rates and quantiles are
+ * computed on request.
+ */
 import type { SeriesName } from "../../console/contract.ts";
 
 export const READING_MS = 5000;
-/** An hour, and the reading before it. */
+/** An hour of samples, plus the preceding one for computing the first rate. */
 const PLACES = 721;
 
-/** What a member's readings consist of. */
+/** The metrics that make up a sample. */
 export interface Instruments {
-  /** As they stand. */
+  /** Reported as they are. */
   readonly gauges: readonly SeriesName[];
-  /** Since the start; told per second. */
+  /** Cumulative values, reported as rates per second. */
   readonly counters: readonly SeriesName[];
-  /** Told by quantiles of what was measured since the reading before. `bounds` are the upper ones of the buckets but the last. */
+  /**
+   * Reported as quantiles of the observations since the previous sample. `bounds` holds the upper
+   * bound of every bucket except the last.
+   */
   readonly histograms: readonly { readonly quantiles: Readonly<Partial<Record<SeriesName, number>>>; readonly bounds: ArrayLike<number> }[];
 }
 
-/** In the order of the {@link Instruments}. */
+/** One sample, in the order of the {@link Instruments}. */
 export interface Reading {
   readonly gauges: ArrayLike<number>;
   readonly counters: ArrayLike<number>;
-  /** How many fell into each bucket since the start. */
+  /** The count of each bucket since startup. */
   readonly histograms: readonly ArrayLike<number>[];
 }
 
@@ -30,7 +36,7 @@ export interface SeriesImage {
 
 export class SeriesRing {
   readonly #instruments: Instruments;
-  /** Of one reading: its time, gauges, counters and buckets. */
+  /** The number of values per sample: time, gauges, counters and buckets. */
   readonly #width: number;
   readonly #numbers: Float64Array;
   #count = 0;
@@ -51,26 +57,26 @@ export class SeriesRing {
     this.#count += 1;
   }
 
-  /** Readings after that time, oldest first: of those series, or of all. */
+  /** Returns the samples after `timeMs`, oldest first, for the named series or for all. */
   after(timeMs: number, names?: readonly unknown[]): SeriesImage {
     const { gauges, counters, histograms } = this.#instruments;
     const readings: number[] = [];
     for (let n = Math.max(0, this.#count - PLACES + 1); n < this.#count; n += 1) if (this.#at(n, 0) > timeMs) readings.push(n);
     const series: Partial<Record<SeriesName, (number | null)[]>> = {};
-    const tell = (name: SeriesName, of: (n: number) => number): void => {
+    const addSeries = (name: SeriesName, of: (n: number) => number): void => {
       if (names?.includes(name) !== false) series[name] = readings.map((n) => shortened(of(n)));
     };
     let column = 1;
     for (const name of gauges) {
-      tell(name, (n) => this.#at(n, column));
+      addSeries(name, (n) => this.#at(n, column));
       column += 1;
     }
     for (const name of counters) {
-      tell(name, (n) => (1000 * this.#grown(n, column)) / this.#grown(n, 0));
+      addSeries(name, (n) => (1000 * this.#increase(n, column)) / this.#increase(n, 0));
       column += 1;
     }
     for (const { quantiles, bounds } of histograms) {
-      for (const [name, share] of Object.entries(quantiles)) tell(name as SeriesName, (n) => this.#quantile(n, column, bounds, share));
+      for (const [name, share] of Object.entries(quantiles)) addSeries(name as SeriesName, (n) => this.#quantile(n, column, bounds, share));
       column += bounds.length + 1;
     }
     return { times: readings.map((n) => this.#at(n, 0)), series };
@@ -84,12 +90,17 @@ export class SeriesRing {
     return this.#numbers[this.#placeOf(reading) + column] as number;
   }
 
-  /** Since the reading before; NaN for the first. A member that began anew counts from nothing. */
-  #grown(reading: number, column: number): number {
+  /**
+   * The increase since the previous sample. NaN for the first sample, and 0 after a counter reset.
+   */
+  #increase(reading: number, column: number): number {
     return reading === 0 ? Number.NaN : Math.max(0, this.#at(reading, column) - this.#at(reading - 1, column));
   }
 
-  /** The bound below which that share lies; NaN if there was nothing. What is above all bounds counts as the last one. */
+  /**
+   * The upper bound of the bucket that contains the quantile, or NaN without observations. Values
+   * above all bounds count as the last bound.
+   */
   #quantile(reading: number, column: number, bounds: ArrayLike<number>, share: number): number {
     if (reading === 0) return Number.NaN;
     const numbers = this.#numbers;
@@ -105,7 +116,7 @@ export class SeriesRing {
   }
 }
 
-/** Writing all the digits of fractions is most of what an answer costs. */
+/** Rounds to six decimals. Serializing long fractions would dominate the cost of a response. */
 function shortened(value: number): number | null {
   return Number.isFinite(value) ? Math.round(value * 1e6) / 1e6 : null;
 }

@@ -1,8 +1,8 @@
-/** Whether and where a member shows its console, as far as its settings tell. */
+/** Derives from the configuration whether the console is enabled, and its URL. */
 import type { ResolvedConfig } from "../config.ts";
 import { isSocketFile, parseUrl, withAddress } from "../urls.ts";
 
-/** Without the JSON API there is no console either, unless somebody asks for it. */
+/** In `auto` mode, disabling the JSON gateway also disables the console. */
 export function consoleMode({
   console: mode,
   enableGrpcGateway,
@@ -12,7 +12,10 @@ export function consoleMode({
 
 const EVERY_ADDRESS: ReadonlySet<string> = new Set(["0.0.0.0", "::", ""]);
 
-/** What to type into a browser; undefined if there is no such address. `everywhere`: not from this machine only. */
+/**
+ * The URL to open in a browser, or undefined if there is none. `everywhere` means that the console
+ * is also served on addresses other than loopback.
+ */
 export function consoleUrl(urls: readonly string[], everywhere: boolean): string | undefined {
   const addresses = urls.map(parseUrl).filter((url) => !isSocketFile(url));
   const here = addresses.find(({ host }) => EVERY_ADDRESS.has(host) || host === "localhost" || host === "::1" || host.startsWith("127."));

@@ -1,4 +1,7 @@
-/** Who answers, and who asks: all that a page needs before anybody has signed in. Nothing in it is secret: `/version`, `/health` and `/metrics` tell as much. */
+/**
+ * The `about` call: member status and the caller's identity. It needs no authentication, because
+ * `/version`, `/health` and `/metrics` expose the same information.
+ */
 import { AlarmType } from "../../api/index.ts";
 import { SERVER_VERSION } from "../../api/versions.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -10,7 +13,7 @@ import { Fields } from "./request.ts";
 
 const ALARMS: Readonly<Record<number, "NOSPACE" | "CORRUPT">> = { [AlarmType.NOSPACE]: "NOSPACE", [AlarmType.CORRUPT]: "CORRUPT" };
 
-/** `readOnly` and `openToPages` are added by whoever carries the call: they are settings of the port. */
+/** The HTTP layer adds `readOnly` and `openToPages`, which are listener settings. */
 export const about: ConsoleHandler = async (core, request, context) => {
   new Fields(request).end();
   const { member } = core;
@@ -42,7 +45,7 @@ async function identityOf({ member }: ConsoleCore, context: CallContext): Promis
     const by = context.token === undefined ? "certificate" : "token";
     return { enabled: true, user: who.username, by, isRoot: state.auth.adminRefusal(who.username) === undefined };
   } catch (error) {
-    // A token that has ended: the page asks for another one.
+    // The token has expired. The page prompts the user to sign in again.
     if (EtcdError.is(error) && error.reason === "invalid-auth-token") return { enabled: true, isRoot: false };
     throw error;
   }

@@ -1,4 +1,7 @@
-/** What somebody may do, and which role allows it. As with the port's own calls, everybody may ask about themselves, and root about anybody. */
+/**
+ * The `access` call: a user's permissions and the roles that grant them. As in the Auth API, users
+ * can query themselves and root can query any user.
+ */
 import { PermissionType } from "../../api/index.ts";
 import { type KeyInterval, Rights, ROOT } from "../../auth/index.ts";
 import { base64Text, bytesOfKey, EMPTY_BYTES, keyStringOf } from "../../base/bytes.ts";

@@ -1,11 +1,11 @@
-/** The store as folders and as one long list, of which any place can be reached at once. */
+/** The `tree` and `keys` calls: browse the store by folder, or as a list with random access. */
 import type { KeyString } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { Folder, KeysAnswer, TreeAnswer } from "../../console/contract.ts";
 import type { Look } from "../../mvcc/index.ts";
+import { rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";
 import { foldersBelow } from "./folders.ts";
-import { looking, rowsOf } from "./looking.ts";
 import { encoded, Fields, nextPage, wrongRequest } from "./request.ts";
 
 const EVERYTHING = "" as KeyString;
@@ -22,9 +22,9 @@ export const tree: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return looking(core, context, page?.revision ?? revision, async (look, pace): Promise<TreeAnswer> => {
+  return withReadView(core, context, page?.revision ?? revision, async (look, budget): Promise<TreeAnswer> => {
     const count = await look.count(prefix, to);
-    const found = await foldersBelow(look, pace, prefix, separator, notBefore(prefix, page?.key), limit);
+    const found = await foldersBelow(look, budget, prefix, separator, notBefore(prefix, page?.key), limit);
     const folders: Folder[] = [];
     for (const folder of found.folders) folders.push(await folderOf(look, folder, separator));
     reader.confirm();
@@ -37,7 +37,7 @@ export const tree: ConsoleHandler = async (core, request, context) => {
   });
 };
 
-/** Where to begin: at `key`, if that is inside. */
+/** The start of a scan: `key`, or `prefix` if that is greater. */
 export function notBefore(prefix: KeyString, key: KeyString = prefix): KeyString {
   return key > prefix ? key : prefix;
 }
@@ -56,17 +56,17 @@ export const keys: ConsoleHandler = async (core, request, context) => {
   const rank = fields.number("rank", { least: 0, most: Number.MAX_SAFE_INTEGER, otherwise: 0 });
   const limit = fields.number("limit", { least: 1, most: 1000, otherwise: 100 });
   const valueBytes = fields.number("valueBytes", { least: 0, most: 4096, otherwise: 0 });
-  if (first !== undefined && fields.has("rank")) throw wrongRequest('"key" and "rank" both say where to begin');
+  if (first !== undefined && fields.has("rank")) throw wrongRequest('"key" and "rank" are mutually exclusive');
   fields.end();
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return looking(core, context, revision, async (look, pace): Promise<KeysAnswer> => {
+  return withReadView(core, context, revision, async (look, budget): Promise<KeysAnswer> => {
     const count = await look.count(prefix, to);
     const begin = first === undefined ? await look.keyAt(prefix, to, rank) : notBefore(prefix, first);
     const found = begin === undefined || begin >= to ? [] : await look.keys(begin, to, limit);
     const place = begin === undefined || begin >= to ? count : first === undefined ? rank : await look.count(prefix, begin);
-    const rows = await rowsOf(look, pace, found, valueBytes);
+    const rows = await rowsOf(look, budget, found, valueBytes);
     reader.confirm();
     return { revision: String(look.revision), count, rank: place, keys: rows };
   });

@@ -1,14 +1,14 @@
-/** What has changed, newest first, and how much there was when. */
+/** The `changes` and `activity` calls: recent changes, newest first, and their histogram. */
 import type { KeyString } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { ActivityAnswer, ChangeGroup, ChangesAnswer } from "../../console/contract.ts";
 import type { ChangedTogether, KnownChange, Look } from "../../mvcc/index.ts";
+import { type CallBudget, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
-import { looking, type Pace } from "./looking.ts";
-import { timed, toldChanges } from "./past.ts";
+import { timed, toKeyChanges } from "./history.ts";
 import { Fields, nextPage, wrongRequest } from "./request.ts";
 
-/** Of one revision: a transaction may have changed a million keys. */
+/** The maximum number of changes listed per revision. A transaction can change a million keys. */
 const LISTED_MAX = 1000;
 
 export const changes: ConsoleHandler = async (core, request, context) => {
@@ -24,33 +24,36 @@ export const changes: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return looking(core, context, undefined, async (look, pace): Promise<ChangesAnswer> => {
+  return withReadView(core, context, undefined, async (look, budget): Promise<ChangesAnswer> => {
     const span = { after, upTo: Math.min(upTo, page?.revision ?? upTo) };
     const { groups, reached } = await look.changes(prefix, to, span, limit, LISTED_MAX);
-    const told = await tellGroups(core, look, pace, groups, valueBytes, sizes);
+    const described = await describeGroups(core, look, budget, groups, valueBytes, sizes);
     reader.confirm();
     const more = reached > Math.max(after, look.compacted, 1);
     return {
       revision: String(look.revision),
-      groups: told,
+      groups: described,
       compactRevision: String(look.compacted),
       ...(more ? { next: nextPage(reached, prefix) } : {}),
     };
   });
 };
 
-/** The rows of all groups are read together: each way to the store takes a thread that puts need as well. */
-async function tellGroups(
+/**
+ * Reads the rows of all groups in one batch. Each store read occupies a thread that writes need
+ * too.
+ */
+async function describeGroups(
   core: ConsoleCore,
   look: Look,
-  pace: Pace,
+  budget: CallBudget,
   groups: readonly ChangedTogether[],
   valueBytes: number,
   previousSizes: boolean,
 ): Promise<ChangeGroup[]> {
   const all = groups.flatMap(({ changes: some }) => some);
-  const told = await toldChanges(core, look, pace, all, valueBytes);
-  const sizes = previousSizes ? await sizesBefore(look, pace, all) : [];
+  const described = await toKeyChanges(core, look, budget, all, valueBytes);
+  const sizes = previousSizes ? await sizesBefore(look, budget, all) : [];
   let from = 0;
   return groups.map(({ main, count, changes: { length } }) => {
     const begin = from;
@@ -58,7 +61,7 @@ async function tellGroups(
     return {
       revision: String(main),
       ...timed(core, main),
-      changes: told.slice(begin, from).map((change, i) => {
+      changes: described.slice(begin, from).map((change, i) => {
         const previousSize = sizes[begin + i];
         return previousSize === undefined ? change : { ...change, previousSize };
       }),
@@ -67,8 +70,11 @@ async function tellGroups(
   });
 }
 
-/** How long the value of each key was right before that change; undefined if it was not there, or nobody knows any more. */
-async function sizesBefore(look: Look, pace: Pace, all: readonly KnownChange[]): Promise<(number | undefined)[]> {
+/**
+ * The value size of each key just before its change. Undefined if the key did not exist or that
+ * version is compacted.
+ */
+async function sizesBefore(look: Look, budget: CallBudget, all: readonly KnownChange[]): Promise<(number | undefined)[]> {
   const sizes = new Array<number | undefined>(all.length).fill(undefined);
   const known: KnownChange[] = [];
   const places: number[] = [];
@@ -76,7 +82,7 @@ async function sizesBefore(look: Look, pace: Pace, all: readonly KnownChange[]):
     const before = look.before(key, main);
     if (before !== undefined) places.push(at);
     if (before !== undefined) known.push(before);
-    await pace.turn();
+    await budget.maybeYield();
   }
   await look.pairs(known, (pair, i) => {
     sizes[places[i] as number] = pair?.valueBytes.length;
@@ -93,10 +99,10 @@ export const activity: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return looking(core, context, undefined, async (look): Promise<ActivityAnswer> => {
+  return withReadView(core, context, undefined, async (look): Promise<ActivityAnswer> => {
     const upTo = Math.min(asked.upTo ?? look.revision, look.revision);
     const after = Math.max(asked.after ?? 0, look.compacted, 1);
-    if (after > upTo) throw wrongRequest('there is nothing to see between "after" and "upTo"');
+    if (after > upTo) throw wrongRequest('"after" and the compaction revision must not be greater than "upTo"');
     const width = Math.max(1, Math.ceil((upTo - after) / bars));
     const counts = await look.activity(prefix, to, { after, upTo }, width);
     reader.confirm();

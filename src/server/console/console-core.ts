@@ -1,31 +1,31 @@
-/** What the console's calls have in common: who asks, whether they may, and which member answers. */
+/** Shared by all console calls: access to the member, and the caller's identity and permissions. */
 import type { Identity, Rights } from "../../auth/index.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes.ts";
 import { OPEN_END } from "../../base/range-end.ts";
 import type { ServiceCore } from "../services/core.ts";
 import type { CallContext, Services } from "../services/services.contract.ts";
 import type { ConsoleCertificates, ConsoleContext, ConsoleMemory } from "./console.contract.ts";
-import type { Turns } from "./turns.ts";
+import type { LowPriorityScheduler } from "./scheduler.ts";
 
-/** What a console is made of. */
+/** The console's dependencies. */
 export interface ConsoleParts {
   readonly member: ServiceCore;
   readonly services: Services;
-  /** Gives undefined until there is something to remember. */
+  /** Returns undefined until the recorder has started. */
   readonly memory?: (() => ConsoleMemory | undefined) | undefined;
   readonly certificates?: ConsoleCertificates | undefined;
 }
 
 export interface ConsoleCore extends ConsoleParts {
-  readonly turns: Turns;
+  readonly scheduler: LowPriorityScheduler;
 }
 
-/** Answers one call. Knows no caller but by `context`. */
+/** Handles one call. `context` is the only source of the caller's identity. */
 export type ConsoleHandler = (core: ConsoleCore, request: unknown, context: ConsoleContext) => Promise<object>;
 
 const EVERYTHING = new Uint8Array(1);
 
-/** Somebody who may look, as far as their rights go. */
+/** An identified caller and its read permissions. */
 export class Reader {
   readonly #core: ConsoleCore;
   readonly who: Identity | undefined;
@@ -37,13 +37,16 @@ export class Reader {
     this.rights = core.member.access.rightsOf(who);
   }
 
-  /** @throws invalid-auth-token, or why this member answers nobody */
+  /** @throws invalid-auth-token, or the reason why this member is not serving */
   static async of(core: ConsoleCore, context: CallContext): Promise<Reader> {
     core.member.admit(context, { learnerMay: true });
     return new Reader(core, await core.member.access.identify(context));
   }
 
-  /** All of [from, to), as a range of the API would ask for it. @throws user-empty, permission-denied */
+  /**
+   * Requires read permission on [from, to), like a Range request.
+   * @throws user-empty, permission-denied
+   */
   require(from: KeyString, to: KeyString): void {
     this.rights.requireRead(from === "" ? EVERYTHING : bytesOfKey(from), to === OPEN_END ? EVERYTHING : bytesOfKey(to));
   }
@@ -52,7 +55,10 @@ export class Reader {
     this.rights.requireRead(bytesOfKey(key), EMPTY_BYTES);
   }
 
-  /** After a read: what it was allowed by must still hold. @throws auth-old-revision */
+  /**
+   * Checks after a read that the permissions have not changed meanwhile.
+   * @throws auth-old-revision
+   */
   confirm(): void {
     this.#core.member.access.confirm(this.who);
   }

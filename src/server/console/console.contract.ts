@@ -1,4 +1,7 @@
-/** The member's side of the console, as whoever carries its calls sees it. What the calls are is in `src/console/contract.ts`. */
+/**
+ * The interface between the console's HTTP layer and the server. The calls themselves are defined
+ * in `src/console/contract.ts`.
+ */
 import type { KeyString } from "../../base/bytes.ts";
 import { LightAbort } from "../../base/light-abort.ts";
 import type { CertificateTimes, SeriesAnswer } from "../../console/contract.ts";
@@ -6,16 +9,22 @@ import type { MvccEvent } from "../../mvcc/index.ts";
 import type { CallContext } from "../services/services.contract.ts";
 
 export interface ConsoleContext extends CallContext {
-  /** Who must share: an address, without a port. Not who may do what. */
+  /** The client's IP address. Used for concurrency limits, never for authorization. */
   readonly caller: string;
-  /** The newest revision that they know of: an answer that others got a moment ago will do if it is not older. Absent: they want a new one. */
+  /**
+   * The newest revision that the client has seen. A cached response may be returned if it is not
+   * older. If absent, the response must be fresh.
+   */
   readonly seen?: number | undefined;
 }
 
-/** Who calls, without what ends the call. */
+/** The caller's identity, without the cancellation signal. */
 export type Caller = Pick<ConsoleContext, "token" | "commonName" | "caller" | "seen">;
 
-/** The context of a call that can be ended. An AbortSignal is made only for whoever needs one: each leaves garbage that only a full collection takes. */
+/**
+ * The context of a cancellable call. It creates an AbortSignal only on demand, because each one
+ * leaves garbage that only a full collection frees.
+ */
 export class RunningCall extends LightAbort implements ConsoleContext {
   readonly token: string | undefined;
   readonly commonName: string | undefined;
@@ -31,39 +40,49 @@ export class RunningCall extends LightAbort implements ConsoleContext {
   }
 }
 
-/** What is only known to those who have watched. It outlives the member that serves at present. */
+/** History that the member records while it runs. It survives in-process restarts of the server. */
 export interface ConsoleMemory {
-  /** When that revision was made, by this machine's clock; undefined if nobody has watched then. */
+  /** When `revision` was written, by this machine's clock. Undefined if it was not recorded. */
   timeOf(revision: number): number | undefined;
-  /** Which revision was the newest then. */
+  /** The revision that was current at `time`. */
   revisionAt(time: number): number | undefined;
   readonly oldest: { readonly revision: number; readonly time: number } | undefined;
   readonly newest: { readonly revision: number; readonly time: number } | undefined;
-  /** Without `names` all of them; those that name none are passed over. */
+  /** Returns all series if `names` is undefined. Unknown names are ignored. */
   series(after: number, names?: readonly unknown[]): Pick<SeriesAnswer, "everyMs" | "times" | "series">;
 }
 
-/** Those that the member uses at present. */
+/** Returns the certificates that the member currently uses. */
 export type ConsoleCertificates = () => Promise<readonly CertificateTimes[]>;
 
 export type FollowedChange = MvccEvent;
 
-/** Somebody who is told what changes below a prefix. */
-export interface Follower {
+/** A subscriber to the changes under a prefix. */
+export interface ChangeSubscriber {
   readonly prefix: KeyString;
-  /** What has happened above this revision counts as missed. Undefined: nothing does. */
+  /** Existing changes after this revision are reported as missed. If undefined, none are. */
   readonly after: number | undefined;
-  /** First of all, with the newest revision. */
+  /** Called first, with the current revision. */
   readonly began: (revision: number) => void;
-  /** From within the applier: it must be quick, and must not throw. */
-  readonly hear: (revision: number, event: FollowedChange) => void;
-  /** So many changes up to that revision were not heard, or more if they are compacted. Later ones may have been heard already. */
+  /** Called from the apply loop, so it must be fast and must not throw. */
+  readonly onChange: (revision: number, event: FollowedChange) => void;
+  /**
+   * Reports `count` undelivered changes up to `revision`. There may have been more if some were
+   * compacted. Later changes may already have been delivered.
+   */
   readonly missed: (revision: number, count: number) => void;
 }
 
 export interface ConsoleService {
-  /** Until the context's signal ends it, or the member does. Rights are looked at in the beginning, as for a watch. @throws EtcdError, always: why it has ended */
-  follow(follower: Follower, context: ConsoleContext): Promise<never>;
-  /** Answers one call. `request` is decoded JSON, and is checked here. @throws EtcdError; "console-unknown-call" if there is no such call */
+  /**
+   * Delivers changes until the context is aborted or the member stops. As for a watch, permissions
+   * are checked only at the start.
+   * @throws EtcdError, always, with the reason why it ended
+   */
+  follow(subscriber: ChangeSubscriber, context: ConsoleContext): Promise<never>;
+  /**
+   * Handles one call. `request` is parsed JSON and is validated here.
+   * @throws EtcdError; "console-unknown-call" if there is no such call
+   */
   call(name: string, request: unknown, context: ConsoleContext): Promise<object>;
 }

@@ -1,19 +1,25 @@
-/** Folders: the parts of keys up to a separator. One step for each, however many keys are in it. */
+/**
+ * Lists folders, which are key prefixes up to a separator. Each folder costs one seek, however many
+ * keys it contains.
+ */
 import type { KeyString } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { Look } from "../../mvcc/index.ts";
-import type { Pace } from "./looking.ts";
+import type { CallBudget } from "./call-budget.ts";
 
 export interface FolderPage {
   readonly folders: readonly KeyString[];
-  /** Where to go on; undefined when these were the last. */
+  /** The key to continue from; undefined if there are no more folders. */
   readonly next: KeyString | undefined;
 }
 
-/** The folders right below `prefix`, from the key `from` on, `limit` at most. Each call gets on by something, however slow the machine is. */
+/**
+ * Returns up to `limit` direct subfolders of `prefix`, starting at the key `from`. Every call makes
+ * progress, however slow the machine is.
+ */
 export async function foldersBelow(
   look: Look,
-  pace: Pace,
+  budget: CallBudget,
   prefix: KeyString,
   separator: KeyString,
   from: KeyString,
@@ -29,8 +35,8 @@ export async function foldersBelow(
   const folders: KeyString[] = [];
   let next: KeyString | undefined = from;
   do {
-    // Keys that lie in no folder are passed, however many there are.
-    const found = await look.search(next, to, part, 1, pace.enough);
+    // This skips any number of keys that are in no subfolder.
+    const found = await look.search(next, to, part, 1, budget.isExhausted);
     const [key] = found.keys;
     if (key === undefined) next = found.next;
     else {
@@ -38,6 +44,6 @@ export async function foldersBelow(
       folders.push(folder);
       next = endOfPrefix(folder);
     }
-  } while (next !== undefined && next < to && folders.length < limit && !pace.enough());
+  } while (next !== undefined && next < to && folders.length < limit && !budget.isExhausted());
   return { folders, next: next === undefined || next >= to ? undefined : next };
 }

@@ -1,26 +1,37 @@
-/** What changes below a prefix, for a live view: each change as it is applied, and how many there were where they have not been seen one by one. */
+/**
+ * Feeds a live view with the changes under a prefix. Changes are delivered as they are applied.
+ * Those that could not be delivered individually are counted.
+ */
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../../base/abort-listeners.ts";
 import type { KeyString } from "../../base/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { Tap } from "../../watch/index.ts";
-import type { ConsoleContext, Follower } from "./console.contract.ts";
+import { withReadView } from "./call-budget.ts";
+import type { ConcurrencyLimiter } from "./concurrency-limiter.ts";
+import type { ChangeSubscriber, ConsoleContext } from "./console.contract.ts";
 import { type ConsoleCore, Reader } from "./console-core.ts";
-import type { Gate } from "./gate.ts";
-import { looking } from "./looking.ts";
 
-/** Each is asked about every change. */
+/** Bounded because every change is matched against every subscriber. */
 const FOLLOWERS_MAX = 256;
 
-/** As `ConsoleService.follow`, but it rejects with whatever went wrong. Counting what was missed passes `gate`. */
-export async function follow(core: ConsoleCore, gate: Gate, follower: Follower, context: ConsoleContext): Promise<never> {
+/**
+ * Implements `ConsoleService.follow`, without converting errors. Counting missed changes is subject
+ * to `limiter`.
+ */
+export async function follow(
+  core: ConsoleCore,
+  limiter: ConcurrencyLimiter,
+  subscriber: ChangeSubscriber,
+  context: ConsoleContext,
+): Promise<never> {
   const { signal } = context;
   const { taps } = core.member.hub;
-  const from = follower.prefix;
+  const from = subscriber.prefix;
   const to = endOfPrefix(from);
   (await Reader.of(core, context)).require(from, to);
-  // It may have stopped while the token was looked up.
+  // The member may have stopped during the token lookup.
   core.member.admit(context, { learnerMay: true });
   if (signal?.aborted === true) throw abortError(signal);
   if (taps.size >= FOLLOWERS_MAX) throw new EtcdError("console-busy", GrpcCode.ResourceExhausted, "too many live views; try again");
@@ -30,16 +41,16 @@ export async function follow(core: ConsoleCore, gate: Gate, follower: Follower, 
     end = reject;
   });
   const missed = (after: number, upTo: number): void => {
-    const counted = gate.pass(context.caller, signal, () => changesIn(core, context, { from, to, after, upTo }));
-    counted.then(({ count, isWhole }) => void ((count > 0 || !isWhole) && follower.missed(upTo, count)), end);
+    const counted = limiter.pass(context.caller, signal, () => changesIn(core, context, { from, to, after, upTo }));
+    counted.then(({ count, isWhole }) => void ((count > 0 || !isWhole) && subscriber.missed(upTo, count)), end);
   };
-  const tap: Tap = { from, to, hear: follower.hear, missed, ended: () => end(rpcError("server-stopped")) };
+  const tap: Tap = { from, to, hear: subscriber.onChange, missed, ended: () => end(rpcError("server-stopped")) };
   const leave = (): void => end(abortError(signal as AbortSignal));
   taps.add(tap);
   addAbortListener(signal, leave);
   try {
-    follower.began(taps.revision);
-    if (follower.after !== undefined && follower.after < taps.revision) missed(follower.after, taps.revision);
+    subscriber.began(taps.revision);
+    if (subscriber.after !== undefined && subscriber.after < taps.revision) missed(subscriber.after, taps.revision);
     return await ended;
   } finally {
     taps.remove(tap);
@@ -54,13 +65,13 @@ interface Stretch {
   readonly upTo: number;
 }
 
-/** Not whole where a compaction has taken some. */
+/** Counts the changes in a range. `isWhole` is false if some of its revisions were compacted. */
 function changesIn(
   core: ConsoleCore,
   context: ConsoleContext,
   { from, to, after, upTo }: Stretch,
 ): Promise<{ readonly count: number; readonly isWhole: boolean }> {
-  return looking(core, context, undefined, async (look) => {
+  return withReadView(core, context, undefined, async (look) => {
     const [count = 0] = await look.activity(from, to, { after, upTo }, upTo - after);
     return { count, isWhole: look.compacted <= after };
   });

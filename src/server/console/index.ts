@@ -1,4 +1,7 @@
-/** The member's side of the console. It is loaded with the first call, and knows the member as the services do. */
+/**
+ * The server side of the console. It is loaded on the first call and accesses the member through
+ * the same interface as the gRPC services.
+ */
 import { endingOf } from "../../base/abort-listeners.ts";
 import { InvariantError } from "../../base/assert.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -7,91 +10,99 @@ import { about } from "./about.ts";
 import { access } from "./access.ts";
 import { keys, tree } from "./browse.ts";
 import { activity, changes } from "./changes.ts";
+import { ConcurrencyLimiter } from "./concurrency-limiter.ts";
 import type { ConsoleContext, ConsoleService } from "./console.contract.ts";
 import type { ConsoleCore, ConsoleHandler, ConsoleParts } from "./console-core.ts";
 import { follow } from "./follow.ts";
-import { Gate } from "./gate.ts";
+import { deleted, history } from "./history.ts";
 import { leases } from "./leases.ts";
 import { locks } from "./locks.ts";
 import { membersCall } from "./members.ts";
-import { series, times } from "./memory-calls.ts";
-import { deleted, history } from "./past.ts";
+import { series, times } from "./recorded-history.ts";
+import { ResponseCache } from "./response-cache.ts";
+import { LowPriorityScheduler } from "./scheduler.ts";
 import { search } from "./search.ts";
-import { SharedAnswers } from "./shared-answers.ts";
 import { storage } from "./storage.ts";
-import { Turns } from "./turns.ts";
 
 const HANDLERS = { about, tree, keys, search, history, deleted, changes, activity, locks, leases, storage, access, times, series };
 
-/** More than browsers send by themselves, and few enough to be answered soon. */
+/** More than a browser sends by itself, but few enough for quick responses. */
 const CALLS = { running: 16, perCaller: 6, waiting: 200 };
 const SEARCHES = { running: 2, perCaller: 1, waiting: 20 };
 
-/** What is the same for everybody with the same rights, and is asked for again and again by whoever looks at a page. */
+/**
+ * Cacheable calls: pages poll them, and callers with the same permissions get the same response.
+ */
 const SHARED: ReadonlySet<ConsoleHandler> = new Set([about, tree, keys, search, changes, activity, locks, leases, storage, series]);
 const FRESH_MS = 1000;
-/** These cost the most, and no revision makes them wrong: sizes are estimates, and readings are taken by the clock. */
+/**
+ * Longer cache lifetimes for the most expensive calls. A new revision does not invalidate these:
+ * sizes are estimates, and metrics are sampled on a timer.
+ */
 const LASTING_MS: ReadonlyMap<ConsoleHandler, number> = new Map<ConsoleHandler, number>([
   [storage, 5000],
   [series, 2500],
 ]);
 
 export function createConsole(parts: ConsoleParts): ConsoleService {
-  const core: ConsoleCore = { ...parts, turns: new Turns(parts.member) };
+  const core: ConsoleCore = { ...parts, scheduler: new LowPriorityScheduler(parts.member) };
   const handlers: ReadonlyMap<string, ConsoleHandler> = new Map(Object.entries({ ...HANDLERS, members: membersCall() }));
-  const calls = new Gate(CALLS);
-  /** They look at every key, and must not keep others from browsing. */
-  const searches = new Gate(SEARCHES);
-  const shared = new SharedAnswers(core.member.clock);
+  const calls = new ConcurrencyLimiter(CALLS);
+  /** Searches scan every key, so a separate limit keeps them from blocking other calls. */
+  const searches = new ConcurrencyLimiter(SEARCHES);
+  const shared = new ResponseCache(core.member.clock);
   const work = (handler: ConsoleHandler, request: unknown, context: ConsoleContext): Promise<object> =>
     (handler === search ? searches : calls).pass(context.caller, endingOf(context), () => handler(core, request, context));
   return {
-    follow: (follower, context) => follow(core, calls, follower, context).catch((error) => Promise.reject(toldError(core, "live", error))),
+    follow: (subscriber, context) =>
+      follow(core, calls, subscriber, context).catch((error) => Promise.reject(toClientError(core, "live", error))),
     async call(name, request, context) {
       const handler = handlers.get(name);
       if (handler === undefined)
-        throw new EtcdError(
-          "console-unknown-call",
-          GrpcCode.Unimplemented,
-          `the console has no call ${JSON.stringify(name.slice(0, 100))}`,
-        );
+        throw new EtcdError("console-unknown-call", GrpcCode.Unimplemented, `unknown console call ${JSON.stringify(name.slice(0, 100))}`);
       try {
-        const key = context.seen === undefined || !SHARED.has(handler) ? undefined : await questionOf(core, name, request, context);
+        const key = context.seen === undefined || !SHARED.has(handler) ? undefined : await cacheKeyOf(core, name, request, context);
         if (key === undefined) return await work(handler, request, context);
         const lastsMs = LASTING_MS.get(handler);
-        const question = {
+        const cacheable = {
           key,
           seen: lastsMs === undefined ? (context.seen ?? 0) : 0,
           freshMs: lastsMs ?? FRESH_MS,
           context,
         };
-        return await shared.ask(question, core.member.state.store.revision, (call) => work(handler, request, call));
+        return await shared.ask(cacheable, core.member.state.store.revision, (call) => work(handler, request, call));
       } catch (error) {
-        throw toldError(core, name, error);
+        throw toClientError(core, name, error);
       }
     },
   };
 }
 
-/** The same text for everybody who gets the same answer; undefined for those who get an answer, or a refusal, of their own. */
-async function questionOf({ member }: ConsoleCore, name: string, request: unknown, context: ConsoleContext): Promise<string | undefined> {
+/**
+ * Returns a key that is equal for all callers who would get the same response. Undefined if this
+ * caller's response or error must not be shared.
+ */
+async function cacheKeyOf({ member }: ConsoleCore, name: string, request: unknown, context: ConsoleContext): Promise<string | undefined> {
   const { access, outage } = member;
   if (outage !== undefined) return undefined;
   const asked = JSON.stringify(request);
   if (!access.enabled) return `${name} ${asked}`;
   try {
     const who = await access.identify(context);
-    // By which way somebody has said who they are is in the answer, too.
+    // The response also shows whether the caller used a token or a certificate.
     const by = [who?.username, who?.revision, access.revision, context.token === undefined];
     return who === undefined ? undefined : `${name} ${JSON.stringify(by)} ${asked}`;
   } catch {
-    // The call itself says why.
+    // The call itself reports the error.
     return undefined;
   }
 }
 
-/** A mistake of the console must not end a member that serves others. Damage that it was the first to see must. */
-function toldError({ member }: ConsoleCore, call: string, error: unknown): unknown {
+/**
+ * Turns a bug in the console into an internal error, so that it does not stop the member. Invariant
+ * violations and corruption that the console detects are still fatal.
+ */
+function toClientError({ member }: ConsoleCore, call: string, error: unknown): unknown {
   if (EtcdError.is(error) || error instanceof InvariantError || error instanceof RowCorruptError) return error;
   member.logger.error(
     { call, error: String(error), stack: error instanceof Error ? error.stack : undefined },

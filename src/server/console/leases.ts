@@ -1,13 +1,16 @@
-/** The leases, a page at a time: there may be a million, and as many keys on one. */
+/**
+ * The `leases` call. It is paginated because there can be a million leases, or a million keys on
+ * one lease.
+ */
 import { endingOf } from "../../base/abort-listeners.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { LeaseRow, LeasesAnswer } from "../../console/contract.ts";
 import { requireAllLeases } from "../services/lease.ts";
+import { CallBudget } from "./call-budget.ts";
 import type { ConsoleHandler } from "./console-core.ts";
-import { Pace } from "./looking.ts";
+import { RemainingTtls } from "./remaining-ttls.ts";
 import { encoded, Fields, nextPage, wrongRequest } from "./request.ts";
-import { TimesLeft } from "./times-left.ts";
 
 const KEY_BYTES = 256;
 
@@ -21,23 +24,23 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
   const who = await member.access.requireUser(context);
   const { lessor, store } = member.state;
   await requireAllLeases(member, who, lessor.unorderedIds(), member.state.slicer(endingOf(context)));
-  // One more says where the next page begins.
+  // The extra ID is the start of the next page.
   const lowest = new LowestIds(limit + 1);
   let [rank, count] = [0, 0];
-  await new Pace(core, endingOf(context)).each(lessor.unorderedIds(), (id) => {
+  await new CallBudget(core, endingOf(context)).each(lessor.unorderedIds(), (id) => {
     count += 1;
     if (from !== undefined && id < from) rank += 1;
     else lowest.add(id);
   });
   const ids = lowest.take();
-  const times = new TimesLeft(core, context);
+  const times = new RemainingTtls(core, context);
   const rows = await Promise.all(
     ids.slice(0, limit).map(async (id): Promise<LeaseRow[]> => {
       const left = await times.of(id);
       const grantedTtl = lessor.grantedTtl(id);
       if (grantedTtl === undefined) return [];
       const [key] = lessor.attachedKeys(id);
-      // It may have come to hang there after the rights were looked at.
+      // The key may have been attached after the permission check above.
       if (key !== undefined) member.access.leaseRightsOf(who).requireRead(bytesOfKey(key), EMPTY_BYTES);
       const known = {
         ...(left === undefined ? {} : { left }),
@@ -59,11 +62,11 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
 
 function firstIdOf(text: string | undefined): bigint | undefined {
   if (text === undefined) return undefined;
-  if (!/^-?\d{1,19}$/.test(text)) throw wrongRequest('"from" must be the "next" of an answer');
+  if (!/^-?\d{1,19}$/.test(text)) throw wrongRequest('"from" must be the "next" cursor of an earlier response');
   return BigInt(text);
 }
 
-/** The lowest so many of all that are added. */
+/** Keeps the `most` smallest IDs of those added. */
 class LowestIds {
   readonly #most: number;
   /** Ascending. */

@@ -1,6 +1,9 @@
 /**
- * Who holds what. A lock or an election is a name with keys `NAME/ID` below it, each on the lease whose id, in hexadecimal, is its end; who came first holds it. So they are
- * found by walking the leases, without reading the store, whoever made them: etcd's recipes and those of our client have the same form.
+ * The `locks` call: holders and waiters of locks and elections.
+ *
+ * A lock or election consists of keys `NAME/ID`, each attached to the lease whose hexadecimal ID
+ * ends the key. The oldest key holds the lock. Locks can therefore be found by iterating over the
+ * leases, without scanning the store. etcd's recipes and our client's use the same layout.
  */
 import { base64Text, type KeyString } from "../../base/bytes.ts";
 import { hexId, type LeaseId } from "../../base/ids.ts";
@@ -8,11 +11,11 @@ import { endOfPrefix } from "../../base/range-end.ts";
 import type { Claim, Lock, LocksAnswer } from "../../console/contract.ts";
 import type { Lessor } from "../../lease/index.ts";
 import type { KnownChange, Look } from "../../mvcc/index.ts";
+import { type CallBudget, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
-import { looking, type Pace } from "./looking.ts";
-import { timed } from "./past.ts";
+import { timed } from "./history.ts";
+import { RemainingTtls } from "./remaining-ttls.ts";
 import { encoded, Fields, nextPage } from "./request.ts";
-import { TimesLeft } from "./times-left.ts";
 
 const CLAIMS_MAX = 100;
 const VALUE_BYTES = 1024;
@@ -31,35 +34,35 @@ export const locks: ConsoleHandler = async (core, request, context) => {
   fields.end();
   const reader = await Reader.of(core, context);
   reader.require(prefix, endOfPrefix(prefix));
-  return looking(core, context, undefined, async (look, pace): Promise<LocksAnswer> => {
+  return withReadView(core, context, undefined, async (look, budget): Promise<LocksAnswer> => {
     const names = new FirstNames(page?.key ?? prefix, prefix, limit);
-    await pace.each(leasedKeys(core.member.state.lessor), ([key, lease, end]) => {
+    await budget.each(leasedKeys(core.member.state.lessor), ([key, lease, end]) => {
       if (key.endsWith(end)) names.add(key.slice(0, -end.length) as KeyString, key, lease);
     });
     const { found, next } = names.end();
-    const told = await toldLocks(core, look, pace, found, new TimesLeft(core, context));
+    const described = await describeLocks(core, look, budget, found, new RemainingTtls(core, context));
     reader.confirm();
-    return { revision: String(look.revision), locks: told, ...(next === undefined ? {} : { next: nextPage(look.revision, next) }) };
+    return { revision: String(look.revision), locks: described, ...(next === undefined ? {} : { next: nextPage(look.revision, next) }) };
   });
 };
 
-/** Each with its lease, and with how it ends if it is a claim. */
+/** Yields each leased key with its lease and the suffix that it has if it is a lock claim. */
 function* leasedKeys(lessor: Lessor): Generator<readonly [KeyString, LeaseId, string], void, undefined> {
   for (const lease of lessor.unorderedIds()) {
     const end = `/${hexId(lease)}`;
-    // A lease without keys is a step of the walk as well.
+    // Yield for leases without keys too, so that they count against the time budget.
     yield [NO_KEY, lease, end];
     for (const key of lessor.attachedKeys(lease)) yield [key, lease, end];
   }
 }
 
-/** Gathers claims by name, for the first names from `from` on. */
+/** Groups claims by name, keeping only the first `limit` names starting at `from`. */
 class FirstNames {
   readonly #from: KeyString;
   readonly #prefix: KeyString;
   readonly #limit: number;
   readonly #names = new Map<KeyString, [KeyString, LeaseId][]>();
-  /** Names from here on are left to later pages. */
+  /** This name and greater ones belong to later pages. */
   #end: KeyString | undefined;
 
   constructor(from: KeyString, prefix: KeyString, limit: number) {
@@ -91,25 +94,25 @@ class FirstNames {
   }
 }
 
-/** Those that somebody still claims. Their values are read together. */
-async function toldLocks(
+/** Describes the locks that still have claims. Their values are read in one batch. */
+async function describeLocks(
   core: ConsoleCore,
   look: Look,
-  pace: Pace,
+  budget: CallBudget,
   names: readonly (readonly [KeyString, readonly [KeyString, LeaseId][]])[],
-  left: TimesLeft,
+  left: RemainingTtls,
 ): Promise<Lock[]> {
   const locks: (Lock & { readonly claims: Claim[] })[] = [];
   const shown: (Found & { readonly claims: Claim[]; readonly seconds: number | undefined })[] = [];
   for (const [name, claims] of names) {
     const found = claimsThere(look, claims);
     if (found.length === 0) continue;
-    const told: Claim[] = [];
-    locks.push({ name: encoded(name), claims: told, count: found.length });
+    const described: Claim[] = [];
+    locks.push({ name: encoded(name), claims: described, count: found.length });
     const some = found.slice(0, CLAIMS_MAX);
     const times = await Promise.all(some.map(({ lease }) => left.of(lease)));
-    shown.push(...some.map((one, i) => ({ ...one, claims: told, seconds: times[i] })));
-    await pace.turn();
+    shown.push(...some.map((one, i) => ({ ...one, claims: described, seconds: times[i] })));
+    await budget.maybeYield();
   }
   await look.pairs(
     shown.map(({ change }) => change),
@@ -131,7 +134,7 @@ async function toldLocks(
   return locks;
 }
 
-/** Who came first stands first. */
+/** Returns the claims that still exist, oldest first. */
 function claimsThere(look: Look, claims: readonly [KeyString, LeaseId][]): Found[] {
   const found: Found[] = [];
   for (const [key, lease] of claims) {

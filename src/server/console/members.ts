@@ -1,4 +1,4 @@
-/** How the members are, by their own words: this one asks the others over the connections that members have with each other. */
+/** The `members` call. This member requests the status of the others over the peer connections. */
 
 import * as api from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
@@ -13,16 +13,16 @@ import type { ConsoleContext } from "./console.contract.ts";
 import type { ConsoleCore, ConsoleHandler } from "./console-core.ts";
 import { Fields } from "./request.ts";
 
-/** Who takes longer has no answer this time. */
+/** A member that takes longer is reported without a status. */
 const ANSWER_MS = 1000;
 
-interface Heard {
+interface StatusResult {
   readonly status?: api.StatusResponse;
   readonly problem?: string;
   readonly tookMs: number;
 }
 
-/** Remembers when each member answered last. */
+/** Creates the handler, which remembers when each member last responded. */
 export function membersCall(): ConsoleHandler {
   const answeredAt = new Map<MemberId, number>();
   return async (core, request, context): Promise<MembersAnswer> => {
@@ -31,18 +31,18 @@ export function membersCall(): ConsoleHandler {
     member.admit(context, { learnerMay: true, healingMay: true });
     await member.access.requireUser(context);
     const records = member.state.membership.list();
-    const heard = await Promise.all(records.map(({ id }) => ask(core, id, context)));
-    const applied = heard[records.findIndex(({ id }) => id === member.leader)]?.status?.raftAppliedIndex;
-    heard.forEach(({ status }, i) => {
+    const result = await Promise.all(records.map(({ id }) => fetchStatus(core, id, context)));
+    const applied = result[records.findIndex(({ id }) => id === member.leader)]?.status?.raftAppliedIndex;
+    result.forEach(({ status }, i) => {
       if (status !== undefined) answeredAt.set((records[i] as MemberRecord).id, member.clock.wallMs());
     });
     for (const id of answeredAt.keys()) if (!records.some((record) => record.id === id)) answeredAt.delete(id);
-    const members = records.map((record, i) => rowOf(core, record, heard[i] as Heard, applied, answeredAt.get(record.id)));
+    const members = records.map((record, i) => rowOf(core, record, result[i] as StatusResult, applied, answeredAt.get(record.id)));
     return { revision: String(member.state.store.revision), members, certificates: (await core.certificates?.()) ?? [] };
   };
 }
 
-async function ask({ member }: ConsoleCore, id: MemberId, context: ConsoleContext): Promise<Heard> {
+async function fetchStatus({ member }: ConsoleCore, id: MemberId, context: ConsoleContext): Promise<StatusResult> {
   if (id === member.memberId) return { status: statusHere(member), tookMs: 0 };
   const startMs = member.clock.monotonicMs();
   const deadline = new CallDeadline(member.clock, ANSWER_MS, endingOf(context));
@@ -60,7 +60,7 @@ async function ask({ member }: ConsoleCore, id: MemberId, context: ConsoleContex
 function rowOf(
   core: ConsoleCore,
   record: MemberRecord,
-  heard: Heard,
+  result: StatusResult,
   applied: number | undefined,
   lastAnswer: number | undefined,
 ): MemberRow {
@@ -73,19 +73,19 @@ function rowOf(
     isLearner: record.isLearner,
     isLeader: record.id === member.leader,
     isThis: record.id === member.memberId,
-    ...(heard.status === undefined ? {} : { status: told(heard.status, heard.tookMs, applied) }),
-    ...(heard.problem === undefined ? {} : { problem: heard.problem }),
+    ...(result.status === undefined ? {} : { status: toMemberStatus(result.status, result.tookMs, applied) }),
+    ...(result.problem === undefined ? {} : { problem: result.problem }),
     ...(lastAnswer === undefined ? {} : { lastAnswer }),
   };
 }
 
-function told(status: api.StatusResponse, roundTripMs: number, applied: number | undefined): MemberStatus {
+function toMemberStatus(status: api.StatusResponse, roundTripMs: number, applied: number | undefined): MemberStatus {
   return {
     version: status.version,
     term: String(status.raftTerm),
     raftIndex: String(status.raftIndex),
     appliedIndex: String(status.raftAppliedIndex),
-    // Members of an earlier version say nothing of it.
+    // Members of an earlier version do not report their applied index.
     ...(applied === undefined || status.raftAppliedIndex === 0 ? {} : { behind: Math.max(0, applied - status.raftAppliedIndex) }),
     roundTripMs,
     storeBytes: status.dbSize,

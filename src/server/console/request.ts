@@ -1,4 +1,7 @@
-/** Reading the requests of the console's calls: every field is checked, and what nobody knows is refused, so that a misspelt name is no silent default. */
+/**
+ * Validates console requests. Unknown fields are rejected, so that a misspelled name does not
+ * silently select the default.
+ */
 
 import { base64BytesLenient, base64Text, bytesOfKey, type KeyString, keyStringOf } from "../../base/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -11,18 +14,18 @@ export function wrongRequest(message: string): EtcdError {
   return new EtcdError("console-wrong-request", GrpcCode.InvalidArgument, message);
 }
 
-/** The fields of one request. Ask for each, then call {@link Fields.end}. */
+/** The fields of one request. Read each field, then call {@link Fields.end}. */
 export class Fields {
   readonly #fields: Readonly<Record<string, unknown>>;
   readonly #known = new Set<string>();
 
-  /** @throws console-wrong-request, as all of this class */
+  /** @throws console-wrong-request, like every method of this class */
   constructor(request: unknown) {
-    if (typeof request !== "object" || request === null || Array.isArray(request)) throw wrongRequest("a request is a JSON object");
+    if (typeof request !== "object" || request === null || Array.isArray(request)) throw wrongRequest("the request must be a JSON object");
     this.#fields = request as Readonly<Record<string, unknown>>;
   }
 
-  /** Undefined if it is not there. */
+  /** Returns undefined if the field is absent. */
   #take(name: string): unknown {
     this.#known.add(name);
     return Object.hasOwn(this.#fields, name) ? this.#fields[name] : undefined;
@@ -35,10 +38,10 @@ export class Fields {
   text(name: string): string | undefined {
     const value = this.#take(name);
     if (value === undefined || typeof value === "string") return value;
-    throw wrongRequest(`"${name}" must be a text`);
+    throw wrongRequest(`"${name}" must be a string`);
   }
 
-  /** Base64 of bytes, as one char per byte. */
+  /** Decodes base64 into a string with one character per byte. */
   bytes(name: string): KeyString | undefined {
     const text = this.text(name);
     if (text === undefined) return undefined;
@@ -70,32 +73,32 @@ export class Fields {
     const value = this.#take(name);
     if (value === undefined) return [];
     if (Array.isArray(value) && value.length <= most) return value;
-    throw wrongRequest(`"${name}" must be a list of at most ${most}`);
+    throw wrongRequest(`"${name}" must be an array of at most ${most} items`);
   }
 
-  /** Where a page goes on; see {@link nextPage}. */
+  /** Parses the pagination cursor; see {@link nextPage}. */
   next(): { readonly revision: Revision; readonly key: KeyString; readonly numbers: readonly number[] } | undefined {
     const text = this.text("from");
     if (text === undefined) return undefined;
     const [revision = "", key = "", ...numbers] = text.split(".");
     if (!DIGITS.test(revision) || !BASE64.test(key) || numbers.length > 4 || !numbers.every((one) => DIGITS.test(one)))
-      throw wrongRequest('"from" must be the "next" of an answer');
+      throw wrongRequest('"from" must be the "next" cursor of an earlier response');
     return { revision: Number(revision), key: keyStringOf(base64BytesLenient(key)), numbers: numbers.map(Number) };
   }
 
-  /** Nothing else may be there. */
+  /** Rejects the request if it has a field that was not read. */
   end(): void {
     const unknown = Object.keys(this.#fields).find((name) => !this.#known.has(name));
-    if (unknown !== undefined) throw wrongRequest(`there is no field ${JSON.stringify(unknown.slice(0, 100))} in this request`);
+    if (unknown !== undefined) throw wrongRequest(`unknown field ${JSON.stringify(unknown.slice(0, 100))} in the request`);
   }
 }
 
-/** To be given as `next`. */
+/** Encodes the pagination cursor for the `next` field. */
 export function nextPage(revision: Revision, key: KeyString, ...numbers: readonly number[]): string {
   return [revision, encoded(key), ...numbers].join(".");
 }
 
-/** Base64, as keys and values go to the page. */
+/** Encodes a key as base64 for the page. */
 export function encoded(key: KeyString): string {
   return base64Text(bytesOfKey(key));
 }

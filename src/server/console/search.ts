@@ -1,23 +1,25 @@
-/** Finds keys by a part of their names, or of their values. */
+/** The `search` call: finds keys by a substring of the key or value. */
 import { type KeyString, keyStringOf } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { SearchAnswer } from "../../console/contract.ts";
 import type { Look } from "../../mvcc/index.ts";
 import { notBefore } from "./browse.ts";
+import { type CallBudget, withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";
-import { looking, type Pace } from "./looking.ts";
 import { encoded, Fields, nextPage, wrongRequest } from "./request.ts";
 
-/** Values that are read at a time, and their bytes in one call: they come from the disk, which writes need as well. */
+/** Values per batch, and bytes per call. Values are read from the disk, which writes also need. */
 const VALUES = 64;
 const VALUE_BYTES_MAX = 8 * 1024 * 1024;
 
-/** Where it stands in a text, from somewhere on; below 0: nowhere. */
+/**
+ * Like `indexOf`: the position of the next match at or after `from`, or negative if there is none.
+ */
 type Find = (text: string, from: number) => number;
 
 interface Found {
   readonly keys: readonly KeyString[];
-  /** Where to go on; undefined when everything was looked at. */
+  /** The key to continue from; undefined if the scan is complete. */
   readonly next: KeyString | undefined;
 }
 
@@ -36,13 +38,13 @@ export const search: ConsoleHandler = async (core, request, context) => {
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
   const find = ignoreCase ? anyCase(text) : exactly(text);
-  return looking(core, context, page?.revision ?? revision, async (look, pace): Promise<SearchAnswer> => {
-    // At once: the more has changed since, the longer it takes.
+  return withReadView(core, context, page?.revision ?? revision, async (look, budget): Promise<SearchAnswer> => {
+    // Count first: counting gets slower as more changes follow the read revision.
     const count = await look.count(prefix, to);
     const begin = notBefore(prefix, page?.key);
     const { keys: found, next } = inValues
-      ? await searchValues(look, pace, begin, to, find, limit)
-      : await look.search(begin, to, { find, length: text.length }, limit, pace.enough);
+      ? await searchValues(look, budget, begin, to, find, limit)
+      : await look.search(begin, to, { find, length: text.length }, limit, budget.isExhausted);
     const looked = next === undefined ? count : Math.min(count, look.countNow(prefix, next));
     reader.confirm();
     return {
@@ -55,7 +57,7 @@ export const search: ConsoleHandler = async (core, request, context) => {
   });
 };
 
-async function searchValues(look: Look, pace: Pace, from: KeyString, to: KeyString, find: Find, max: number): Promise<Found> {
+async function searchValues(look: Look, budget: CallBudget, from: KeyString, to: KeyString, find: Find, max: number): Promise<Found> {
   const keys: KeyString[] = [];
   let next: KeyString | undefined = from;
   let bytes = 0;
@@ -70,7 +72,7 @@ async function searchValues(look: Look, pace: Pace, from: KeyString, to: KeyStri
     });
     const last = changes.at(-1)?.key;
     next = stopped ?? (last === undefined || changes.length < VALUES ? undefined : (`${last}\0` as KeyString));
-  } while (next !== undefined && keys.length < max && bytes < VALUE_BYTES_MAX && !pace.enough());
+  } while (next !== undefined && keys.length < max && bytes < VALUE_BYTES_MAX && !budget.isExhausted());
   return { keys, next };
 }
 
@@ -78,7 +80,7 @@ function exactly(part: KeyString): Find {
   return (text, from) => text.indexOf(part, from);
 }
 
-/** Letters of ASCII only: what other bytes mean is not known. */
+/** Ignores the case of ASCII letters only, since the encoding of other bytes is unknown. */
 function anyCase(text: KeyString): Find {
   if (!/[a-z]/i.test(text)) return exactly(text);
   const patterns = Array.from(text, (char) =>

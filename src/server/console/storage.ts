@@ -1,15 +1,15 @@
-/** What fills the store, folder by folder. */
+/** The `storage` call: space usage by folder. */
 import type { KeyString } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { StorageAnswer, Usage } from "../../console/contract.ts";
 import type { KnownChange, Look } from "../../mvcc/index.ts";
 import { quotaBytes } from "../services/kv.ts";
+import { withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";
 import { foldersBelow } from "./folders.ts";
-import { looking } from "./looking.ts";
 import { encoded, Fields, nextPage, wrongRequest } from "./request.ts";
 
-/** Keys that are read to estimate the size of all, and of a folder that has too few of those. */
+/** The sample size for estimating the total, and the minimum sample size per folder. */
 const SAMPLED = 400;
 const SAMPLED_LEAST = 8;
 
@@ -23,18 +23,18 @@ export const storage: ConsoleHandler = async (core, request, context) => {
   if (separator === "") throw wrongRequest('"separator" must not be empty');
   const reader = await Reader.of(core, context);
   reader.require(prefix, endOfPrefix(prefix));
-  return looking(core, context, undefined, async (look, pace): Promise<StorageAnswer> => {
+  return withReadView(core, context, undefined, async (look, budget): Promise<StorageAnswer> => {
     const keys = await look.count(prefix, endOfPrefix(prefix));
     const sample = await draw(look, prefix, keys, SAMPLED);
     const all = await usageOf(look, prefix, keys, sample);
     const begin = page !== undefined && page.key > prefix ? page.key : prefix;
-    const { folders, next } = await foldersBelow(look, pace, prefix, separator, begin, limit);
-    const told: StorageAnswer["folders"][number][] = [];
+    const { folders, next } = await foldersBelow(look, budget, prefix, separator, begin, limit);
+    const described: StorageAnswer["folders"][number][] = [];
     for (const folder of folders) {
       const inside = await look.count(folder, endOfPrefix(folder));
       const share = sample.filter(({ key }) => key.startsWith(folder));
       const own = share.length >= sampledOf(inside, SAMPLED_LEAST) ? share : await draw(look, folder, inside, SAMPLED_LEAST);
-      told.push({ prefix: encoded(folder), ...(await usageOf(look, folder, inside, own)) });
+      described.push({ prefix: encoded(folder), ...(await usageOf(look, folder, inside, own)) });
     }
     reader.confirm();
     const { state, config } = core.member;
@@ -46,13 +46,13 @@ export const storage: ConsoleHandler = async (core, request, context) => {
       ...(Number.isFinite(quota) ? { quotaBytes: quota } : {}),
       compactRevision: String(look.compacted),
       all,
-      folders: told,
+      folders: described,
       ...(next === undefined ? {} : { next: nextPage(look.revision, next) }),
     };
   });
 };
 
-/** A key, and what it takes with its value. */
+/** A sampled key and its size including the value. */
 interface Drawn {
   readonly key: KeyString;
   readonly bytes: number;
@@ -68,17 +68,17 @@ async function usageOf(look: Look, prefix: KeyString, keys: number, sample: read
   };
 }
 
-/** An exact figure is worth reading a few more. */
+/** Reads all keys if there are at most twice the sample size, which gives an exact figure. */
 function sampledOf(keys: number, wanted: number): number {
   return keys <= 2 * wanted ? keys : wanted;
 }
 
-/** Evenly, by their places in the list of all `keys` below the prefix. */
+/** Samples evenly by position among the `keys` keys under the prefix. */
 async function draw(look: Look, prefix: KeyString, keys: number, wanted: number): Promise<Drawn[]> {
   const to = endOfPrefix(prefix);
   const sampled = sampledOf(keys, wanted);
   const changes: KnownChange[] = [];
-  // Each is looked for from the last one on: one way through all of them together.
+  // Seek from the previous sample, so that all samples together take a single pass.
   let from = prefix;
   let passed = 0;
   for (let i = 0; i < sampled; i += 1) {

@@ -20,7 +20,7 @@ import type { Tracer } from "../tracing/tracer.ts";
 import { AccessControl, type AccessOptions } from "./access.ts";
 import { answer, answerBadRequest, answerError, answerNotFound, answerRedirect, decideHeaders, type FlatHeaders } from "./answers.ts";
 import { Connection, type ConnectionLimits, ConnectionTable, DEFAULT_LIMITS } from "./connections.ts";
-import { ConsoleDoor, type ConsoleOptions, consolePath } from "./console/door.ts";
+import { type ConsoleOptions, ConsoleRouter, consolePath } from "./console/router.ts";
 import { answerDebugVars, answerMetrics, answerVersion } from "./endpoints.ts";
 import { BETA_PREFIX, GATEWAY_PREFIX, Gateway } from "./gateway.ts";
 import { gatewayLimits } from "./gateway-limits.ts";
@@ -87,7 +87,7 @@ export function buildHttpApp(options: HttpAppOptions): HttpApp {
   const door =
     options.console === undefined || all === undefined
       ? undefined
-      : new ConsoleDoor({ ...options, ...options.console, anyOrigin: options.enableGateway && access.anyOrigin, gateway: all });
+      : new ConsoleRouter({ ...options, ...options.console, anyOrigin: options.enableGateway && access.anyOrigin, gateway: all });
   const app = new App({ access, gateway, console: door, clock, logger, limits: options.limits });
   const health = { health: services.health, metrics, clock, logger, requestTimeoutMs: options.requestTimeoutMs };
   addHealth(app, health);
@@ -170,7 +170,7 @@ class App implements HttpApp {
   readonly #server: Server;
   readonly #access: AccessControl | undefined;
   readonly #gateway: Gateway | undefined;
-  readonly #console: ConsoleDoor | undefined;
+  readonly #console: ConsoleRouter | undefined;
   /** Where everything goes that is no plain call of the gateway; undefined: it is answered here. */
   readonly #relay: Relay | undefined;
   readonly #logger: Logger;
@@ -184,7 +184,7 @@ class App implements HttpApp {
   constructor(options: {
     access: AccessControl | undefined;
     gateway: Gateway | undefined;
-    console?: ConsoleDoor | undefined;
+    console?: ConsoleRouter | undefined;
     relay?: Relay;
     clock: Clock;
     logger: Logger;
@@ -294,7 +294,7 @@ class App implements HttpApp {
   }
 
   /** False if the request is none of the console's: then it is served as if there was no console. */
-  #serveConsole(door: ConsoleDoor, connection: Connection, req: IncomingMessage, res: ServerResponse): boolean {
+  #serveConsole(door: ConsoleRouter, connection: Connection, req: IncomingMessage, res: ServerResponse): boolean {
     const target = parseTarget(req.url ?? "");
     if (target === undefined || cleanPath(target.escapedPath) !== target.escapedPath) return false;
     const path = consolePath(target.path);

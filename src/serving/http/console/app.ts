@@ -1,19 +1,19 @@
-/** Serves what is below `/console/`: the page's files and its calls. Loaded with the first request. */
+/** Serves the static files and API calls under `/console/`. Loaded on the first request. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import { LIVE_PATH } from "../../../console/contract.ts";
 import { answer, answerError, answerNotFound, decideHeaders } from "../answers.ts";
 import type { Connection, Disconnectable } from "../connections.ts";
-import { Answering } from "./answering.ts";
+import { ConsoleWrites } from "./audit-log.ts";
 import { answerFailure, ConsoleCalls } from "./calls.ts";
-import { CONSOLE_HEADERS, type ConsoleParts, type ConsolePath, ROOT } from "./door.ts";
+import { CallDispatcher } from "./dispatcher.ts";
 import { ConsoleFiles } from "./files.ts";
+import { CONSOLE_HEADERS, type ConsoleParts, type ConsolePath, ROOT } from "./router.ts";
 import { PageSockets, type UpgradeRequest } from "./socket.ts";
 import { Tickets } from "./tickets.ts";
-import { ConsoleWrites } from "./writes.ts";
 
 export interface ConsoleRequest {
-  /** Why the console is not served where this came in. */
+  /** Why the console is not served on this connection; undefined if it is. */
   readonly refusal: string | undefined;
   readonly connection: Connection;
   readonly req: IncomingMessage;
@@ -32,12 +32,12 @@ export class ConsoleApp {
     this.#files = new ConsoleFiles(parts.files);
     const tickets = new Tickets(parts);
     const writes = new ConsoleWrites(parts);
-    const answering = new Answering(parts, tickets, writes);
-    this.#sockets = new PageSockets(parts, tickets, answering);
-    this.#calls = new ConsoleCalls(parts, answering, writes);
+    const dispatcher = new CallDispatcher(parts, tickets, writes);
+    this.#sockets = new PageSockets(parts, tickets, dispatcher);
+    this.#calls = new ConsoleCalls(parts, dispatcher, writes);
   }
 
-  /** False if it may not become a socket. */
+  /** Returns false if the request may not be upgraded to a WebSocket. */
   upgrade(request: UpgradeRequest, attach: (call: Disconnectable) => void): boolean {
     return request.path === `${ROOT}${LIVE_PATH}` && this.#sockets.open(request, attach);
   }
@@ -59,7 +59,8 @@ export class ConsoleApp {
     }
     req.resume();
     if (req.method !== "GET" && req.method !== "HEAD") answerError(req, res, 405, "Method Not Allowed", ["Allow", "GET, HEAD"]);
-    // Relative: a proxy may have taken away the first part of the path. Not for good: the console may be switched off.
+    // The redirect is relative because a proxy may have stripped a path prefix. It is temporary
+    // because the console may be disabled later.
     else if (typeof path === "string") answer(req, res, 302, ["Location", "console/", "Cache-Control", "no-store"], "");
     else if (refusal !== undefined) answerError(req, res, 403, refusal, ["Cache-Control", "no-store"]);
     else if (path.below === "") await this.#files.page(req, res);

@@ -1,6 +1,10 @@
 /**
- * The calls of the console's page. Another page that is open in the same browser must not be able to make them: it could use the operator's way to this port, and a client
- * certificate that the browser shows by itself. So they take only what other pages may not send, a header of their own, which browsers ask about first and are not allowed to.
+ * The console's HTTP API, with protection against cross-site request forgery (CSRF).
+ *
+ * Another site open in the same browser must not be able to make these calls. It could use the
+ * operator's network access, and a client certificate that the browser presents automatically.
+ * Calls therefore require a custom header. A cross-origin request with that header needs a CORS
+ * preflight, which is denied.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { httpStatusOf, rpcError } from "../../../api/index.ts";
@@ -13,16 +17,16 @@ import { commonNameOf } from "../access.ts";
 import { answer, type FlatHeaders, JSON_TYPE } from "../answers.ts";
 import { BodyReader } from "../body-reader.ts";
 import { GATEWAY_PREFIX } from "../gateway.ts";
-import { type Answering, errorAnswerOf, REQUEST_BYTES_MAX } from "./answering.ts";
 import type { ConsoleRequest } from "./app.ts";
-import { CONSOLE_HEADERS, type ConsoleParts } from "./door.ts";
-import type { ConsoleWrites } from "./writes.ts";
+import type { ConsoleWrites } from "./audit-log.ts";
+import { type CallDispatcher, errorAnswerOf, REQUEST_BYTES_MAX } from "./dispatcher.ts";
+import { CONSOLE_HEADERS, type ConsoleParts } from "./router.ts";
 
 const NO_STORE: FlatHeaders = ["Cache-Control", "no-store"];
 const CALL = "call/";
 const LIMITS = { messageBytes: REQUEST_BYTES_MAX, jsonBytes: REQUEST_BYTES_MAX, jsonValues: 10_000 };
 
-/** What only looks. A transaction may write, and is refused without looking into it. */
+/** The read-only methods. Txn can write, so read-only mode rejects it without inspecting it. */
 const READING: ReadonlySet<string> = new Set([
   "/etcdserverpb.KV/Range",
   "/etcdserverpb.Watch/Watch",
@@ -43,42 +47,42 @@ const READING: ReadonlySet<string> = new Set([
   "/v3electionpb.Election/Observe",
 ]);
 
-/** Every failure has the same form: `ErrorAnswer` of the contract. */
+/** Sends an error as the contract's `ErrorAnswer`. */
 export function answerFailure(req: IncomingMessage, res: ServerResponse, error: EtcdError): void {
   if (res.destroyed || res.headersSent) return;
   answer(req, res, httpStatusOf(error.grpcCode), [...NO_STORE, ...JSON_TYPE], JSON.stringify(errorAnswerOf(error)));
 }
 
-/** Why this request is not taken for one of our page. */
-function foreignness({ method, headers }: IncomingMessage): EtcdError | undefined {
-  const refuse = (message: string): EtcdError => new EtcdError("console-foreign-page", GrpcCode.PermissionDenied, message);
+/** Returns an error if the request does not come from the console's own page. */
+function checkSameOrigin({ method, headers }: IncomingMessage): EtcdError | undefined {
+  const forbidden = (message: string): EtcdError => new EtcdError("console-foreign-page", GrpcCode.PermissionDenied, message);
   const site = headers["sec-fetch-site"];
-  if (site !== undefined && site !== "same-origin") return refuse("calls of the console are taken from its own page only");
-  if (method !== "POST") return new EtcdError("console-not-post", GrpcCode.Unimplemented, "calls of the console are POST requests");
-  if (headers[CONSOLE_HEADER] !== "1") return refuse(`calls of the console have the header "${CONSOLE_HEADER}: 1"`);
+  if (site !== undefined && site !== "same-origin") return forbidden("cross-origin console requests are not allowed");
+  if (method !== "POST") return new EtcdError("console-not-post", GrpcCode.Unimplemented, "console requests must use POST");
+  if (headers[CONSOLE_HEADER] !== "1") return forbidden(`console requests must have the header "${CONSOLE_HEADER}: 1"`);
   if (!/^application\/json\s*(;|$)/i.test(headers["content-type"] ?? ""))
-    return refuse('calls of the console have the header "content-type: application/json"');
+    return forbidden('console requests must have the header "content-type: application/json"');
   return undefined;
 }
 
 export class ConsoleCalls {
   readonly #parts: ConsoleParts;
-  readonly #answering: Answering;
+  readonly #dispatcher: CallDispatcher;
   readonly #writes: ConsoleWrites;
 
-  constructor(parts: ConsoleParts, answering: Answering, writes: ConsoleWrites) {
+  constructor(parts: ConsoleParts, dispatcher: CallDispatcher, writes: ConsoleWrites) {
     this.#parts = parts;
-    this.#answering = answering;
+    this.#dispatcher = dispatcher;
     this.#writes = writes;
   }
 
   serve(name: string, request: ConsoleRequest): void {
     const { req, res, connection } = request;
-    const refusal = foreignness(req);
+    const refusal = checkSameOrigin(req);
     if (refusal !== undefined) {
       req.resume();
       answerFailure(req, res, refusal);
-    } else if (name.startsWith(CALL)) this.#passOn(name.slice(CALL.length), request);
+    } else if (name.startsWith(CALL)) this.#forward(name.slice(CALL.length), request);
     else
       new BodyReader(connection, req, LIMITS, (body, tooLong) => {
         if (body === undefined) answerFailure(req, res, tooLong ?? rpcError("request-too-large"));
@@ -86,8 +90,11 @@ export class ConsoleCalls {
       });
   }
 
-  /** To the services of `/v3/`, but here a certificate says who calls, as in gRPC. */
-  #passOn(path: string, { req, res, connection }: ConsoleRequest): void {
+  /**
+   * Forwards to the `/v3/` gateway. Unlike there, a client certificate identifies the user, as in
+   * gRPC.
+   */
+  #forward(path: string, { req, res, connection }: ConsoleRequest): void {
     const { gateway } = this.#parts;
     const headers = [...CONSOLE_HEADERS, ...NO_STORE];
     const route = gateway.routeOfTarget(GATEWAY_PREFIX + path);
@@ -99,17 +106,17 @@ export class ConsoleCalls {
       answerFailure(
         req,
         res,
-        new EtcdError("console-read-only", GrpcCode.PermissionDenied, "this member's console only reads (--console read-only)"),
+        new EtcdError("console-read-only", GrpcCode.PermissionDenied, "the console is read-only on this member (--console read-only)"),
       );
     } else {
-      const ended = READING.has(route.descriptor.path) ? undefined : this.#noting(req, route.descriptor.name);
+      const ended = READING.has(route.descriptor.path) ? undefined : this.#auditCallback(req, route.descriptor.name);
       gateway.call(route, connection, req, res, headers, { commonName: commonNameOf(req.socket), ended });
     }
   }
 
-  /** For a call that may write. */
-  #noting(req: IncomingMessage, method: string): (request: object, response: object | undefined) => void {
-    const who = this.#answering.whoIs(callerOf(req));
+  /** Returns a callback that records a potentially writing call in the audit log. */
+  #auditCallback(req: IncomingMessage, method: string): (request: object, response: object | undefined) => void {
+    const who = this.#dispatcher.whoIs(callerOf(req));
     const address = remoteAddressOf(req.socket);
     return (request, response) => {
       void who.then(({ user }) => this.#writes.add({ user, address }, method, request, response));
@@ -120,7 +127,7 @@ export class ConsoleCalls {
     const call = new RunningCall(callerOf(req));
     connection.running({ disconnected: () => call.abort(rpcError("canceled")) });
     try {
-      const text = await this.#answering.answer(name, parse(body), call);
+      const text = await this.#dispatcher.answer(name, parse(body), call);
       if (!res.destroyed) answer(req, res, 200, [...NO_STORE, ...JSON_TYPE], text);
       connection.awaitTaken();
     } catch (error) {
@@ -135,7 +142,9 @@ function parse(body: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(body.buffer, body.byteOffset, body.length).toString("utf8"));
   } catch (error) {
-    throw new EtcdError("invalid-json", GrpcCode.InvalidArgument, `the request is no JSON: ${(error as Error).message}`, { cause: error });
+    throw new EtcdError("invalid-json", GrpcCode.InvalidArgument, `the request is not valid JSON: ${(error as Error).message}`, {
+      cause: error,
+    });
   }
 }
 

@@ -1,15 +1,18 @@
-/** The files of the console's page, as the build has left them. Nothing is kept in memory: browsers keep them, all but the page itself. */
+/**
+ * Serves the console's built files. They are not cached in memory, since browsers cache everything
+ * except the HTML page.
+ */
 import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { join } from "node:path";
 import { installedFile } from "../../../base/installed-system.ts";
 import { answer, answerError, answerNotFound, decideHeaders, type FlatHeaders } from "../answers.ts";
-import { consoleHeaders } from "./door.ts";
+import { consoleHeaders } from "./router.ts";
 
 const PAGE: FlatHeaders = ["Content-Type", "text/html; charset=utf-8", "Cache-Control", "no-store", "Vary", "Accept-Encoding"];
-/** Their names change with what is in them. */
-const FOR_GOOD: FlatHeaders = ["Cache-Control", "public, max-age=31536000, immutable", "Vary", "Accept-Encoding"];
+/** Asset names contain a content hash, so assets can be cached indefinitely. */
+const IMMUTABLE: FlatHeaders = ["Cache-Control", "public, max-age=31536000, immutable", "Vary", "Accept-Encoding"];
 
 const TYPES: Readonly<Record<string, string>> = {
   js: "text/javascript; charset=utf-8",
@@ -28,13 +31,13 @@ const ENCODINGS = [
 
 const PAGE_FILE = "index.html";
 
-/** In the package that this code is of. */
+/** Relative to the package root. */
 const INSTALLED = "dist/console";
 
 export class ConsoleFiles {
   readonly #folder: string | undefined;
 
-  /** @param folder default: the one that is installed. */
+  /** @param folder defaults to the folder in the installed package */
   constructor(folder: string | undefined) {
     this.#folder = folder;
   }
@@ -44,14 +47,14 @@ export class ConsoleFiles {
     if (page !== undefined) {
       const text = Buffer.from(page).toString("utf8");
       decideHeaders(res, consoleHeaders({ scripts: hashesOf(text, "script"), styles: hashesOf(text, "style") }));
-      const packed = await this.#packed(PAGE_FILE, req);
+      const packed = await this.#precompressed(PAGE_FILE, req);
       answer(req, res, 200, packed === undefined ? PAGE : [...PAGE, "Content-Encoding", packed.encoding], packed?.content ?? page);
     } else
       answerError(
         req,
         res,
         503,
-        `The console's page is missing from this installation: there is no ${join(this.#folder ?? INSTALLED, PAGE_FILE)}. "npm run build" makes it.`,
+        `The console's page is missing from this installation: ${join(this.#folder ?? INSTALLED, PAGE_FILE)} does not exist. Run "npm run build" to create it.`,
       );
   }
 
@@ -63,8 +66,8 @@ export class ConsoleFiles {
       return;
     }
     const path = join("assets", name);
-    const headers = ["Content-Type", contentType, ...FOR_GOOD];
-    const packed = await this.#packed(path, req);
+    const headers = ["Content-Type", contentType, ...IMMUTABLE];
+    const packed = await this.#precompressed(path, req);
     if (packed !== undefined) {
       answer(req, res, 200, [...headers, "Content-Encoding", packed.encoding], packed.content);
       return;
@@ -74,8 +77,11 @@ export class ConsoleFiles {
     else answer(req, res, 200, headers, file);
   }
 
-  /** As the build has compressed it, if the browser takes that. */
-  async #packed(path: string, req: IncomingMessage): Promise<{ readonly encoding: string; readonly content: Uint8Array } | undefined> {
+  /** Returns the precompressed variant of the file, if the browser accepts one. */
+  async #precompressed(
+    path: string,
+    req: IncomingMessage,
+  ): Promise<{ readonly encoding: string; readonly content: Uint8Array } | undefined> {
     for (const [encoding, ending] of ENCODINGS) {
       const content = accepts(req, encoding) ? await this.#read(path + ending) : undefined;
       if (content !== undefined) return { encoding, content };
@@ -88,13 +94,13 @@ export class ConsoleFiles {
   }
 }
 
-/** Of what stands in the page itself, as a policy names it. */
+/** The hashes of the page's inline scripts or styles, in Content-Security-Policy syntax. */
 function hashesOf(page: string, element: "script" | "style"): string {
   const contents = Array.from(page.matchAll(new RegExp(`<${element}>([^]*?)</${element}>`, "g")), ([, content = ""]) => content);
   return contents.map((content) => ` 'sha256-${createHash("sha256").update(content).digest("base64")}'`).join("");
 }
 
-/** Undefined if there is no such file. */
+/** Returns undefined if the file does not exist. */
 async function read(path: string): Promise<Uint8Array | undefined> {
   try {
     return await readFile(path);

@@ -1,39 +1,40 @@
 /**
- * What changes, as it changes: the live views of one page. A page cannot show thousands of changes a second, so they are counted, and the newest go along, a few times a
- * second. Whoever reads slowly gets fewer and longer messages, and the same count.
+ * The live views of one page. A page cannot display thousands of changes per second, so the member
+ * sends a count and the latest changes a few times per second. Under backpressure, a slow page gets
+ * fewer and larger messages with the same total count.
  */
 import { rpcError } from "../../../api/index.ts";
 import { base64BytesLenient, type KeyString, keyStringOf } from "../../../base/bytes.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import type { ErrorAnswer, LiveAnswer, LiveRequest } from "../../../console/contract.ts";
-import type { Caller, Follower } from "../../../server/console/console.contract.ts";
-import { errorAnswerOf } from "./answering.ts";
-import type { Beat } from "./beat.ts";
-import type { ConsoleParts } from "./door.ts";
-import { LiveNews } from "./news.ts";
+import type { Caller, ChangeSubscriber } from "../../../server/console/console.contract.ts";
+import { ChangeBuffer } from "./change-buffer.ts";
+import { errorAnswerOf } from "./dispatcher.ts";
+import type { FlushScheduler } from "./flush-scheduler.ts";
+import type { ConsoleParts } from "./router.ts";
 
 const WATCHES_MAX = 64;
 const VALUE_BYTES_MAX = 4096;
-/** Coming again would not help. */
+/** Errors that reconnecting would not fix. */
 const REFUSALS: ReadonlySet<GrpcCode> = new Set([GrpcCode.InvalidArgument, GrpcCode.PermissionDenied, GrpcCode.Unauthenticated]);
 const CANCELED = rpcError("canceled");
 
-/** What the views of all pages share. */
+/** Shared by the views of all pages. */
 export interface LiveParts extends ConsoleParts {
-  readonly beat: Beat<LiveViews>;
+  readonly flushScheduler: FlushScheduler<LiveViews>;
 }
 
-/** The way to the page. */
+/** The connection to the page. */
 interface Outlet {
   send(answer: LiveAnswer): void;
-  /** False while the page has not taken what it was told before. */
-  hasRoom(): boolean;
-  /** The page comes again, perhaps to another member. */
+  /** False while too much earlier output is still buffered. */
+  isWritable(): boolean;
+  /** Closes the socket. The page reconnects, possibly to another member. */
   close(): void;
 }
 
 interface Watched {
-  readonly news: LiveNews;
+  readonly buffer: ChangeBuffer;
   readonly ending: AbortController;
 }
 
@@ -59,59 +60,59 @@ export class LiveViews {
 
   /** Never rejects. */
   async watch({ id, prefix, revision, valueBytes = 0 }: Extract<LiveRequest, { type: "watch" }>): Promise<void> {
-    const news = new LiveNews(Math.min(valueBytes, VALUE_BYTES_MAX), () => this.#parts.beat.join(this));
+    const buffer = new ChangeBuffer(Math.min(valueBytes, VALUE_BYTES_MAX), () => this.#parts.flushScheduler.join(this));
     const ending = new AbortController();
-    this.#watched.set(id, { news, ending });
-    const follower: Follower = {
+    this.#watched.set(id, { buffer, ending });
+    const subscriber: ChangeSubscriber = {
       prefix: keyOf(prefix),
       after: revision === undefined ? undefined : Number(revision) - 1,
       began: (newest) => {
         this.#page.send({ type: "watching", id, revision: String(newest) });
-        news.began(newest);
+        buffer.began(newest);
       },
-      hear: (at, event) => news.hear(at, event),
-      missed: (upTo, count) => void (ending.signal.aborted || news.missed(upTo, count)),
+      onChange: (at, event) => buffer.add(at, event),
+      missed: (upTo, count) => void (ending.signal.aborted || buffer.missed(upTo, count)),
     };
     try {
-      await (await this.#parts.service()).follow(follower, { ...this.#caller, signal: ending.signal });
+      await (await this.#parts.service()).follow(subscriber, { ...this.#caller, signal: ending.signal });
     } catch (error) {
       if (ending.signal.aborted) return;
       this.end(id, error);
-      // This member does not tell any more.
+      // This member can no longer deliver changes.
       if (!EtcdError.is(error) || !REFUSALS.has(error.grpcCode)) this.#page.close();
     }
   }
 
   show({ id, ranges, revision }: Extract<LiveRequest, { type: "show" }>): void {
     const shown = ranges.map(([from, to]) => ({ from: keyOf(from), to: keyOf(to) }));
-    this.#watched.get(id)?.news.show(shown, Number(revision));
+    this.#watched.get(id)?.buffer.show(shown, Number(revision));
   }
 
   end(id: number, error?: unknown): void {
     this.flush();
     this.#watched.get(id)?.ending.abort(CANCELED);
     this.#watched.delete(id);
-    this.#page.send({ type: "ended", id, ...(error === undefined ? {} : { error: this.#told(error) }) });
+    this.#page.send({ type: "ended", id, ...(error === undefined ? {} : { error: this.#toErrorAnswer(error) }) });
   }
 
-  /** The page is gone. Idempotent. */
+  /** Called when the page has disconnected. Idempotent. */
   close(): void {
     for (const { ending } of this.#watched.values()) ending.abort(CANCELED);
     this.#watched.clear();
-    this.#parts.beat.leave(this);
+    this.#parts.flushScheduler.leave(this);
   }
 
-  /** False if the page has no room for it. */
+  /** Sends pending changes. Returns false if the socket's buffer is full. */
   flush(): boolean {
-    if (!this.#page.hasRoom()) return false;
-    for (const [id, { news }] of this.#watched) {
-      const told = news.take();
-      if (told !== undefined) this.#page.send({ type: "changes", id, ...told });
+    if (!this.#page.isWritable()) return false;
+    for (const [id, { buffer }] of this.#watched) {
+      const described = buffer.take();
+      if (described !== undefined) this.#page.send({ type: "changes", id, ...described });
     }
     return true;
   }
 
-  #told(error: unknown): ErrorAnswer {
+  #toErrorAnswer(error: unknown): ErrorAnswer {
     if (EtcdError.is(error)) return errorAnswerOf(error);
     this.#parts.logger.error({ error: String(error) }, "unexpected error in a live view of the console");
     return { code: GrpcCode.Internal, message: "internal error" };

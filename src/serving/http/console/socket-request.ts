@@ -1,9 +1,9 @@
-/** Reads what a page says over its socket. */
+/** Parses and validates the page's WebSocket messages. */
 import type { SocketRequest } from "../../../console/contract.ts";
 
 const RANGES_MAX = 4;
 
-/** Undefined for anything else. What a call asks for is checked by whoever answers it. */
+/** Returns undefined for an invalid message. A call's body is validated by its handler. */
 export function readRequest(data: Buffer): SocketRequest | undefined {
   let request: Partial<Record<string, unknown>>;
   try {

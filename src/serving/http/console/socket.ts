@@ -1,4 +1,7 @@
-/** The one WebSocket of a page. It carries the live views, and the console's own calls: a message costs the member a fraction of what a request of HTTP does. */
+/**
+ * A page's WebSocket. It carries the live views and the console's own calls, because a message
+ * costs the member far less than an HTTP request.
+ */
 import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { type RawData, type WebSocket, WebSocketServer } from "ws";
@@ -8,21 +11,21 @@ import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import { SOCKET_CALLS_MAX, type SocketAnswer, type SocketCall } from "../../../console/contract.ts";
 import { RunningCall } from "../../../server/console/console.contract.ts";
 import type { Disconnectable } from "../connections.ts";
-import { type Answering, errorAnswerOf, REQUEST_BYTES_MAX } from "./answering.ts";
-import { Beat } from "./beat.ts";
-import type { ConsoleParts } from "./door.ts";
+import { type CallDispatcher, errorAnswerOf, REQUEST_BYTES_MAX } from "./dispatcher.ts";
+import { FlushScheduler } from "./flush-scheduler.ts";
 import { type LiveParts, LiveViews } from "./live.ts";
+import type { ConsoleParts } from "./router.ts";
 import { readRequest } from "./socket-request.ts";
 import type { Ticket, Tickets } from "./tickets.ts";
 
-/** Proxies cut off what is silent for a minute. */
+/** Proxies close connections that are idle for a minute. */
 const PING_MS = 30_000;
-/** Unsent bytes from which on live views add nothing. */
+/** Live views stop sending while this many bytes are buffered. */
 const BUFFERED_BYTES_MAX = 256 * 1024;
-/** WebSocket's codes (RFC 6455, section 7.4.1). */
+/** WebSocket close codes (RFC 6455, section 7.4.1). */
 const NORMAL = 1000;
 const GOING_AWAY = 1001;
-const WRONG = 1008;
+const POLICY_VIOLATION = 1008;
 const CANCELED = rpcError("canceled");
 
 export interface UpgradeRequest {
@@ -33,9 +36,9 @@ export interface UpgradeRequest {
   readonly head: Buffer;
 }
 
-/** What all sockets share. */
+/** Shared by all sockets. */
 interface SocketParts extends LiveParts {
-  readonly answering: Answering;
+  readonly dispatcher: CallDispatcher;
 }
 
 export class PageSockets {
@@ -43,12 +46,12 @@ export class PageSockets {
   readonly #tickets: Tickets;
   readonly #server = new WebSocketServer({ noServer: true, perMessageDeflate: false, maxPayload: REQUEST_BYTES_MAX });
 
-  constructor(parts: ConsoleParts, tickets: Tickets, answering: Answering) {
-    this.#parts = { ...parts, answering, beat: new Beat(parts.clock) };
+  constructor(parts: ConsoleParts, tickets: Tickets, dispatcher: CallDispatcher) {
+    this.#parts = { ...parts, dispatcher, flushScheduler: new FlushScheduler(parts.clock) };
     this.#tickets = tickets;
   }
 
-  /** False without a good ticket. */
+  /** Returns false unless the request has a valid ticket. */
   open({ query, req, socket, head }: UpgradeRequest, attach: (call: Disconnectable) => void): boolean {
     const ticket = this.#tickets.take(new URLSearchParams(query).get("ticket") ?? "");
     if (ticket === undefined) return false;
@@ -56,7 +59,7 @@ export class PageSockets {
     return true;
   }
 
-  /** All of them, without waiting for a word of the pages; no more are opened. */
+  /** Closes all sockets without waiting for the close handshake, and accepts no new ones. */
   close(): void {
     this.#server.close();
     for (const ws of this.#server.clients) {
@@ -71,7 +74,9 @@ class PageSocket implements Disconnectable {
   readonly #ws: WebSocket;
   readonly #ticket: Ticket;
   readonly #views: LiveViews;
-  /** Until their answers have left: who takes none can ask for no more. */
+  /**
+   * A call stays here until its response is written, so a page that does not read cannot make more.
+   */
   readonly #calls = new Map<number, RunningCall>();
   #ping: Timer;
 
@@ -81,7 +86,7 @@ class PageSocket implements Disconnectable {
     this.#ticket = ticket;
     this.#views = new LiveViews(parts, ticket.caller, {
       send: (answer) => this.#send(JSON.stringify(answer)),
-      hasRoom: () => ws.bufferedAmount < BUFFERED_BYTES_MAX,
+      isWritable: () => ws.bufferedAmount < BUFFERED_BYTES_MAX,
       close: () => ws.close(NORMAL),
     });
     ws.on("message", (data: RawData) => this.#take(data as Buffer));
@@ -109,12 +114,12 @@ class PageSocket implements Disconnectable {
   #take(data: Buffer): void {
     if (!this.#isOpen) return;
     const request = readRequest(data);
-    if (this.#parts.authEnabled() !== this.#ticket.withUsers) this.#ws.close(NORMAL, "users were enabled or disabled");
+    if (this.#parts.authEnabled() !== this.#ticket.withUsers) this.#ws.close(NORMAL, "authentication was enabled or disabled");
     else if (request?.type === "call" && this.#isFree(request.id) && this.#calls.size < SOCKET_CALLS_MAX) void this.#call(request);
     else if (request?.type === "watch" && this.#isFree(request.id) && !this.#views.isFull) void this.#views.watch(request);
     else if (request?.type === "show") this.#views.show(request);
     else if (request?.type === "cancel") this.#cancel(request.id);
-    else this.#ws.close(WRONG, "this is no request of the console's page");
+    else this.#ws.close(POLICY_VIOLATION, "invalid console request");
   }
 
   #isFree(id: number): boolean {
@@ -131,9 +136,10 @@ class PageSocket implements Disconnectable {
     this.#calls.set(id, call);
     let text: string;
     try {
-      // Or a socket could get its successors past the checks that requests have to pass.
-      if (name === "ticket") throw new EtcdError("console-unknown-call", GrpcCode.Unimplemented, "tickets are not given over a socket");
-      const answer = await this.#parts.answering.answer(name, request, call);
+      // Otherwise a page could open new sockets without passing the checks on HTTP requests.
+      if (name === "ticket")
+        throw new EtcdError("console-unknown-call", GrpcCode.Unimplemented, "tickets cannot be requested over a WebSocket");
+      const answer = await this.#parts.dispatcher.answer(name, request, call);
       text = `{"type":"answer","id":${id},"answer":${answer}}`;
     } catch (error) {
       text = JSON.stringify({ type: "failure", id, error: errorAnswerOf(error as EtcdError) } satisfies SocketAnswer);

@@ -1,23 +1,29 @@
-/** Browsers can give sockets no headers: so a call, which has them, gets a ticket, and the socket that shows it is theirs who called. */
+/**
+ * Authenticates WebSockets. Browsers cannot set headers on them, so the page first gets a ticket
+ * with an HTTP call. The socket that presents the ticket acts as that caller.
+ */
 import { randomUUID } from "node:crypto";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import type { TicketAnswer } from "../../../console/contract.ts";
 import type { Caller } from "../../../server/console/console.contract.ts";
-import type { ConsoleParts } from "./door.ts";
+import type { ConsoleParts } from "./router.ts";
 
 const TICKET_MS = 10_000;
 const TICKETS_MAX = 1000;
 
 export interface Ticket {
   readonly caller: Caller;
-  /** Whether users were enabled. Who is let in at all depends on it (`--console auto`, `--host-whitelist`), so a socket ends when it changes. */
+  /**
+   * Whether authentication was enabled when the ticket was issued. Admission depends on it
+   * (`--console auto`, `--host-whitelist`), so the socket closes when it changes.
+   */
   readonly withUsers: boolean;
   readonly untilMs: number;
 }
 
 export class Tickets {
   readonly #parts: Pick<ConsoleParts, "clock" | "authEnabled">;
-  /** In the order of their ends. */
+  /** In order of expiry. */
   readonly #tickets = new Map<string, Ticket>();
 
   constructor(parts: Pick<ConsoleParts, "clock" | "authEnabled">) {
@@ -32,13 +38,13 @@ export class Tickets {
       this.#tickets.delete(name);
     }
     if (this.#tickets.size >= TICKETS_MAX)
-      throw new EtcdError("console-busy", GrpcCode.ResourceExhausted, "too many tickets are waiting to be used; try again");
+      throw new EtcdError("console-busy", GrpcCode.ResourceExhausted, "too many unused WebSocket tickets; try again");
     const ticket = randomUUID();
     this.#tickets.set(ticket, { caller: { token, commonName, caller }, withUsers: this.#parts.authEnabled(), untilMs: nowMs + TICKET_MS });
     return { ticket };
   }
 
-  /** Once; undefined if it is no good one. */
+  /** Redeems a ticket once. Returns undefined if it is unknown or expired. */
   take(name: string): Ticket | undefined {
     const ticket = this.#tickets.get(name);
     this.#tickets.delete(name);

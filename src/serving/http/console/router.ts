@@ -1,7 +1,9 @@
 /**
- * The way into the console: which requests are its own, and whether it is served to whoever asks. What serves them is loaded with the first one.
+ * Decides which requests belong to the console and whether it may be served on their connection.
+ * The handlers are loaded on the first such request.
  *
- * `auto` changes nothing for callers that are no browser: below `/console/` they meet what they would meet without a console.
+ * In `auto` mode, clients other than browsers get the same responses under `/console/` as they
+ * would without a console.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -15,11 +17,11 @@ import type { ConsoleApp } from "./app.ts";
 import type { UpgradeRequest } from "./socket.ts";
 
 export interface ConsoleOptions {
-  /** `off` is no console at all. */
+  /** With `off`, no console is created at all. */
   readonly mode: "auto" | "on" | "read-only";
-  /** The present member's side. Loads it. */
+  /** Returns the console service of the current server instance, loading it if necessary. */
   readonly service: () => Promise<ConsoleService>;
-  /** Where `index.html` and `assets/` lie. Default: in the package. */
+  /** The folder with `index.html` and `assets/`. Default: the one in the package. */
   readonly files?: string | undefined;
 }
 
@@ -28,18 +30,18 @@ export interface ConsoleParts extends ConsoleOptions {
   readonly authEnabled: () => boolean;
   readonly clientCertAuth: boolean;
   readonly clock: Clock;
-  /** Pages of any origin may use `/v3/`. */
+  /** CORS allows any origin to use `/v3/`. */
   readonly anyOrigin: boolean;
-  /** For calls below `call/`; there is one even if `/v3/` is not served. */
+  /** Serves the calls under `call/`. It exists even if `/v3/` is disabled. */
   readonly gateway: Gateway;
 }
 
 export const ROOT = "/console/";
 
-/** Where a caller who may be the console's is sent, or what it asks for. */
+/** "home" (`/`) and "bare" (`/console`) redirect to the console. `below` is a path under it. */
 export type ConsolePath = "home" | "bare" | { readonly below: string };
 
-/** Undefined: none of the console's. `path` is decoded and tidy. */
+/** Returns undefined if `path` is not a console path. `path` must be decoded and normalized. */
 export function consolePath(path: string): ConsolePath | undefined {
   if (path === "/") return "home";
   if (!path.startsWith("/console")) return undefined;
@@ -47,12 +49,12 @@ export function consolePath(path: string): ConsolePath | undefined {
   return path.startsWith(ROOT) ? { below: path.slice(ROOT.length) } : undefined;
 }
 
-/** A page is wanted. */
+/** Whether the request is for an HTML page. */
 function wantsPage(req: IncomingMessage): boolean {
   return (req.method === "GET" || req.method === "HEAD") && req.headers.accept?.includes("text/html") === true;
 }
 
-/** Browsers say so by one of these; programs have no reason to. */
+/** Browsers send one of these headers. Other clients have no reason to. */
 function isBrowser({ headers }: IncomingMessage): boolean {
   return (
     headers.accept?.includes("text/html") === true ||
@@ -65,12 +67,12 @@ function isBrowser({ headers }: IncomingMessage): boolean {
 
 const LOOPBACK = /^(?:::ffff:)?127\.|^::1$/;
 
-/** What comes over a socket file comes from this machine, too. */
+/** Loopback and Unix socket connections are local. */
 function isLocal({ localAddress }: Socket): boolean {
   return localAddress === undefined || LOOPBACK.test(localAddress);
 }
 
-export class ConsoleDoor {
+export class ConsoleRouter {
   readonly #parts: ConsoleParts;
   #app: Promise<ConsoleApp> | undefined;
   #loaded: ConsoleApp | undefined;
@@ -79,11 +81,15 @@ export class ConsoleDoor {
     this.#parts = parts;
   }
 
-  /** Whether this request is the console's, so that nothing else answers it. Only {@link ConsoleDoor.serve} may follow then. */
+  /**
+   * Whether the console handles this request. If so, the caller must pass it to
+   * {@link ConsoleRouter.serve} and to no other handler.
+   */
   takes(path: ConsolePath, req: IncomingMessage): boolean {
     if (path === "home") return wantsPage(req);
     if (this.#parts.mode !== "auto") return true;
-    // The names in it are known to readers of the page only, and scripts are asked for without a word about who asks.
+    // Only the page knows the asset names, and script requests may lack the headers that identify a
+    // browser.
     return isBrowser(req) || (typeof path === "object" && path.below.startsWith("assets/"));
   }
 
@@ -93,19 +99,20 @@ export class ConsoleDoor {
   }
 
   /**
-   * Takes a connection that is to become a WebSocket; false if it is none of the console's. Tickets for them are given by what is loaded already. `attach` gets what to tell
-   * when the client goes away.
+   * Accepts a WebSocket upgrade, or returns false if it is not for the console. A valid ticket
+   * implies that the handlers are already loaded. `attach` receives the object to notify when the
+   * client disconnects.
    */
   upgrade(request: UpgradeRequest, attach: (call: Disconnectable) => void): boolean {
     return this.#refusal(request.socket) === undefined && this.#loaded?.upgrade(request, attach) === true;
   }
 
-  /** Pages keep their sockets for as long as they are open: the end of the port does not wait for that. */
+  /** Pages keep their sockets open indefinitely, so shutdown closes them instead of waiting. */
   closeSockets(): void {
     this.#loaded?.closeSockets();
   }
 
-  /** No connection is left. */
+  /** Called after all connections have closed. */
   close(): void {
     this.#parts.gateway.close();
   }
@@ -118,7 +125,7 @@ export class ConsoleDoor {
     return this.#app;
   }
 
-  /** Why it is not served there; undefined if it is. */
+  /** Why the console is not served on this connection; undefined if it is. */
   #refusal(socket: Socket): string | undefined {
     const { mode, authEnabled, clientCertAuth } = this.#parts;
     if (mode !== "auto" || isLocal(socket) || authEnabled()) return undefined;
@@ -128,9 +135,12 @@ export class ConsoleDoor {
 }
 
 const NOT_HERE =
-  "The console is not served at this address, because anybody who reaches it could change the store: enable users, demand client certificates, or start the member with --console on.";
+  "The console is not served at this address, because unauthenticated clients could modify the store. Enable authentication, require client certificates, or start the member with --console on.";
 
-/** For answers below `/console/`. What the policy does not name cannot be loaded, run, sent or framed. `inline`: hashes of what stands in the page itself. */
+/**
+ * Security headers for responses under `/console/`. The content security policy blocks everything
+ * that it does not list. `inline` holds the hashes of the page's inline scripts and styles.
+ */
 export function consoleHeaders(inline: { readonly scripts: string; readonly styles: string }): FlatHeaders {
   return [
     "Content-Security-Policy",

@@ -1,9 +1,9 @@
-/** What a live view of the console has not been told yet: all changes counted, and the newest of those that it shows. */
+/** Buffers a live view's unsent changes: a count of all of them, and the latest visible ones. */
 import { base64Text, type KeyString } from "../../../base/bytes.ts";
 import type { KeyChange, LiveAnswer } from "../../../console/contract.ts";
 import type { FollowedChange } from "../../../server/console/console.contract.ts";
 
-/** Told with their fields. */
+/** The maximum number of changes sent in full. */
 const CHANGES_MAX = 200;
 
 interface Range {
@@ -11,24 +11,24 @@ interface Range {
   readonly to: KeyString;
 }
 
-export class LiveNews {
+export class ChangeBuffer {
   readonly #valueBytes: number;
-  readonly #onNews: () => void;
-  /** What is on the screen; undefined: the newest changes are told. */
+  readonly #onPending: () => void;
+  /** The visible ranges. If undefined, the most recent changes are sent. */
   #shown: readonly Range[] | undefined;
-  /** At which the page has read that. */
+  /** The revision at which the page read the visible ranges. */
   #shownRevision = Number.POSITIVE_INFINITY;
   #revision = 0;
   #count = 0;
   #moves = 0;
-  /** By key, if something is shown; the newest last. */
+  /** Oldest first. Keyed by the changed key if there are visible ranges. */
   #changes = new Map<unknown, FollowedChange>();
   #cut = false;
 
-  /** `onNews` is called when there is something to {@link take} again. */
-  constructor(valueBytes: number, onNews: () => void) {
+  /** `onPending` is called when {@link take} has something to return again. */
+  constructor(valueBytes: number, onPending: () => void) {
     this.#valueBytes = valueBytes;
-    this.#onNews = onNews;
+    this.#onPending = onPending;
   }
 
   began(revision: number): void {
@@ -36,7 +36,10 @@ export class LiveNews {
     this.#cutIfShownIsOlder();
   }
 
-  /** What has happened meanwhile to keys that were not shown before is not known any more. */
+  /**
+   * Sets the visible ranges. Earlier changes to newly visible keys were not kept, so the page must
+   * reload if its data is older.
+   */
   show(ranges: readonly Range[], revision: number): void {
     this.#shown = ranges;
     this.#shownRevision = revision;
@@ -44,8 +47,8 @@ export class LiveNews {
     this.#cutIfShownIsOlder();
   }
 
-  hear(revision: number, event: FollowedChange): void {
-    if (this.#count === 0) this.#onNews();
+  add(revision: number, event: FollowedChange): void {
+    if (this.#count === 0) this.#onPending();
     this.#revision = revision;
     this.#count += 1;
     if (event.previous === undefined || event.type === "delete") this.#moves += 1;
@@ -56,10 +59,10 @@ export class LiveNews {
   missed(revision: number, count: number): void {
     this.#revision = Math.max(this.#revision, revision);
     this.#count += count;
-    // Which of them made or deleted a key is not known.
+    // Any of the missed changes may have created or deleted a key.
     this.#moves += Math.max(count, 1);
     this.#cut = true;
-    this.#onNews();
+    this.#onPending();
   }
 
   take(): Omit<Extract<LiveAnswer, { type: "changes" }>, "type" | "id"> | undefined {
@@ -77,13 +80,13 @@ export class LiveNews {
   #cutIfShownIsOlder(): void {
     if (this.#revision <= this.#shownRevision) return;
     this.#cut = true;
-    this.#onNews();
+    this.#onPending();
   }
 
   #keep(name: unknown, event: FollowedChange): void {
     this.#changes.delete(name);
     this.#changes.set(name, event);
-    // Not at each: finding the oldest entry of a Map passes all that were deleted before it.
+    // Trim in batches: finding a Map's oldest entry scans all entries deleted before it.
     if (this.#changes.size === 2 * CHANGES_MAX) this.#forgetOldest();
   }
 

@@ -1,4 +1,4 @@
-/** What is remembered of this member: when revisions were made, and its last hour in figures. */
+/** The `times` and `series` calls: revision timestamps and the member's last hour of metrics. */
 import type { SeriesAnswer, TimesAnswer } from "../../console/contract.ts";
 import type { ConsoleHandler } from "./console-core.ts";
 import { Fields, wrongRequest } from "./request.ts";
@@ -20,7 +20,7 @@ export const times: ConsoleHandler = async (core, request, context): Promise<Tim
   member.admit(context, { learnerMay: true });
   await member.access.requireUser(context);
   const { oldest, newest } = memory?.() ?? {};
-  const told = ({ revision, time }: { revision: number; time: number }) => ({ revision: String(revision), time });
+  const toWire = ({ revision, time }: { revision: number; time: number }) => ({ revision: String(revision), time });
   return {
     revision: String(member.state.store.revision),
     times: revisions.map((revision) => memory?.()?.timeOf(revision) ?? null),
@@ -28,8 +28,8 @@ export const times: ConsoleHandler = async (core, request, context): Promise<Tim
       const revision = memory?.()?.revisionAt(time);
       return revision === undefined ? null : String(revision);
     }),
-    ...(oldest === undefined ? {} : { oldest: told(oldest) }),
-    ...(newest === undefined ? {} : { newest: told(newest) }),
+    ...(oldest === undefined ? {} : { oldest: toWire(oldest) }),
+    ...(newest === undefined ? {} : { newest: toWire(newest) }),
   };
 };
 

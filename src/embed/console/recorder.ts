@@ -1,4 +1,7 @@
-/** What the console remembers of a member that nobody has looked at: when revisions were made, and an hour of figures. It outlives the lives of the member. */
+/**
+ * Records history for the console, whether or not a page is open: the timestamps of revisions and
+ * an hour of metrics. The recorder survives in-process restarts of the server.
+ */
 
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -12,46 +15,46 @@ import { instrumentsOf, readingOf } from "./readings.ts";
 import { RevisionTimes } from "./revision-times.ts";
 import { READING_MS, type SeriesImage, SeriesRing } from "./series.ts";
 
-const NOTE_MS = 1000;
+const TICK_MS = 1000;
 const SAVE_MS = 600_000;
 const FILE = "revision-times";
 
-export interface RememberOptions {
+export interface RecorderOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: ServerMetrics;
-  /** Undefined while there is none that serves. */
+  /** Returns undefined while no server instance is running. */
   readonly member: () => Server | undefined;
-  /** Where the times are kept; undefined: nowhere. */
+  /** Where revision timestamps are persisted. If undefined, they are kept in memory only. */
   readonly file: { readonly disk: Disk; readonly directory: string } | undefined;
 }
 
-export class MemberMemory implements ConsoleMemory {
-  readonly #options: RememberOptions;
+export class ConsoleRecorder implements ConsoleMemory {
+  readonly #options: RecorderOptions;
   readonly #process = new ProcessReader();
   readonly #series: SeriesRing;
   #times = new RevisionTimes();
   #timer: Timer | undefined;
   #readAtMs = Number.NEGATIVE_INFINITY;
   #savedAtMs: number;
-  /** The newest revision that the file knows. */
+  /** The newest revision in the file. */
   #savedRevision = 0;
-  #noting: Promise<void> | undefined;
+  #recording: Promise<void> | undefined;
   #closed = false;
 
-  private constructor(options: RememberOptions) {
+  private constructor(options: RecorderOptions) {
     this.#options = options;
     this.#series = new SeriesRing(instrumentsOf(options.metrics));
     this.#savedAtMs = options.clock.monotonicMs();
   }
 
-  static async open(options: RememberOptions): Promise<MemberMemory> {
-    const memory = new MemberMemory(options);
+  static async open(options: RecorderOptions): Promise<ConsoleRecorder> {
+    const memory = new ConsoleRecorder(options);
     await memory.#load();
     const server = options.member();
-    // At once, or what is written in the first second would have no time.
+    // Record immediately. Otherwise writes in the first second would have no timestamp.
     if (server !== undefined) memory.#times.note(server.store.revision, options.clock.wallMs());
-    memory.#noteLater();
+    memory.#scheduleTick();
     return memory;
   }
 
@@ -78,26 +81,26 @@ export class MemberMemory implements ConsoleMemory {
   async close(): Promise<void> {
     this.#closed = true;
     this.#timer?.cancel();
-    await this.#noting;
+    await this.#recording;
     await this.#save();
   }
 
-  #noteLater(): void {
+  #scheduleTick(): void {
     if (this.#closed) return;
-    this.#timer = this.#options.clock.timer(NOTE_MS, () => {
-      this.#noting = this.#note();
+    this.#timer = this.#options.clock.timer(TICK_MS, () => {
+      this.#recording = this.#tick();
     });
   }
 
-  async #note(): Promise<void> {
+  async #tick(): Promise<void> {
     const { clock, logger, member, metrics } = this.#options;
     try {
       const server = member();
       if (server !== undefined) {
         const nowMs = clock.monotonicMs();
         this.#times.note(server.store.revision, clock.wallMs());
-        // Half a note early is better than one late.
-        if (nowMs - this.#readAtMs >= READING_MS - NOTE_MS / 2) {
+        // Sample up to half a tick early rather than a whole tick late.
+        if (nowMs - this.#readAtMs >= READING_MS - TICK_MS / 2) {
           this.#readAtMs = nowMs;
           await this.#process.refreshUsage();
           this.#series.add(readingOf({ server, metrics, process: this.#process.facts }), clock.wallMs());
@@ -105,9 +108,9 @@ export class MemberMemory implements ConsoleMemory {
         if (nowMs - this.#savedAtMs >= SAVE_MS) await this.#save();
       }
     } catch (error) {
-      logger.warn({ error: String(error) }, "the console's memory of this member has a gap");
+      logger.warn({ error: String(error) }, "failed to record console metrics; the charts will have a gap");
     }
-    this.#noteLater();
+    this.#scheduleTick();
   }
 
   async #load(): Promise<void> {
@@ -115,11 +118,14 @@ export class MemberMemory implements ConsoleMemory {
     if (file === undefined) return;
     try {
       const bytes = await readSnapshotFile(file.disk, file.directory, FILE);
-      if (bytes !== undefined) this.#times = RevisionTimes.from(grown(JSON.parse(utf8Text(bytes))));
+      if (bytes !== undefined) this.#times = RevisionTimes.from(deltaDecode(JSON.parse(utf8Text(bytes))));
       this.#savedRevision = this.#times.newest?.revision ?? 0;
     } catch (error) {
-      // It is made anew: nothing depends on it.
-      logger.warn({ directory: file.directory, name: FILE, error: String(error) }, "the times of revisions are lost");
+      // Nothing depends on the file, and the next save recreates it.
+      logger.warn(
+        { directory: file.directory, name: FILE, error: String(error) },
+        "failed to load revision timestamps; the console will show no times for older revisions",
+      );
     }
   }
 
@@ -129,23 +135,23 @@ export class MemberMemory implements ConsoleMemory {
     this.#savedAtMs = clock.monotonicMs();
     if (file === undefined || newest === this.#savedRevision) return;
     try {
-      await writeSnapshotFile(file.disk, file.directory, FILE, utf8Bytes(JSON.stringify(differences(this.#times.image))));
+      await writeSnapshotFile(file.disk, file.directory, FILE, utf8Bytes(JSON.stringify(deltaEncode(this.#times.image))));
       this.#savedRevision = newest;
     } catch (error) {
-      logger.debug({ error: EtcdError.is(error) ? error.message : String(error) }, "the times of revisions were not saved");
+      logger.debug({ error: EtcdError.is(error) ? error.message : String(error) }, "failed to save revision timestamps for the console");
     }
   }
 }
 
 type Lists = Readonly<Record<"revisions" | "times", readonly number[]>>;
 
-/** Each number as what it is more than the one before: a tenth of the digits. */
-function differences({ revisions, times }: Lists): Lists {
+/** Delta-encodes both lists, which needs about a tenth of the digits. */
+function deltaEncode({ revisions, times }: Lists): Lists {
   const each = (list: readonly number[]): number[] => list.map((one, i) => one - (list[i - 1] ?? 0));
   return { revisions: each(revisions), times: each(times) };
 }
 
-function grown(image: unknown): unknown {
+function deltaDecode(image: unknown): unknown {
   const each = (list: unknown): unknown => {
     let sum = 0;
     return Array.isArray(list) ? list.map((one) => (sum += Number(one))) : undefined;

@@ -1,27 +1,30 @@
-/** Answers the console's own calls, whether they have come as requests or over a page's socket. */
+/** Dispatches the console's own calls, whether they arrive over HTTP or over a WebSocket. */
 import { abortError, rpcError } from "../../../api/index.ts";
 import type { EtcdError } from "../../../base/errors.ts";
 import { nextTurn } from "../../../base/next-turn-system.ts";
 import type { AboutAnswer, ErrorAnswer, WritesAnswer } from "../../../console/contract.ts";
 import type { ConsoleContext, RunningCall } from "../../../server/console/console.contract.ts";
-import type { ConsoleParts } from "./door.ts";
+import type { ConsoleWrites } from "./audit-log.ts";
+import type { ConsoleParts } from "./router.ts";
 import type { Tickets } from "./tickets.ts";
-import type { ConsoleWrites } from "./writes.ts";
 
-/** A request is a few keys. Values are written by `call/`, which has the gateway's limits. */
+/**
+ * These requests contain only a few keys. Values are written through `call/`, which has the
+ * gateway's limits.
+ */
 export const REQUEST_BYTES_MAX = 64 * 1024;
-/** Every call works for a fraction of a second. What takes longer waits for somebody. */
+/** The call deadline. A call works for a fraction of a second, so a longer one is blocked. */
 const CALL_MS = 10_000;
 
 export function errorAnswerOf({ grpcCode, message, reason }: EtcdError): ErrorAnswer {
   return { code: grpcCode, message, reason };
 }
 
-export class Answering {
+export class CallDispatcher {
   readonly #parts: ConsoleParts;
   readonly #tickets: Tickets;
   readonly #writes: ConsoleWrites;
-  #lastTurn = Promise.resolve();
+  #lastSlot = Promise.resolve();
 
   constructor(parts: ConsoleParts, tickets: Tickets, writes: ConsoleWrites) {
     this.#parts = parts;
@@ -29,14 +32,17 @@ export class Answering {
     this.#writes = writes;
   }
 
-  /** The answer as JSON, in a turn of its own in which to send it. @throws EtcdError */
+  /**
+   * Resolves to the JSON response, in an event-loop iteration reserved for sending it.
+   * @throws EtcdError
+   */
   async answer(name: string, request: unknown, call: RunningCall): Promise<string> {
     const deadline = this.#parts.clock.timer(CALL_MS, () => call.abort(rpcError("timeout")));
     try {
-      await this.#ownTurn();
+      await this.#nextSlot();
       if (call.aborted) throw call.reason;
       const answered = await this.#answerOf(name, request, call);
-      await this.#ownTurn();
+      await this.#nextSlot();
       return name === "about" ? JSON.stringify({ ...answered, ...this.#port }) : textOf(answered);
     } catch (error) {
       throw call.aborted ? abortError(call) : this.#parts.gateway.asEtcdError(error);
@@ -45,18 +51,18 @@ export class Answering {
     }
   }
 
-  /** Never rejects: who cannot be told has no name. */
+  /** Identifies the caller. Never rejects: on failure it returns no user. */
   async whoIs(context: ConsoleContext): Promise<Partial<AboutAnswer["auth"]>> {
     try {
       const about = (await (await this.#parts.service()).call("about", {}, context)) as AboutAnswer;
       return about.auth;
     } catch (error) {
-      this.#parts.logger.debug({ error: String(error) }, "the console does not know who calls");
+      this.#parts.logger.debug({ error: String(error) }, "failed to identify the console's caller");
       return {};
     }
   }
 
-  /** What the member's side does not know, or has told somebody else a moment ago. */
+  /** Fields that the server does not know, or that would be stale in a cached response. */
   get #port(): Pick<AboutAnswer, "readOnly" | "openToPages" | "now"> {
     const { mode, anyOrigin, authEnabled, clock } = this.#parts;
     return { readOnly: mode === "read-only", openToPages: anyOrigin && !authEnabled(), now: clock.wallMs() };
@@ -73,14 +79,20 @@ export class Answering {
     return { writes: isRoot || user !== undefined ? this.#writes.by(user, isRoot) : [] };
   }
 
-  /** Calls are begun and answered one at a time, with the requests of others in between. The first wait may end in the turn in which the call was read. */
-  #ownTurn(): Promise<void> {
-    this.#lastTurn = this.#lastTurn.then(nextTurn).then(nextTurn);
-    return this.#lastTurn;
+  /**
+   * Starts and finishes calls one at a time, letting other requests run in between. It waits twice
+   * because the first wait can end in the iteration that read the call.
+   */
+  #nextSlot(): Promise<void> {
+    this.#lastSlot = this.#lastSlot.then(nextTurn).then(nextTurn);
+    return this.#lastSlot;
   }
 }
 
-/** An answer that several people get is written once. The text hangs on it: in a WeakMap it would outlive the collections of the young generation. */
+/**
+ * Caches the JSON on the response object, so a shared response is serialized once. In a WeakMap,
+ * the text would survive young-generation collections.
+ */
 const TEXT = Symbol("text");
 
 function textOf(answered: { [TEXT]?: string }): string {

@@ -1,22 +1,23 @@
 /**
- * Tells all live views of the console at the same moments: whoever asks for something because of it asks together with the others, and gets the same answer (`SharedAnswers`).
+ * Flushes all live views on a shared tick. The requests that the updates trigger then arrive
+ * together and can share one response (see `ResponseCache`).
  */
 
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { nextTurn } from "../../../base/next-turn-system.ts";
 
-/** A page shows news no more often. */
-const BEAT_MS = 200;
+/** The minimum interval between updates to a page. */
+const FLUSH_INTERVAL_MS = 200;
 
-interface Flushing {
-  /** False: it could not, and wants to be asked again. */
+interface Flushable {
+  /** Returns false if the view could not be flushed and needs another attempt. */
   flush(): boolean;
 }
 
-export class Beat<View extends Flushing> {
+export class FlushScheduler<View extends Flushable> {
   readonly #clock: Clock;
   readonly #views = new Set<View>();
-  /** Their moment has come. */
+  /** The views whose tick has passed and that await their flush. */
   readonly #due = new Set<View>();
   #timer: Timer | undefined;
 
@@ -24,10 +25,10 @@ export class Beat<View extends Flushing> {
     this.#clock = clock;
   }
 
-  /** At the next moment it is flushed, once. */
+  /** Schedules one flush of `view` at the next tick. */
   join(view: View): void {
     this.#views.add(view);
-    this.#timer ??= this.#clock.timer(BEAT_MS, () => this.#now());
+    this.#timer ??= this.#clock.timer(FLUSH_INTERVAL_MS, () => this.#now());
   }
 
   leave(view: View): void {
@@ -46,7 +47,7 @@ export class Beat<View extends Flushing> {
     if (!isFlushing) void this.#flush();
   }
 
-  /** One in a turn: each is a write to a socket, and others' requests come in between. */
+  /** Flushes one view per event-loop iteration, so other requests run between the socket writes. */
   async #flush(): Promise<void> {
     for (const view of this.#due) {
       this.#due.delete(view);

@@ -1,29 +1,31 @@
-/** What keys were: the history of one, and the bin, which holds those that are deleted and can still be put back. */
+/**
+ * The `history` and `deleted` calls: a key's versions, and deleted keys that can still be restored.
+ */
 import type { KeyString } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { DeletedAnswer, DeletedKey, HistoryAnswer, KeyChange } from "../../console/contract.ts";
 import type { KnownChange, Look } from "../../mvcc/index.ts";
+import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
-import { looking, type Pace, rowsOf } from "./looking.ts";
 import { encoded, Fields, nextPage } from "./request.ts";
 
-/** An entry `time`, if it is known when that revision was. */
+/** Returns `{ time }` if the revision's timestamp is known, and `{}` otherwise. */
 export function timed(core: ConsoleCore, revision: number): { readonly time?: number } {
   const time = core.memory?.()?.timeOf(revision);
   return time === undefined ? {} : { time };
 }
 
-/** The changes in the words of the contract, in their order. */
-export async function toldChanges(
+/** Converts changes to the console's wire format, preserving their order. */
+export async function toKeyChanges(
   core: ConsoleCore,
   look: Look,
-  pace: Pace,
+  budget: CallBudget,
   changes: readonly KnownChange[],
   valueBytes: number,
 ): Promise<KeyChange[]> {
   const rows = await rowsOf(
     look,
-    pace,
+    budget,
     changes.filter(({ version }) => version !== 0),
     valueBytes,
   );
@@ -42,12 +44,12 @@ export const history: ConsoleHandler = async (core, request, context) => {
   fields.end();
   const reader = await Reader.of(core, context);
   reader.requireKey(key);
-  return looking(core, context, undefined, async (look, pace): Promise<HistoryAnswer> => {
+  return withReadView(core, context, undefined, async (look, budget): Promise<HistoryAnswer> => {
     const [passed = 0] = page?.numbers ?? [];
-    // Newer changes may have come since: the page goes on behind the last one that was told.
+    // Ignore changes newer than the first page, so that the offset stays valid.
     const all = look.history(key).filter(({ main }) => page === undefined || main <= page.revision);
     const some = all.slice(passed, passed + limit);
-    const changes = await toldChanges(core, look, pace, some, valueBytes);
+    const changes = await toKeyChanges(core, look, budget, some, valueBytes);
     reader.confirm();
     const next = passed + some.length < all.length ? { next: nextPage(page?.revision ?? look.revision, key, passed + some.length) } : {};
     return { revision: String(look.revision), changes, compactRevision: String(look.compacted), ...next };
@@ -65,12 +67,12 @@ export const deleted: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return looking(core, context, undefined, async (look, pace): Promise<DeletedAnswer> => {
+  return withReadView(core, context, undefined, async (look, budget): Promise<DeletedAnswer> => {
     const begin = page === undefined || page.key < prefix ? prefix : page.key;
-    const found = await look.deleted(begin, to, limit, pace.enough);
+    const found = await look.deleted(begin, to, limit, budget.isExhausted);
     const rows = await rowsOf(
       look,
-      pace,
+      budget,
       found.keys.map(({ last }) => last),
       valueBytes,
     );

@@ -1,26 +1,33 @@
 /**
- * When the console may work: everybody else's requests go first. All of its calls together do one slice in a turn of the event loop, however many people ask, and while others
- * have work it pauses after each.
+ * Schedules console work at a lower priority than client requests. All console calls together run
+ * one time slice per event-loop iteration, however many there are. While the member is busy, the
+ * scheduler also pauses after each slice.
  */
 import type { ServiceCore } from "../services/core.ts";
 
-/** A turn in which others did so much, or in which the machine gave us no processor for as long. To read one request takes about that, and its work follows. */
+/**
+ * The member counts as busy if other work, or lack of CPU time, took this much of an iteration.
+ * That is about the time to read one request, whose processing then follows.
+ */
 const BUSY_MS = 0.06;
-/** After a slice, on a busy member. */
+/** The pause after each slice on a busy member. */
 const PAUSE_MS = 2;
 
-export class Turns {
+export class LowPriorityScheduler {
   readonly #core: Pick<ServiceCore, "clock" | "yieldNow">;
   readonly #waiting: (() => void)[] = [];
   #isRunning = false;
-  /** Since when no slice is known to have worked. One that was the last of its call says nothing, and is taken for the work of others. */
+  /**
+   * When console work was last known to run. The final slice of a call does not report its end, so
+   * its time counts as other work.
+   */
   #sinceMs = 0;
 
   constructor(core: Pick<ServiceCore, "clock" | "yieldNow">) {
     this.#core = core;
   }
 
-  /** Resolves when it is the caller's turn, in the order of the calls. */
+  /** Resolves when the caller may run its next slice. Callers are served in FIFO order. */
   next(): Promise<void> {
     this.#sinceMs = this.#core.clock.monotonicMs();
     return new Promise((resolve) => {
@@ -32,7 +39,8 @@ export class Turns {
   async #run(): Promise<void> {
     const { clock } = this.#core;
     this.#isRunning = true;
-    // Goes round once more after the last: that one has its slice yet to do, and may ask for another.
+    // Yield once more after the last waiter, which has yet to run its slice and may request
+    // another.
     for (await this.#core.yieldNow(); this.#waiting.length > 0; await this.#core.yieldNow()) {
       if (clock.monotonicMs() - this.#sinceMs > BUSY_MS) await this.#pause();
       this.#sinceMs = clock.monotonicMs();

@@ -1,4 +1,7 @@
-/** Who has written what by the console: one line in the log for each, and the last ones for the page. Never a value. */
+/**
+ * The audit log of writes made through the console. Each write is logged, and the most recent are
+ * kept for the page. Values are never recorded.
+ */
 import type * as api from "../../../api/index.ts";
 import { base64Text, utf8Text } from "../../../base/bytes.ts";
 import type { Clock } from "../../../base/clock.ts";
@@ -6,7 +9,7 @@ import type { Logger } from "../../../base/logger.ts";
 import type { ConsoleWrite } from "../../../console/contract.ts";
 
 const KEPT_MAX = 200;
-/** Of one request; all are counted. */
+/** The maximum number of keys recorded per request. All keys are counted. */
 const KEYS_MAX = 20;
 
 export interface Writer {
@@ -24,7 +27,10 @@ export class ConsoleWrites {
     this.#clock = clock;
   }
 
-  /** `method` as gRPC names it. Without a response it has failed, or nobody knows. */
+  /**
+   * `method` is the gRPC method name. Without a `response`, the call failed or its outcome is
+   * unknown.
+   */
   add({ user, address }: Writer, method: string, request: object, response: object | undefined): void {
     const keys = [...keysOf(request)];
     const { header } = (response ?? {}) as { header?: api.ResponseHeader };
@@ -49,16 +55,19 @@ export class ConsoleWrites {
       keys: keys.slice(0, KEYS_MAX).map(utf8Text),
       count: keys.length,
     };
-    this.#logger.info(fields, "written by the console");
+    this.#logger.info(fields, "write through the console");
   }
 
-  /** Newest first: of all, or of one user. */
+  /** Returns all writes, or those of one user, newest first. */
   by(user: string | undefined, all: boolean): ConsoleWrite[] {
     return this.#kept.filter((write) => all || write.user === user).reverse();
   }
 }
 
-/** Of puts and deletions, in transactions, too: the first key of a range. */
+/**
+ * Yields the keys of puts and deletes, including those in transactions. A range yields its start
+ * key.
+ */
 function* keysOf(request: object): Generator<Uint8Array, void, undefined> {
   const { key, success, failure } = request as Partial<{
     key: Uint8Array;

@@ -1,4 +1,4 @@
-/** Seconds until leases end, which the leader knows alone. */
+/** Looks up the remaining TTLs of leases, which only the leader knows. */
 
 import * as api from "../../api/index.ts";
 import { endingOf } from "../../base/abort-listeners.ts";
@@ -8,12 +8,12 @@ import { CallDeadline } from "../services/call-deadline.ts";
 import type { ConsoleContext } from "./console.contract.ts";
 import type { ConsoleCore } from "./console-core.ts";
 
-/** Asked of the leader for one answer; the others are without the time that is left. */
+/** The maximum number of requests to the leader per response. Further leases get no TTL. */
 const ASKED_MAX = 200;
 const ANSWER_MS = 1000;
 
-/** For one answer. */
-export class TimesLeft {
+/** One instance serves one response. */
+export class RemainingTtls {
   readonly #core: ConsoleCore;
   readonly #context: ConsoleContext;
   #asked = 0;
@@ -40,7 +40,7 @@ export class TimesLeft {
       return ttl < 0 ? undefined : ttl;
     } catch (error) {
       if (!EtcdError.is(error)) throw error;
-      // One wait for a leader that does not answer is enough.
+      // Do not wait for an unresponsive leader again.
       this.#unknown = true;
       return undefined;
     } finally {

@@ -1,9 +1,12 @@
-/** How many calls may work at a time, altogether and for one caller. The others wait in order, and too many are refused. */
+/**
+ * Limits concurrent calls, in total and per caller. Excess calls wait in a bounded FIFO queue and
+ * are rejected when it is full.
+ */
 import { abortError } from "../../api/rpc-errors.ts";
 import { addAbortListener, type Ending, removeAbortListener } from "../../base/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
-export interface GateLimits {
+export interface ConcurrencyLimits {
   readonly running: number;
   readonly perCaller: number;
   readonly waiting: number;
@@ -14,17 +17,20 @@ interface Waiter {
   readonly enter: () => void;
 }
 
-export class Gate {
-  readonly #limits: GateLimits;
+export class ConcurrencyLimiter {
+  readonly #limits: ConcurrencyLimits;
   readonly #running = new Map<string, number>();
   #runningCount = 0;
   readonly #waiting: Waiter[] = [];
 
-  constructor(limits: GateLimits) {
+  constructor(limits: ConcurrencyLimits) {
     this.#limits = limits;
   }
 
-  /** Runs `work` when it is its turn. @throws console-busy; the signal's reason when it is aborted before */
+  /**
+   * Runs `work` once a slot is free.
+   * @throws console-busy, or the signal's reason if it is aborted while waiting
+   */
   async pass<Result>(caller: string, signal: Ending | undefined, work: () => Promise<Result>): Promise<Result> {
     if (this.#mayRun(caller)) this.#begin(caller);
     else await this.#wait(caller, signal);
@@ -47,7 +53,7 @@ export class Gate {
   #wait(caller: string, signal: Ending | undefined): Promise<void> {
     if (signal?.aborted === true) throw abortError(signal);
     if (this.#waiting.length >= this.#limits.waiting)
-      throw new EtcdError("console-busy", GrpcCode.ResourceExhausted, "too many people ask the console at the same time; try again");
+      throw new EtcdError("console-busy", GrpcCode.ResourceExhausted, "too many concurrent console requests; try again");
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         this.#waiting.splice(this.#waiting.indexOf(waiter), 1);

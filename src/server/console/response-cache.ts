@@ -1,6 +1,7 @@
 /**
- * People who look at the same thing get the same answer: it is made once for all who ask within a second or so. Nobody gets one that is older than what they have seen already, and
- * who does not say what that is gets a new one.
+ * A short-lived response cache. Identical requests within about a second share one computation. A
+ * client never gets a response older than the revision it reports having seen. Requests that report
+ * none bypass the cache.
  */
 import { abortError } from "../../api/rpc-errors.ts";
 import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/abort-listeners.ts";
@@ -11,30 +12,33 @@ import { RunningCall } from "./console.contract.ts";
 const ANSWERS_MAX = 64;
 
 interface Shared {
-  /** Taken away when it is dropped: a Map leaves its former tables behind, and what they point to would outlive the young generation. */
+  /**
+   * Cleared on eviction. A Map's old backing tables linger, and the responses they reference would
+   * survive young-generation collections.
+   */
   answer: Promise<object> | undefined;
   readonly untilMs: number;
-  /** Of the store, at least. */
+  /** A lower bound on the response's revision. */
   revision: number;
-  /** Nobody waits for it any more: it need not be finished. */
+  /** Aborted when the last waiter cancels. */
   readonly ending: RunningCall;
   waiting: number;
 }
 
-export interface Question {
-  /** What is asked, and everything else that the answer depends on but time. */
+export interface CacheableRequest {
+  /** Identifies the request and everything else that the response depends on, except time. */
   readonly key: string;
-  /** An answer of this revision is new enough for who asks. */
+  /** The oldest revision that the caller accepts. */
   readonly seen: number;
-  /** For how long the answer may be given to others. */
+  /** How long the response may be served to other callers. */
   readonly freshMs: number;
-  /** Of who asks. An answer is made in the name of the first. */
+  /** The caller's context. A response is computed with the identity of its first caller. */
   readonly context: ConsoleContext;
 }
 
 type Make = (context: ConsoleContext) => Promise<object>;
 
-export class SharedAnswers {
+export class ResponseCache {
   readonly #clock: Clock;
   readonly #answers = new Map<string, Shared>();
 
@@ -42,19 +46,19 @@ export class SharedAnswers {
     this.#clock = clock;
   }
 
-  /** @param revision the newest, from which `make` begins */
-  async ask(question: Question, revision: number, make: Make): Promise<object> {
-    const { key, seen, context } = question;
+  /** @param revision the store's current revision when `make` starts */
+  async ask(cacheable: CacheableRequest, revision: number, make: Make): Promise<object> {
+    const { key, seen, context } = cacheable;
     this.#forgetOld();
     let shared = this.#answers.get(key);
     if (shared === undefined || shared.revision < seen) {
       if (shared !== undefined) this.#drop(key, shared);
-      shared = this.#begin(question, revision, make);
+      shared = this.#begin(cacheable, revision, make);
     }
     return this.#wait(key, shared, endingOf(context));
   }
 
-  #begin({ key, freshMs, context }: Question, revision: number, make: Make): Shared {
+  #begin({ key, freshMs, context }: CacheableRequest, revision: number, make: Make): Shared {
     const ending = new RunningCall(context);
     const answer = make(ending);
     const shared: Shared = { answer, untilMs: this.#clock.monotonicMs() + freshMs, revision, ending, waiting: 0 };
@@ -63,7 +67,7 @@ export class SharedAnswers {
       (made) => {
         shared.revision = Math.max(revision, revisionOf(made));
       },
-      // Who asks after a failure may have more luck.
+      // Failures are not cached.
       () => this.#drop(key, shared),
     );
     return shared;
@@ -99,7 +103,7 @@ export class SharedAnswers {
   }
 }
 
-/** All answers have one; that of a look into the past is an old one. */
+/** Every response has a revision. For a historical read, it is the past revision. */
 function revisionOf(answer: object): number {
   return "revision" in answer ? Number(answer.revision) : 0;
 }
