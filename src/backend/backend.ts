@@ -28,6 +28,13 @@ export interface Backend {
   checkpoint(): Promise<void>;
   /** Rewrites the store compactly; content unchanged. Reads and writes go on. */
   defragment(): Promise<void>;
+  /**
+   * Compares the store's files with their checksums, and yields the number of bytes after each
+   * piece. Rejects with BackendCorruptError. Left out where there are no files.
+   */
+  checkFiles?(): AsyncIterable<number>;
+  /** `listener` is called once when the backend finds its files damaged. All later calls fail. */
+  onDamage?(listener: (error: Error) => void): void;
   /** Estimated bytes on disk (or in memory). */
   sizeBytes(): Promise<number>;
   close(): Promise<void>;
@@ -56,6 +63,8 @@ export interface BackendBatch {
   delete(key: Uint8Array): void;
   readonly operations: BackendOperations;
   readonly bytes: number;
+  /** Where `operations` makes many rows of revisions on demand: all operations but those. */
+  readonly listedOperations?: Iterable<BackendOperation>;
 }
 
 /** A list, or something that makes its rows when they are written. */

@@ -12,6 +12,5 @@ export {
 export { type FileLocks, systemFileLocks } from "./file-lock.ts";
 export { LevelBackend, type LevelBackendOptions } from "./level.ts";
 export { openCopy, recoverCopy } from "./level-copy.ts";
-export { checkTables } from "./level-files.ts";
 export { MemoryBackend, MemoryStorage } from "./memory.ts";
 export { isLinkKey, isWrittenOnce, linkKey, RowSpace, sequenceOfLink } from "./row-spaces.ts";

@@ -8,8 +8,9 @@ import type { Backend } from "./backend.ts";
 import { createBatch } from "./batch.ts";
 import { BackendCorruptError } from "./errors.ts";
 import { LevelBackend } from "./level.ts";
+import { checkStore } from "./level-check.ts";
 import { openCopy, recoverCopy } from "./level-copy.ts";
-import { checkTables } from "./level-files.ts";
+import { TableChecker } from "./table-check.ts";
 
 /** Written once, as changes of keys are: "k" and a number. */
 const CHANGES = 2000;
@@ -100,11 +101,11 @@ test("with a list of files that has lost its end LevelDB takes names again, but 
 });
 
 test("damage in a table is named without opening it, and costs the rows there", async () => {
-  await checkTables(store);
+  await checkStore(store);
   // LevelDB would end the process over such a block.
   change(".ldb", (bytes) => bytes.fill(0, 9000, 9512));
   const before = bytesOfFiles();
-  await expect(checkTables(store)).rejects.toThrow(/damaged: \d+\.ldb: the block at \d+ is damaged/);
+  await expect(checkStore(store)).rejects.toThrow(/the table \d+\.ldb has a damaged block at offset \d+/);
   await expect(openCopy(store, join(directory, "copy"))).rejects.toThrow(BackendCorruptError);
   const rows = await rowsOf(await recoverCopy(store, join(directory, "recovered")));
   expect(rows.size).toBeGreaterThan(CHANGES - 40);
@@ -112,9 +113,49 @@ test("damage in a table is named without opening it, and costs the rows there", 
   expect(bytesOfFiles()).toEqual(before);
 });
 
+test.each([
+  ["CURRENT is missing", () => rmSync(join(store, "CURRENT"))],
+  ["the manifest has lost its last record", () => change("MANIFEST", (bytes) => bytes.subarray(0, -1))],
+])("a store is rejected before LevelDB deletes its tables when %s", async (_what, damage) => {
+  damage();
+  const before = bytesOfFiles();
+  await expect(LevelBackend.open({ directory: store })).rejects.toThrow(BackendCorruptError);
+  expect(bytesOfFiles()).toEqual(before);
+});
+
+test("an unfinished table and a torn manifest record, which a crash leaves, are no damage", async () => {
+  writeFileSync(join(store, "000099.ldb"), "unfinished");
+  change("MANIFEST", (bytes) => Buffer.concat([bytes, Uint8Array.of(1, 2, 3, 4, 200, 0, 1, 2)]));
+  await expectEverything(await LevelBackend.open({ directory: store }));
+});
+
+test("a bit is found wherever it is in a table: rows, filter, index and footer", () => {
+  const name = readdirSync(store).find((one) => one.endsWith(".ldb")) as string;
+  const bytes = readFileSync(join(store, name));
+  const table = { path: join(directory, name), name, sizeBytes: bytes.length };
+  const checker = new TableChecker();
+  const footer = bytes.length - 48;
+  const places = [footer, footer + 3, bytes.length - 8, bytes.length - 1];
+  for (let at = footer - 1; at > 0; at -= Math.ceil((footer - at) / 10)) places.push(at);
+  for (const at of places) {
+    writeFileSync(table.path, bytes.with(at, (bytes[at] as number) ^ 1));
+    expect(() => checker.checkNow(table), `byte ${at}`).toThrow(BackendCorruptError);
+  }
+});
+
+test("a table that is truncated while the store is open is noticed before LevelDB reads it", async () => {
+  const backend = await LevelBackend.open({ directory: store });
+  expect(await backend.get(changeKey(0))).toBeDefined();
+  const found = new Promise((resolve) => backend.onDamage(resolve));
+  change(".ldb", (bytes) => bytes.subarray(0, 100));
+  expect(await found).toBeInstanceOf(BackendCorruptError);
+  await expect(backend.get(changeKey(0))).rejects.toThrow(BackendCorruptError);
+  await backend.close();
+});
+
 test("without the index of a table its rows are found all the same", async () => {
   change(".ldb", (bytes) => bytes.subarray(0, bytes.byteLength - 20));
-  await expect(checkTables(store)).rejects.toThrow(/its index cannot be read/);
+  await expect(checkStore(store)).rejects.toThrow(/has \d+ bytes instead of/);
   await expectEverything(await recoverCopy(store, join(directory, "recovered")));
 });
 

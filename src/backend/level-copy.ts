@@ -9,7 +9,7 @@ import type { Backend } from "./backend.ts";
 import { createBatch } from "./batch.ts";
 import { BackendCorruptError } from "./errors.ts";
 import { LevelBackend } from "./level.ts";
-import { checkTables, readWrites } from "./level-files.ts";
+import { readWrites } from "./level-files.ts";
 import { TABLE } from "./level-format.ts";
 import { RowSpace } from "./row-spaces.ts";
 
@@ -26,7 +26,6 @@ export async function openCopy(directory: string, copy: string): Promise<LevelBa
   const names = await readdir(directory);
   // LevelDB would make an empty store of it.
   if (!names.includes("CURRENT")) throw new BackendCorruptError(new Error("the file CURRENT is missing"));
-  await checkTables(directory);
   await mkdir(copy, { recursive: true, mode: 0o700 });
   for (const name of names) {
     const from = resolve(directory, name);

@@ -8,7 +8,7 @@
  * does not report errors, though; a synced write behind it does, because LevelDB refuses writes after a failed table.
  *
  * Settings, measured (test/bench/backend.bench.ts): compression off, which reads a third faster for a fifth of the CPU time of writing, at
- * the cost of disk space (values carry their own checksums, so nothing is lost in detection); tables of up to 8 MiB (table-size.ts), so that a
+ * the cost of disk space; tables of up to 8 MiB (table-size.ts), so that a
  * store of some gigabytes stays below the limit of open files; the write buffer as it is (4 MiB), larger ones made the slowest writes slower.
  */
 
@@ -22,10 +22,13 @@ import { nextTurn } from "../base/next-turn-system.ts";
 import type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, BackendRow } from "./backend.ts";
 import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError, DataDirectoryLockedError } from "./errors.ts";
 import type { FileLocks } from "./file-lock.ts";
+import { checkStore } from "./level-check.ts";
+import { parseLiveTables } from "./level-manifest.ts";
 import { readSlice } from "./level-slice.ts";
 import { isWrittenOnce } from "./row-spaces.ts";
 import { splitRows } from "./split-rows.ts";
 import { takeStoreLock } from "./store-lock.ts";
+import { TableGuard } from "./table-guard.ts";
 import { roomIn, tableBytesFor } from "./table-size.ts";
 import { TableReader } from "./tables/table-reader.ts";
 import { Views } from "./views.ts";
@@ -80,7 +83,9 @@ export class LevelBackend implements Backend {
   readonly #directory: string;
   readonly #views = new Views();
   readonly #tables: TableReader;
-  #failure: BackendFailedError | undefined;
+  readonly #guard: TableGuard;
+  #failure: BackendFailedError | BackendCorruptError | undefined;
+  #onDamage: ((error: Error) => void) | undefined;
   #writing = false;
   /** Empty, between two writes. */
   #spareBatch: NativeBatch | undefined;
@@ -95,12 +100,17 @@ export class LevelBackend implements Backend {
     this.#directory = directory;
     this.#unlock = unlock;
     this.#tables = new TableReader(directory, systemClock().monotonicMs);
+    this.#guard = new TableGuard(directory, () => parseLiveTables(this.#closing === undefined ? db.getProperty("leveldb.sstables") : ""));
   }
 
-  /** Throws DataDirectoryLockedError, BackendCorruptError, BackendFailedError with LevelDB's error, or the platform's when the directory cannot be made. */
+  /**
+   * Checks all tables first, so it takes time in proportion to the store.
+   * @throws DataDirectoryLockedError, BackendCorruptError, BackendFailedError, the system's error
+   */
   static async open(options: LevelBackendOptions): Promise<LevelBackend> {
     const { directory, files } = options;
     await mkdir(directory, { recursive: true, mode: 0o700 });
+    await checkStore(directory);
     const tableBytes = options.tableBytes ?? tableBytesFor(await roomIn(directory));
     // Not for members in memory: a dozen files and native code.
     const { Level: Store } = await import("level");
@@ -245,7 +255,8 @@ export class LevelBackend implements Backend {
   }
 
   async defragment(): Promise<void> {
-    this.#assertUsable();
+    // LevelDB is about to read every block.
+    for await (const _ of this.checkFiles());
     try {
       const ranges: [Uint8Array, Uint8Array][] = [[EMPTY_BYTES, END_OF_KEYS]];
       for (let range = ranges.pop(); range !== undefined; range = ranges.pop()) {
@@ -266,6 +277,20 @@ export class LevelBackend implements Backend {
     }
   }
 
+  async *checkFiles(): AsyncGenerator<number, void, undefined> {
+    try {
+      yield* this.#guard.checkAll();
+    } catch (error) {
+      throw error instanceof BackendCorruptError ? this.#damaged(error) : error;
+    }
+    this.#assertUsable();
+  }
+
+  onDamage(listener: (error: Error) => void): void {
+    this.#onDamage = listener;
+    this.#guard.watch((error) => this.#damaged(error));
+  }
+
   async sizeBytes(): Promise<number> {
     this.#assertUsable();
     try {
@@ -281,6 +306,7 @@ export class LevelBackend implements Backend {
   }
 
   close(): Promise<void> {
+    this.#guard.close();
     this.#closing ??= this.#tables
       .close()
       .then(() => this.#db.close())
@@ -299,7 +325,11 @@ export class LevelBackend implements Backend {
   async #read<T>(read: () => Promise<T>): Promise<T> {
     this.#assertUsable();
     try {
-      return await this.#views.during(read);
+      return await this.#views.during(() => {
+        // It may have waited for a write.
+        this.#assertUsable();
+        return read();
+      });
     } catch (error) {
       throw this.#readError(error);
     }
@@ -312,14 +342,24 @@ export class LevelBackend implements Backend {
 
   #poison(error: unknown): Error {
     if (this.#closing !== undefined) return new BackendClosedError();
+    if (isCorruption(error)) return this.#damaged(new BackendCorruptError(error));
     this.#failure ??= new BackendFailedError(error);
     return this.#failure;
+  }
+
+  /** LevelDB reads nothing more for us: the next damaged block might abort the process. */
+  #damaged(error: BackendCorruptError): Error {
+    if (this.#failure !== undefined) return this.#failure;
+    this.#failure = error;
+    this.#guard.close();
+    this.#onDamage?.(error);
+    return error;
   }
 
   #readError(error: unknown): Error {
     if (this.#failure !== undefined) return this.#failure;
     if (this.#closing !== undefined) return new BackendClosedError();
-    return codeOf(error) === "LEVEL_CORRUPTION" ? new BackendCorruptError(error) : new BackendReadError(error);
+    return isCorruption(error) ? this.#damaged(new BackendCorruptError(error)) : new BackendReadError(error);
   }
 }
 
@@ -383,6 +423,12 @@ class LevelBackendIterator implements BackendIterator {
 /** The directory was made before, so what is not there is one of the store's own files: damage (docs/CATALOGUE.md: BW18), in contrast to a disk that fails. */
 function lacksFile(error: unknown): boolean {
   return error instanceof Error && error.cause instanceof Error && /No such file or directory/.test(error.cause.message);
+}
+
+/** Of an open store. A table that is too short for its index gives EINVAL. */
+function isCorruption(error: unknown): boolean {
+  if (codeOf(error) === "LEVEL_CORRUPTION") return true;
+  return error instanceof Error && /\.ldb: (No such file or directory|Invalid argument)/.test(error.message);
 }
 
 function codeOf(error: unknown): string | undefined {

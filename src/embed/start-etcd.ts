@@ -6,7 +6,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { SERVER_VERSION } from "../api/versions.ts";
-import { checkTables, DirectoryLostError, LevelBackend, MemoryBackend, systemFileLocks } from "../backend/index.ts";
+import { DirectoryLostError, LevelBackend, MemoryBackend, systemFileLocks } from "../backend/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
 import type { Clock } from "../base/clock.ts";
 import { systemClock } from "../base/clock-system.ts";
@@ -420,7 +420,6 @@ class Member implements EtcdServer {
         await closeFilesToOthers(directory);
         return backend;
       },
-      checkStore: checkTables,
       defer: injected.defer ?? ((fn) => void setImmediate(fn)),
       // Of all lives, so closed behind the last one.
       ...(passwords === undefined

@@ -360,6 +360,12 @@ grpc_server_msg_received_total counter
 grpc_server_msg_sent_total counter
 grpc_server_started_total counter
 holdfast_build_info gauge
+holdfast_disk_slow gauge
+holdfast_disk_slow_leader_transfers_total counter
+holdfast_lease_paused_seconds_total counter
+holdfast_store_damage_total counter
+holdfast_store_scrub_bytes_total counter
+holdfast_store_scrub_passes_total counter
 os_fd_limit gauge
 os_fd_used gauge
 process_cpu_seconds_total counter

@@ -291,6 +291,11 @@ export class ServerMetrics {
     B1,
   );
 
+  // --- integrity of the store; etcd has none of these ---
+  readonly scrubBytes = this.#counter("holdfast_store_scrub_bytes_total", "Bytes of files and rows that the scrub has verified.");
+  readonly scrubPasses = this.#counter("holdfast_store_scrub_passes_total", "Passes of the scrub that found no damage.");
+  readonly damageFound = this.#counter("holdfast_store_damage_total", "Times that the running member found its data damaged.");
+
   // --- the gRPC proxy; 0 in a member ---
   readonly proxyCacheHits = this.#gauge("etcd_grpc_proxy_cache_hits_total", "Serializable reads that the proxy answered itself.");
   readonly proxyCacheMisses = this.#gauge("etcd_grpc_proxy_cache_misses_total", "Serializable reads that it asked the cluster for.");

@@ -89,6 +89,9 @@ export function metricsObserver(metrics: ServerMetrics, memberId: () => bigint |
       metrics.snapshotApplyInProgress.value = running ? 1 : 0;
     },
     onCompacted: (revisions) => metrics.compactedKeys.inc(revisions),
+    onScrubbed: (bytes) => metrics.scrubBytes.inc(bytes),
+    onScrubPassed: () => metrics.scrubPasses.inc(),
+    onDamage: () => metrics.damageFound.inc(),
     onPromotion: (refusal) => {
       if (refusal === undefined) metrics.learnerPromoteSuccesses.inc();
       else metrics.learnerPromoteFailures.series(refusal.message).inc();

@@ -1,11 +1,52 @@
 /** Changes lie among the links of the server's batches (see `linkKey`). Whoever reads rows in order of revisions reads them here. */
 import type { Backend, BackendIterator, BackendRange, BackendRow } from "../backend/backend.ts";
 import { isLinkKey } from "../backend/row-spaces.ts";
+import { RowCorruptError } from "./errors.ts";
+import { isRowKey, mainOf, subOf } from "./revision.ts";
+import { missing, type Rows } from "./rows.ts";
 
 export type LinkVisitor = (key: Uint8Array, value: Uint8Array) => void;
 
+/**
+ * The rows between two row keys, which must be of written revisions. No row is skipped: a slice is
+ * handed out only if it has every listed position up to its last row, and the end only if no
+ * position is left. The caller verifies the values. @throws RowCorruptError
+ */
+export function walkChanges(
+  { backend, list }: Pick<Rows, "backend" | "list">,
+  range: { readonly gte: Uint8Array; readonly lt: Uint8Array },
+  onLink?: LinkVisitor,
+): BackendIterator {
+  const rows = walkUnchecked(backend, range, onLink);
+  // The first position that was not seen yet.
+  let main = mainOf(range.gte);
+  let sub = subOf(range.gte);
+  const passTo = (key: Uint8Array): void => {
+    const toMain = mainOf(key);
+    const toSub = subOf(key);
+    if (toMain === main && toSub === sub) return;
+    if (list.seek(main, sub) && (list.main - toMain || list.sub - toSub) < 0) missing(list.main, list.sub);
+  };
+  return {
+    async next(limit, bytesMax) {
+      const slice = await rows.next(limit, bytesMax);
+      if (slice.length === 0) passTo(range.lt);
+      for (const [key] of slice) {
+        if (!isRowKey(key) || (mainOf(key) - main || subOf(key) - sub) < 0) {
+          throw new RowCorruptError({ main: mainOf(key), sub: subOf(key), problem: "has no place in the order" });
+        }
+        passTo(key);
+        main = mainOf(key);
+        sub = subOf(key) + 1;
+      }
+      return slice;
+    },
+    close: () => rows.close(),
+  };
+}
+
 /** As the backend's `iterate`, without the links: those are shown to `onLink`. */
-export function walkChanges(backend: Backend, range: BackendRange, onLink?: LinkVisitor): BackendIterator {
+export function walkUnchecked(backend: Backend, range: BackendRange, onLink?: LinkVisitor): BackendIterator {
   const rows = backend.iterate(range);
   return {
     async next(limit, bytesMax) {

@@ -162,6 +162,10 @@ export class ManyRows implements BackendBatch {
     };
   }
 
+  get listedOperations(): Iterable<BackendOperation> {
+    return this.#parts.flatMap((part) => (Array.isArray(part) ? part : []));
+  }
+
   #add(operation: BackendOperation): void {
     const last = this.#parts.at(-1);
     if (Array.isArray(last)) last.push(operation);

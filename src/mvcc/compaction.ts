@@ -6,7 +6,7 @@
  * Two marks in the store say where it stands: the revision of the newest compaction asked for, and of the newest one finished. After a
  * restart the difference is work to be done. The first one also keeps the revision from going back, whatever rows are left (BV1).
  */
-import type { Backend, BackendBatch } from "../backend/backend.ts";
+import type { BackendBatch } from "../backend/backend.ts";
 import { RowSpace } from "../backend/row-spaces.ts";
 import { assert } from "../base/assert.ts";
 import { readUint32, readUint64, writeUint64 } from "../base/big-endian.ts";
@@ -74,7 +74,6 @@ interface Doomed {
 }
 
 export interface CompactorOptions {
-  readonly backend: Backend;
   readonly index: TreeIndex;
   readonly rows: Rows;
   readonly readers: Readers;
@@ -133,7 +132,7 @@ export class Compactor {
   }
 
   async #slice(job: Job, batch: () => BackendBatch, rowsMax: number): Promise<number> {
-    const { backend, rows, readers, nowMs, yieldNow, isSpent } = this.#options;
+    const { rows, readers, nowMs, yieldNow, isSpent } = this.#options;
     if (rows.recent.writtenUpTo < job.revision) {
       // What is to be scanned is not in the backend yet. Waiting here could wait for the caller itself.
       await yieldNow();
@@ -142,7 +141,7 @@ export class Compactor {
     await readers.noneBelow(job.revision);
     const slicer = new Slicer({ nowMs, yieldNow });
     const spent: Uint8Array[] = [];
-    const walk = walkChanges(backend, { gte: rowKey(job.main, job.sub), lt: rowKeyFrom(job.revision + 1) }, (key) => {
+    const walk = walkChanges(rows, { gte: rowKey(job.main, job.sub), lt: rowKeyFrom(job.revision + 1) }, (key) => {
       if (isSpent(key)) spent.push(key);
     });
     const doomed: Doomed[] = [];
@@ -166,6 +165,7 @@ export class Compactor {
     for (const key of spent) target.delete(key);
     for (const { rowKey: key, name, bytes } of doomed) {
       target.delete(key);
+      rows.list.remove(mainOf(key), subOf(key));
       this.#options.index.prune(name, job.revision);
       removedBytes += bytes;
     }

@@ -53,7 +53,7 @@ export class HistoryView {
   /** The rows, from the key `from` on. An empty slice is the end. Of what it shows the caller checks whether it is as it was written. @throws RowCorruptError */
   rows(from: Uint8Array = rowKeyFrom(0)): BackendIterator {
     assert(this.#open && this.#revision > 0, "an open, settled view is read");
-    const { backend, index } = this.#parts;
+    const { index } = this.#parts;
     const reader = new RowReader();
     const compacted = this.#compacted;
     const isSeen = ([key, value]: BackendRow): boolean => {
@@ -65,7 +65,7 @@ export class HistoryView {
       reader.read(value, main, sub, isTombstoneKey(key));
       return false;
     };
-    const walk = walkChanges(backend, { gte: from, lt: rowKeyFrom(this.#revision + 1) });
+    const walk = walkChanges(this.#parts.rows, { gte: from, lt: rowKeyFrom(this.#revision + 1) });
     return {
       async next(limit, bytesMax) {
         for (;;) {

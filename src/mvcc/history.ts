@@ -1,6 +1,5 @@
 /** Reading changes in order of revisions: the history for watchers, and the hash over it. */
 
-import type { Backend } from "../backend/backend.ts";
 import { bytesOfKey, type KeyString } from "../base/bytes.ts";
 import type { Revision } from "../base/ids.ts";
 import type { Slicer } from "../base/slicer.ts";
@@ -24,7 +23,6 @@ const EVENTS = 512;
 const COUNT_LEAVES = 64;
 
 export interface HistoryParts {
-  readonly backend: Backend;
   readonly index: TreeIndex;
   readonly rows: Rows;
 }
@@ -115,9 +113,9 @@ async function readRows(
   page: Page,
   slicer: Slicer,
 ): Promise<Revision> {
-  const { backend, index, rows } = parts;
+  const { index, rows } = parts;
   const { reader } = rows;
-  const walk = walkChanges(backend, { gte: rowKeyFrom(from), lt: rowKeyFrom(upTo + 1) });
+  const walk = walkChanges(rows, { gte: rowKeyFrom(from), lt: rowKeyFrom(upTo + 1) });
   try {
     for (;;) {
       const chunk = await walk.next(READ_ROWS, READ_BYTES);
@@ -160,14 +158,14 @@ export async function hashHistory(
   bump: Revision,
   slicer: Slicer,
 ): Promise<number> {
-  const { backend, index, rows } = parts;
+  const { index, rows } = parts;
   const { reader, recent } = rows;
   const hash = new HistoryHash(bump);
   // The backend may get more rows while we read it; they count from here.
   const written = Math.min(upTo, recent.writtenUpTo);
   const unwritten: ChangeList[] = [];
   for (let main = written + 1; main <= upTo; main += 1) unwritten.push(recent.events(main) ?? []);
-  const walk = walkChanges(backend, { gte: rowKeyFrom(0), lt: rowKeyFrom(written + 1) });
+  const walk = walkChanges(rows, { gte: rowKeyFrom(0), lt: rowKeyFrom(written + 1) });
   try {
     // To etcd the record of a bump is a visible key.
     const anyVisible = bump !== NO_BUMP || (await areMoreVisible(index, upTo, await countReborn(parts, upTo, slicer), slicer));
@@ -223,7 +221,7 @@ async function areMoreVisible(index: TreeIndex, revision: Revision, count: numbe
 }
 
 /** How many keys revision `main` deleted and put again: its new keys that were there right before it. */
-async function countReborn({ backend, index, rows }: HistoryParts, main: Revision, slicer: Slicer): Promise<number> {
+async function countReborn({ index, rows }: HistoryParts, main: Revision, slicer: Slicer): Promise<number> {
   const { reader, recent } = rows;
   let count = 0;
   const held = recent.events(main);
@@ -236,7 +234,7 @@ async function countReborn({ backend, index, rows }: HistoryParts, main: Revisio
     }
     return count;
   }
-  const walk = walkChanges(backend, { gte: rowKeyFrom(main), lt: rowKeyFrom(main + 1) });
+  const walk = walkChanges(rows, { gte: rowKeyFrom(main), lt: rowKeyFrom(main + 1) });
   try {
     for (;;) {
       const chunk = await walk.next(READ_ROWS, READ_BYTES);

@@ -12,6 +12,7 @@ export type { Look } from "./look.ts";
 export type { Prefetched } from "./prefetch.ts";
 export type { RevisionPosition } from "./revision.ts";
 export { isStoredPair, plainPair } from "./row.ts";
+export { RowList } from "./row-list.ts";
 export { type SavedIndex, SavedIndexError } from "./saved-index.ts";
 export { MvccStore, type MvccStoreFace } from "./store.ts";
 export type { ExecutedEvent, LeaseView, ManyEvents, MvccEvent, MvccOptions, Prepared, ReadOptions, WriteOutcome } from "./types.ts";

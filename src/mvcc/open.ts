@@ -4,13 +4,14 @@ import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
 import { hashOfText, LargeMap } from "../base/large-map.ts";
 import { Slicer } from "../base/slicer.ts";
 import { bumpMark } from "./bump-mark.ts";
-import { walkChanges } from "./change-walk.ts";
+import { walkUnchecked } from "./change-walk.ts";
 import { COMPACT_ASKED_KEY, COMPACT_FINISHED_KEY, decodeMark } from "./compaction.ts";
 import { RowCorruptError } from "./errors.ts";
 import { REVISION_ROWS } from "./etcd-form.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { isRowKey, isTombstoneKey, mainOf, subOf } from "./revision.ts";
 import { CHECKSUM_BYTES } from "./row.ts";
+import { RowList } from "./row-list.ts";
 import { Rows } from "./rows.ts";
 import { type RestoredIndex, restoreIndex, SavedIndexError } from "./saved-index.ts";
 import { TreeIndex } from "./tree-index.ts";
@@ -37,13 +38,9 @@ export interface Opened {
   /** See bump-mark.ts. */
   readonly bump: Revision;
   readonly bytesInUse: number;
-  /** Rows that nobody has looked at, because the index was saved. */
-  readonly unread: UnreadRows | undefined;
-}
-
-export interface UnreadRows {
-  readonly upTo: Revision;
-  readonly count: number;
+  readonly list: RowList;
+  /** The rows up to this revision were not read, because the index was saved. */
+  readonly unreadUpTo: Revision | undefined;
 }
 
 /** One ordered scan over all rows, or over those that a saved index does not know. @throws RowCorruptError, SavedIndexError */
@@ -57,11 +54,13 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   // Removed rows are in it.
   if (saved !== undefined && (saved.compacted !== compactRevision || saved.compacted !== compactFinished))
     throw new SavedIndexError("is from before a compaction");
-  const restored = saved === undefined ? undefined : await restoreIndex(saved.blocks, slicer, (keys) => onProgress?.(keys));
+  const list = new RowList();
+  const restored = saved === undefined ? undefined : await restoreIndex(saved.blocks, list, slicer, (keys) => onProgress?.(keys));
   const index = new TreeIndex(restored?.tree);
   const wire = new WireCache(options.rangeCacheBytesMax ?? options.cacheBytesMax, index);
   const rows = new Rows({
     backend,
+    list,
     cache: new ValueCache(0),
     recent: new RecentChanges(0, { bytesMax: 0, revisionsMax: 0 }),
     wire,
@@ -72,7 +71,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   let isCompacted = true;
   let bytesInUse = saved?.bytesInUse ?? 0;
   let count = restored?.tree.size ?? 0;
-  const walk = walkChanges(backend, { ...REVISION_ROWS, gte: saved?.rowsFrom ?? REVISION_ROWS.gte }, options.onLink);
+  const walk = walkUnchecked(backend, { ...REVISION_ROWS, gte: saved?.rowsFrom ?? REVISION_ROWS.gte }, options.onLink);
   // The backend reads the next rows while these are looked at.
   let reading = walk.next(OPEN_ROWS, OPEN_BYTES);
   try {
@@ -84,6 +83,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
         if (!isRowKey(rowKey) || main < revision) throw new RowCorruptError({ main, sub, problem: "has no place in the order" });
         const tombstone = isTombstoneKey(rowKey);
         reader.read(value, main, sub, tombstone);
+        list.add(main, sub);
         const key = reader.keyString(value);
         const isLater = index.restore(key, main, sub, reader.create, reader.version);
         if (!tombstone) index.placed(wire.add(value.subarray(CHECKSUM_BYTES), main));
@@ -121,7 +121,8 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
     compactFinished: isCompacted ? compactFinished : -1,
     bump,
     bytesInUse,
-    unread: saved === undefined || restored === undefined ? undefined : { upTo: saved.revision, count: restored.changes },
+    list,
+    unreadUpTo: saved?.revision,
   };
 }
 

@@ -9,6 +9,7 @@ import { RowCorruptError } from "./errors.ts";
 import type { RecentChanges } from "./recent-changes.ts";
 import { rowKey, rowKeyIn } from "./revision.ts";
 import { RowReader, type StoredPair } from "./row.ts";
+import type { RowList } from "./row-list.ts";
 import type { ValueCache } from "./value-cache.ts";
 import type { WireCache } from "./wire-cache.ts";
 
@@ -25,6 +26,7 @@ export type PinnedRows = Map<number, Map<number, StoredPair>>;
 
 export class Rows {
   readonly backend: Backend;
+  readonly list: RowList;
   readonly cache: ValueCache;
   readonly recent: RecentChanges;
   readonly wire: WireCache;
@@ -40,9 +42,10 @@ export class Rows {
     this.backend.getMany(mains.map((main, i) => rowKeyIn(this.#keys, main, subs[i] as number)));
   readonly #findPuts: RowSource | undefined;
 
-  constructor(options: { backend: Backend; cache: ValueCache; recent: RecentChanges; wire: WireCache }) {
+  constructor(options: { backend: Backend; list: RowList; cache: ValueCache; recent: RecentChanges; wire: WireCache }) {
     this.backend = options.backend;
     this.#findPuts = options.backend.findPuts?.bind(options.backend);
+    this.list = options.list;
     this.cache = options.cache;
     this.recent = options.recent;
     this.wire = options.wire;
@@ -76,12 +79,12 @@ export class Rows {
     return undefined;
   }
 
-  /** The pair put at that position; blocks the thread for a read if it is not in memory. Undefined if there is no such row. */
+  /** The pair put at that position; blocks the thread for a read if it is not in memory. Undefined if a compaction has removed the row. */
   tryLoadNow(main: number, sub: number, place = 0): StoredPair | undefined {
     const known = this.peek(main, sub, place);
     if (known !== undefined) return known;
     const row = this.backend.getSync(rowKey(main, sub));
-    if (row === undefined) return undefined;
+    if (row === undefined) return this.list.has(main, sub) ? missing(main, sub) : undefined;
     const pair = this.#decode(row, main, sub);
     this.cache.add(main, sub, pair);
     return pair;
@@ -93,7 +96,7 @@ export class Rows {
   }
 
   /**
-   * The pairs put at these positions, in their order; undefined where there is no row. At most about LOAD_CHUNK_ROWS positions: the
+   * The pairs put at these positions, in their order; undefined where a compaction has removed the row. At most about LOAD_CHUNK_ROWS positions: the
    * caller slices. `keep` puts what was read into the cache. `places` is what the index said of them, now or earlier.
    */
   async tryLoadMany(
@@ -104,6 +107,9 @@ export class Rows {
   ): Promise<(StoredPair | undefined)[]> {
     const pairs = this.#peekMany(mains, subs, places);
     await this.#fill(pairs, mains, subs, keep, this.#getMany);
+    for (let i = pairs.indexOf(undefined); i >= 0; i = pairs.indexOf(undefined, i + 1)) {
+      if (this.list.has(mains[i] as number, subs[i] as number)) missing(mains[i] as number, subs[i] as number);
+    }
     return pairs;
   }
 

@@ -8,6 +8,7 @@ import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
 import type { Slicer } from "../base/slicer.ts";
 import { undoubled } from "../base/undoubled.ts";
 import { findChange, type KeyHistory, QUAD } from "./key-index.ts";
+import type { RowList } from "./row-list.ts";
 import type { Rows } from "./rows.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 import type { TreeIndex } from "./tree-index.ts";
@@ -45,8 +46,6 @@ export interface SavedIndex {
 export interface RestoredIndex {
   readonly tree: ReturnType<TreeBuilder["end"]>;
   readonly leases: (readonly [KeyString, LeaseId])[];
-  /** Changes, and so rows. */
-  readonly changes: number;
 }
 
 // -- saving --------------------------------------------------------------------------------------------------------------------------------------
@@ -165,25 +164,27 @@ async function findLeases({ changed, leases }: Block, rows: Rows): Promise<void>
 
 // -- and back ------------------------------------------------------------------------------------------------------------------------------------
 
-/** @throws SavedIndexError, and what the blocks throw */
+/** Adds the position of every change to `list`. @throws SavedIndexError, and what the blocks throw */
 export async function restoreIndex(
   blocks: AsyncIterable<Uint8Array>,
+  list: RowList,
   slicer: Slicer,
   onKeys: (keys: number) => void,
 ): Promise<RestoredIndex> {
   const builder = new TreeBuilder();
   const leases: (readonly [KeyString, LeaseId])[] = [];
   let keys = 0;
-  let changes = 0;
   for await (const block of blocks) {
     const parts = partsOf(block);
     takeKeys(parts, builder, leases);
     keys += parts.lengths.length;
-    changes += parts.lengths.length + parts.earlier.length / QUAD;
+    for (const changes of [parts.earlier, parts.quads]) {
+      for (let at = 0; at < changes.length; at += QUAD) list.add(changes[at] as number, changes[at + 1] as number);
+    }
     onKeys(keys);
     if (slicer.due) await slicer.pause();
   }
-  return { tree: builder.end(), leases, changes };
+  return { tree: builder.end(), leases };
 }
 
 type Parts = ReturnType<typeof partsOf>;

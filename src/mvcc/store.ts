@@ -43,7 +43,7 @@ import { type HistoryLimits, type HistoryPage, type HistoryParts, hashHistory, r
 import { HistoryView } from "./history-view.ts";
 import { LongTxn } from "./long-txn.ts";
 import { Look, type Turn } from "./look.ts";
-import { FIRST_REVISION, type Opened, readAll, type UnreadRows } from "./open.ts";
+import { FIRST_REVISION, type Opened, readAll } from "./open.ts";
 import { PlaceList } from "./place-list.ts";
 import { Needs, type Prefetched } from "./prefetch.ts";
 import { RangeRead, rangeSingle, responseHeader } from "./range.ts";
@@ -55,7 +55,7 @@ import { LOAD_CHUNK_ROWS, missing, Rows } from "./rows.ts";
 import { saveIndex } from "./saved-index.ts";
 import type { TreeIndex } from "./tree-index.ts";
 import type { LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
-import { readUnread } from "./unread-rows.ts";
+import { checkRows, readUnread } from "./unread-rows.ts";
 import { ValueCache } from "./value-cache.ts";
 import { weightOf } from "./weight.ts";
 import { isWireRange, WireRange } from "./wire-range.ts";
@@ -84,7 +84,7 @@ export class MvccStore {
   #bytesInUse: number;
   /** While a long request is being executed: the index is ahead of the revision, and what it counts is not what everybody sees. */
   #halfWay: { readonly keyCount: number } | undefined;
-  #unread: UnreadRows | undefined;
+  #unreadUpTo: Revision | undefined;
   /**
    * Somebody watches with the previous pairs: what is written now will be asked for when it is replaced, when the range cache has it no more. Without them it would lie in memory
    * twice.
@@ -102,7 +102,7 @@ export class MvccStore {
     this.#revision = opened.revision;
     this.#compactRevision = opened.compactRevision;
     this.#bytesInUse = opened.bytesInUse;
-    this.#unread = opened.unread;
+    this.#unreadUpTo = opened.unreadUpTo;
     this.#nowMs = options.nowMs;
     this.#yieldNow = options.yieldNow;
     this.#answerBytesMax = options.answerBytesMax;
@@ -112,6 +112,7 @@ export class MvccStore {
     });
     this.#rows = new Rows({
       backend: options.backend,
+      list: opened.list,
       cache: new ValueCache(options.cacheBytesMax),
       recent: this.#recent,
       wire: opened.wire,
@@ -121,9 +122,8 @@ export class MvccStore {
       rows: this.#rows,
       arena: new ByteArena(),
     };
-    this.#history = { backend: options.backend, index: this.#index, rows: this.#rows };
+    this.#history = { index: this.#index, rows: this.#rows };
     this.#compactor = new Compactor({
-      backend: options.backend,
       index: this.#index,
       rows: this.#rows,
       readers: this.#readers,
@@ -504,7 +504,9 @@ export class MvccStore {
    * compaction is pending any more. The caller pauses between slices and does not run two at once. @throws RowCorruptError
    */
   async compactSlice(batch: () => BackendBatch, revisionsMax: number): Promise<boolean> {
-    this.#bytesInUse -= await this.#compactor.slice(batch, Math.max(1, revisionsMax));
+    // Not in one statement: writes change the number while the slice waits.
+    const removedBytes = await this.#compactor.slice(batch, Math.max(1, revisionsMax));
+    this.#bytesInUse -= removedBytes;
     return !this.#compactor.pending;
   }
 
@@ -525,20 +527,26 @@ export class MvccStore {
 
   /**
    * Looks at the rows that opening left out thanks to a saved index: they are checked, and the range cache gets those that it has room for. `turn` resolves when the next
-   * slice may be read. Returns how many there are that the index does not know, and should: the saved one is of no more use then. @throws RowCorruptError, the signal's reason
+   * slice may be read. @throws RowCorruptError, the signal's reason
    */
-  async readUnread(options: ReadOptions & { readonly turn: () => Promise<void> }): Promise<number> {
-    const unread = this.#unread;
-    if (unread === undefined) return 0;
+  async readUnread(options: ReadOptions & { readonly turn: () => Promise<void> }): Promise<void> {
+    const upTo = this.#unreadUpTo;
+    if (upTo === undefined) return;
     const slicer = new Slicer({ nowMs: this.#nowMs, yieldNow: options.turn, signal: options.signal });
-    const unknown = await readUnread(
-      this.#history,
-      unread,
-      { compactRevision: () => this.#compactRevision, bytesInUse: this.#bytesInUse },
-      slicer,
-    );
-    this.#unread = undefined;
-    return unknown;
+    await readUnread(this.#history, upTo, { compactRevision: () => this.#compactRevision, bytesInUse: this.#bytesInUse }, slicer);
+    this.#unreadUpTo = undefined;
+  }
+
+  // -- integrity --------------------------------------------------------------------------------------------------------------------------
+
+  /** Of the positions of all rows, as of everything that was put into batches so far. */
+  get rowsDigest(): number {
+    return this.#rows.list.digest;
+  }
+
+  /** Reads and verifies all rows, as slowly as the caller takes the sizes of the slices. @throws RowCorruptError */
+  checkRows(): AsyncIterable<number> {
+    return checkRows(this.#history);
   }
 
   // -- hash -------------------------------------------------------------------------------------------------------------------------------
@@ -621,6 +629,7 @@ export class MvccStore {
     if (events.length === 0) return;
     this.#revision += 1;
     this.#bytesInUse += bytes;
+    for (let sub = 0, count = events.length; sub < count; sub += 1) this.#rows.list.add(this.#revision, sub);
     this.#recent.push(this.#revision, events, batch);
   }
 

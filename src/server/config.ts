@@ -108,8 +108,6 @@ export interface ServerPorts {
   readonly lockDirectories: (directories: MemberDirectories) => Promise<DirectoryLock>;
   /** Opens (creating it when absent) the store in that directory; one opener at a time. */
   readonly openBackend: (directory: string) => Promise<Backend>;
-  /** Reads the files of the store in that directory without opening it; rejects with an error that tells of damage. Asked when an earlier opening ended the process. */
-  readonly checkStore?: ((directory: string) => Promise<void>) | undefined;
   /** Calls `fn` in a later turn of the event loop, after pending I/O had a chance (setImmediate). Calls keep their order. */
   readonly defer: (fn: () => void) => void;
   /** Closed with the member. Default: a worker thread of its own, started by the first password. */

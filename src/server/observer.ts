@@ -27,6 +27,10 @@ export interface ServerObserver {
   /** A state from the leader takes the place of this member's. */
   onInstall?(running: boolean): void;
   onCompacted?(revisions: number): void;
+  onScrubbed?(bytes: number): void;
+  onScrubPassed?(): void;
+  /** The running member has found its data damaged. */
+  onDamage?(): void;
   onPromotion?(refusal: EtcdError | undefined): void;
   onLeaseGranted?(ttlSeconds: number): void;
   onLeaseRenewed?(): void;

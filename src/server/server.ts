@@ -64,6 +64,7 @@ import { CorruptionChecker } from "./upkeep/corruption-checker.ts";
 import { firstVersion } from "./upkeep/first-version.ts";
 import { IndexKeeper } from "./upkeep/index-keeper.ts";
 import { LeaseKeeper } from "./upkeep/lease-keeper.ts";
+import { Scrubber } from "./upkeep/scrubber.ts";
 import { WatchCatchUp } from "./upkeep/watch-catch-up.ts";
 
 export interface ServerOptions {
@@ -113,6 +114,7 @@ export class Server {
   readonly #leases: LeaseKeeper;
   readonly #compaction: CompactionRunner;
   readonly #index: IndexKeeper;
+  readonly #scrubber: Scrubber;
   readonly #autoCompactor: AutoCompactor;
   readonly #corruption: CorruptionChecker;
   readonly #snapshots: Snapshots;
@@ -415,6 +417,14 @@ export class Server {
       state: () => this.#state,
       onFatal: (error) => this.#failStorage(error),
     });
+    this.#scrubber = new Scrubber({
+      clock,
+      logger: ports.logger,
+      state: () => this.#state,
+      onDamage: (error) => this.fail(error),
+      onRead: (bytes) => this.#observer.onScrubbed?.(bytes),
+      onPassed: () => this.#observer.onScrubPassed?.(),
+    });
     this.#compaction = new CompactionRunner({
       clock,
       logger: ports.logger,
@@ -670,6 +680,7 @@ export class Server {
     this.#corruption.start();
     this.#leases.start();
     this.#autoCompactor.start();
+    this.#scrubber.start();
     this.#compaction.kick();
     this.#index.resume();
     if (healer === undefined) this.#join();
@@ -755,6 +766,7 @@ export class Server {
     this.#stop(rpcError("server-stopped"));
     this.#driver.stop();
     await this.#transport.close();
+    await this.#scrubber.close();
     await this.#marking;
     await this.#snapshots.close();
     await this.#applyLoop.close();
@@ -808,6 +820,7 @@ export class Server {
 
   #stopForRepair(damage: EtcdError): void {
     const { disk, logger } = this.#ports;
+    this.#observer.onDamage?.();
     const marking = rememberDamage(disk, backendDirectory(this.config), damage).catch((error: unknown) => {
       // The next start checks the store anyway.
       logger.warn({ error: String(error) }, "failed to mark the store as damaged");

@@ -48,6 +48,8 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
         from: "if (saved !== undefined && (saved.compacted !== compactRevision || saved.compacted !== compactFinished))",
         to: "if (false)",
       },
+      // The digest alone would reject such an index, too.
+      { file: "src/server/state/state.ts", from: "end.digests.revisions !== store.rowsDigest", to: "false" },
     ],
   },
   {

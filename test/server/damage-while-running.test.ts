@@ -1,31 +1,50 @@
 /** What a member does when it finds damage while it runs. */
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import * as api from "../../src/api/index.ts";
+import type { Clock } from "../../src/base/clock.ts";
+import { systemClock } from "../../src/base/clock-system.ts";
 import type { EtcdConfig } from "../../src/embed/config.ts";
 import { RowCorruptError } from "../../src/mvcc/index.ts";
+import { overwrite } from "../chaos/sweep/files/damage-file.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { eventually } from "../support/waiting.ts";
 
 const DAMAGE = new RowCorruptError({ main: 2, sub: 0, problem: "is missing" });
 
+const system = systemClock();
+/** Shortens the pause before a restart and the one between two passes of the scrub. */
+const hurried: Clock = { ...system, timer: (ms, fn) => system.timer(ms === 1000 || ms === 600_000 ? 100 : ms, fn) };
+
 async function filled(names: readonly string[], config: EtcdConfig = {}): Promise<TestCluster> {
-  const cluster = await startCluster(names, config);
+  const cluster = await startCluster(names, { clock: hurried, ...config });
   onTestFinished(() => cluster.close());
   const leader = await cluster.leader();
   for (let i = 0; i < 30; i++) await put(leader, `key/${i}`, `value ${i}`);
   return cluster;
 }
 
-test("a single member rebuilds its store from the log without leaving the process", async () => {
+test("the scrub finds silent damage, and a single member rebuilds its store without leaving the process", async () => {
   const cluster = await filled(["a"]);
   const member = cluster.member("a");
-  await put(member, "key", "value");
+  await member.services.maintenance.defragment(api.DefragmentRequest.create(), {});
+  const { metrics } = member;
+  await eventually("a pass of the scrub", () => metrics.scrubPasses.value > 0);
+  expect(metrics.scrubBytes.value).toBeGreaterThan(0);
   const before = member.server;
-  before.fail(DAMAGE);
-  await expect(get(member, "key")).rejects.toMatchObject({ reason: "restarting", grpcCode: 14 });
+  const store = join(cluster.directory("a"), "member/snap/db");
+  const table = join(store, readdirSync(store).find((name) => name.endsWith(".ldb")) as string);
+  // The checksum of the index, which only the scrub reads.
+  const at = statSync(table).size - 49;
+  overwrite(table, at, Uint8Array.of((readFileSync(table)[at] as number) ^ 1), `${store}.link`);
+  expect((await before.failed).message).toMatch(/the table \d+\.ldb has a damaged index/);
+  await expect(before.services.kv.range(api.RangeRequest.create({ key: Uint8Array.of(1) }), {})).rejects.toMatchObject({
+    reason: "restarting",
+  });
   await eventually("it serves again", () => member.server !== before && member.status === "ready");
-  expect(await get(member, "key")).toBe("value");
+  expect(await get(member, "key/29")).toBe("value 29");
+  expect(metrics.damageFound.value).toBe(1);
 });
 
 test("a single member whose log is cut stops, says what to do, and remembers the damage", async () => {
@@ -40,12 +59,11 @@ test("a single member whose log is cut stops, says what to do, and remembers the
   await expect(cluster.start("a")).rejects.toThrow(advice);
 });
 
-test("a member whose data was deleted does not found a new cluster", async () => {
+test("a member whose data is gone does not found a new cluster", async () => {
   const cluster = await filled(["a"]);
   const member = cluster.member("a");
+  renameSync(cluster.directory("a"), cluster.directory("moved"));
   member.server.fail(DAMAGE);
-  await member.server.close();
-  rmSync(cluster.directory("a"), { recursive: true });
   expect((await member.failed).message).toContain("data was removed while it was running");
   expect(existsSync(join(cluster.directory("a"), "member"))).toBe(false);
 });

@@ -16,15 +16,14 @@ function keeperOf(state: object): IndexKeeper {
   });
 }
 
-it("a damaged row ends the member also where the saved index cannot be removed", async () => {
+it("a damaged row among those that the start did not read stops the member", async () => {
   const damage = new RowCorruptError({ main: 2, sub: 0, problem: "is not as it was written" });
   const state = { store: { readUnread: () => Promise.reject(damage) }, writer: { failed: undefined } };
-  const disk = { remove: () => Promise.reject(new Error("the lock is lost")) };
   const fatal: Error[] = [];
   const keeper = new IndexKeeper({
     clock: new SimClock(),
     logger: silentLogger,
-    place: { disk, directory: "db" } as unknown as IndexPlace,
+    place: { disk: {}, directory: "db" } as unknown as IndexPlace,
     state: () => state as unknown as State,
     onFatal: (error) => fatal.push(error),
   });

@@ -204,7 +204,7 @@ describe("three processes", () => {
   );
 
   inFull(
-    "a store over which LevelDB ends the process is found out at the next start, and made anew from the log (BW18)",
+    "a store over which LevelDB would abort the process is rebuilt from the log (BW18)",
     async () => {
       const [member] = members as [MemberSpec, ...MemberSpec[]];
       for (let i = 0; i < 100; i += 1) await put(member, `stored/${i}`, "v".repeat(200));
@@ -213,9 +213,6 @@ describe("three processes", () => {
       const store = join(member.dataDir, "member", "snap", "db");
       const table = join(store, readdirSync(store).find((name) => name.endsWith(".ldb")) as string);
       writeFileSync(table, readFileSync(table).fill(0, 9000, 9512));
-      const died = launch(member);
-      expect((await died.ended).code).not.toBe(0);
-      expect(readdirSync(join(store, ".."))).toContain("db.opening");
       const again = launch(member);
       await untilServing(again, member.clientUrl);
       expect(again.output()).toMatch(/rebuilding the store from the write-ahead log/);

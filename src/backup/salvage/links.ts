@@ -3,7 +3,7 @@ import { type Backend, isLinkKey } from "../../backend/index.ts";
 import { readUint64 } from "../../base/big-endian.ts";
 import type { LogIndex, Revision, Term } from "../../base/ids.ts";
 import { REVISION_ROWS } from "../../mvcc/index.ts";
-import { type BackendPosition, readLink } from "../../server/state/backend-writer.ts";
+import { type BackendPosition, type Digests, digestsIn, readLink } from "../../server/state/backend-writer.ts";
 import type { LogPosition } from "./history.ts";
 import { ALL_ROWS, slicesOf } from "./rows.ts";
 
@@ -11,6 +11,8 @@ import { ALL_ROWS, slicesOf } from "./rows.ts";
 export interface StorePosition extends BackendPosition {
   /** The newest one at that time. */
   readonly revision: Revision;
+  /** Of the rows that the store had then. */
+  readonly digests: Digests | undefined;
 }
 
 export interface StoreLinks {
@@ -22,13 +24,17 @@ export interface StoreLinks {
 /** Reads all rows, so that a store with unreadable parts shows here. @throws the store's error */
 export async function readLinks(source: Backend): Promise<StoreLinks> {
   let newest: StorePosition | undefined;
+  // The digests of a batch are in its last link but one.
+  let before: Pick<StorePosition, "sequence" | "digests"> | undefined;
   const terms = new KnownTerms();
   for await (const rows of slicesOf(source, ALL_ROWS)) {
     for (const [key, value] of rows) {
       const link = isLinkKey(key) ? readLink(key, value) : undefined;
       if (link === undefined) continue;
       terms.add(link);
-      if (link.sequence > (newest?.sequence ?? 0)) newest = { ...link, revision: readUint64(key, 1) };
+      const digests = digestsIn(value) ?? (before?.sequence === link.sequence - 1 ? before.digests : undefined);
+      before = { sequence: link.sequence, digests: digestsIn(value) };
+      if (link.sequence > (newest?.sequence ?? 0)) newest = { ...link, revision: readUint64(key, 1), digests };
     }
   }
   return { newest, terms };

@@ -3,14 +3,15 @@
  * state of the same member.
  */
 import { type Backend, createBatch, isLinkKey, RowSpace } from "../../backend/index.ts";
-import { readUint64 } from "../../base/big-endian.ts";
+import { readUint32, readUint64 } from "../../base/big-endian.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../../base/ids.ts";
 import { decodeLeaseRow, encodeLeaseRow, LEASE_ROWS, LEASE_TTL_SECONDS_MAX, leaseRowKey } from "../../lease/index.ts";
-import { compactionMarks, EtcdRows, REVISION_ROWS } from "../../mvcc/index.ts";
-import { putFirstLink } from "../../server/state/backend-writer.ts";
+import { compactionMarks, EtcdRows, REVISION_ROWS, RowList } from "../../mvcc/index.ts";
+import { type Digests, putFirstLink } from "../../server/state/backend-writer.ts";
 import { openRow } from "../../server/state/checked-row.ts";
+import { readSmallRows } from "../../server/state/small-rows.ts";
 import type { StorePosition } from "./links.ts";
 import { ALL_ROWS, RowWriter, slicesOf } from "./rows.ts";
 
@@ -27,6 +28,8 @@ export interface Loss {
   readonly compacted: Revision;
   /** The newest revision whose changes were left out, because the log is to bring them; 0 for none. */
   readonly leftOut: Revision;
+  /** The digests of the store's last link show a loss that the rows themselves do not. */
+  readonly hidden: { readonly revisions: boolean; readonly otherRows: boolean };
 }
 
 export interface RebuildOptions {
@@ -73,6 +76,7 @@ export async function rebuild(
   const { askedKey, decode, encode } = compactionMarks;
   const compacted = decode(await target.get(askedKey));
   if (other !== undefined) await addMissing(other, writer, { after: compacted, upTo: newest });
+  const found = await digestsOf(target);
   const changed = new Set(lost.filter((key) => key[0] === RowSpace.revision).map((key) => readUint64(key, 1)));
   const { revisions, first, last } = await missingRevisions(writer, compacted, position.revision, changed);
   if (last > Math.max(0, compacted)) await writer.put(askedKey, encode(last));
@@ -81,7 +85,19 @@ export async function rebuild(
   putFirstLink(end, position.index, position.term);
   await target.write(end);
   const otherRows = lost.filter((key) => key[0] !== RowSpace.revision).length;
-  return { revisions, firstRevision: first, lastRevision: last, otherRows, compacted, leftOut };
+  const written = position.digests ?? found;
+  const hidden = {
+    revisions: revisions === 0 && found.revisions !== written.revisions,
+    otherRows: otherRows === 0 && found.smallRows !== written.smallRows,
+  };
+  return { revisions, firstRevision: first, lastRevision: last, otherRows, compacted, leftOut, hidden };
+}
+
+/** Of a store without links. */
+async function digestsOf(store: Backend): Promise<Digests> {
+  const list = new RowList();
+  for await (const rows of slicesOf(store, REVISION_ROWS)) for (const [key] of rows) list.add(readUint64(key, 1), readUint32(key, 9));
+  return { revisions: list.digest, smallRows: await readSmallRows(store) };
 }
 
 /** The changes that `other` has and the target lacks, but for those that a compaction may have removed. */

@@ -129,7 +129,13 @@ function lostRows(loss: Salvaged["loss"]): string[] {
     lost.push(`the store has lost changes of ${where}`);
   }
   if (loss.otherRows > 0) lost.push(`${count(loss.otherRows, "row")} of leases, users, roles, alarms or members cannot be read`);
-  if (loss.recovered && loss.compacted > 0) {
+  if (loss.hidden.otherRows) {
+    lost.push(
+      "rows of leases, users, roles, alarms or members are missing or outdated: after the restore, check that authentication is on if it was",
+    );
+  }
+  if (loss.hidden.revisions) lost.push("changes of keys are missing, or compacted ones are back; the store does not show which");
+  else if (loss.recovered && loss.compacted > 0) {
     lost.push(`files of the store are damaged: keys that have not changed since revision ${loss.compacted} may be missing`);
   }
   return lost;
@@ -137,7 +143,7 @@ function lostRows(loss: Salvaged["loss"]): string[] {
 
 function completeOf(loss: Salvaged["loss"]): Revision {
   if (loss === undefined) return Number.POSITIVE_INFINITY;
-  if (loss.recovered && loss.compacted > 0) return 0;
+  if (loss.hidden.revisions || (loss.recovered && loss.compacted > 0)) return 0;
   if (loss.firstRevision === 0) return Number.POSITIVE_INFINITY;
   return loss.firstRevision > loss.compacted ? loss.firstRevision - 1 : 0;
 }

@@ -1,5 +1,6 @@
 import { crc32 } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
+import { StateCopy } from "../snapshots/state-copy.ts";
 import type { State } from "../state/state.ts";
 import { type AuthPorts, createAuthService } from "./auth.ts";
 import { createClusterService } from "./cluster.ts";
@@ -73,16 +74,13 @@ export function createServices(core: ServiceCore, ports: ServicesPorts): ServerS
 }
 
 /** CRC over every row, in slices. */
-async function hashBackend({ backend, writer }: State): Promise<number> {
-  await writer.flushed();
+async function hashBackend(state: State): Promise<number> {
+  const copy = await StateCopy.take(state);
   let sum = 0;
-  const rows = backend.iterate({ gte: new Uint8Array(0) });
   try {
-    for (let slice = await rows.next(1000, 1024 * 1024); slice.length > 0; slice = await rows.next(1000, 1024 * 1024)) {
-      for (const [key, value] of slice) sum = crc32(value, crc32(key, sum));
-    }
+    for await (const slice of copy.slices({ verify: true })) for (const [key, value] of slice) sum = crc32(value, crc32(key, sum));
   } finally {
-    await rows.close();
+    copy.close();
   }
   return sum;
 }

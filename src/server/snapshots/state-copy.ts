@@ -2,7 +2,7 @@
  * The whole state as of one position of the log, to be read as often and as slowly as a copy needs, beside writes. Revisions stay where they are until the copy
  * is closed, as nothing changes them (`HistoryView`); everything else is small and is held in memory.
  */
-import { type Backend, type BackendRange, type BackendRow, RowSpace } from "../../backend/index.ts";
+import { type BackendRange, type BackendRow, RowSpace } from "../../backend/index.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
 import { decodeLeaseRow } from "../../lease/index.ts";
 import { compactionMarks, EtcdRows, type HistoryView, REVISION_ROWS } from "../../mvcc/index.ts";
@@ -31,24 +31,23 @@ export class StateCopy {
 
   /** Rejects with the backend's error. Close it soon: until then no compaction that is asked for later removes anything. */
   static async take(state: State): Promise<StateCopy> {
-    const { backend, store, writer } = state;
+    const { store, writer } = state;
     const history = store.view();
     try {
       // What compactions have removed from the index so far must be gone from the backend.
       await writer.reached(state.appliedIndex);
       return await writer.atBoundary(async (position) => {
         const front = new PackedRows();
+        const behind = new PackedRows();
         let compacted = -1;
-        await eachRow(backend, { gte: EMPTY_BYTES, lt: REVISION_ROWS.gte }, (key, value) => {
+        await writer.readSmallRows(([key, value]) => {
           // A copy has only what a finished compaction leaves.
           if (equalBytes(key, compactionMarks.finishedKey)) return;
-          front.push(key, value);
+          ((key[0] as number) < RowSpace.revision ? front : behind).push(key, value);
           if (!equalBytes(key, compactionMarks.askedKey)) return;
           compacted = compactionMarks.decode(value);
           front.push(compactionMarks.finishedKey, value);
         });
-        const behind = new PackedRows();
-        await eachRow(backend, { gte: REVISION_ROWS.lt }, (key, value) => behind.push(key, value));
         history.settle(compacted);
         return new StateCopy(position, history, front, behind);
       });
@@ -123,17 +122,6 @@ export class StateCopy {
   close(reason: Error = new Error("the copy of the state is closed")): void {
     this.#ended ??= reason;
     this.#history.close();
-  }
-}
-
-async function eachRow(backend: Backend, range: BackendRange, visit: (key: Uint8Array, value: Uint8Array) => void): Promise<void> {
-  const rows = backend.iterate(range);
-  try {
-    for (let slice = await rows.next(ROWS_PER_SLICE); slice.length > 0; slice = await rows.next(ROWS_PER_SLICE)) {
-      for (const [key, value] of slice) visit(key, value);
-    }
-  } finally {
-    await rows.close();
   }
 }
 

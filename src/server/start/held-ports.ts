@@ -103,6 +103,8 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
     getSync: (key) => backend.getSync(key),
     getMany: (keys) => backend.getMany(keys),
     ...(backend.findPuts === undefined ? {} : { findPuts: backend.findPuts.bind(backend) }),
+    ...(backend.checkFiles === undefined ? {} : { checkFiles: backend.checkFiles.bind(backend) }),
+    onDamage: (listener) => backend.onDamage?.(listener),
     iterate: (range) => backend.iterate(range),
     write: async (batch) => {
       lock.confirmLately();

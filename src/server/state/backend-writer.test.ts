@@ -2,6 +2,7 @@ import { expect, it } from "vitest";
 import { type BackendRow, createBatch, isLinkKey, MemoryBackend, sequenceOfLink } from "../../backend/index.ts";
 import type { Clock } from "../../base/clock.ts";
 import { BackendWriter, ChainReader, EMPTY_POSITION, putFirstLink } from "./backend-writer.ts";
+import { SmallRowHashes } from "./small-rows.ts";
 
 function writerOf(backend: MemoryBackend, from = new ChainReader().end(), revision = () => 1, timer?: Clock["timer"]): BackendWriter {
   return new BackendWriter({
@@ -9,6 +10,8 @@ function writerOf(backend: MemoryBackend, from = new ChainReader().end(), revisi
     backend,
     ...from,
     revision,
+    rowsDigest: () => 2 ** 31 - 1,
+    smallRows: new SmallRowHashes(),
     onWritten: () => undefined,
     onFailed: () => undefined,
     pendingBytesMax: 1000,
@@ -54,12 +57,12 @@ async function written(): Promise<{ links: BackendRow[]; writer: BackendWriter }
   return { links: await linksOf(backend), writer };
 }
 
-it("each batch ends with a link, in order; they tell where the store stands", async () => {
+it("each batch ends with two links, in order; they tell where the store stands", async () => {
   const { links, writer } = await written();
-  expect(links.map(([key]) => sequenceOfLink(key))).toEqual(Array.from({ length: 30 }, (_, i) => i + 1));
-  expect(read(links)).toEqual({ position: writer.written, checkpointSequence: 10 });
-  expect(writer.written).toMatchObject({ index: 3000, term: 2, sequence: 30 });
-  expect(writer.checkpointSequence).toBe(10);
+  expect(links.map(([key]) => sequenceOfLink(key))).toEqual(Array.from({ length: 60 }, (_, i) => i + 1));
+  expect(read(links)).toEqual({ position: writer.written, checkpointSequence: 20, digests: { revisions: 2 ** 31 - 1, smallRows: 0 } });
+  expect(writer.written).toMatchObject({ index: 3000, term: 2, sequence: 60 });
+  expect(writer.checkpointSequence).toBe(20);
   expect(read([])).toEqual({ position: EMPTY_POSITION, checkpointSequence: 0 });
 });
 
@@ -68,9 +71,9 @@ it("BW13: a batch that is missing since the last checkpoint shows, one from befo
   const without = (...gone: number[]): BackendRow[] => links.filter(([key]) => !gone.includes(sequenceOfLink(key)));
   const whole = read(links);
   for (const gone of [[1], [5], [3, 9], [1, 2, 3, 4, 5, 6, 7, 8, 9]]) expect(read(without(...gone))).toEqual(whole);
-  for (const gone of [[10], [11], [20], [29], [12, 13, 14]]) expect(() => read(without(...gone))).toThrow(/is missing/);
+  for (const gone of [[20], [21], [40], [58], [59], [60], [23, 24, 25, 26]]) expect(() => read(without(...gone))).toThrow(/is missing/);
   // What a power loss takes: the log has it.
-  expect(read(without(28, 29, 30)).position).toMatchObject({ index: 2700, sequence: 27 });
+  expect(read(without(57, 58, 59, 60)).position).toMatchObject({ index: 2800, sequence: 56 });
 });
 
 it("an altered link, or one of another batch, is not believed", async () => {
@@ -118,11 +121,11 @@ it("what is applied one after the other reaches the store together", async () =>
   expect(await linksOf(backend)).toEqual([]);
   pass();
   await writer.reached(5);
-  expect(read(await linksOf(backend)).position).toMatchObject({ index: 5, sequence: 1 });
+  expect(read(await linksOf(backend)).position).toMatchObject({ index: 5, sequence: 2 });
   writer.advance(6, 1);
   pass();
   await writer.reached(6);
-  expect(writer.written.sequence).toBe(2);
+  expect(writer.written.sequence).toBe(4);
 });
 
 it("nothing waits for others that somebody waits for, or that is much", async () => {

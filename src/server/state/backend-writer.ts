@@ -5,7 +5,15 @@
  *
  * Durability does not depend on these writes: the WAL is the truth, and it is cut only behind a checkpoint.
  */
-import { type Backend, type BackendBatch, BackendClosedError, createBatch, linkKey, sequenceOfLink } from "../../backend/index.ts";
+import {
+  type Backend,
+  type BackendBatch,
+  BackendClosedError,
+  type BackendRow,
+  createBatch,
+  linkKey,
+  sequenceOfLink,
+} from "../../backend/index.ts";
 import { assert } from "../../base/assert.ts";
 import { readUint32, readUint64, writeUint32, writeUint64 } from "../../base/big-endian.ts";
 import { crc32, crc32In } from "../../base/bytes.ts";
@@ -13,12 +21,13 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import type { LogIndex, Revision, Term } from "../../base/ids.ts";
 import { BackendBrokenError } from "./checked-row.ts";
 import { CONF_STATE_KEY } from "./meta-rows.ts";
+import { checkSmallRows, readSmallRows, type SmallRowHashes } from "./small-rows.ts";
 
 /** Where the backend stands: everything up to `index` is in it. */
 export interface BackendPosition {
   readonly index: LogIndex;
   readonly term: Term;
-  /** Number of the last batch of the chain; 0 before the first. */
+  /** Number of the last link of the chain; 0 before the first. */
   readonly sequence: number;
   /** Sum over the chain up to that batch. */
   readonly link: number;
@@ -26,7 +35,18 @@ export interface BackendPosition {
 
 export const EMPTY_POSITION: BackendPosition = { index: 0, term: 0, sequence: 0, link: 0 };
 
+/** What a store holds as of one batch: see `RowList` and small-rows.ts. */
+export interface Digests {
+  /** Below 2^31. */
+  readonly revisions: number;
+  readonly smallRows: number;
+}
+
 const LINK_BYTES = 32;
+/** Each batch ends with two links: one with its digests, then an ordinary one. */
+const LINKS_PER_BATCH = 2;
+/** Set in the first four bytes of the digests. No batch has so high a number. */
+const DIGESTS_FLAG = 2 ** 31;
 
 /** How long the first rows of a batch wait for others. A crash costs so much more of the log to be applied again. */
 const GATHER_MS = 100;
@@ -36,14 +56,20 @@ const GATHERED_BYTES = 1024 * 1024;
 const GATHERED_ROWS = 256;
 
 /**
- * The row that a batch ends with: where in the log it leads (index, term), the number of the batch up to which the store is known to be on disk, and the
- * sums of the link before it and of its own.
+ * A link: where in the log its batch leads (index, term), `note`, and the sums of the link before
+ * it and of its own. `note` is the number of the link up to which the store is known to be on disk,
+ * or the batch's digests. Earlier builds read the note of the last link only, so they can open a
+ * store with digests; a longer link, or a row of another kind, would look like damage to them.
  */
-function encodeLink(previous: BackendPosition, index: LogIndex, term: Term, checkpointSequence: number): Uint8Array {
+function encodeLink(previous: BackendPosition, index: LogIndex, term: Term, note: number | Digests): Uint8Array {
   const bytes = new Uint8Array(LINK_BYTES);
   writeUint64(bytes, 0, index);
   writeUint64(bytes, 8, term);
-  writeUint64(bytes, 16, checkpointSequence);
+  if (typeof note === "number") writeUint64(bytes, 16, note);
+  else {
+    writeUint32(bytes, 16, DIGESTS_FLAG + note.revisions);
+    writeUint32(bytes, 20, note.smallRows);
+  }
   writeUint32(bytes, 24, previous.link);
   writeUint32(bytes, 28, sumOf(bytes, previous.sequence + 1));
   return bytes;
@@ -71,6 +97,12 @@ export function readLink(key: Uint8Array, value: Uint8Array): BackendPosition | 
   return { index: readUint64(value, 0), term: readUint64(value, 8), sequence, link: readUint32(value, 28) };
 }
 
+/** Of an intact link; undefined for an ordinary one. */
+export function digestsIn(link: Uint8Array): Digests | undefined {
+  const revisions = readUint32(link, 16) - DIGESTS_FLAG;
+  return revisions < 0 ? undefined : { revisions, smallRows: readUint32(link, 20) };
+}
+
 /**
  * Takes all links of a store, in order, and finds out where it stands. Links from before the last checkpoint may be missing, because compactions remove them;
  * from there on each batch must follow the one before it.
@@ -78,13 +110,14 @@ export function readLink(key: Uint8Array, value: Uint8Array): BackendPosition | 
 export class ChainReader {
   #newest = EMPTY_POSITION;
   #checkpointSequence = 0;
+  /** The newest ones, and the number of their link. */
+  #digests: { readonly sequence: number; readonly digests: Digests } | undefined;
   /** Number of the link from which on none is missing. */
   #unbrokenFrom = 1;
 
-  /** `first` is the link of a batch up to which the store is known to be whole; those behind it are to come. @throws BackendBrokenError */
-  constructor(first?: readonly [key: Uint8Array, value: Uint8Array]) {
-    if (first === undefined) return;
-    this.add(...first);
+  /** `first` are the links of a batch up to which the store is known to be whole; those after them are to come. @throws BackendBrokenError */
+  constructor(first: readonly BackendRow[] = []) {
+    for (const link of first) this.add(...link);
     this.#unbrokenFrom = 1;
   }
 
@@ -97,18 +130,29 @@ export class ChainReader {
     }
     if (sequence !== this.#newest.sequence + 1 || readUint32(value, 24) !== this.#newest.link) this.#unbrokenFrom = sequence;
     this.#newest = link;
-    this.#checkpointSequence = readUint64(value, 16);
+    const digests = digestsIn(value);
+    if (digests === undefined) this.#checkpointSequence = readUint64(value, 16);
+    else this.#digests = { sequence, digests };
   }
 
-  /** @throws BackendBrokenError when a batch since the last checkpoint is missing */
-  end(): { readonly position: BackendPosition; readonly checkpointSequence: number } {
+  /**
+   * There are no digests in a new store, nor when an earlier build wrote the last batch.
+   * @throws BackendBrokenError when a batch since the last checkpoint is missing
+   */
+  end(): { readonly position: BackendPosition; readonly checkpointSequence: number; readonly digests: Digests | undefined } {
     const checkpointSequence = this.#checkpointSequence;
     if (this.#unbrokenFrom > Math.max(1, checkpointSequence)) {
       throw new BackendBrokenError(
         `what is before batch ${this.#unbrokenFrom} is missing, the last checkpoint was at ${checkpointSequence}`,
       );
     }
-    return { position: this.#newest, checkpointSequence };
+    const { sequence } = this.#newest;
+    if (this.#digests?.sequence === sequence) throw new BackendBrokenError(`the link of batch ${sequence + 1} is missing`);
+    return {
+      position: this.#newest,
+      checkpointSequence,
+      digests: this.#digests?.sequence === sequence - 1 ? this.#digests.digests : undefined,
+    };
   }
 }
 
@@ -121,6 +165,10 @@ export interface BackendWriterOptions {
   readonly revision: () => Revision;
   /** Of all rows up to that revision, without those that compactions remove. */
   readonly bytesInUse?: () => number;
+  /** Of all rows of revisions that were put into batches so far. */
+  readonly rowsDigest: () => number;
+  /** Of the store as it is; the writer keeps them up to date. */
+  readonly smallRows: SmallRowHashes;
   /** The batch is in the store now. */
   readonly onWritten: (batch: BackendBatch) => void;
   /** The backend is poisoned; called once. */
@@ -139,6 +187,7 @@ interface Sealed {
   readonly index: LogIndex;
   readonly term: Term;
   readonly contents: WrittenContents;
+  readonly rowsDigest: number;
 }
 
 /** What the store holds with a batch and all before it. */
@@ -246,7 +295,7 @@ export class BackendWriter {
   }
 
   #sealOpen(): void {
-    this.#sealed.push({ batch: this.#open, ...this.#target, contents: this.#contentsNow });
+    this.#sealed.push({ batch: this.#open, ...this.#target, contents: this.#contentsNow, rowsDigest: this.#options.rowsDigest() });
     this.#open = createBatch();
   }
 
@@ -273,7 +322,7 @@ export class BackendWriter {
   /** Resolves when everything handed in so far is in the store, whatever comes behind it; rejects when the backend failed. */
   flushed(): Promise<void> {
     const batches = this.#sealed.length + (this.#inFlight === undefined ? 0 : 1) + (this.#isOpenEmpty ? 0 : 1);
-    const sequence = this.#written.sequence + batches;
+    const sequence = this.#written.sequence + batches * LINKS_PER_BATCH;
     return this.#wait(() => this.#written.sequence >= sequence);
   }
 
@@ -305,16 +354,26 @@ export class BackendWriter {
   }
 
   /**
+   * Shows all rows that are not revisions. Only for work `atBoundary`. The caller must not use the
+   * rows before this has resolved. @throws BackendBrokenError unless they are what was written
+   */
+  async readSmallRows(visit?: (row: BackendRow) => void): Promise<void> {
+    assert(this.#holding, "small rows are read while a batch may be written");
+    const { backend, smallRows } = this.#options;
+    checkSmallRows(await readSmallRows(backend, visit), smallRows.digest);
+  }
+
+  /**
    * Makes everything handed in so far durable. Returns the position that survives power loss from now on, and the conf state row as of it.
    */
   async checkpoint(): Promise<Checkpoint> {
     const { backend } = this.#options;
     await this.flushed();
-    const at = await this.atBoundary(async (position) => ({
-      position,
-      contents: this.#contents,
-      confState: await backend.get(CONF_STATE_KEY),
-    }));
+    const at = await this.atBoundary(async (position) => {
+      const confState = await backend.get(CONF_STATE_KEY);
+      this.#options.smallRows.check(CONF_STATE_KEY, confState);
+      return { position, contents: this.#contents, confState };
+    });
     await this.#options.backend.checkpoint();
     // The next link says so. Until it is written a start looks at more of the chain than it had to.
     // Of two at a time the earlier may end last, and links before the later one may be gone by then.
@@ -402,13 +461,18 @@ export class BackendWriter {
       if (this.#isOpenEmpty) return;
       this.#sealOpen();
     }
-    const { batch, index, term, contents } = this.#sealed.shift() as Sealed;
+    const { batch, index, term, contents, rowsDigest } = this.#sealed.shift() as Sealed;
     this.#handedOver = { index };
     const checkpointSequence = this.#checkpointSequence;
-    const link = encodeLink(this.#written, index, term, checkpointSequence);
-    const position: BackendPosition = { index, term, sequence: this.#written.sequence + 1, link: readUint32(link, 28) };
-    // Last, so that it is behind all of the batch that comes in order.
-    batch.put(linkKey(contents.revision, position.sequence), link);
+    const { smallRows } = this.#options;
+    smallRows.apply(batch);
+    let position = this.#written;
+    // Last, so that they are behind all of the batch that comes in order.
+    for (const note of [{ revisions: rowsDigest, smallRows: smallRows.digest }, checkpointSequence]) {
+      const link = encodeLink(position, index, term, note);
+      position = { index, term, sequence: position.sequence + 1, link: readUint32(link, 28) };
+      batch.put(linkKey(contents.revision, position.sequence), link);
+    }
     this.#inFlight = batch;
     const started = this.#options.nowMs();
     this.#options.backend.write(batch).then(

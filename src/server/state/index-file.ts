@@ -3,11 +3,12 @@
  * Everything in it is in the rows, too: a file that is missing, old, torn or of another store costs time, and nothing else. It names a batch by its link, and belongs to
  * a store that has that very link; what was written behind that batch is read as always.
  */
-import { type Backend, linkKey } from "../../backend/index.ts";
+import { type Backend, type BackendRow, linkKey } from "../../backend/index.ts";
 import { concatBytes, crc32, crc32In, hexText, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import type { Revision } from "../../base/ids.ts";
 import { type SavedIndex, SavedIndexError } from "../../mvcc/index.ts";
+import { digestsIn } from "./backend-writer.ts";
 
 /** Lies in the directory of the store, so that it goes wherever that goes. LevelDB leaves alone what it does not know. */
 const FILE = "saved-index";
@@ -41,8 +42,8 @@ export interface IndexHead {
 /** What is found of a saved index that belongs to the store. */
 export interface FoundIndex {
   readonly saved: SavedIndex;
-  /** The link from which on the chain of batches is to be checked. */
-  readonly link: readonly [key: Uint8Array, value: Uint8Array];
+  /** The links from which on the chain of batches is to be checked. */
+  readonly links: readonly BackendRow[];
   close(): Promise<void>;
 }
 
@@ -119,9 +120,20 @@ export async function findIndex({ disk, directory }: IndexPlace, backend: Backen
     const key = linkKey(head.revision, head.sequence);
     const value = await backend.get(key);
     if (value === undefined || hexText(value) !== head.link) throw new SavedIndexError("is not of this store");
+    const digestsKey = linkKey(head.revision, head.sequence - 1);
+    const digests = await backend.get(digestsKey);
+    // It may not know all rows, and the digests must cover all.
+    if (digests === undefined || digestsIn(digests) === undefined) throw new SavedIndexError("is of an earlier build");
     const { revision, bytesInUse, compacted } = head;
     const saved = { revision, bytesInUse, compacted, rowsFrom: concatBytes([key, new Uint8Array(1)]), blocks: blocksOf(frames) };
-    return { saved, link: [key, value], close };
+    return {
+      saved,
+      links: [
+        [digestsKey, digests],
+        [key, value],
+      ],
+      close,
+    };
   } catch (error) {
     await close();
     throw error;

@@ -4,7 +4,7 @@
  */
 import { AUTH_ROWS, AuthStore, CorruptAuthRowError } from "../../auth/index.ts";
 import { type Backend, type BackendBatch, type BackendRange, type BackendRow, sequenceOfLink } from "../../backend/index.ts";
-import { copyBytes, EMPTY_BYTES, equalBytes, type KeyString, utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes, type KeyString, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LeaseId, LogIndex, MemberId, Term } from "../../base/ids.ts";
 import { type CancelSignal, Slicer } from "../../base/slicer.ts";
@@ -19,6 +19,7 @@ import { moveFormerRows } from "./former-rows.ts";
 import { type FoundIndex, findIndex, type IndexPlace, removeIndex } from "./index-file.ts";
 import { MEMBER_ROWS, Membership } from "./membership.ts";
 import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY, ETCD_RULES_KEY, SIZE_KEY } from "./meta-rows.ts";
+import { checkSmallRows, readSmallRows, SmallRowHashes } from "./small-rows.ts";
 
 export interface DowngradeInfo {
   readonly enabled: boolean;
@@ -120,36 +121,47 @@ export class State {
 
   /**
    * Reads everything back; takes time in proportion to the keys.
-   * @throws BackendBrokenError when the chain of batches has a hole or a row is altered.
+   * @throws BackendBrokenError when the chain of batches has a hole, or a row is altered or missing.
    */
   static async open(options: StateOptions): Promise<State> {
     const { backend } = options;
+    backend.onDamage?.(options.onBackendFailed);
     await moveFormerRows(backend);
     let writer: BackendWriter | undefined;
     const { store, attachments, end, savedIndex } = await openStore(
       options,
       (key) => writer !== undefined && sequenceOfLink(key) < writer.checkpointSequence,
     );
+    const rows: BackendRow[] = [];
+    const smallRows = new SmallRowHashes();
+    const digest = await readSmallRows(backend, (row) => {
+      rows.push(row);
+      smallRows.set(...row);
+    });
+    if (end.digests !== undefined) checkSmallRows(digest, end.digests.smallRows);
+    const rowAt = (wanted: Uint8Array): Uint8Array | undefined => rowsIn(rows, { gte: wanted, lt: Uint8Array.of(...wanted, 0) })[0]?.[1];
     const membership = new Membership({ learnersMax: options.learnersMax });
-    membership.load(await allRows(backend, MEMBER_ROWS));
+    membership.load(rowsIn(rows, MEMBER_ROWS));
     const alarms = new Alarms();
-    alarms.load(await allRows(backend, ALARM_ROWS));
-    const auth = await openAuth(backend);
-    const leaseRows = await readLeases(backend);
+    alarms.load(rowsIn(rows, ALARM_ROWS));
+    const auth = openAuth(rowsIn(rows, AUTH_ROWS));
+    const leaseRows = readLeases(rowsIn(rows, LEASE_ROWS));
     const lessor = new Lessor({
       // What this member's timings ask for is in the request already: whatever is decided here must be the same on all.
       minTtlSeconds: 1,
     });
     await inSlices(lessor.restoreInSteps(leaseRows, attachments), new Slicer(options));
-    const confState = decodeConfState(await backend.get(CONF_STATE_KEY));
-    const versionBytes = await backend.get(CLUSTER_VERSION_KEY);
-    const sizeBytes = await backend.get(SIZE_KEY);
+    const confState = decodeConfState(rowAt(CONF_STATE_KEY));
+    const versionBytes = rowAt(CLUSTER_VERSION_KEY);
+    const sizeBytes = rowAt(SIZE_KEY);
     writer = new BackendWriter({
       backend,
       position: end.position,
       checkpointSequence: end.checkpointSequence,
       revision: () => store.revision,
       bytesInUse: () => store.bytesInUse,
+      rowsDigest: () => store.rowsDigest,
+      smallRows,
       onWritten: (batch) => store.written(batch),
       onFailed: options.onBackendFailed,
       pendingBytesMax: options.pendingBytesMax ?? PENDING_BYTES_MAX,
@@ -161,8 +173,8 @@ export class State {
       confState,
       clusterVersion: decodeClusterVersion(versionBytes),
       savedIndex,
-      downgrade: decodeDowngrade(await backend.get(DOWNGRADE_KEY)),
-      etcdRules: (await backend.get(ETCD_RULES_KEY)) !== undefined,
+      downgrade: decodeDowngrade(rowAt(DOWNGRADE_KEY)),
+      etcdRules: rowAt(ETCD_RULES_KEY) !== undefined,
       sizeHighWater: sizeBytes === undefined ? 0 : Number(utf8Text(openRow(SIZE_KEY, sizeBytes, "the size"))),
     });
   }
@@ -266,7 +278,7 @@ async function openStore(options: StateOptions, isSpent: MvccOptions["isSpent"])
 }
 
 async function readStore(options: StateOptions, isSpent: MvccOptions["isSpent"], found: FoundIndex | undefined): Promise<OpenedStore> {
-  const chain = new ChainReader(found?.link);
+  const chain = new ChainReader(found?.links);
   const attachments: (readonly [KeyString, LeaseId])[] = [];
   const store = await MvccStore.open({
     backend: options.backend,
@@ -280,37 +292,37 @@ async function readStore(options: StateOptions, isSpent: MvccOptions["isSpent"],
     onLink: (key, value) => chain.add(key, value),
     isSpent,
   });
-  return { store, attachments, end: chain.end(), savedIndex: found?.saved };
+  const end = chain.end();
+  if (end.digests !== undefined && end.digests.revisions !== store.rowsDigest) {
+    throw new BackendBrokenError(`its revisions are not those that were written up to batch ${end.position.sequence}`);
+  }
+  return { store, attachments, end, savedIndex: found?.saved };
 }
 
 /** Read at once, so that no request is served before users and roles are known (docs/CATALOGUE.md: BA3). */
-async function openAuth(backend: Backend): Promise<AuthStore> {
+function openAuth(rows: readonly BackendRow[]): AuthStore {
   try {
-    return AuthStore.open(await allRows(backend, AUTH_ROWS));
+    return AuthStore.open(rows);
   } catch (error) {
     if (error instanceof CorruptAuthRowError) throw new BackendBrokenError(error.message);
     throw error;
   }
 }
 
-async function readLeases(backend: Backend): Promise<LeaseRow[]> {
+function readLeases(rows: readonly BackendRow[]): LeaseRow[] {
   try {
-    return (await allRows(backend, LEASE_ROWS)).map(([key, value]) => decodeLeaseRow(key, value));
+    return rows.map(([key, value]) => decodeLeaseRow(key, value));
   } catch (error) {
     if (error instanceof CorruptLeaseRowError) throw new BackendBrokenError(error.message);
     throw error;
   }
 }
 
-export async function allRows(backend: Backend, range: BackendRange): Promise<BackendRow[]> {
-  const rows: BackendRow[] = [];
-  const iterator = backend.iterate(range);
-  try {
-    for (let slice = await iterator.next(1000); slice.length > 0; slice = await iterator.next(1000)) rows.push(...slice);
-  } finally {
-    await iterator.close();
-  }
-  return rows;
+/** The part of sorted `rows` that lies in the range. */
+function rowsIn(rows: readonly BackendRow[], { gte, lt }: BackendRange): BackendRow[] {
+  const from = rows.findIndex(([key]) => compareBytes(key, gte) >= 0);
+  const to = lt === undefined ? -1 : rows.findIndex(([key]) => compareBytes(key, lt) >= 0);
+  return from < 0 ? [] : rows.slice(from, to < 0 ? rows.length : to);
 }
 
 /** JSON with decimal ids, and its checksum. */

@@ -8,8 +8,8 @@ import type { Clock } from "../../base/clock.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import { pause } from "../../base/waiting.ts";
-import { RowCorruptError } from "../../mvcc/index.ts";
-import { type IndexPlace, removeIndex, writeIndex } from "../state/index-file.ts";
+import { isDamage } from "../start/bootstrap-error.ts";
+import { type IndexPlace, writeIndex } from "../state/index-file.ts";
 import type { State } from "../state/state.ts";
 
 /** To read so many rows takes a tenth of a second. */
@@ -45,7 +45,7 @@ export interface IndexKeeperOptions {
 }
 
 export class IndexKeeper {
-  #options: IndexKeeperOptions;
+  readonly #options: IndexKeeperOptions;
   readonly #keysMin: number;
   #abort = new AbortController();
   /** Never rejects. */
@@ -132,6 +132,7 @@ export class IndexKeeper {
         "saved the key index",
       );
     } catch (error) {
+      if (isDamage(error)) this.#options.onFatal(error);
       // One that was only interrupted is still due, at the end above all.
       if (!signal.aborted) this.#failedAt = { revision, bytesInUse };
       logger.info({ reason: error instanceof Error ? error.message : String(error) }, "the key index is not saved now");
@@ -141,18 +142,11 @@ export class IndexKeeper {
   }
 
   async #readUnread(state: State, signal: AbortSignal): Promise<void> {
-    const { clock, logger, place } = this.#options;
+    const { clock } = this.#options;
     try {
-      const unknown = await state.store.readUnread({ signal, turn: () => pause(clock, REST_MS, undefined) });
-      if (unknown === 0 || place === undefined) return;
-      logger.warn({ rows: unknown }, "the store holds rows again that were removed; the next start reads all and removes them");
-      await removeIndex(place);
-      // Nor is it saved again: it would look as if nothing were left to remove.
-      this.#options = { ...this.#options, place: undefined };
+      await state.store.readUnread({ signal, turn: () => pause(clock, REST_MS, undefined) });
     } catch (error) {
       if (signal.aborted || state.writer.failed !== undefined) return;
-      // The next start reads everything, and does what is to be done about it; or, where the file cannot be removed, finds the same row again.
-      if (error instanceof RowCorruptError && place !== undefined) await Promise.allSettled([removeIndex(place)]);
       this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
     }
   }

@@ -12,9 +12,9 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
 import { MemoryNetwork } from "../../../src/peer/index.ts";
 import type { SnapshotMetadata } from "../../../src/raft/index.ts";
+import { damageIn } from "../../../src/server/index.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { SnapshotReader } from "../../../src/server/snapshots/format.ts";
-import { isDamage } from "../../../src/server/start/bootstrap-error.ts";
 import { Wal, type WalContents, WalCorruptError } from "../../../src/wal/index.ts";
 import { decodeHeader, HEADER_BYTES, recordBytes, seedOfHead } from "../../../src/wal/record.ts";
 import { memoryReceiver, sourceOf } from "../../support/copied-rows.ts";
@@ -336,8 +336,9 @@ class Damage {
       if (boots || describe(await this.#read(copy)) !== this.#contents) await this.#judgeMember(what, detail, copy, hides);
       else this.#note(what, "whole");
     } catch (error) {
-      if (isDamage(error) && error.message !== "")
-        this.#note(what, await this.#afterRefusal(detail, copy, error, what.includes("row of the store")));
+      const damage = damageIn(error);
+      if (damage !== undefined && damage.message !== "")
+        this.#note(what, await this.#afterRefusal(detail, copy, damage, what.includes("row of the store")));
       else this.#note(what, `${detail}: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`);
     }
   }

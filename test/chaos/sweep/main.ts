@@ -2,15 +2,21 @@
  * The crash-point sweep: `npm run sweep [-- --operations N --seed S --quick]`. A fixed workload; at every change of disk and store a kill and several power losses, each of
  * which must boot with everything that was acknowledged; then damage to log, store, snapshot and backup, which must never go unnoticed. The last line is
  * `N passed, N failed`: images that were checked.
+ *
+ * With `--files N [--members 3] [--silent]` instead: N random damages to the files of real members.
  */
 import { parseArgs } from "node:util";
 import { type SweepReport, sweepCrashPoints } from "./crash-points.ts";
 import { type DamageReport, sweepDamage } from "./damage.ts";
+import { sweepFiles } from "./files/sweep-files.ts";
 
 const { values } = parseArgs({
   options: {
     operations: { type: "string", default: "300" },
     seed: { type: "string" },
+    files: { type: "string" },
+    members: { type: "string", default: "1" },
+    silent: { type: "boolean", default: false },
     quick: { type: "boolean", default: false },
   },
 });
@@ -68,6 +74,21 @@ function showDamage(what: string, report: DamageReport): void {
   }
   failed += report.violations.length;
   showViolations(report.violations);
+}
+
+if (values.files !== undefined) {
+  const count = Number(values.files);
+  if (!Number.isSafeInteger(count) || count < 1 || !["1", "3"].includes(values.members)) {
+    console.error("--files is a positive number, and --members is 1 or 3");
+    process.exit(2);
+  }
+  const from = seed ?? 1;
+  const sweep = { from, to: from + count, members: values.members === "3" ? 3 : 1, silently: values.silent, small: false } as const;
+  const { outcomes, violations } = await sweepFiles(sweep, progress("files"));
+  for (const [outcome, trials] of Object.entries(outcomes).sort()) console.log(`${trials} ${outcome}`);
+  showViolations(violations);
+  console.log(`${count - violations.length} passed, ${violations.length} failed`);
+  process.exit(violations.length === 0 ? 0 : 1);
 }
 
 showCrashes(

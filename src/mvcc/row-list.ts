@@ -1,0 +1,131 @@
+/**
+ * The positions of all rows that the backend must have. A row's checksum shows that it is altered,
+ * but not that it is missing; this list does (docs/adr/0008-store-integrity.md).
+ *
+ * Invariant: a position is added in the same step that puts its row into a batch, and removed in
+ * the same step that puts its deletion into one. So a read of written revisions finds every
+ * position that is still listed when the read ends, and `digest` describes the batches so far.
+ */
+import { scramble } from "../base/scramble.ts";
+
+const PAGE_REVISIONS = 1024;
+const SUBS = 2 ** 32;
+/** Added to an entry, it marks it as removed and keeps the order. */
+const REMOVED = 0.5;
+
+/** The rows of consecutive revisions, 8 bytes each. */
+interface Page {
+  readonly firstMain: number;
+  /** (main - firstMain) * SUBS + sub */
+  entries: number[];
+  isSorted: boolean;
+  removed: number;
+}
+
+export class RowList {
+  /** What `seek` found. */
+  main = 0;
+  sub = 0;
+  /** In order of revisions. */
+  readonly #pages: Page[] = [];
+  #digest = 0;
+
+  /** 31 bits that depend on all positions, but not on the order in which they came. */
+  get digest(): number {
+    return this.#digest & 0x7fffffff;
+  }
+
+  /** In any order. */
+  add(main: number, sub: number): void {
+    const at = this.#pageFrom(main);
+    let page = this.#pages[at];
+    if (page === undefined || page.firstMain > main) {
+      page = { firstMain: main - (main % PAGE_REVISIONS), entries: [], isSorted: true, removed: 0 };
+      this.#pages.splice(at, 0, page);
+    }
+    const { entries } = page;
+    const entry = entryOf(page, main, sub);
+    if (entries.length > 0 && entry < (entries[entries.length - 1] as number)) page.isSorted = false;
+    entries.push(entry);
+    this.#digest = (this.#digest + hashOf(main, sub)) | 0;
+  }
+
+  /** Does nothing if the position is not listed. */
+  remove(main: number, sub: number): void {
+    if (!this.has(main, sub)) return;
+    const at = this.#pageFrom(main);
+    const page = this.#pages[at] as Page;
+    const entry = entryOf(page, main, sub);
+    page.entries[entryFrom(page, entry)] = entry + REMOVED;
+    page.removed += 1;
+    this.#digest = (this.#digest - hashOf(main, sub)) | 0;
+    if (page.removed === page.entries.length) this.#pages.splice(at, 1);
+    else if (2 * page.removed > page.entries.length) {
+      page.entries = page.entries.filter(Number.isInteger);
+      page.removed = 0;
+    }
+  }
+
+  has(main: number, sub: number): boolean {
+    const page = this.#pages[this.#pageFrom(main)];
+    if (page === undefined) return false;
+    const entry = entryOf(page, main, sub);
+    const at = entryFrom(page, entry);
+    return page.entries[at] === entry;
+  }
+
+  /** Finds the first position that is not before this one. False if there is none. */
+  seek(main: number, sub: number): boolean {
+    for (let at = this.#pageFrom(main); at < this.#pages.length; at += 1) {
+      const page = this.#pages[at] as Page;
+      for (let i = entryFrom(page, entryOf(page, main, sub)); i < page.entries.length; i += 1) {
+        const entry = page.entries[i] as number;
+        if (!Number.isInteger(entry)) continue;
+        this.main = page.firstMain + Math.floor(entry / SUBS);
+        this.sub = entry >>> 0;
+        return true;
+      }
+    }
+    return false;
+  }
+
+  /** The index of the first page that ends after this revision. */
+  #pageFrom(main: number): number {
+    const pages = this.#pages;
+    let low = 0;
+    let high = pages.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((pages[middle] as Page).firstMain + PAGE_REVISIONS <= main) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+function entryOf({ firstMain }: Page, main: number, sub: number): number {
+  return (main - firstMain) * SUBS + sub;
+}
+
+/** The index of the first entry that is not less than this one. Sorts the page if necessary. */
+function entryFrom(page: Page, entry: number): number {
+  const { entries } = page;
+  if (!page.isSorted) {
+    const sorted = new Float64Array(entries).sort();
+    for (let i = 0; i < sorted.length; i += 1) entries[i] = sorted[i] as number;
+    page.isSorted = true;
+  }
+  let low = 0;
+  let high = entries.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((entries[middle] as number) < entry) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Part of the stored format. */
+function hashOf(main: number, sub: number): number {
+  return scramble(scramble(main | 0) + sub + 1);
+}
