@@ -75,11 +75,22 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "overlook-unapplied-grant",
+    breaks: "a lease is found after any member has acknowledged its grant",
+    edits: [
+      {
+        file: KEEPER,
+        from: "if (index <= options.appliedIndex()) return undefined;",
+        to: "if (index <= options.appliedIndex() || !options.lessor().exists(id)) return undefined;",
+      },
+    ],
+  },
+  {
     name: "stalled-leader-expires-leases",
     breaks: "a lease that its client keeps alive survives a hung disk on the leader",
     edits: [
       { file: KEEPER, from: "options.lessor().renew(id, this.nowMs());\n    const current", to: "const current" },
-      { file: KEEPER, from: "const index = this.#unapplied.lastChange(id);", to: "const index = this.#lastIndex;" },
+      { file: KEEPER, from: "this.#unapplied.lastChange(id);\n    if (index <=", to: "this.#lastIndex;\n    if (index <=" },
       COUNT_DURING_STALLS,
       NEVER_TRANSFER,
     ],
@@ -93,10 +104,5 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "slow-leader-keeps-leading",
     breaks: "a leader whose disk lags transfers leadership to a healthy member",
     edits: [NEVER_TRANSFER],
-  },
-  {
-    name: "keep-alive-waits-for-old-leader",
-    breaks: "a follower sends a forwarded keep-alive again as soon as there is a new leader",
-    edits: [{ file: "src/server/services/leader-bound.ts", from: "addAbortListener(tenure, this.#onEnd);", to: "" }],
   },
 ];

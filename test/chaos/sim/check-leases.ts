@@ -39,6 +39,7 @@ export function checkLeases(judge: Verdicts, history: History & { readonly plan:
   const { fastest, skewed } = clockBounds(plan);
   for (const life of lives) {
     const { ended } = life;
+    checkKnown(judge, history, life);
     if (ended === undefined) {
       checkNotForever(judge, history, life);
       continue;
@@ -56,14 +57,27 @@ export function checkLeases(judge: Verdicts, history: History & { readonly plan:
       }
     }
     if (skewed) continue;
-    for (const op of renewed) {
+    const foundAlive = history.ops.filter((op) => op.kind === "ttl" && op.request.id === life.id && (op.response?.ttl ?? -1) >= 0);
+    for (const op of [...renewed, ...foundAlive]) {
       // Whoever was told that it is gone, or saw it gone, must not see it renewed by a later call.
       if (op.call > endedAt + 1 && observedBy(history, life.id, endedAt, op.call)) {
-        judge.fail("L6", `lease ${life.id} ended at ${endedAt}; a renewal called at ${op.call} says that it lives`);
+        judge.fail("L6", `lease ${life.id} ended at ${endedAt}; a ${op.kind} called at ${op.call} says that it lives`);
       }
     }
   }
   return lives.length;
+}
+
+/** A lease whose grant was acknowledged is not reported as unknown before it has ended (L1). */
+function checkKnown(judge: Verdicts, history: History, { id, granted, ended }: LeaseLife): void {
+  const from = granted.op?.outcome === "ok" ? granted.op.ret : Number.POSITIVE_INFINITY;
+  const until = ended?.entry.at ?? Number.POSITIVE_INFINITY;
+  for (const op of history.ops) {
+    const unknown = (op.kind === "keepalive" && op.response?.ttl === 0) || (op.kind === "ttl" && op.response?.ttl === -1);
+    if (unknown && op.request.id === id && op.call > from && op.ret < until) {
+      judge.fail("L1", `lease ${id} was granted at ${from}; a ${op.kind} called at ${op.call} says that it does not exist`);
+    }
+  }
 }
 
 /** At the end of the run one leader has led for long, without faults: what nobody renewed has ended (L3). */

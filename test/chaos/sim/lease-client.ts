@@ -77,7 +77,11 @@ export class LeaseClient {
       else if ((await this.#renew(lease)).response?.ttl === 0) return;
     }
     // What is not revoked runs out.
-    if (dice.percent(40) && !world.stopping) await this.#revoke(lease);
+    if (!dice.percent(40) || world.stopping) return;
+    await this.#revoke(lease);
+    // The leader may not have applied the revocation yet.
+    await world.sleep(dice.between(2, 50));
+    if (!world.stopping) await (dice.percent(30) ? this.#timeToLive(lease) : this.#renew(lease));
   }
 
   /** Chosen by the client, so that it is found in the log; sometimes by the server. */

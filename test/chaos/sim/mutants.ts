@@ -32,6 +32,10 @@ const LATE = { duplicatePerMille: 300, lateMs: 20_000, reorder: true } as const;
 const storm: PlanOptions = { ...three, busy: true, faults: ["partition"], faultsEveryMs: 2500 };
 /** Leadership goes to and fro while many leases are renewed. */
 const leased: PlanOptions = { ...small, durationMs: 60_000, operator: "leaders", operatorEveryMs: 1000, leases: 8 };
+/** No faults but the one that is judged while it lasts. */
+const tried: PlanOptions = { ...three, durationMs: 3000, faults: [] };
+/** Members, mostly the leader, fall behind while many leases are granted and revoked. */
+const stalling: PlanOptions = { ...three, leases: 24, faults: ["slow-apply", "hung-disk"], faultsEveryMs: 2000 };
 const tiny = { snapshotCount: 5, snapshotCatchUpEntries: 0 } as const;
 
 const HUNTS: readonly Hunt[] = [
@@ -81,6 +85,11 @@ const HUNTS: readonly Hunt[] = [
   { name: "expire-leases-on-follower", plan: { ...leased, operator: "none", faults: [] } },
   { name: "keep-old-leaders-expiry", plan: { ...leased, faults: [] } },
   { name: "renew-without-recheck", plan: { ...three, faults: ["slow-disk", "partition"] } },
+  { name: "renew-unapplied-revoke", plan: stalling },
+  { name: "overlook-unapplied-grant", plan: stalling },
+  { name: "stalled-leader-expires-leases", plan: { ...tried, trial: "hung-disk" } },
+  { name: "leases-count-during-stall", plan: { ...tried, members: 1, trial: "pause" } },
+  { name: "slow-leader-keeps-leading", plan: { ...tried, trial: "hung-disk" } },
   { name: "retry-in-client", plan: { ...three, faults: ["crash", "clients-cut"] } },
   { name: "strip-txn-ranges", plan: three },
   { name: "ignore-backend-error", plan: { ...three, faults: ["backend-error", "crash"] } },
