@@ -1,6 +1,9 @@
 /**
- * The renewals of all clients' leases: over one stream to the cluster for each token in use, and one request for all who ask for the same lease at a time. A member that
- * fails or is silent is left for another one, and what it has not answered is asked again there: renewing twice does no harm.
+ * Forwards keep-alives over one stream for each token, with at most one request per lease in flight.
+ * If a member fails or is silent, the open requests go to another one: renewing twice does no harm.
+ *
+ * Invariant: a client only gets the response to a request that was sent after its own arrived. An
+ * earlier response could report a lease alive whose revocation has been acknowledged since.
  */
 import * as api from "../api/index.ts";
 import type { Clock, Timer } from "../base/clock.ts";
@@ -52,6 +55,8 @@ class RenewalStream {
   readonly #onIdle: () => void;
   /** Who waits for which lease. */
   readonly #asked = new Map<bigint, Waiter[]>();
+  /** Clients that arrived while a request for their lease was in flight. They share the next one. */
+  readonly #queued = new Map<bigint, Waiter[]>();
   #call: Call | undefined;
   #running = false;
   #closed = false;
@@ -69,9 +74,10 @@ class RenewalStream {
 
   renew(lease: bigint): Promise<api.LeaseKeepAliveResponse> {
     return new Promise((resolve, reject) => {
-      const waiters = this.#asked.get(lease);
-      if (waiters !== undefined) {
-        waiters.push({ resolve, reject });
+      if (this.#asked.has(lease)) {
+        const queued = this.#queued.get(lease) ?? [];
+        queued.push({ resolve, reject });
+        this.#queued.set(lease, queued);
         return;
       }
       this.#asked.set(lease, [{ resolve, reject }]);
@@ -125,6 +131,11 @@ class RenewalStream {
         const waiters = this.#asked.get(response.id) ?? [];
         this.#asked.delete(response.id);
         for (const { resolve } of waiters) resolve(response);
+        const queued = this.#queued.get(response.id);
+        if (queued === undefined) continue;
+        this.#queued.delete(response.id);
+        this.#asked.set(response.id, queued);
+        call.send({ id: response.id });
       }
       this.#watchdog?.cancel();
       this.#watchdog = undefined;
@@ -151,8 +162,9 @@ class RenewalStream {
   }
 
   #fail(error: unknown): void {
-    const all = [...this.#asked.values()];
+    const all = [...this.#asked.values(), ...this.#queued.values()];
     this.#asked.clear();
+    this.#queued.clear();
     for (const { reject } of all.flat()) reject(error);
   }
 }
