@@ -142,6 +142,23 @@ test("a keep-alive waits for an unapplied grant or revocation of its own lease, 
   expect(await Promise.all(waiting)).toEqual([0, 0, -1, 60]);
 });
 
+test("an expiry does not hit a new lease with the same id that the leader has not applied yet", async () => {
+  const clock = new VirtualClock();
+  const { leader, follower } = await start(2, { clock, electionTimeout: 1000 });
+  const id = await grant(leader, 3);
+  const resume = stopApplying(leader);
+  await revoke(follower, id);
+  await follower.services.lease.leaseGrant(api.LeaseGrantRequest.create({ id, ttl: 600 }), {});
+  await eventually("the old lease is over on the leader", async () => {
+    await clock.advance(1000);
+    return leader.server.state.lessor.remainingMs(id as LeaseId, 0) === 0;
+  });
+  await clock.advance(1000);
+  resume();
+  await put(leader, "k", "v");
+  expect(await keepAlive(follower, id)).toBe(600);
+});
+
 test("a keep-alive counts before a quorum has confirmed the leader", async () => {
   const clock = new VirtualClock();
   const { leader } = await start(2, { clock, electionTimeout: 400 });

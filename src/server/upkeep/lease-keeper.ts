@@ -305,7 +305,9 @@ export class LeaseKeeper {
   async #revoke(id: LeaseId): Promise<void> {
     const options = this.#options;
     const term = options.term();
-    // It may have been revoked, and even granted again, while it was queued.
+    // The id may belong to a new lease by now, also in entries that only the followers have applied.
+    const index = this.#unapplied.lastChange(id);
+    if (index > options.appliedIndex()) await options.waitApplied(index, options.tenure());
     const remaining = options.lessor().remainingMs(id, this.nowMs());
     if (remaining === undefined || remaining > 0) return;
     try {
@@ -319,7 +321,9 @@ export class LeaseKeeper {
   }
 
   #checkpointSome(now: number): void {
-    const items = this.#options.lessor().checkpointsDue(now, CHECKPOINT_MS, CHECKPOINT_LEASES);
+    const due = this.#options.lessor().checkpointsDue(now, CHECKPOINT_MS, CHECKPOINT_LEASES);
+    // As in `#revoke`, the id may belong to a new lease.
+    const items = due.filter(({ id }) => this.#unapplied.lastChange(id) <= this.#options.appliedIndex());
     if (items.length === 0) return;
     this.#checkpointing = true;
     const checkpoints = items.map((item) => api.LeaseCheckpoint.create({ id: item.id, remainingTtl: item.remainingTtlSeconds }));
