@@ -4,6 +4,7 @@ import { keyStringOf } from "../../../src/base/bytes.ts";
 import type { CopyFault } from "./copy-room.ts";
 import { loseData } from "./data-loss-faults.ts";
 import { Dice, seedFor } from "./dice.ts";
+import { confuseIdentity } from "./identity-faults.ts";
 import { LOG, type Machine, SNAPSHOTS } from "./machine.ts";
 import type { Fault } from "./plan.ts";
 import { holdThread, takeDescriptors } from "./process-faults.ts";
@@ -179,6 +180,10 @@ export function inflict(world: World, fault: Fault, dice: Dice): void {
     case "roll-back":
     case "restore":
       for (const machine of world.choose(fault.target, dice)) void loseData(world, machine, fault, dice).then((done) => done && count());
+      return;
+    case "clone":
+    case "lose-identity":
+      for (const machine of world.choose(fault.target, dice)) void confuseIdentity(world, machine, fault);
       return;
     default:
       fault satisfies never;

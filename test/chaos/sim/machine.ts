@@ -306,6 +306,17 @@ export class Machine {
     this.stores.revertTo(image.stores);
   }
 
+  /** Another machine with the same flags and a copy of the disk. It is not among the world's machines. */
+  clone(): Machine {
+    const clone = new Machine(this.#options);
+    clone.url = this.url;
+    clone.initialCluster = this.initialCluster;
+    clone.initialState = this.initialState;
+    clone.token = this.token;
+    clone.revertTo(this.takeImage());
+    return clone;
+  }
+
   /** Runs the real restore on a wiped machine, with the member's own flags. It takes no simulated time. */
   async restore(backup: Uint8Array): Promise<void> {
     const { scheduler, settings } = this.#options;

@@ -7,6 +7,7 @@ import { shaped, type Unevenness } from "./cluster-shapes.ts";
 import { type CopyFault, makeCopyFaults } from "./copy-room.ts";
 import { changesWhileHealing, type DataLossFault, makeDataLossFaults } from "./data-loss-faults.ts";
 import { Dice, seedFor } from "./dice.ts";
+import { type IdentityFault, makeIdentityFaults } from "./identity-faults.ts";
 import { makeProcessFaults, type ProcessFault } from "./process-faults.ts";
 import { makeStallFaults, type StallFault } from "./stall-faults.ts";
 import { makeTrial, type Trial, type TrialKind } from "./trial-plan.ts";
@@ -77,7 +78,8 @@ export type Fault =
   | ProcessFault
   | CopyFault
   | StallFault
-  | DataLossFault;
+  | DataLossFault
+  | IdentityFault;
 
 export type FaultKind = Fault["kind"];
 
@@ -292,6 +294,7 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
       ...makeSecondOpeners(seed, durationMs, options),
       ...makeProcessFaults(seed, durationMs, options),
       ...makeCopyFaults(seed, durationMs, options),
+      ...makeIdentityFaults(seed, durationMs, options),
     ],
     operator: makeOperator(dice, durationMs, count, options),
     ...(options.operators === undefined ? {} : { operators: options.operators }),
@@ -372,7 +375,7 @@ function bearable(faults: readonly Fault[], etcd: readonly number[]): readonly F
 /** Those that `swarm` chooses from. */
 type DrawnKind = Exclude<
   FaultKind,
-  "second-opener" | ProcessFault["kind"] | CopyFault["kind"] | StallFault["kind"] | DataLossFault["kind"]
+  "second-opener" | ProcessFault["kind"] | CopyFault["kind"] | StallFault["kind"] | DataLossFault["kind"] | IdentityFault["kind"]
 >;
 
 const KINDS: readonly DrawnKind[] = [

@@ -64,10 +64,9 @@ export class Recovery {
     return this.#historyOf(machine) > ORIGINAL;
   }
 
-  afterEvent(life: Life): void {
+  afterEvent(machine: Machine, life: Life): void {
     const { server } = life;
-    const machine = this.#world.machines[life.index];
-    if (machine?.damaged !== true || server === undefined || life.dead) return;
+    if (!machine.damaged || server === undefined || life.dead) return;
     const loss = this.#losses.get(machine);
     if (machine.isQuarantined) {
       if (!life.wasQuarantined) this.#histories.set(machine, NONE);

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import { IS_FULL, someOf } from "../../support/amounts.ts";
 import { programOf } from "../../support/built.ts";
-import { makePlan } from "./plan.ts";
+import { makePlan, type PlanOptions } from "./plan.ts";
 import { readRegression, regressionNames } from "./regressions.ts";
 import { runPlan } from "./run.ts";
 
@@ -77,6 +77,27 @@ it("a member that speaks as etcd does is one of the others, and gets its state i
   const { violation } = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 10 } }, { trace: count });
   expect(violation?.message).toBeUndefined();
   expect(states).toBeGreaterThan(0);
+});
+
+describe("a plan that names a fault has it, and the members survive it", () => {
+  const QUIET: PlanOptions = { members: 3, durationMs: 2000, etcd: 0, rate: 0, operator: "none", faults: [] };
+  const cases: readonly (readonly [string, PlanOptions])[] = [
+    ["trial hung-disk", { trial: "hung-disk" }],
+    ["trial all-disks-slow", { trial: "all-disks-slow" }],
+    ["trial pause", { trial: "pause", members: 1 }],
+    ["trial majority-wiped", { trial: "majority-wiped" }],
+    ["slow-apply", { faults: ["slow-apply"], members: 1, operator: "resize", durationMs: 20_000 }],
+    ["wipe", { faults: ["wipe"], join: true, durationMs: 40_000 }],
+    ...(["roll-back", "restore", "lose-log", "wipe", "clone", "lose-identity"] as const).map(
+      (fault) => [fault, { faults: [fault], noClientUrls: true, durationMs: 30_000 }] as const,
+    ),
+  ];
+  it.each(IS_FULL ? cases : cases.slice(0, 1))("%s %j", { timeout: PATIENCE_MS }, async (fault, options) => {
+    const plan = makePlan(3, { ...QUIET, ...options });
+    const { violation, faults } = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 3 } });
+    expect(violation?.message).toBeUndefined();
+    expect(faults[fault]).toBeGreaterThan(0);
+  });
 });
 
 describe("plans that failed once", () => {

@@ -10,6 +10,8 @@ const SHARES = {
   wipe: 0,
   "roll-back": 0,
   restore: 0,
+  clone: 0,
+  "lose-identity": 0,
 } as const;
 
 /** A plan that names its faults has exactly those. */

@@ -144,9 +144,11 @@ export class World implements History {
       return false;
     }
     const { current } = scheduler;
-    if (current !== undefined) {
-      this.recovery.afterEvent(current as Life);
-      if (this.machines[current.index]?.isOutsider !== true) this.oracle.afterEvent(current as Life);
+    const machine = current === undefined ? undefined : this.machines[current.index];
+    // The process of a clone has the index of its original.
+    if (machine?.life !== undefined && machine.life === current) {
+      this.recovery.afterEvent(machine, machine.life);
+      if (!machine.isOutsider) this.oracle.afterEvent(machine.life);
     }
     return more && this.violation === undefined;
   }
