@@ -69,7 +69,7 @@ async function runClone(world: World, original: Machine): Promise<void> {
     .then((life) => life.server?.failed)
     .then(
       (error) => {
-        end = error?.failure === ("duplicate" as string) ? "" : `ends with: ${error?.message}`;
+        end = error?.failure === "duplicate" ? "" : `ends with: ${error?.message}`;
       },
       (error: unknown) => {
         end = error instanceof OriginalGoneError ? "" : `does not start: ${String(error)}`;

@@ -5,6 +5,7 @@
  * - H1: a member never accepts log entries from a member of another history.
  * - O1: an operator's mistake never ends in a violated invariant.
  * - O2: once the cluster is healthy, the member catches up or stops. It does not run on unusable.
+ * - O4: a member whose data is intact never enters quarantine.
  */
 import type { Message } from "../../../src/raft/index.ts";
 import type { WalContents } from "../../../src/wal/index.ts";
@@ -66,7 +67,12 @@ export class Recovery {
 
   afterEvent(machine: Machine, life: Life): void {
     const { server } = life;
-    if (!machine.damaged || server === undefined || life.dead) return;
+    if (server === undefined || life.dead) return;
+    if (!machine.damaged) {
+      // This runs after every event, and `outage` is cheaper to read than the raft status.
+      if (server.outage !== undefined && machine.isQuarantined) this.#world.violate("O4", `${machine.name} is in quarantine, but lost nothing`);
+      return;
+    }
     const loss = this.#losses.get(machine);
     if (machine.isQuarantined) {
       if (!life.wasQuarantined) this.#histories.set(machine, NONE);

@@ -7,11 +7,11 @@ const SHARES = {
   "hung-disk": 20,
   "slow-apply": 25,
   "lose-log": 20,
-  wipe: 0,
-  "roll-back": 0,
-  restore: 0,
-  clone: 0,
-  "lose-identity": 0,
+  wipe: 20,
+  "roll-back": 25,
+  restore: 12,
+  clone: 10,
+  "lose-identity": 15,
 } as const;
 
 /** A plan that names its faults has exactly those. */

@@ -17,7 +17,7 @@ const SHARES = {
   "cannot-send": 3,
   "cannot-receive": 3,
   "all-disks-slow": 4,
-  "majority-wiped": 0,
+  "majority-wiped": 8,
 } as const;
 
 export type TrialKind = keyof typeof SHARES;

@@ -417,7 +417,14 @@ export class World implements History {
       return;
     }
     this.recovery.stopped(machine, failure === "invariant", message);
-    const explained = machine.damaged || life.diskFaulted;
+    // The last member of the original history finds itself outnumbered.
+    if (failure === "other-history" && !machine.damaged && this.steadyUntil < this.now) {
+      machine.retired = message;
+      this.kill(machine, "kill");
+      return;
+    }
+    const blamesData = failure === "other-history" || failure === "state-lost" || failure === "duplicate";
+    const explained = machine.damaged || (life.diskFaulted && !blamesData);
     if (!explained || (failure === "invariant" && !machine.damaged)) {
       this.violate(failure === "invariant" ? "assertion" : "stopped", `${machine.name} ended by itself: ${message}`);
       return;
