@@ -157,8 +157,10 @@ export class HistoryGuard {
     const { history: theirs, recent, published } = peer.stamp;
     const own = this.#own.current;
     if (isPristine(raft.log) && !raft.quarantined) {
-      // A restore writes the name into the founding entries; a start from nothing does not.
-      const hasRun = published === "urls" || (published === "name" && !state().membership.get(memberId)?.name);
+      // A restore writes the name into the founding entries; a start from nothing does not. So a
+      // name proves nothing if this member or the peer has it from a restore.
+      const isNameFromRestore = Boolean(state().membership.get(memberId)?.name) || isRestored(theirs);
+      const hasRun = published === "urls" || (published === "name" && !isNameFromRestore);
       if (hasRun && isRestored(own) && theirs !== undefined) return "other";
       if (hasRun || (isBlank(own) && theirs?.settled === true && theirs.origin !== EMPTY_ORIGIN)) {
         this.#stateLost(`member ${hexId(from)} belongs to a running cluster in which this member had data, but its log is empty`);

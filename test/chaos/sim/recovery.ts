@@ -70,7 +70,8 @@ export class Recovery {
     if (server === undefined || life.dead) return;
     if (!machine.damaged) {
       // This runs after every event, and `outage` is cheaper to read than the raft status.
-      if (server.outage !== undefined && machine.isQuarantined) this.#world.violate("O4", `${machine.name} is in quarantine, but lost nothing`);
+      if (server.outage !== undefined && machine.isQuarantined)
+        this.#world.violate("O4", `${machine.name} is in quarantine, but lost nothing`);
       return;
     }
     const loss = this.#losses.get(machine);
