@@ -1,5 +1,6 @@
 /** All mutants. */
 import { EXPLORER_MUTANTS } from "./explorer.ts";
+import { HISTORY_MUTANTS } from "./history.ts";
 import { LEASE_MUTANTS } from "./lease.ts";
 import { LOCK_MUTANTS } from "./locks.ts";
 import type { Mutant } from "./mutant.ts";
@@ -24,6 +25,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: MVCC_MUTANTS, file: "test/mutants/mvcc.ts", tests: "test/mvcc test/chaos/sweep" },
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
   { mutants: WATCH_MUTANTS, file: "test/mutants/watch.ts", tests: "test/watch" },
+  { mutants: HISTORY_MUTANTS, file: "test/mutants/history.ts" },
   { mutants: LOCK_MUTANTS, file: "test/mutants/locks.ts" },
   { mutants: SURROUNDINGS_MUTANTS, file: "test/mutants/surroundings.ts" },
 ];

@@ -22,10 +22,20 @@ export function compareHistories(own: History | undefined, theirs: History | und
   return (own.settled && theirs.settled) || own.first?.term === theirs.first?.term ? "other" : "undecided";
 }
 
-/** Compares a peer's committed entry with the local one. Undefined when that is not committed, or compacted. */
+/** Whether an entry that a peer has committed is committed here too. Undefined when the log cannot tell. */
 export function hasCommitted(log: LogView, theirs: Fingerprint | undefined): boolean | undefined {
-  const entry = theirs === undefined || theirs.index > log.committed ? undefined : entryAt(log, theirs.index);
+  if (theirs === undefined) return undefined;
+  // Terms never decrease along a log.
+  if (theirs.index > log.committed) return theirs.term < (log.term(log.committed) ?? 0) ? false : undefined;
+  if (hasOtherTerm(log, theirs)) return false;
+  const entry = entryAt(log, theirs.index);
   return entry === undefined ? undefined : sameFingerprint(fingerprintOf(entry), theirs);
+}
+
+/** For an index up to the end of the log. Of a compacted entry only an upper bound of its term is known. */
+function hasOtherTerm(log: LogView, { index, term }: Pick<Entry, "index" | "term">): boolean {
+  const own = log.term(index);
+  return own === undefined ? term > (log.term(log.firstIndex() - 1) ?? term) : own !== term;
 }
 
 /**
@@ -53,14 +63,14 @@ export function assumesSharedRequest(log: LogView, message: Message, own: Histor
 /** The first index up to `upTo` at which a leader's message shows another entry than the local log has. */
 export function firstConflict(log: LogView, message: Message, upTo: LogIndex): LogIndex | undefined {
   if (message.type === "snapshot") {
-    const { index, term } = message.snapshot.metadata;
-    return index <= upTo && (log.term(index) ?? term) !== term ? index : undefined;
+    const { metadata } = message.snapshot;
+    return metadata.index <= upTo && hasOtherTerm(log, metadata) ? metadata.index : undefined;
   }
   if (message.type !== "append-request" || message.prevIndex > upTo) return undefined;
-  if ((log.term(message.prevIndex) ?? message.prevTerm) !== message.prevTerm) return message.prevIndex;
+  if (hasOtherTerm(log, { index: message.prevIndex, term: message.prevTerm })) return message.prevIndex;
   for (const entry of message.entries) {
     if (entry.index > upTo) break;
-    if (differs(entryAt(log, entry.index), entry)) return entry.index;
+    if (hasOtherTerm(log, entry) || differs(entryAt(log, entry.index), entry)) return entry.index;
   }
   return undefined;
 }

@@ -24,7 +24,7 @@ export interface HistoryGuardOptions extends Omit<OwnHistoryOptions, "log"> {
   readonly memberId: MemberId;
   readonly raft: Pick<RawNode, "log" | "term" | "hears" | "quarantined">;
   isLeader(): boolean;
-  state(): Pick<State, "membership" | "appliedTerm">;
+  state(): Pick<State, "membership" | "appliedIndex" | "appliedTerm">;
   /** This member has lost acknowledged state. It must be in quarantine or stopped when this returns. */
   onStateLost(reason: string): void;
   onFatal(error: ServerFailedError): void;
@@ -61,6 +61,7 @@ export class HistoryGuard {
     this.#options = options;
     this.#own = new OwnHistory({ ...options, log: options.raft.log });
     this.#rollback = new RollbackDetector(options.raft.log);
+    this.#own.onApplied(options.state().appliedIndex);
   }
 
   get history(): History | undefined {

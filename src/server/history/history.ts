@@ -15,7 +15,7 @@ export const EMPTY_ORIGIN = "empty";
 export interface Fingerprint {
   readonly index: LogIndex;
   readonly term: Term;
-  /** The request id, which is random, in hexadecimal. */
+  /** The request id, which is random, in hexadecimal; {@link NO_NONCE} for an entry without one. */
   readonly nonce: string;
 }
 
@@ -37,9 +37,18 @@ export interface Stamp {
   readonly published?: "name" | "urls" | undefined;
 }
 
+const NO_NONCE = "0";
+
+/** False for an entry that changes nothing on any member. */
+export function hasEffect(entry: Entry): boolean {
+  return entry.type !== "normal" || fingerprintOf(entry).nonce !== NO_NONCE;
+}
+
 export function fingerprintOf({ index, term, type, data }: Entry): Fingerprint {
-  const id = type === "normal" && data.length > 0 ? decodeRaftRequest(data).id : 0n;
-  return { index, term, nonce: id.toString(16) };
+  const request = type === "normal" && data.length > 0 ? decodeRaftRequest(data) : undefined;
+  // A deposed leader's request is void, and a member that gets it through etcd gets an empty entry.
+  const isVoid = request === undefined || (request.leaderTerm !== 0 && request.leaderTerm !== term);
+  return { index, term, nonce: isVoid ? NO_NONCE : request.id.toString(16) };
 }
 
 export function sameFingerprint(a: Fingerprint | undefined, b: Fingerprint | undefined): boolean {

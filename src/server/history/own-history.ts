@@ -11,7 +11,7 @@
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 import type { LogView, Message } from "../../raft/index.ts";
-import { entryAt, type Fingerprint, FOUNDING_TERM, fingerprintOf, type History, type Stamp } from "./history.ts";
+import { entryAt, type Fingerprint, FOUNDING_TERM, fingerprintOf, type History, hasEffect, type Stamp } from "./history.ts";
 import { randomHistory } from "./new-history.ts";
 
 export interface OwnHistoryOptions {
@@ -95,11 +95,11 @@ export class OwnHistory {
   }
 }
 
-/** The first entry in [from, to] that has data and at least the term `termMin`. */
+/** The first entry in [from, to] that has an effect and at least the term `termMin`. */
 function firstRequest(log: LogView, from: LogIndex, to: LogIndex, termMin: Term): Fingerprint | undefined {
   for (let index = from; index <= to; index++) {
     const entry = (log.term(index) ?? 0) < termMin ? undefined : entryAt(log, index);
-    if (entry !== undefined && entry.data.length > 0) return fingerprintOf(entry);
+    if (entry !== undefined && hasEffect(entry)) return fingerprintOf(entry);
   }
   return undefined;
 }

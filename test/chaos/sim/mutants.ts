@@ -115,6 +115,10 @@ const HUNTS: readonly Hunt[] = [
     plan: { ...three, faults: ["partition"], settings: tiny },
   },
   { name: "late-proposal-passed-on", plan: { ...leased, faults: [] } },
+  { name: "histories-not-compared", plan: { ...three, etcd: 0, durationMs: 3000, faults: [], trial: "majority-wiped" } },
+  { name: "restore-not-noticed", plan: { ...three, etcd: 0, faults: ["restore"] } },
+  { name: "started-only-with-client-urls", plan: { ...three, etcd: 0, faults: ["wipe"], noClientUrls: true } },
+  { name: "rollback-not-noticed", plan: { ...three, etcd: 0, faults: ["roll-back"] } },
   { name: "start-without-lock", plan: { ...three, faults: ["second-opener"] } },
   { name: "write-without-hold", plan: { ...three, faults: ["second-opener"] } },
 ];

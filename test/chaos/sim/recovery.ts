@@ -6,6 +6,7 @@
  * - O1: an operator's mistake never ends in a violated invariant.
  * - O2: once the cluster is healthy, the member catches up or stops. It does not run on unusable.
  * - O4: a member whose data is intact never enters quarantine.
+ * - O5: a wiped member acknowledges entries only after a quarantine.
  */
 import type { Message } from "../../../src/raft/index.ts";
 import type { WalContents } from "../../../src/wal/index.ts";
@@ -97,7 +98,9 @@ export class Recovery {
     const [own, leaders] = [this.#historyOf(from), this.#historyOf(to)];
     // A late response can be addressed to a leader that has lost its data since.
     if (own === leaders || to.server?.isLeader !== true || to.server.term !== message.term) return;
-    if (own === NONE) this.#histories.set(from, leaders);
+    if (own === NONE && leaders === ORIGINAL && this.#skippedQuarantine(from)) {
+      this.#world.violate("O5", `${from.name} was wiped, and acknowledges entry ${message.index} as if it had lost nothing`);
+    } else if (own === NONE) this.#histories.set(from, leaders);
     else this.#world.violate("H1", `${from.name} of history ${own} accepts entry ${message.index} from ${to.name} of history ${leaders}`);
   }
 
@@ -119,6 +122,12 @@ export class Recovery {
       const loss = this.#losses.get(machine);
       return loss !== undefined && loss.stops < STOPS_TO_GIVE_UP && machine.server?.appliedIndex !== oracle.log.length;
     });
+  }
+
+  /** An etcd leader cannot tell a member that it has run before. */
+  #skippedQuarantine(machine: Machine): boolean {
+    const isWiped = this.#losses.get(machine)?.kind === "wipe" && !machine.isOutsider && this.#world.plan.etcd === undefined;
+    return isWiped && !machine.isQuarantined && machine.life?.wasQuarantined === false;
   }
 
   #historyOf(machine: Machine): number {
