@@ -35,7 +35,10 @@ export const FrameKind = {
   failure: 7,
   /** Dialler to acceptor: 8 bytes of sequence: nobody waits for that answer any more. */
   cancel: 8,
-  /** Dialler to acceptor: the history stamp for all that follows. Only to an acceptor that named its instance. */
+  /**
+   * Dialler to acceptor: the history stamp for all that follows. Only to an acceptor that named its
+   * instance.
+   */
   stamp: 9,
   /** Sender to receiver: a snapshot offer record. */
   snapshotOffer: 16,

@@ -503,7 +503,10 @@ class HttpTransport implements HttpPeerTransport {
     socket.removeListener("error", swallow);
   }
 
-  /** A copy of a member must not take over the connections of the original. True when the request was answered. */
+  /**
+   * A copy of a member must not take over the connections of the original. True when the request
+   * was answered.
+   */
   #rejectDuplicate(from: MemberId, instance: string | undefined, socket: Socket): boolean {
     const link = this.#links?.get(from);
     const verdict = link instanceof PeerLink ? link.judgeDialler(instance) : "member";

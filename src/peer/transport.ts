@@ -109,7 +109,10 @@ export interface PeerHandlers {
   isRemoved(peer: MemberId): boolean;
   /** This member learns from a peer that it has been removed. Called at most once for each. */
   onRemoved(by: MemberId): void;
-  /** A member of another cluster dialled this address and was rejected. It can be reached at `peerUrls`. */
+  /**
+   * A member of another cluster dialled this address and was rejected. It can be reached at
+   * `peerUrls`.
+   */
   onOtherCluster?(peerUrls: readonly string[]): void;
   /** For GET /members on the peer port (joiners ask), and /version. Sent as they are. */
   membersJson(): string;

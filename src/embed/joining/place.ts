@@ -16,7 +16,10 @@ import { memberIdOf, type ServerConfig } from "../../server/index.ts";
 import type { OtherMembers } from "./other-members.ts";
 
 const PAUSE_MS = 500;
-/** How long the first founder listens before it founds. Members redial an absent peer at least every 1.2 s. */
+/**
+ * How long the first founder listens before it founds. Members redial an absent peer at least every
+ * 1.2 s.
+ */
 const LISTEN_MS = 1500;
 /** A member that has not dialled for so long is gone. */
 const CALLER_MS = 5000;
@@ -25,7 +28,9 @@ const CALLERS_MAX = 32;
 export interface Place {
   readonly initialCluster: string;
   readonly initialClusterState: "new" | "existing";
-  /** Only for a new cluster. It is unique, so a cluster that is founded a second time has other ids. */
+  /**
+   * Only for a new cluster. It is unique, so a cluster that is founded a second time has other ids.
+   */
   readonly initialClusterToken?: string;
 }
 
@@ -84,7 +89,10 @@ export async function findPlace(options: PlaceOptions, signal: AbortSignal): Pro
   }
 }
 
-/** Peer URLs of the members that have dialled this one lately: they take it for a member of their cluster. */
+/**
+ * Peer URLs of the members that have dialled this one lately: they take it for a member of their
+ * cluster.
+ */
 class Callers {
   readonly #clock: Clock;
   readonly #heardMs = new Map<string, number>();

@@ -22,7 +22,10 @@ export function compareHistories(own: History | undefined, theirs: History | und
   return (own.settled && theirs.settled) || own.first?.term === theirs.first?.term ? "other" : "undecided";
 }
 
-/** Whether an entry that a peer has committed is committed here too. Undefined when the log cannot tell. */
+/**
+ * Whether an entry that a peer has committed is committed here too. Undefined when the log cannot
+ * tell.
+ */
 export function hasCommitted(log: LogView, theirs: Fingerprint | undefined): boolean | undefined {
   if (theirs === undefined) return undefined;
   // Terms never decrease along a log.
@@ -32,7 +35,10 @@ export function hasCommitted(log: LogView, theirs: Fingerprint | undefined): boo
   return entry === undefined ? undefined : sameFingerprint(fingerprintOf(entry), theirs);
 }
 
-/** For an index up to the end of the log. Of a compacted entry only an upper bound of its term is known. */
+/**
+ * For an index up to the end of the log. Of a compacted entry only an upper bound of its term is
+ * known.
+ */
 function hasOtherTerm(log: LogView, { index, term }: Pick<Entry, "index" | "term">): boolean {
   const own = log.term(index);
   return own === undefined ? term > (log.term(log.firstIndex() - 1) ?? term) : own !== term;
@@ -60,7 +66,10 @@ export function assumesSharedRequest(log: LogView, message: Message, own: Histor
   }
 }
 
-/** The first index up to `upTo` at which a leader's message shows another entry than the local log has. */
+/**
+ * The first index up to `upTo` at which a leader's message shows another entry than the local log
+ * has.
+ */
 export function firstConflict(log: LogView, message: Message, upTo: LogIndex): LogIndex | undefined {
   if (message.type === "snapshot") {
     const { metadata } = message.snapshot;

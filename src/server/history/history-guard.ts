@@ -25,7 +25,9 @@ export interface HistoryGuardOptions extends Omit<OwnHistoryOptions, "log"> {
   readonly raft: Pick<RawNode, "log" | "term" | "hears" | "quarantined">;
   isLeader(): boolean;
   state(): Pick<State, "membership" | "appliedIndex" | "appliedTerm">;
-  /** This member has lost acknowledged state. It must be in quarantine or stopped when this returns. */
+  /**
+   * This member has lost acknowledged state. It must be in quarantine or stopped when this returns.
+   */
   onStateLost(reason: string): void;
   onFatal(error: ServerFailedError): void;
 }
@@ -83,7 +85,10 @@ export class HistoryGuard {
     return text;
   }
 
-  /** False when nothing from that sender may take effect. `text` is undefined for etcd and earlier releases. */
+  /**
+   * False when nothing from that sender may take effect. `text` is undefined for etcd and earlier
+   * releases.
+   */
   admitsPeer(from: MemberId, text: string | undefined): boolean {
     return this.#relationTo(from, this.#note(from, text)) !== "other";
   }

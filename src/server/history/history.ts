@@ -60,12 +60,18 @@ export function entryAt(log: LogView, index: LogIndex): Entry | undefined {
   return index < log.firstIndex() || index > log.last ? undefined : log.slice(index, index + 1, 1)?.[0];
 }
 
-/** Whether the log holds nothing from any leader. Such a member has not published itself (start/joining.ts). */
+/**
+ * Whether the log holds nothing from any leader. Such a member has not published itself
+ * (start/joining.ts).
+ */
 export function isPristine(log: Pick<LogView, "lastTerm">): boolean {
   return log.lastTerm <= FOUNDING_TERM;
 }
 
-/** Undefined for a text that is no stamp of this version: the sender is then treated like one that sends none. */
+/**
+ * Undefined for a text that is no stamp of this version: the sender is then treated like one that
+ * sends none.
+ */
 export function parseStamp(text: string): Stamp | undefined {
   let stamp: unknown;
   try {

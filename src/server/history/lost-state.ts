@@ -5,7 +5,10 @@ import type { PeerAddress, PeerTransport } from "../../peer/index.ts";
 import { isHealable } from "../start/heal.ts";
 import { replacementAdvice } from "../start/start-checks.ts";
 
-/** The applied members. A member that has not applied its own addition goes by the peers it started with. */
+/**
+ * The applied members. A member that has not applied its own addition goes by the peers it started
+ * with.
+ */
 export function knownMembers(memberId: MemberId, applied: readonly MemberRecord[], peers: readonly PeerAddress[]): readonly MemberRecord[] {
   if (applied.some(({ id }) => id === memberId)) return applied;
   return [{ id: memberId, urls: [] }, ...peers].map(({ id, urls }) => ({ id, name: "", peerUrls: urls, clientUrls: [], isLearner: false }));

@@ -25,7 +25,10 @@ export class RollbackDetector {
     this.#log = log;
   }
 
-  /** Describes the loss that the message proves, if any. The message is not of a term before `ownTerm`. */
+  /**
+   * Describes the loss that the message proves, if any. The message is not of a term before
+   * `ownTerm`.
+   */
   inspect(message: Message, ownTerm: Term): string | undefined {
     if (message.type !== "heartbeat" && message.type !== "append-request") return undefined;
     const log = this.#log;

@@ -694,7 +694,8 @@ function ownEntry(config: ServerConfig, members: readonly MemberRecord[]): Membe
 
 /** The cluster that already runs at the other configured members, if there is one. */
 function runningCluster(options: BootstrapOptions, otherUrls: readonly string[]): Promise<RemoteMembers | undefined> {
-  // A member that never had a quorum may be the misconfigured one, and must not keep the others from starting.
+  // A member that never had a quorum may be the misconfigured one, and must not keep the others
+  // from starting.
   const ask: AskMembers = async (url, limits) => {
     const answer = await options.askMembers(url, limits);
     return answer !== undefined && hasFormed(answer) ? answer : undefined;

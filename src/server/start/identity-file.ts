@@ -104,7 +104,8 @@ export class IdentityFile {
   }
 
   async #write(): Promise<void> {
-    // Without a change this would otherwise end before `#writing` is set, and block all later writes.
+    // Without a change this would otherwise end before `#writing` is set, and block all later
+    // writes.
     await Promise.resolve();
     try {
       for (;;) {

@@ -5,7 +5,9 @@ import type { ServerConfig } from "../config.ts";
 import { inOneSpelling } from "./advertised-urls.ts";
 import { BootstrapError } from "./bootstrap-error.ts";
 
-/** The data of one member under the name and the URLs of another one: both would run under one id. */
+/**
+ * The data of one member under the name and the URLs of another one: both would run under one id.
+ */
 export function rejectForeignData(config: ServerConfig, members: readonly MemberRecord[], memberId: MemberId): void {
   const owner = members.find((member) => member.id === memberId);
   const configured = members.find(({ id, name, peerUrls }) => id !== memberId && name === config.name && sameUrls(peerUrls, config));
