@@ -1,12 +1,12 @@
-/** The cluster, its upkeep and its users: thin functions over the services of the same names. Ids are bigints, as everywhere. */
+/** Thin wrappers around the Cluster, Maintenance and Auth services. IDs are bigints. */
 import * as api from "../api/index.ts";
-import type { Caller } from "./caller.ts";
 import type { KeyRange, KeySelection } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
+import type { Caller } from "./retrying-caller.ts";
 
-/** For calls that answer for one member alone. */
+/** Options for calls that apply to a single member. */
 export interface MemberCallOptions extends CallOptions {
-  /** One of the client's endpoints. Default: whichever is next. */
+  /** One of the client's endpoints. Default: the next one in round-robin order. */
   readonly endpoint?: string | undefined;
 }
 
@@ -24,7 +24,7 @@ function unaryOf(caller: Caller): Unary {
       : caller.unaryAt(options.endpoint, method, request, options);
 }
 
-/** Membership. */
+/** Lists and changes the cluster's members. */
 export class ClusterClient {
   readonly #unary: Unary;
 
@@ -32,7 +32,7 @@ export class ClusterClient {
     this.#unary = unaryOf(caller);
   }
 
-  /** @param options.linearizable default true: confirmed by a majority. */
+  /** @param options.linearizable whether a quorum must confirm the list. Default true. */
   async members(options?: MemberCallOptions & { readonly linearizable?: boolean }): Promise<readonly api.Member[]> {
     const request = { linearizable: options?.linearizable ?? true };
     return (await this.#unary(api.ClusterService.memberList, request, options, "read")).members;
@@ -51,7 +51,7 @@ export class ClusterClient {
     return this.#unary(api.ClusterService.memberUpdate, { id, peerUrls: [...peerUrls] }, options, "write");
   }
 
-  /** Makes a learner a voter. */
+  /** Promotes a learner to a voting member. */
   async promoteMember(id: bigint, options?: CallOptions): Promise<api.MemberPromoteResponse> {
     return this.#unary(api.ClusterService.memberPromote, { id }, options, "write");
   }
@@ -82,22 +82,22 @@ export class MaintenanceClient {
     return (await this.#unary(api.MaintenanceService.alarm, request, options, "write")).alarms;
   }
 
-  /** Of one member; it blocks while it runs. */
+  /** Defragments one member. The member blocks while it runs. */
   async defragment(options?: MemberCallOptions): Promise<void> {
     await this.#unary(api.MaintenanceService.defragment, {}, options, "write");
   }
 
-  /** @param options.revision 0 or absent: the current one. */
+  /** @param options.revision the revision to hash. If 0 or absent, the current one. */
   hashKv(options?: MemberCallOptions & { readonly revision?: number }): Promise<api.HashKVResponse> {
     return this.#unary(api.MaintenanceService.hashKv, { revision: options?.revision ?? 0 }, options, "read");
   }
 
-  /** Must go to the leader: name it with `endpoint`. */
+  /** Transfers leadership. The request must go to the leader, so select it with `endpoint`. */
   async moveLeader(targetId: bigint, options?: MemberCallOptions): Promise<void> {
     await this.#unary(api.MaintenanceService.moveLeader, { targetId }, options, "write");
   }
 
-  /** The pieces of a backup of one member, in order; the last 32 bytes are the SHA-256 of all before. */
+  /** Streams a backup of one member in chunks. The last 32 bytes are the SHA-256 of the rest. */
   async *snapshot(options?: MemberCallOptions): AsyncGenerator<Uint8Array, void, undefined> {
     const caller = this.#caller;
     const channel = options?.endpoint === undefined ? caller.endpoints.pick().channel : caller.endpoints.named(options.endpoint);
@@ -115,12 +115,12 @@ export class MaintenanceClient {
 
 export type PermissionName = "READ" | "WRITE" | "READWRITE";
 
-/** The keys of a permission. */
+/** The key or key range of a permission. */
 export interface KeyChoice extends KeySelection {
   readonly key: string | Uint8Array;
 }
 
-/** Users, roles, and whether they count. */
+/** Manages users and roles, and enables or disables authentication. */
 export class AuthClient {
   readonly #unary: Unary;
   readonly #range: (keys: KeyChoice) => KeyRange;
@@ -142,7 +142,7 @@ export class AuthClient {
     await this.#unary(api.AuthService.authDisable, {}, options, "write");
   }
 
-  /** Without a password the user can only be known by a certificate. */
+  /** A user without a password can authenticate only with a client certificate. */
   async addUser(name: string, password: string | undefined, options?: CallOptions): Promise<void> {
     const request = api.AuthUserAddRequest.create({
       name,
@@ -192,13 +192,13 @@ export class AuthClient {
     return (await this.#unary(api.AuthService.roleList, {}, options, "read")).roles;
   }
 
-  /** Keys are those of the client: below its namespace, if it has one. */
+  /** Keys are relative to the client's namespace, if it has one. */
   async grantPermission(role: string, permission: KeyChoice & { readonly type: PermissionName }, options?: CallOptions): Promise<void> {
     const perm = api.Permission.create({ permType: api.PermissionType[permission.type], ...this.#range(permission) });
     await this.#unary(api.AuthService.roleGrantPermission, { name: role, perm }, options, "write");
   }
 
-  /** Exactly as it was granted. */
+  /** The key range must be exactly the one that was granted. */
   async revokePermission(role: string, permission: KeyChoice, options?: CallOptions): Promise<void> {
     await this.#unary(api.AuthService.roleRevokePermission, { role, ...this.#range(permission) }, options, "write");
   }

@@ -1,8 +1,11 @@
-/** Programs without types, and settings that come from files, get here with anything. What is wrong is told by its name, before anything is sent. */
+/**
+ * Validates client options at run time, since untyped programs and configuration files can pass
+ * anything. Errors name the invalid option and are thrown before anything is sent.
+ */
 import { InvalidUseError } from "./errors.ts";
 
 const NAMES = ["endpoints", "transport", "tls", "credentials", "timeoutMs", "watchSilenceMs", "clock"];
-/** What others call the same. */
+/** Names that other clients use for the same options, for "did you mean" hints. */
 const OTHER_NAMES: Readonly<Record<string, string>> = {
   endpoint: "endpoints",
   hosts: "endpoints",
@@ -20,7 +23,7 @@ export function checkOptions(options: object): void {
     if (NAMES.includes(name)) continue;
     const meant = OTHER_NAMES[name];
     throw new InvalidUseError(
-      `${name} is no option of a client${meant === undefined ? `; there are ${NAMES.join(", ")}` : `, ${meant} is`}`,
+      `unknown client option ${name}; ${meant === undefined ? `valid options are ${NAMES.join(", ")}` : `did you mean ${meant}?`}`,
     );
   }
   const { endpoints, credentials, timeoutMs, watchSilenceMs } = options as Readonly<Record<string, unknown>>;
@@ -39,16 +42,16 @@ function checkMilliseconds(name: string, value: unknown): void {
 
 function checkCredentials(credentials: unknown): void {
   const { username, password } = Object(credentials) as Readonly<Record<string, unknown>>;
-  // Never with what was given: part of it may be the password.
+  // Never include the value in the error: it may contain the password.
   if (typeof username === "string" && typeof password === "string") return;
-  throw new InvalidUseError("credentials must be { username, password }, both of them text");
+  throw new InvalidUseError("credentials must be { username, password }, both strings");
 }
 
-/** The id of a lease, which is longer than a number can hold. */
+/** Validates a lease ID. It must be a bigint, because a number cannot hold 64 bits. */
 export function leaseId(value: bigint | undefined): bigint {
   if (value === undefined) return 0n;
   if (typeof value === "bigint") return value;
-  throw new InvalidUseError(`lease must be the id of a lease (a bigint, such as lease.id), not ${describe(value)}`);
+  throw new InvalidUseError(`lease must be a lease ID (a bigint, such as lease.id), not ${describe(value)}`);
 }
 
 function describe(value: unknown): string {

@@ -1,17 +1,16 @@
-/** The client: one face, whatever the way to the cluster. */
+/** The client API, which is the same for every transport. */
 import * as api from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
 import { AuthClient, ClusterClient, MaintenanceClient, type MemberCallOptions } from "./admin.ts";
-import { Caller } from "./caller.ts";
-import { rethrowWithCallersLines } from "./callers-lines.ts";
+import { rethrowWithCallerStack } from "./caller-stack.ts";
 import { portableClock } from "./clock.ts";
 import { bytes, type Codec, utf8 } from "./codec.ts";
 import { Coding, type KeyInput, type KeyValue, type ValueInput } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { Endpoints } from "./endpoints.ts";
+import { type DeletedPair, deletedBelow, historyOf } from "./history.ts";
 import { type Lease, LeaseClient, type LeaseOptions } from "./lease.ts";
 import { type PageOptions, pages } from "./pages.ts";
-import { type DeletedPair, deletedBelow, historyOf } from "./past.ts";
 import {
   counter,
   type DeleteOptions,
@@ -35,6 +34,7 @@ import {
   type RangeResult,
   rangeResult,
 } from "./results.ts";
+import { Caller } from "./retrying-caller.ts";
 import type { Credentials } from "./tokens.ts";
 import type { Transport } from "./transport.ts";
 import { TxnBuilder, type TxnRunner, txnRunner } from "./txn.ts";
@@ -44,24 +44,33 @@ import { type WatchEvent, Watcher, type WatchOptions } from "./watch.ts";
 import { WatchHub } from "./watch-hub.ts";
 
 export interface ClientOptions {
-  /** URLs of members, such as `http://10.0.0.1:2379`. They are used in turn; failed ones are left alone for a while. */
+  /**
+   * Member URLs, such as `http://10.0.0.1:2379`. They are used round-robin, and failed endpoints
+   * are avoided for a backoff period.
+   */
   readonly endpoints: readonly string[];
-  /** The way to them. */
+  /** How to connect to the endpoints. */
   readonly transport: Transport;
-  /** User and password; the token is fetched and renewed as needed. */
+  /** Username and password. The client fetches and refreshes the auth token as needed. */
   readonly credentials?: Credentials | undefined;
-  /** Deadline of calls that have none of their own. Default 15,000; 0: none. Members in this process have a deadline of their own (7 s by default). */
+  /**
+   * The default timeout of calls. Default 15,000; 0 disables it. In-process members enforce their
+   * own timeout instead (7 s by default).
+   */
   readonly timeoutMs?: number | undefined;
-  /** How long a watch may stay silent, although asked, before another member is tried. Default 5000. */
+  /**
+   * How long a watch stream may be unresponsive before it fails over to another member. Default
+   * 5000.
+   */
   readonly watchSilenceMs?: number | undefined;
-  /** Default: the runtime's. */
+  /** Default: the system clock. */
   readonly clock?: Clock | undefined;
 }
 
 const TIMEOUT_MS = 15_000;
 const WATCH_SILENCE_MS = 5000;
 
-/** What all clients of one connection share. */
+/** State shared by all clients derived from one connection. */
 interface Shared {
   readonly caller: Caller;
   readonly hub: WatchHub;
@@ -70,8 +79,11 @@ interface Shared {
 }
 
 /**
- * A client of one cluster. Keys and values are text by default; `raw()`, `withValues` and `withKeys` give clients of the same connection that see bytes or
- * anything a codec makes of them; `namespace` gives one that sees only the keys below a prefix. Every rejection is an `EtcdError`.
+ * A client for one cluster. Every rejection is an `EtcdError`.
+ *
+ * Keys and values are strings by default. `raw()`, `withValues` and `withKeys` return clients that
+ * use bytes or a custom codec, and `namespace` returns one that is limited to a key prefix. All of
+ * them share the same connection.
  */
 export class EtcdClient<V = string, K = string> {
   readonly leases: LeaseClient<K>;
@@ -82,11 +94,11 @@ export class EtcdClient<V = string, K = string> {
   readonly #caller: Caller;
   readonly #coding: Coding<V, K>;
   readonly #runTxn: TxnRunner<V, K>;
-  // Made once, so that a call makes no closures.
+  // Created once, so that calls allocate no closures.
   readonly #firstPair: (response: api.RangeResponse) => KeyValue<V, K> | undefined;
   readonly #putResult: (response: api.PutResponse) => PutResult<V, K>;
 
-  /** For {@link createClient} and the methods below. */
+  /** Use {@link createClient} instead. */
   constructor(shared: Shared, coding: Coding<V, K>) {
     this.#shared = shared;
     this.#caller = shared.caller;
@@ -103,13 +115,14 @@ export class EtcdClient<V = string, K = string> {
     this.#putResult = (response) => putResult(coding, response);
   }
 
-  // -- other views of the same connection -------------------------------------------------------------------------------------------------
+  // -- Derived clients that share the connection --
 
-  /** Sees only keys below `prefix`, without it. Closing either closes both. */
+  /** Returns a client whose keys are relative to `prefix`. Closing either client closes both. */
   namespace(prefix: string | Uint8Array): EtcdClient<V, K>;
   /**
-   * With a schema for each key, of any validator that has `~standard` (zod, valibot and others): `get` gives what the key's schema makes, `put` refuses what does not
-   * fit it. Values are JSON, unless the client has another codec than text.
+   * Returns a namespace with a schema for each key, from any Standard Schema validator (zod,
+   * valibot and others). `get` returns the schema's output, and `put` rejects invalid values.
+   * Values are stored as JSON unless the client has a codec other than text.
    */
   namespace<S extends Schemas>(prefix: string | Uint8Array, schemas: S): TypedKeysClient<S>;
   namespace<S extends Schemas>(prefix: string | Uint8Array, schemas?: S): EtcdClient<V, K> | TypedKeysClient<S> {
@@ -127,27 +140,27 @@ export class EtcdClient<V = string, K = string> {
     return new EtcdClient(this.#shared, new Coding(this.#coding.values, codec, this.#coding.prefix));
   }
 
-  /** Keys and values as bytes. */
+  /** Returns a client whose keys and values are bytes. */
   raw(): EtcdClient<Uint8Array, Uint8Array> {
     return this.withValues(bytes).withKeys(bytes);
   }
 
-  /** Keys and values as text. */
+  /** Returns a client whose keys and values are strings. */
   text(): EtcdClient<string, string> {
     return this.withValues(utf8).withKeys(utf8);
   }
 
-  /** Keys as text. */
+  /** Returns a client whose keys are strings. */
   withTextKeys(): EtcdClient<V, string> {
     return this.withKeys(utf8);
   }
 
-  /** A key as the server has it, with what the namespace puts in front. */
+  /** Encodes a key as the server stores it, including the namespace prefix. */
   encodeKey(key: KeyInput<K>): Uint8Array {
     return this.#coding.key(key);
   }
 
-  /** A value as it is stored. */
+  /** Encodes a value as the server stores it. */
   encodeValue(value: ValueInput<V>): Uint8Array {
     return this.#coding.value(value);
   }
@@ -157,67 +170,74 @@ export class EtcdClient<V = string, K = string> {
     return this.#coding.valueOf(stored);
   }
 
-  // -- keys and values ---------------------------------------------------------------------------------------------------------------------
+  // -- Keys and values --
 
-  /** The pair, or undefined if there is none. Linearizable unless `serializable` is asked for. */
+  /**
+   * Returns the key-value, or undefined if the key does not exist. The read is linearizable unless
+   * `serializable` is set.
+   */
   get(key: KeyInput<K>, options?: GetOptions): Promise<KeyValue<V, K> | undefined> {
     try {
       return this.#caller
         .unary(api.KvService.range, getRequest(this.#coding, key, options), options, "read")
-        .then(this.#firstPair, rethrowWithCallersLines);
+        .then(this.#firstPair, rethrowWithCallerStack);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  /** Many pairs at once, all at the same revision. For more than some thousands see {@link pages}. */
+  /** Reads a range at a single revision. For more than a few thousand keys, use {@link pages}. */
   async range(key: KeyInput<K>, options?: RangeOptions<K>): Promise<RangeResult<V, K>> {
     const request = rangeRequest(this.#coding, key, options);
     return rangeResult(this.#coding, await this.#caller.unary(api.KvService.range, request, options, "read"));
   }
 
-  /** The same without values, which then do not travel either. */
+  /** Like {@link range}, but does not transfer values. */
   async keys(key: KeyInput<K>, options?: RangeOptions<K>): Promise<KeysResult<K>> {
     const request = { ...rangeRequest(this.#coding, key, options), keysOnly: true };
     return keysResult(this.#coding, await this.#caller.unary(api.KvService.range, request, options, "read"));
   }
 
-  /** How many keys there are in a range. */
+  /** Counts the keys in a range. */
   async count(key: KeyInput<K>, options?: RangeOptions<K>): Promise<number> {
     const request = rangeRequest(this.#coding, key, { ...options, countOnly: true });
     return (await this.#caller.unary(api.KvService.range, request, options, "read")).count;
   }
 
-  /** A range in pages, all at the revision of the first one. The iteration throws `compacted` if that revision is compacted away meanwhile. */
+  /**
+   * Reads a range in pages, all at the revision of the first page. The iteration throws `compacted`
+   * if that revision is compacted in the meantime.
+   */
   pages(key: KeyInput<K>, options: PageOptions<K> = {}): AsyncGenerator<RangeResult<V, K>, void, undefined> {
     return pages(this.#coding, this.#caller, key, options);
   }
 
-  /** The pairs of a range one by one, read in pages: see {@link pages}. */
+  /** Yields the key-values of a range one at a time, reading them with {@link pages}. */
   async *entries(key: KeyInput<K>, options: PageOptions<K> = {}): AsyncGenerator<KeyValue<V, K>, void, undefined> {
     for await (const page of this.pages(key, options)) yield* page.kvs;
   }
 
-  /** Writes a pair. A rejection may come after it took place: see `mayHaveHappened`. */
+  /** Writes a key. A rejected write may still have been applied: see `mayHaveHappened`. */
   put(key: KeyInput<K>, value: ValueInput<V>, options?: PutOptions): Promise<PutResult<V, K>> {
-    // Not async, which would cost two promises more, in the calls that a program in the same process makes most.
+    // This is the hottest in-process call, and `async` would cost two more promises.
     try {
       return this.#caller
         .unary(api.KvService.put, putRequest(this.#coding, key, value, options), options, "write")
-        .then(this.#putResult, rethrowWithCallersLines);
+        .then(this.#putResult, rethrowWithCallerStack);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
   /**
-   * A new revision of a pair with the value it has, and another lease if one is given (0n: none).
+   * Gives a key a new revision without changing its value. If `lease` is given, it replaces the
+   * key's lease (0n detaches it).
    * @throws RpcError `key-not-found`
    */
   async touch(key: KeyInput<K>, options?: CallOptions & { readonly lease?: bigint }): Promise<PutResult<V, K>> {
     return this.#caller
       .unary(api.KvService.put, touchRequest(this.#coding, key, options?.lease), options, "write")
-      .then(this.#putResult, rethrowWithCallersLines);
+      .then(this.#putResult, rethrowWithCallerStack);
   }
 
   async delete(key: KeyInput<K>, options?: DeleteOptions<K>): Promise<DeleteResult<V, K>> {
@@ -226,43 +246,56 @@ export class EtcdClient<V = string, K = string> {
   }
 
   /**
-   * A transaction, to be put together and committed:
+   * Starts building a transaction:
    * `client.txn().if(compare.absent("a")).do(op.put("a", "1")).else(op.get("a")).commit()`.
    */
   txn(): TxnBuilder<V, K> {
     return new TxnBuilder<V, K>(this.#runTxn, [], [], []);
   }
 
-  /** Drops the history before `revision`. @param options.physical resolve only when the space is free, too */
+  /**
+   * Discards the history before `revision`.
+   * @param options.physical resolve only after the space has been freed
+   */
   async compact(revision: number, options?: CallOptions & { readonly physical?: boolean }): Promise<void> {
     const request = { revision: counter(revision, "revision"), physical: options?.physical === true };
     await this.#caller.unary(api.KvService.compact, request, options, "write");
   }
 
-  /** The current revision of the store, confirmed by a majority. */
+  /** Returns the store's current revision, using a linearizable read. */
   async revision(options?: CallOptions): Promise<number> {
     const request = api.RangeRequest.create({ key: new Uint8Array(1), countOnly: true });
     return headerOf(await this.#caller.unary(api.KvService.range, request, options, "read")).revision;
   }
 
-  // -- changes and leases ------------------------------------------------------------------------------------------------------------------
+  // -- Watches and leases --
 
-  /** The changes of a key or a range, from a revision or from now on. */
+  /** Watches a key or range for changes, starting now or at a given revision. */
   watch(key: KeyInput<K>, options?: WatchOptions<K>): Watcher<V, K> {
     return new Watcher(this.#shared.hub, this.#coding, key, options);
   }
 
-  /** All changes of a key that a compaction has left, newest first. Over gRPC, or from a member in this process. Its deadline is a minute unless another is given. */
+  /**
+   * Returns all uncompacted changes of a key, newest first. Requires the gRPC or in-process
+   * transport. The default timeout is one minute.
+   */
   history(key: KeyInput<K>, options?: CallOptions): Promise<WatchEvent<V, K>[]> {
     return historyOf(this.#caller, this.#shared.hub, this.#coding, key, options);
   }
 
-  /** What is deleted below a prefix (without one: everywhere) and was there after the last compaction, as it was: to be put back, for one. As {@link history}. */
+  /**
+   * Returns the last versions of the keys under `prefix` (default: all keys) that were deleted
+   * since the last compaction, for example to restore them. Transport and timeout are as for
+   * {@link history}.
+   */
   deleted(prefix: KeyInput<K> = "", options?: CallOptions): Promise<DeletedPair<V, K>[]> {
     return deletedBelow(this.#caller, this.#shared.hub, this.#coding, prefix, options);
   }
 
-  /** A live copy of all keys that begin with `key` (without one: of all), or of another selection. Await its `ready`. */
+  /**
+   * Returns a live in-memory copy of the keys with the prefix `key` (default: all keys), or of
+   * another selection. Await its `ready` before reading it.
+   */
   view(key: KeyInput<K> = "", options?: ViewOptions<K>): View<V, K> {
     return new View(this.#shared.hub, this.#coding, key, options);
   }
@@ -272,10 +305,10 @@ export class EtcdClient<V = string, K = string> {
     return this.leases.open(options);
   }
 
-  // -- the rest ------------------------------------------------------------------------------------------------------------------------------
+  // -- Other --
 
   /**
-   * Any unary method of the API with its own messages, for what has no function here. Keys in it are the server's.
+   * Calls any unary API method with raw messages. Keys are not prefixed with the namespace.
    * @internal
    */
   call<Request extends object, Response extends object>(
@@ -292,7 +325,7 @@ export class EtcdClient<V = string, K = string> {
     return this.#caller.endpoints.names;
   }
 
-  /** The clock that its timers run on. */
+  /** The clock that drives the client's timers. */
   get clock(): Clock {
     return this.#caller.clock;
   }
@@ -301,7 +334,10 @@ export class EtcdClient<V = string, K = string> {
     return this.#caller.closed;
   }
 
-  /** Calls `listener` when the client is closed, at once if it is already. Returns how to stop that. */
+  /**
+   * Calls `listener` when the client is closed, or immediately if it already is. Returns a function
+   * that removes the listener.
+   */
   onClose(listener: () => void): () => void {
     const { closing } = this.#caller;
     if (!closing.over) return closing.onEnd(listener);
@@ -310,8 +346,8 @@ export class EtcdClient<V = string, K = string> {
   }
 
   /**
-   * Ends watches and views, stops renewing leases (without giving them back: close those before), and ends the calls that are under way over a network. Calls to
-   * members in this process are left to them. Idempotent.
+   * Closes watches and views, stops lease keep-alives and cancels network calls in flight. Calls to
+   * in-process members run to completion. Leases are not revoked, so close them first. Idempotent.
    */
   close(): void {
     this.#caller.close();
@@ -322,7 +358,7 @@ export class EtcdClient<V = string, K = string> {
   }
 }
 
-/** A client over any transport. Nothing is connected before the first call. */
+/** Creates a client for any transport. It connects on the first call. */
 export function clientOver(options: ClientOptions): EtcdClient {
   const clock = options.clock ?? portableClock;
   const { transport } = options;

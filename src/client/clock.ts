@@ -4,7 +4,10 @@ declare const performance: { now(): number };
 declare const setTimeout: (fn: () => void, ms: number) => unknown;
 declare const clearTimeout: (handle: unknown) => void;
 
-/** The clock of any JavaScript runtime. A pending timer keeps a Node process alive, as it should: somebody waits for it. */
+/**
+ * A clock for any JavaScript runtime. Pending timers deliberately keep a Node process alive,
+ * because a caller is waiting for them.
+ */
 export const portableClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),

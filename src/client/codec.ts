@@ -1,22 +1,28 @@
-/** How the bytes of keys and values become what a program works with. */
+/** Codecs convert keys and values between bytes and application types. */
 import { copyBytes, utf8Bytes, utf8TextStrict } from "../base/bytes.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
 import { isStandardSchema, type StandardSchema, withSchema } from "./schema.ts";
 
-/** Both directions must fit: `decode(encode(x))` is `x`. Throw from `decode` for bytes that cannot be read. */
+/**
+ * Converts between bytes and `T`. `decode(encode(x))` must equal `x`, and `decode` should throw for
+ * invalid bytes.
+ */
 export interface Codec<T> {
   encode(value: T): Uint8Array;
-  /** The bytes are yours: a copy that nobody else uses. */
+  /** Receives a private copy of the bytes, which it may keep or modify. */
   decode(bytes: Uint8Array): T;
-  /** True: a `Uint8Array` is a value like others. Otherwise one that is put is stored as it is, past the codec. */
+  /**
+   * If true, `Uint8Array` values are encoded like any other. Otherwise they bypass the codec and
+   * are stored as they are.
+   */
   readonly takesBytes?: boolean | undefined;
 }
 
-/** Text. Bytes that are not valid UTF-8 are refused, never mangled. */
+/** UTF-8 strings. Invalid UTF-8 is rejected rather than replaced. */
 export const utf8: Codec<string> = {
   encode(value) {
-    // Programs without types get here with anything.
-    if (typeof value !== "string") throw new InvalidUseError(`a key or value must be text or bytes, not ${describe(value)}`);
+    // Untyped programs can pass anything.
+    if (typeof value !== "string") throw new InvalidUseError(`a key or value must be a string or bytes, not ${describe(value)}`);
     return utf8Bytes(value);
   },
   decode(bytes) {
@@ -30,26 +36,30 @@ function describe(value: unknown): string {
   return value === null || value === undefined ? String(value) : `${typeof value === "object" ? "an" : "a"} ${typeof value}`;
 }
 
-/** Bytes as they are. */
+/** Raw bytes. */
 export const bytes: Codec<Uint8Array> = {
   encode: (value) => value,
   decode: copyBytes,
 };
 
-/** JSON text, whose values fit a schema of zod, valibot or any other validator with `~standard`. What does not fit is neither written nor read. */
+/**
+ * JSON validated with a Standard Schema (zod, valibot and others). Invalid values are rejected on
+ * both write and read.
+ */
 export function json<Output>(schema: StandardSchema<unknown, Output>): Codec<Output>;
 /**
- * JSON text.
- * @param check gets what was parsed and returns it with its type, or throws. Without it the type is taken on trust.
+ * JSON.
+ * @param check validates the parsed value and returns it typed, or throws. Without it, the type is
+ * not checked.
  */
 export function json<T = unknown>(check?: (parsed: unknown) => T): Codec<T>;
 export function json<T>(check?: ((parsed: unknown) => T) | StandardSchema<unknown, T>): Codec<T> {
-  // Some schemas are functions, too.
+  // Test for a schema first, because some schemas are also functions.
   if (isStandardSchema(check)) return withSchema(json(), check as StandardSchema<unknown, T>);
   const codec: Codec<T> = {
     encode(value) {
       const text: string | undefined = JSON.stringify(value);
-      if (text === undefined) throw new InvalidUseError(`${describe(value)} has no JSON`);
+      if (text === undefined) throw new InvalidUseError(`${describe(value)} cannot be encoded as JSON`);
       return utf8Bytes(text);
     },
     decode(encoded) {
@@ -61,10 +71,13 @@ export function json<T>(check?: ((parsed: unknown) => T) | StandardSchema<unknow
   return codec;
 }
 
-/** Codecs that keep nothing of the bytes and change nothing: they need no copy of their own. */
+/** Codecs that neither keep nor modify their input, so it need not be copied. */
 const readsInPlace = new WeakSet<object>([utf8, bytes]);
 
-/** A function that decodes with `codec` bytes which others use, too, and calls every failure an {@link UndecodableError}. */
+/**
+ * Wraps `codec.decode` for shared buffers, and converts every failure to an
+ * {@link UndecodableError}.
+ */
 export function decoderOf<T>(codec: Codec<T>, what: "key" | "value"): (bytes: Uint8Array) => T {
   const inPlace = readsInPlace.has(codec);
   return (shared) => {

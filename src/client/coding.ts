@@ -1,43 +1,48 @@
-/** From a program's keys and values to the wire's bytes and back: codecs, the prefix of a namespace, and what part of the key space is meant. */
+/**
+ * Converts keys and values to and from their wire form, applying codecs, the namespace prefix and
+ * range selection.
+ */
 import * as api from "../api/index.ts";
 import { concatBytes, copyBytes, EMPTY_BYTES, utf8Bytes } from "../base/bytes.ts";
 import { type Codec, decoderOf } from "./codec.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
 import { CodecByKey } from "./typed-keys.ts";
 
-/** A key: text is taken as UTF-8, bytes as they are, anything else goes through the codec. */
+/**
+ * A key. Strings are encoded as UTF-8, bytes are used as they are, and other types use the codec.
+ */
 export type KeyInput<K> = K | string | Uint8Array;
-/** A value: bytes are taken as they are, anything else goes through the codec. */
+/** A value. Bytes are used as they are, and other types use the codec. */
 export type ValueInput<V> = V | Uint8Array;
 
-/** A stored pair. */
+/** A stored key with its value and metadata. */
 export interface KeyValue<V = string, K = string> {
   readonly key: K;
   readonly value: V;
-  /** Revision of the put that began the current life of the key. */
+  /** The revision at which the key was most recently created. */
   readonly createRevision: number;
-  /** Revision of the last change. */
+  /** The revision of the last modification. */
   readonly modRevision: number;
-  /** 1 for the creating put, one more per put. */
+  /** 1 when the key is created, incremented by each put. */
   readonly version: number;
-  /** Id of the attached lease, 0n for none. */
+  /** The ID of the attached lease, or 0n if there is none. */
   readonly lease: bigint;
 }
 
-/** A stored pair without its value. */
+/** A key and its metadata, without the value. */
 export type KeyInfo<K = string> = Omit<KeyValue<unknown, K>, "value" | "lease">;
 
-/** Which keys, beside the one named. At most one of these; none means just that key. */
+/** Extends a key to a range. Set at most one option. With none, only the key itself is selected. */
 export interface KeySelection<K = string> {
-  /** All keys that begin with the key. With an empty key: all keys. */
+  /** Selects all keys with this prefix. An empty key selects all keys. */
   readonly prefix?: boolean | undefined;
-  /** All keys from the key to this one, which is not included. */
+  /** Selects the keys from the given key up to, but not including, this one. */
   readonly end?: KeyInput<K> | undefined;
-  /** All keys from the key on. */
+  /** Selects all keys greater than or equal to the given key. */
   readonly fromKey?: boolean | undefined;
 }
 
-/** One or more keys in wire form: see `rangeEnd` of the API. */
+/** A key or range in wire form: see `rangeEnd` in the API. */
 export interface KeyRange {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
@@ -45,7 +50,9 @@ export interface KeyRange {
 
 const ZERO_BYTE = new Uint8Array(1);
 
-/** The first key after all keys that begin with `prefix`; one zero byte, "no end", where there is none. */
+/**
+ * The first key after all keys with `prefix`. If there is none, a zero byte, which means "no end".
+ */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let length = prefix.length; length > 0; length -= 1) {
     const last = prefix[length - 1] as number;
@@ -57,7 +64,10 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   return ZERO_BYTE;
 }
 
-/** Hex of an id as etcd's recipes put it into keys: lower case, no padding, two's complement for negative ids. */
+/**
+ * Formats a lease ID as etcd's recipes do in keys: lowercase hexadecimal without padding, in two's
+ * complement for negative IDs.
+ */
 export function hexLease(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16);
 }
@@ -65,7 +75,7 @@ export function hexLease(id: bigint): string {
 export class Coding<V, K> {
   readonly values: Codec<V>;
   readonly keys: Codec<K>;
-  /** What the server has in front of every key of this client. */
+  /** The namespace prefix, prepended to every key. */
   readonly prefix: Uint8Array;
   readonly #decodeKey: (bytes: Uint8Array) => K;
   readonly #decodeValue: (bytes: Uint8Array) => V;
@@ -78,14 +88,17 @@ export class Coding<V, K> {
     this.#decodeValue = decoderOf(values, "value");
   }
 
-  /** @throws RpcError `key-not-provided` for an empty key: in a namespace it would otherwise name the prefix itself. */
+  /**
+   * @throws RpcError `key-not-provided` for an empty key, which in a namespace would otherwise
+   * address the prefix itself
+   */
   key(input: KeyInput<K>): Uint8Array {
     const key = this.#encodeKey(input);
     if (key.length === 0) throw api.rpcError("key-not-provided");
     return this.prefix.length === 0 ? key : concatBytes([this.prefix, key]);
   }
 
-  /** @param key whose value it is to be, where that is known */
+  /** @param key the value's key, if known. It selects the schema in a typed namespace. */
   value(input: ValueInput<V>, key?: KeyInput<K>): Uint8Array {
     if (this.values.takesBytes !== true && isBytes(input)) return input;
     if (this.values instanceof CodecByKey && typeof key === "string") return this.values.encodeFor(key, input);
@@ -96,7 +109,7 @@ export class Coding<V, K> {
     const { prefix = false, end, fromKey = false } = selection ?? {};
     if (!prefix && end === undefined && !fromKey) return { key: this.key(input), rangeEnd: EMPTY_BYTES };
     if (Number(prefix) + Number(fromKey) + Number(end !== undefined) > 1) {
-      throw new InvalidUseError("give only one of prefix, end and fromKey");
+      throw new InvalidUseError("specify only one of prefix, end and fromKey");
     }
     const raw = this.#encodeKey(input);
     const key = this.prefix.length === 0 ? raw : concatBytes([this.prefix, raw]);
@@ -132,7 +145,7 @@ export class Coding<V, K> {
     return kv === undefined ? undefined : this.pair(kv);
   }
 
-  /** The same codecs below a longer prefix. */
+  /** Returns the same codecs with `prefix` appended to the namespace. */
   below(prefix: string | Uint8Array): Coding<V, K> {
     const more = typeof prefix === "string" ? utf8Bytes(prefix) : prefix;
     return new Coding(this.values, this.keys, concatBytes([this.prefix, more]));
@@ -152,7 +165,10 @@ export class Coding<V, K> {
   }
 }
 
-/** Also of another realm, whose `Uint8Array` is not ours. Arrays of longer numbers are none. */
+/**
+ * Also matches byte arrays from another realm, unlike `instanceof`. Wider typed arrays do not
+ * match.
+ */
 function isBytes(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value as Uint8Array).BYTES_PER_ELEMENT === 1;
 }

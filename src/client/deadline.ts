@@ -1,4 +1,7 @@
-/** One end for a call: its own signal, its deadline, or the end of the client, whichever comes first. */
+/**
+ * Ends a call when its signal is aborted, its deadline passes or the client closes, whichever is
+ * first.
+ */
 
 import { rpcError } from "../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
@@ -8,18 +11,24 @@ import * as waiting from "../base/waiting.ts";
 import type { Ending } from "./ending.ts";
 import { canceledError } from "./errors.ts";
 
-/** What every call that waits can be given. */
+/** Options accepted by every asynchronous call. */
 export interface CallOptions {
-  /** Ends the call when it is aborted: it rejects then with the signal's reason. */
+  /** Cancels the call, which then rejects with `canceled` and the signal's reason as the cause. */
   readonly signal?: AbortSignal | undefined;
-  /** Milliseconds after which the call rejects with `deadline-exceeded`. Default: the client's `timeoutMs`; 0: none. */
+  /**
+   * Milliseconds until the call rejects with `deadline-exceeded`. Default: the client's
+   * `timeoutMs`. 0 disables the timeout.
+   */
   readonly timeoutMs?: number | undefined;
   /**
-   * What to do when an attempt fails. "safe" (the default): repeat what only reads, and what certainly did not reach the cluster. "always": repeat in any case,
-   * so a write may take place twice. "never": tell at once.
+   * The retry policy.
+   * - "safe" (default): retry reads, and writes that certainly did not reach the cluster.
+   * - "always": also retry other writes, which may then be applied twice. Use it for idempotent
+   *   writes.
+   * - "never": reject on the first failure.
    */
   readonly retry?: "safe" | "always" | "never" | undefined;
-  /** The member refuses the call at once while it knows no leader, instead of waiting for one. */
+  /** Makes a member without a leader reject the call immediately instead of waiting for one. */
   readonly requireLeader?: boolean | undefined;
 }
 
@@ -28,7 +37,10 @@ const ERRORS: waiting.DeadlineErrors<EtcdError> = { expired: () => rpcError("dea
 export class Deadline extends waiting.Deadline<EtcdError> {
   readonly #release: readonly (() => void)[];
 
-  /** @param timeoutMs 0 or less: no deadline. Call {@link done} in any case. */
+  /**
+   * Always call {@link done} afterward.
+   * @param timeoutMs 0 or less for no deadline
+   */
   constructor(clock: Clock, timeoutMs: number, source: AbortSignal | undefined, ...endings: readonly Ending[]) {
     super(clock, timeoutMs > 0 ? timeoutMs : undefined, source, ERRORS);
     for (const { error } of endings) if (error !== undefined) this.controller.abort(error);
@@ -41,7 +53,10 @@ export class Deadline extends waiting.Deadline<EtcdError> {
   }
 }
 
-/** A signal that is aborted with the first of `signals`, for its reason. Call `done` when nobody listens any more. */
+/**
+ * Returns a signal that is aborted when any of `signals` is, with the same reason. Call `done` to
+ * remove the listeners.
+ */
 export function linked(...signals: readonly (AbortSignal | undefined)[]): { readonly signal: AbortSignal; done(): void } {
   const controller = new AbortController();
   const releases: (() => void)[] = [];
@@ -60,12 +75,15 @@ export function linked(...signals: readonly (AbortSignal | undefined)[]): { read
   };
 }
 
-/** Resolves after `ms`; rejects with the signal's error when that is aborted before. */
+/** Resolves after `ms`, or rejects with the signal's error if it is aborted first. */
 export function pause(clock: Clock, ms: number, signal: AbortSignal | undefined): Promise<void> {
   return waiting.pause(clock, ms, signal, canceledError);
 }
 
-/** What `promise` gives, or the signal's error if that is aborted before. The promise goes on; what becomes of it then is of no interest. */
+/**
+ * Settles like `promise`, or rejects with the signal's error if it is aborted first. The promise
+ * then keeps running and its result is ignored.
+ */
 export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   return waiting.unlessAborted(promise, signal, canceledError);
 }

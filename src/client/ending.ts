@@ -1,4 +1,7 @@
-/** The end of something that many wait for: like an abort signal, for any number of listeners (a runtime warns of signals with more than ten). */
+/**
+ * A one-shot notification like an AbortSignal, for any number of listeners. Node warns about
+ * signals with more than ten.
+ */
 import type { EtcdError } from "../base/errors.ts";
 
 export class Ending {
@@ -14,13 +17,16 @@ export class Ending {
     return this.#error !== undefined;
   }
 
-  /** Calls `listener` once, when it ends. Not if it has ended: look first. Returns how to stop that. */
+  /**
+   * Calls `listener` once, on the end. It is not called if that has already happened, so check
+   * first. Returns a function that removes the listener.
+   */
   onEnd(listener: (error: EtcdError) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** The first error counts. */
+  /** Only the first call has an effect. */
   end(error: EtcdError): void {
     if (this.#error !== undefined) return;
     this.#error = error;

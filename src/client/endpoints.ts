@@ -1,28 +1,31 @@
-/** Which of several ways to take: in turn among those that work, away from those that failed, back to them after a pause that grows. */
+/**
+ * Load balancing and failover. Healthy endpoints are used round-robin. A failed endpoint is retried
+ * after an exponential backoff with jitter.
+ */
 import type { Clock } from "../base/clock.ts";
 import { ClosedError, InvalidUseError } from "./errors.ts";
 import type { Channel } from "./transport.ts";
 
 const BACKOFF_FIRST_MS = 50;
 const BACKOFF_MAX_MS = 2000;
-/** After a failure that took long to show. */
+/** Multiplies the backoff after a slow failure, such as a timeout. */
 const SLOW_FACTOR = 20;
 const SLOW_MAX_MS = 10_000;
-/** With one that has not answered at all yet; then the others are tried, too. */
-const PATIENCE_MS = 250;
+/** How long to wait for a new connection before also trying the other endpoints. */
+const CONNECT_HEDGE_MS = 250;
 
-interface Way<Kind extends Channel> {
+interface EndpointState<Kind extends Channel> {
   readonly channel: Kind;
   failures: number;
-  /** Its last failure was that a certificate was not accepted. */
+  /** The last failure was a rejected certificate. */
   distrusted: boolean;
-  /** Not before this, on the monotonic clock, unless there is no other. */
+  /** The end of the backoff on the monotonic clock. Until then, other endpoints are preferred. */
   downUntilMs: number;
-  /** While it gets a connection that no call waits for. */
+  /** Set while the endpoint connects in the background. */
   connecting?: Promise<boolean> | undefined;
 }
 
-/** What opens the ways: a transport, or a part of one. */
+/** The part of a transport that creates channels. */
 export interface Connector<Kind extends Channel> {
   connect(endpoint: string): Kind;
 }
@@ -30,66 +33,69 @@ export interface Connector<Kind extends Channel> {
 export class Endpoints<Kind extends Channel = Channel> {
   readonly #clock: Clock;
   readonly #connector: Connector<Kind>;
-  #ways: readonly Way<Kind>[];
-  #turn: number;
+  #states: readonly EndpointState<Kind>[];
+  #nextIndex: number;
   #closed = false;
 
-  /** @param first index of the endpoint to begin with; chosen at random by many clients it spreads them. */
+  /** @param first the index of the first endpoint to use. A random value spreads clients evenly. */
   constructor(options: { clock: Clock; transport: Connector<Kind>; endpoints: readonly string[]; first: number }) {
     this.#clock = options.clock;
     this.#connector = options.transport;
     const endpoints = [...new Set(options.endpoints)];
     if (endpoints.length === 0) throw new InvalidUseError("a client needs at least one endpoint");
-    this.#ways = endpoints.map((endpoint) => this.#open(endpoint));
-    this.#turn = options.first % endpoints.length;
+    this.#states = endpoints.map((endpoint) => this.#open(endpoint));
+    this.#nextIndex = options.first % endpoints.length;
   }
 
-  /** From now on these. Ways that are in use already stay as they are; what goes over others ends. */
+  /** Replaces the endpoints. Channels to those that remain are kept, and the others are closed. */
   replace(endpoints: readonly string[]): void {
     if (this.#closed || endpoints.length === 0) return;
-    const before = this.#ways;
-    this.#ways = [...new Set(endpoints)].map(
+    const before = this.#states;
+    this.#states = [...new Set(endpoints)].map(
       (endpoint) => before.find(({ channel }) => channel.endpoint === endpoint) ?? this.#open(endpoint),
     );
-    this.#turn %= this.#ways.length;
-    for (const way of before) if (!this.#ways.includes(way)) way.channel.close();
+    this.#nextIndex %= this.#states.length;
+    for (const state of before) if (!this.#states.includes(state)) state.channel.close();
   }
 
   get count(): number {
-    return this.#ways.length;
+    return this.#states.length;
   }
 
   get names(): readonly string[] {
-    return this.#ways.map(({ channel }) => channel.endpoint);
+    return this.#states.map(({ channel }) => channel.endpoint);
   }
 
-  /** A transport is so, or is not, to all endpoints. */
+  /** The same for all endpoints, since it is a property of the transport. */
   get fullDuplex(): boolean {
-    return (this.#ways[0] as Way<Kind>).channel.fullDuplex;
+    return (this.#states[0] as EndpointState<Kind>).channel.fullDuplex;
   }
 
   /** The only channel, if there is just one. */
   get single(): Kind | undefined {
-    return this.#ways.length === 1 && !this.#closed ? (this.#ways[0] as Way<Kind>).channel : undefined;
+    return this.#states.length === 1 && !this.#closed ? (this.#states[0] as EndpointState<Kind>).channel : undefined;
   }
 
   named(endpoint: string): Kind {
     if (this.#closed) throw new ClosedError();
-    const way = this.#ways.find(({ channel }) => channel.endpoint === endpoint);
-    if (way === undefined) throw new InvalidUseError(`this client has no endpoint ${endpoint}`);
-    return way.channel;
+    const state = this.#states.find(({ channel }) => channel.endpoint === endpoint);
+    if (state === undefined) throw new InvalidUseError(`this client has no endpoint ${endpoint}`);
+    return state.channel;
   }
 
-  /** The next channel in turn, and how long to wait before using it: 0 unless all of them failed lately. */
+  /**
+   * Returns the next channel in round-robin order, and how long to wait before using it. The wait
+   * is 0 unless all endpoints are in backoff.
+   */
   pick(): { channel: Kind; waitMs: number } {
     if (this.#closed) throw new ClosedError();
-    const { length } = this.#ways;
+    const { length } = this.#states;
     const nowMs = this.#clock.monotonicMs();
-    let best = this.#turn;
+    let best = this.#nextIndex;
     let bestMs = Number.POSITIVE_INFINITY;
     for (let i = 0; i < length; i += 1) {
-      const at = (this.#turn + i) % length;
-      const { downUntilMs } = this.#ways[at] as Way<Kind>;
+      const at = (this.#nextIndex + i) % length;
+      const { downUntilMs } = this.#states[at] as EndpointState<Kind>;
       if (downUntilMs <= nowMs) {
         best = at;
         bestMs = nowMs;
@@ -101,31 +107,37 @@ export class Endpoints<Kind extends Channel = Channel> {
       }
     }
     if (bestMs === nowMs) best = this.#connected(best, nowMs);
-    this.#turn = (best + 1) % length;
-    return { channel: (this.#ways[best] as Way<Kind>).channel, waitMs: Math.max(0, bestMs - nowMs) };
+    this.#nextIndex = (best + 1) % length;
+    return { channel: (this.#states[best] as EndpointState<Kind>).channel, waitMs: Math.max(0, bestMs - nowMs) };
   }
 
-  /** The way at `first` if its connection stands or no other's does. Else it gets one while calls go elsewhere: whoever starts or hangs there can take long to say so. */
+  /**
+   * Returns `first` if it is connected or no other endpoint is. Otherwise returns a connected one
+   * and connects `first` in the background, because a starting or hung member can be slow to fail.
+   */
   #connected(first: number, nowMs: number): number {
-    const { length } = this.#ways;
+    const { length } = this.#states;
     for (let i = 0; i < length; i += 1) {
       const at = (first + i) % length;
-      const { channel, downUntilMs } = this.#ways[at] as Way<Kind>;
+      const { channel, downUntilMs } = this.#states[at] as EndpointState<Kind>;
       if (downUntilMs > nowMs || channel.connection?.ready === false) continue;
-      if (at !== first) void this.#connect(this.#ways[first] as Way<Kind>);
+      if (at !== first) void this.#connect(this.#states[first] as EndpointState<Kind>);
       return at;
     }
     return first;
   }
 
-  /** `channel`, or another one whose connection stands before its own does. Rejects with why it gets none. */
+  /**
+   * Resolves to `channel`, or to another channel that connects sooner. Rejects if `channel` fails
+   * to connect.
+   */
   reached(channel: Kind): Kind | Promise<Kind> {
     const { connection } = channel;
-    if (connection === undefined || connection.ready || this.#ways.length === 1) return channel;
+    if (connection === undefined || connection.ready || this.#states.length === 1) return channel;
     return new Promise((resolve, reject) => {
-      const timer = this.#clock.timer(PATIENCE_MS, () => {
-        for (const way of this.#ways) {
-          if (way.channel !== channel) void this.#connect(way).then((connected) => connected && resolve(way.channel));
+      const timer = this.#clock.timer(CONNECT_HEDGE_MS, () => {
+        for (const state of this.#states) {
+          if (state.channel !== channel) void this.#connect(state).then((connected) => connected && resolve(state.channel));
         }
       });
       connection
@@ -135,11 +147,11 @@ export class Endpoints<Kind extends Channel = Channel> {
     });
   }
 
-  async #connect(way: Way<Kind>): Promise<boolean> {
-    way.connecting ??= this.#prepare(way.channel).finally(() => {
-      way.connecting = undefined;
+  async #connect(state: EndpointState<Kind>): Promise<boolean> {
+    state.connecting ??= this.#prepare(state.channel).finally(() => {
+      state.connecting = undefined;
     });
-    return way.connecting;
+    return state.connecting;
   }
 
   async #prepare(channel: Kind): Promise<boolean> {
@@ -154,45 +166,45 @@ export class Endpoints<Kind extends Channel = Channel> {
   }
 
   worked(channel: Channel): void {
-    const way = this.#wayOf(channel);
-    if (way === undefined || way.failures === 0) return;
-    way.failures = 0;
-    way.distrusted = false;
-    way.downUntilMs = 0;
+    const state = this.#stateOf(channel);
+    if (state === undefined || state.failures === 0) return;
+    state.failures = 0;
+    state.distrusted = false;
+    state.downUntilMs = 0;
   }
 
-  /** @param slow the failure cost its caller a lot of time, and may do so again */
+  /** @param slow the failure took a long time, and another attempt might too */
   failed(channel: Channel, slow = false): void {
-    const way = this.#wayOf(channel);
-    if (way === undefined) return;
-    way.failures += 1;
-    way.distrusted = false;
-    const doubled = BACKOFF_FIRST_MS * 2 ** Math.min(way.failures - 1, 10);
-    // With nowhere else to go, waiting only adds to the harm.
-    const backoff = slow && this.#ways.length > 1 ? Math.min(SLOW_MAX_MS, doubled * SLOW_FACTOR) : Math.min(BACKOFF_MAX_MS, doubled);
-    // Spread, so that many clients do not come back at the same moment.
-    way.downUntilMs = this.#clock.monotonicMs() + backoff * (0.5 + Math.random() / 2);
+    const state = this.#stateOf(channel);
+    if (state === undefined) return;
+    state.failures += 1;
+    state.distrusted = false;
+    const doubled = BACKOFF_FIRST_MS * 2 ** Math.min(state.failures - 1, 10);
+    // With a single endpoint, a long backoff would only prolong the outage.
+    const backoff = slow && this.#states.length > 1 ? Math.min(SLOW_MAX_MS, doubled * SLOW_FACTOR) : Math.min(BACKOFF_MAX_MS, doubled);
+    // Jitter keeps many clients from retrying at the same moment.
+    state.downUntilMs = this.#clock.monotonicMs() + backoff * (0.5 + Math.random() / 2);
   }
 
-  /** A certificate was not accepted there. True if that is not known of all the others. */
+  /** Records a rejected certificate. Returns true if some endpoint has not had that failure. */
   distrust(channel: Channel): boolean {
     this.failed(channel, true);
-    const way = this.#wayOf(channel);
-    if (way !== undefined) way.distrusted = true;
-    return this.#ways.some(({ distrusted }) => !distrusted);
+    const state = this.#stateOf(channel);
+    if (state !== undefined) state.distrusted = true;
+    return this.#states.some(({ distrusted }) => !distrusted);
   }
 
   close(): void {
     this.#closed = true;
-    for (const { channel } of this.#ways) channel.close();
+    for (const { channel } of this.#states) channel.close();
   }
 
-  #open(endpoint: string): Way<Kind> {
+  #open(endpoint: string): EndpointState<Kind> {
     return { channel: this.#connector.connect(endpoint), failures: 0, distrusted: false, downUntilMs: 0 };
   }
 
-  /** Undefined: it was replaced meanwhile. */
-  #wayOf(channel: Channel): Way<Kind> | undefined {
-    return this.#ways.find((way) => way.channel === channel);
+  /** Undefined if the endpoint has been removed. */
+  #stateOf(channel: Channel): EndpointState<Kind> | undefined {
+    return this.#states.find((state) => state.channel === channel);
   }
 }

@@ -1,11 +1,12 @@
 /**
- * What can go wrong on the client's side, and how answers of servers become the same errors that a member in this process throws. Every rejection of the client
- * is an `EtcdError`: branch on `reason` (or `grpcCode`), recognise with `EtcdError.is`.
+ * Client-side errors, and the conversion of server responses into the same errors that an
+ * in-process member throws. Every rejection from the client is an `EtcdError`. Recognize it with
+ * `EtcdError.is`, and branch on `reason` or `grpcCode`.
  */
 import { RPC_ERRORS, RpcError, type RpcErrorReason, rpcError } from "../api/index.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 
-/** Reasons of the client itself, beside those of the API (`RpcErrorReason`). */
+/** Reasons for errors raised by the client. The server's are in `RpcErrorReason`. */
 export type ClientErrorReason =
   | "client-closed"
   | "invalid-use"
@@ -23,7 +24,7 @@ export type ClientErrorReason =
   | "stm-conflict"
   | "unknown-rpc-error";
 
-/** Errors of the client's own making. */
+/** The base class of errors raised by the client. */
 export class ClientError extends EtcdError {
   declare readonly reason: ClientErrorReason;
 
@@ -33,7 +34,7 @@ export class ClientError extends EtcdError {
   }
 }
 
-/** The client (or a watch, a view, a session of it) was closed; nothing was sent. */
+/** The client, or one of its watches, views or sessions, is closed. Nothing was sent. */
 export class ClosedError extends ClientError {
   constructor(what = "the client") {
     super("client-closed", GrpcCode.Canceled, `${what} is closed`);
@@ -41,7 +42,7 @@ export class ClosedError extends ClientError {
   }
 }
 
-/** The call itself makes no sense; nothing was sent. */
+/** The call has invalid arguments or is not allowed in this state. Nothing was sent. */
 export class InvalidUseError extends ClientError {
   constructor(message: string) {
     super("invalid-use", GrpcCode.InvalidArgument, message);
@@ -49,7 +50,10 @@ export class InvalidUseError extends ClientError {
   }
 }
 
-/** Stored bytes that the codec in use cannot read. They are intact on the server: read them with `client.raw()`. */
+/**
+ * The codec cannot decode the stored bytes. They are intact on the server, and `client.raw()` can
+ * read them.
+ */
 export class UndecodableError extends ClientError {
   constructor(what: "key" | "value" | "pair", options?: { cause?: unknown; key?: string }) {
     super(
@@ -62,7 +66,10 @@ export class UndecodableError extends ClientError {
   }
 }
 
-/** An answer that is not of the protocol, for example from a proxy. Whether a write took place is unknown. */
+/**
+ * The response violates the protocol, for example because a proxy sent it. A write may or may not
+ * have been applied.
+ */
 export class BadAnswerError extends ClientError {
   constructor(message: string, options?: { cause?: unknown }) {
     super("bad-answer", GrpcCode.Internal, message, options);
@@ -72,9 +79,9 @@ export class BadAnswerError extends ClientError {
 
 /** No endpoint could be reached, or the connection broke. */
 export class UnavailableError extends ClientError {
-  /** Of the endpoint that failed; empty if there was none to try. */
+  /** The endpoint that failed; empty if there was none to try. */
   readonly endpoint: string;
-  /** False: the request certainly never left, so nothing can have happened. */
+  /** If false, the request was certainly never sent and had no effect. */
   readonly requestSent: boolean;
 
   constructor(facts: { endpoint: string; requestSent: boolean; message: string }, options?: { cause?: unknown }) {
@@ -85,22 +92,22 @@ export class UnavailableError extends ClientError {
   }
 }
 
-/** The call's signal was aborted; the signal's reason is the `cause`. */
+/** The error for an aborted signal, with the signal's reason as its `cause`. */
 export function canceledError(signal: { readonly reason?: unknown }): EtcdError {
   const reason: unknown = signal.reason;
   if (EtcdError.is(reason)) return reason;
   const error = rpcError("canceled", { cause: reason });
-  // By their names programs tell `AbortController.abort` and `AbortSignal.timeout` from failures, whatever library they call.
+  // Programs recognize `AbortController.abort` and `AbortSignal.timeout` by the error's name.
   error.name = reason instanceof Error ? reason.name : "AbortError";
   return error;
 }
 
-/** True for a deadline that passed, the caller's or the client's default. */
+/** Whether the call timed out, by its own deadline or by the client's default. */
 export function isDeadlineExceeded(error: unknown): boolean {
   return EtcdError.is(error) && error.grpcCode === GrpcCode.DeadlineExceeded;
 }
 
-/** True for a call that its own signal ended. */
+/** Whether the call was cancelled by its signal. */
 export function isCanceled(error: unknown): boolean {
   return EtcdError.is(error) && error.reason === "canceled";
 }
@@ -109,7 +116,9 @@ const REASON_OF_TEXT: ReadonlyMap<string, RpcErrorReason> = new Map(
   (Object.keys(RPC_ERRORS) as RpcErrorReason[]).map((reason) => [RPC_ERRORS[reason][1], reason]),
 );
 
-/** The error of an answer's code and text: the very reason which a member in this process gives. */
+/**
+ * Converts a gRPC status to an error with the same `reason` that an in-process member would give.
+ */
 export function errorOfAnswer(code: number, message: string): EtcdError {
   const reason = REASON_OF_TEXT.get(message);
   const known = isGrpcCode(code) ? code : GrpcCode.Unknown;
@@ -121,7 +130,7 @@ export function errorOfAnswer(code: number, message: string): EtcdError {
   return new EtcdError(reason, known, message);
 }
 
-/** What stands in `cancel_reason` of a refused watch: a plain text, or `rpc error: code = X desc = text`. */
+/** Parses a rejected watch's `cancel_reason`: plain text, or `rpc error: code = X desc = text`. */
 export function errorOfCancelReason(text: string): EtcdError {
   const parts = /^rpc error: code = (\w+) desc = ([\s\S]*)$/.exec(text);
   if (parts === null) {
@@ -136,7 +145,9 @@ function isGrpcCode(code: number): code is GrpcCode {
   return Number.isInteger(code) && code >= GrpcCode.OK && code <= GrpcCode.Unauthenticated;
 }
 
-/** Refused before anything was proposed, though the code does not say so. */
+/**
+ * Errors that occur before anything is proposed, even where the status code does not imply that.
+ */
 const CERTAINLY_NOT_DONE: ReadonlySet<string> = new Set([
   "client-closed",
   "invalid-use",
@@ -152,7 +163,7 @@ const CERTAINLY_NOT_DONE: ReadonlySet<string> = new Set([
   "unknown-method",
 ]);
 
-/** Codes which may come after the deed was done. */
+/** Status codes that can be returned after the write was applied. */
 const UNCERTAIN_CODES: ReadonlySet<number> = new Set([
   GrpcCode.Canceled,
   GrpcCode.Unknown,
@@ -164,14 +175,15 @@ const UNCERTAIN_CODES: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * Whether a write that failed with `error` may nevertheless have taken place, or may still do so. The client never repeats such a write by itself; read back
- * what counts, or ask for the repetition with `retry: "always"` where twice is as good as once.
+ * Whether a write that failed with `error` may have been applied, or may still be. The client never
+ * retries such a write by default. Read the key to find out, or pass `retry: "always"` if the write
+ * is idempotent.
  */
 export function mayHaveHappened(error: unknown): boolean {
   if (!EtcdError.is(error)) return true;
   if (CERTAINLY_NOT_DONE.has(error.reason)) return false;
   if (error.reason === "unavailable") return (error as UnavailableError).requestSent;
-  // Exceeding the quota is also told when it was noticed while the write was applied.
+  // This error is also returned if the quota was exceeded while the write was being applied.
   if (error.reason === "no-space") return true;
   if (error.reason === "corrupt-cluster") return false;
   return UNCERTAIN_CODES.has(error.grpcCode);

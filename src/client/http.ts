@@ -1,6 +1,7 @@
 /**
- * The way over HTTP/JSON, with nothing but the standard `fetch`: it works in browsers, on the edge, in Deno, Bun and Node. It is half duplex: a watch is one
- * request whose answer goes on and on, a renewal of a lease one request with one answer.
+ * The HTTP/JSON transport. It needs only the standard `fetch`, so it works in browsers, edge
+ * runtimes, Deno, Bun and Node. It is half duplex: each watch is one request with a streaming
+ * response, and each lease keep-alive is a separate request.
  */
 
 import * as api from "../api/index.ts";
@@ -13,7 +14,7 @@ import { lines } from "./lines.ts";
 import { type ClientTls, certificateErrorOf, isCertificateRefused } from "./tls.ts";
 import type { CallContext, Channel, Transport, WatchSession } from "./transport.ts";
 
-/** What is used of the platform's `fetch`. */
+/** The subset of `fetch` that the transport uses. */
 export type Fetch = (
   url: string,
   init: { method: "POST"; headers: Record<string, string>; body: string; signal: AbortSignal; cache: "no-store" },
@@ -33,17 +34,20 @@ export interface ByteReader {
 declare const fetch: Fetch;
 
 export interface HttpJsonOptions {
-  /** In place of the platform's, for example one with a proxy or with client certificates. */
+  /** Replaces the global `fetch`, for example to use a proxy or client certificates. */
   readonly fetch?: Fetch | undefined;
-  /** Sent with every request. */
+  /** Headers sent with every request. */
   readonly headers?: Readonly<Record<string, string>> | undefined;
-  /** Longest message of a stream in bytes. Default 16 MiB. */
+  /** The maximum size of a streamed message in bytes. Default 16 MiB. */
   readonly messageBytesMax?: number | undefined;
 }
 
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Endpoints are URLs of members, `http://` or `https://`; a path in front of `/v3` is possible. */
+/**
+ * Creates the HTTP/JSON transport. Endpoints are `http://` or `https://` URLs, optionally with a
+ * path prefix that precedes `/v3`.
+ */
 export function httpJson(options: HttpJsonOptions = {}): Transport {
   return {
     local: false,
@@ -52,10 +56,11 @@ export function httpJson(options: HttpJsonOptions = {}): Transport {
 }
 
 /**
- * True in a browser whose page comes from elsewhere. It lets such a page send only the headers that the server names, and etcd names `accept`, `content-type` and
- * `authorization`. Without the others a call still ends at its deadline, by its signal.
+ * Whether this is a cross-origin call from a browser. CORS then permits only the headers that the
+ * server lists, and etcd lists `accept`, `content-type` and `authorization`. Without the timeout
+ * header, the call's signal still enforces its deadline.
  */
-function isForeignToPage(endpoint: string): boolean {
+function isCrossOrigin(endpoint: string): boolean {
   const { location } = globalThis as { location?: { readonly origin?: string } };
   return location?.origin !== undefined && new URL(endpoint).origin !== location.origin;
 }
@@ -67,17 +72,17 @@ class HttpChannel implements Channel {
   readonly #options: HttpJsonOptions;
   readonly #messageBytesMax: number;
   #secure: ClosableFetch | undefined;
-  readonly #foreign: boolean;
+  readonly #crossOrigin: boolean;
 
   constructor(endpoint: string, options: HttpJsonOptions, tls: ClientTls | undefined) {
     if (!/^https?:\/\/[^/?#]+/.test(endpoint))
-      throw new InvalidUseError(`an endpoint is a URL such as http://127.0.0.1:2379, not ${endpoint}`);
+      throw new InvalidUseError(`an endpoint must be a URL such as http://127.0.0.1:2379, not ${endpoint}`);
     this.endpoint = endpoint;
     this.#base = endpoint.replace(/\/+$/, "");
-    this.#foreign = isForeignToPage(endpoint);
+    this.#crossOrigin = isCrossOrigin(endpoint);
     this.#options = options;
     this.#messageBytesMax = options.messageBytesMax ?? MESSAGE_BYTES_MAX;
-    // Whoever brings a `fetch` of their own has told it about certificates.
+    // A custom `fetch` is responsible for its own TLS settings.
     if (tls !== undefined && options.fetch === undefined && endpoint.startsWith("https:")) this.#secure = fetchOver(tls);
   }
 
@@ -90,7 +95,7 @@ class HttpChannel implements Channel {
     try {
       const response = await this.#post(method, method.request.printJson(request), context, signal);
       const body = await this.#whole(response, signal);
-      if (response.status !== 200) throw refusal(response.status, body);
+      if (response.status !== 200) throw errorOfBody(response.status, body);
       return parse(method.response, body);
     } finally {
       release();
@@ -107,7 +112,7 @@ class HttpChannel implements Channel {
       const response = await this.#post(method, method.request.printJson(request), context, signal);
       yield* this.#results(method.response, response, signal);
     } finally {
-      // Leaving the loop early ends the request.
+      // Abort the request if the consumer stops iterating early.
       abort();
       release();
     }
@@ -120,10 +125,10 @@ class HttpChannel implements Channel {
 
   async keepAlive(request: api.LeaseKeepAliveRequest, context: CallContext): Promise<api.LeaseKeepAliveResponse> {
     for await (const response of this.stream(api.LeaseService.leaseKeepAlive, request, context)) return response;
-    throw new BadAnswerError("a renewal was not answered");
+    throw new BadAnswerError("the keep-alive stream ended without a response");
   }
 
-  /** Every request has a signal of its caller, who has ended it by now. */
+  /** Requests in flight were already aborted through their callers' signals. */
   close(): void {
     this.#secure?.close();
   }
@@ -138,19 +143,20 @@ class HttpChannel implements Channel {
     if (path === undefined) throw api.unknownRpcMethod(method.name, method.service);
     const headers: Record<string, string> = { "content-type": "application/json", ...this.#options.headers };
     if (context.token !== undefined) headers.authorization = context.token;
-    if (!this.#foreign) {
+    if (!this.#crossOrigin) {
       if (context.requireLeader === true) headers["grpc-metadata-hasleader"] = "true";
       if (context.timeoutMs !== undefined) headers["grpc-timeout"] = `${Math.max(1, Math.ceil(context.timeoutMs))}m`;
     }
     const call = { method: "POST", headers, body, signal, cache: "no-store" } as const;
     try {
-      // Looked up at each call: a program may put another one in its place.
+      // Look up the global `fetch` on each call, since the program may replace it.
       return await (this.#secure?.fetch ?? this.#options.fetch ?? fetch)(this.#base + path, call);
     } catch (error) {
       const failure = this.#broken(error, signal);
       if (!isCertificateRefused(failure) || this.#secure !== undefined || this.#options.fetch !== undefined || !hasHttps()) throw failure;
     }
-    // Node's own trusts the authorities that it brought with it, and judges by other rules. Nothing was sent.
+    // Node's `fetch` trusts only its bundled CAs and verifies by different rules. Nothing was sent,
+    // so retry with our own TLS verification.
     this.#secure = fetchOver({});
     try {
       return await this.#secure.fetch(this.#base + path, call);
@@ -173,19 +179,19 @@ class HttpChannel implements Channel {
     signal: AbortSignal,
   ): AsyncGenerator<Response, void, undefined> {
     const { body } = response;
-    if (body === null) throw new BadAnswerError("a stream was answered without a body");
+    if (body === null) throw new BadAnswerError("the streaming response has no body");
     const reader = body.getReader();
     try {
       for await (const line of lines(reader, this.#messageBytesMax)) {
-        if (response.status !== 200) throw refusal(response.status, line);
+        if (response.status !== 200) throw errorOfBody(response.status, line);
         const result = resultIn(line);
-        if (result === undefined) throw refusal(response.status, line);
+        if (result === undefined) throw errorOfBody(response.status, line);
         yield parse(type, result);
       }
     } catch (error) {
       throw EtcdError.is(error) ? error : this.#broken(error, signal);
     }
-    if (response.status !== 200) throw refusal(response.status, new Uint8Array(0));
+    if (response.status !== 200) throw errorOfBody(response.status, new Uint8Array(0));
   }
 
   #broken(error: unknown, signal: AbortSignal): EtcdError {
@@ -193,7 +199,7 @@ class HttpChannel implements Channel {
     if (signal.aborted) return canceledError(signal);
     const refused = certificateErrorOf(this.endpoint, error) ?? certificateErrorOf(this.endpoint, field(error, "cause"));
     if (refused !== undefined) return refused;
-    const requestSent = !neverLeft(error);
+    const requestSent = !wasNeverSent(error);
     const message = `${this.endpoint} cannot be reached: ${describe(error)}`;
     return new UnavailableError({ endpoint: this.endpoint, requestSent, message }, { cause: error });
   }
@@ -201,7 +207,7 @@ class HttpChannel implements Channel {
 
 type OpenWatch = (request: api.WatchRequest, signal: AbortSignal) => AsyncGenerator<api.WatchResponse, void, undefined>;
 
-/** A watch request, and nothing after it. */
+/** A watch session that supports a single create request. */
 class HttpWatch implements WatchSession {
   readonly #open: OpenWatch;
   readonly #controller = new AbortController();
@@ -250,7 +256,10 @@ class HttpWatch implements WatchSession {
   }
 }
 
-/** A signal that ends with the caller's, and that can be ended by itself. Safer than handing on the caller's, which may live for long. */
+/**
+ * Derives a signal that follows the caller's and can also be aborted separately. This is safer than
+ * passing on the caller's signal, which may be long-lived.
+ */
 function ownSignal(source: AbortSignal | undefined): { signal: AbortSignal; release: () => void; abort: () => void } {
   const controller = new AbortController();
   const onAbort = (): void => controller.abort(source?.reason);
@@ -267,7 +276,7 @@ function parse<Message extends object>(type: api.MessageType<Message>, body: Uin
   try {
     return api.parseJson(type, body);
   } catch (error) {
-    throw new BadAnswerError(`an answer is not a ${type.typeName}`, { cause: error });
+    throw new BadAnswerError(`the response is not a valid ${type.typeName}`, { cause: error });
   }
 }
 
@@ -275,7 +284,7 @@ const RESULT = utf8Bytes('{"result":');
 const SPACE = 0x20;
 const CLOSE = 0x7d;
 
-/** What a line of a stream wraps; undefined if it is not a result. */
+/** Unwraps a streamed `{"result": …}` line. Returns undefined for any other line. */
 function resultIn(line: Uint8Array): Uint8Array | undefined {
   let from = 0;
   for (const byte of RESULT) {
@@ -288,14 +297,14 @@ function resultIn(line: Uint8Array): Uint8Array | undefined {
   return line.subarray(from, to - 1);
 }
 
-/** The error in a body: `{"code":…,"message":…}`, alone or as `{"error":{…}}`. */
-function refusal(status: number, body: Uint8Array): EtcdError {
+/** Parses an error body: `{"code":…,"message":…}`, optionally wrapped in `{"error":{…}}`. */
+function errorOfBody(status: number, body: Uint8Array): EtcdError {
   const text = new TextDecoder().decode(body);
   let parsed: unknown;
   try {
     parsed = JSON.parse(text);
   } catch {
-    parsed = undefined; // Not of a member: a proxy, or something else altogether.
+    parsed = undefined; // Not JSON, so a proxy or another server sent it.
   }
   const inner = field(parsed, "error");
   const fields = typeof inner === "object" ? inner : parsed;
@@ -303,7 +312,7 @@ function refusal(status: number, body: Uint8Array): EtcdError {
   const message = field(fields, "message");
   if (typeof code === "number" && typeof message === "string") return errorOfAnswer(code, message);
   const what = `HTTP status ${status}: ${text.slice(0, 200)}`;
-  // Nobody behind the proxy, or the member on its way down.
+  // The proxy has no healthy backend, or the member is shutting down.
   if (status === 502 || status === 503 || status === 504) return new UnavailableError({ endpoint: "", requestSent: true, message: what });
   return new BadAnswerError(what);
 }
@@ -314,7 +323,10 @@ function field(object: unknown, name: string): unknown {
   return typeof object === "object" && object !== null ? (object as Readonly<Record<string, unknown>>)[name] : undefined;
 }
 
-/** Codes with which Node says that there was no connection, so that no request can have left. Other runtimes do not say. */
+/**
+ * Error codes for a connection that was never established, so no request was sent. Runtimes other
+ * than Node may not report these.
+ */
 const NO_CONNECTION: ReadonlySet<unknown> = new Set([
   "ECONNREFUSED",
   "ENOTFOUND",
@@ -326,7 +338,7 @@ const NO_CONNECTION: ReadonlySet<unknown> = new Set([
   "ConnectionRefused",
 ]);
 
-function neverLeft(error: unknown): boolean {
+function wasNeverSent(error: unknown): boolean {
   const causes = [error, field(error, "cause"), ...((field(field(error, "cause"), "errors") as unknown[] | undefined) ?? [])];
   return causes.some((cause) => NO_CONNECTION.has(field(cause, "code")));
 }

@@ -1,6 +1,6 @@
 /**
- * `fetch` for `https://` endpoints where there is Node: it trusts whom the other ways to a server trust, and can be given certificates of the program's own. A browser does TLS by
- * itself.
+ * A `fetch` for `https://` endpoints on Node. It trusts the same CAs as the other transports and
+ * accepts custom certificates. Browsers handle TLS themselves.
  */
 import { builtin } from "../base/builtin-system.ts";
 import { portableClock } from "./clock.ts";
@@ -8,7 +8,10 @@ import { InvalidUseError } from "./errors.ts";
 import type { ByteReader, Fetch } from "./http.ts";
 import type { ClientTls } from "./tls.ts";
 
-/** What is used of `node:https`. It is asked for while the program runs, so that nobody who bundles this for browsers meets it. */
+/**
+ * The subset of `node:https` that is used. It is loaded at run time, so browser bundlers never see
+ * the import.
+ */
 interface Https {
   readonly Agent: new (options: object) => Agent;
   request(url: string, options: object, onResponse: (response: Incoming) => void): Outgoing;
@@ -28,19 +31,19 @@ interface Incoming extends AsyncIterable<Uint8Array> {
 
 export interface ClosableFetch {
   readonly fetch: Fetch;
-  /** Ends the connections that wait for further requests. */
+  /** Closes the keep-alive connections. */
   close(): void;
 }
 
-/** Whether certificates can be given here, and looked at. */
+/** Whether this runtime allows custom certificates and verification. */
 export function hasHttps(): boolean {
   return builtin("node:https") !== undefined;
 }
 
-/** @throws InvalidUseError where there is no `node:https` */
+/** @throws InvalidUseError if the runtime has no `node:https` */
 export function fetchOver(tls: ClientTls): ClosableFetch {
   const https = builtin<Https>("node:https");
-  if (https === undefined) throw new InvalidUseError("certificates cannot be given here: the platform does TLS by itself");
+  if (https === undefined) throw new InvalidUseError("the tls option is not supported in this runtime, which handles TLS itself");
   let agent: Promise<Agent> | undefined;
   let closed = false;
   const fetch: Fetch = async (url, { method, headers, body, signal }) => {
@@ -71,11 +74,11 @@ async function agentFor(https: Https, tls: ClientTls): Promise<Agent> {
   const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
   const { versions } = builtin<{ readonly versions: Readonly<Record<string, string>> }>("node:process") ?? { versions: {} };
   if (versions.deno !== undefined || versions.bun !== undefined) {
-    // They do not show certificates as Node does, and verify them by themselves.
+    // Deno and Bun do not expose certificates as Node does, so they verify them natively.
     const trust = { ...(ca === undefined ? {} : { ca }), ...(rejectUnauthorized === undefined ? {} : { rejectUnauthorized }) };
     return new https.Agent({ keepAlive: true, ...given, ...trust, ...(serverName === undefined ? {} : { servername: serverName }) });
   }
-  // Loaded by those alone who need it.
+  // Loaded on demand.
   const { connectSecurely } = await import("../tls/connect.ts");
   const agent = new https.Agent({ keepAlive: true });
   agent.createConnection = ({ host, port }) =>

@@ -1,4 +1,6 @@
-/** The way to a member in this process: no sockets, no encoding, the services themselves. */
+/**
+ * The in-process transport, which calls a member's services directly without sockets or encoding.
+ */
 import * as api from "../api/index.ts";
 import { InvalidUseError } from "./errors.ts";
 import type { CallContext, Channel, Transport, WatchSession } from "./transport.ts";
@@ -6,7 +8,7 @@ import type { CallContext, Channel, Transport, WatchSession } from "./transport.
 type Unary = (request: never, context: CallContext) => Promise<object>;
 type Streaming = (request: never, context: CallContext) => AsyncIterable<object>;
 
-/** The services of a member, as far as a client needs them; the server's own contract fits. */
+/** The member services that a client needs. The server's `services` object satisfies this type. */
 export interface LocalServices {
   readonly kv: object;
   readonly lease: object;
@@ -18,13 +20,13 @@ export interface LocalServices {
   readonly watch: { watch(context: CallContext): WatchSession };
 }
 
-/** A member to reach: its name (the "endpoint") and how to get at its services, which may throw while it is down. */
+/** An in-process member. Its name serves as the endpoint. `services` may throw while it is down. */
 export interface LocalMember {
   readonly name: string;
   services(): LocalServices;
 }
 
-/** Endpoints are the members' names. */
+/** Creates the in-process transport. Endpoints are the members' names. */
 export function inProcess(members: readonly LocalMember[]): Transport {
   return {
     local: true,
@@ -88,7 +90,7 @@ class LocalChannel implements Channel {
     return found;
   }
 
-  /** The services of now: a member that was started anew has new ones. */
+  /** Returns the current services, which change when the member restarts. */
   #current(): LocalServices {
     const services = this.#member.services();
     if (services === this.#services) return services;

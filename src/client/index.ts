@@ -1,4 +1,4 @@
-/** `holdfast/client`: a client of any etcd v3 cluster. Nothing here needs Node. */
+/** `holdfast/client`: a client for any etcd v3 cluster. It does not depend on Node. */
 import type { Clock } from "../base/clock.ts";
 import { checkOptions } from "./checked-options.ts";
 import { clientOver, type EtcdClient } from "./client.ts";
@@ -29,12 +29,12 @@ export {
   UnavailableError,
   UndecodableError,
 } from "./errors.ts";
+export type { DeletedPair } from "./history.ts";
 export { type Fetch, type HttpJsonOptions, httpJson } from "./http.ts";
 export { inProcess, type LocalMember, type LocalServices } from "./in-process.ts";
 export { type GrantOptions, Lease, LeaseClient, type LeaseEnd, LeaseLostError, type LeaseOptions, type TimeToLive } from "./lease.ts";
 export { type LocalClientOptions, localClient } from "./local.ts";
 export type { PageOptions } from "./pages.ts";
-export type { DeletedPair } from "./past.ts";
 export type { DeleteOptions, GetOptions, PutOptions, RangeOptions, SortBy } from "./requests.ts";
 export type { DeleteResult, KeysResult, PutResult, RangeResult, ResponseHeader } from "./results.ts";
 export type { InputOf, OutputOf, StandardSchema } from "./schema.ts";
@@ -47,23 +47,32 @@ export { View, type ViewChange, type ViewOptions } from "./view.ts";
 export { type DeleteEvent, type PutEvent, type WatchBatch, type WatchEvent, Watcher, type WatchOptions } from "./watch.ts";
 
 export interface ConnectOptions {
-  /** URLs of members, such as `http://10.0.0.1:2379`. They are used in turn; failed ones are left alone for a while. */
+  /**
+   * Member URLs, such as `http://10.0.0.1:2379`. They are used round-robin, and failed endpoints
+   * are avoided for a backoff period.
+   */
   readonly endpoints: readonly string[];
   /** Default: HTTP/JSON. */
   readonly transport?: Transport | undefined;
-  /** Certificates for endpoints with `https://`. Over HTTP/JSON only where there is Node's `https`: browsers do TLS by themselves. */
+  /**
+   * TLS settings for `https://` endpoints. With HTTP/JSON, this requires Node's `https` module.
+   * Browsers handle TLS themselves.
+   */
   readonly tls?: ClientTls | undefined;
-  /** User and password; the token is fetched and renewed as needed. */
+  /** Username and password. The client fetches and refreshes the auth token as needed. */
   readonly credentials?: Credentials | undefined;
-  /** Deadline of calls that have none of their own: see {@link CallOptions}. Default 15,000; 0: none. */
+  /** The default timeout of calls: see {@link CallOptions}. Default 15,000; 0 disables it. */
   readonly timeoutMs?: CallOptions["timeoutMs"];
-  /** How long a watch may stay silent, although asked, before another member is tried. Default 5000. */
+  /**
+   * How long a watch stream may be unresponsive before it fails over to another member. Default
+   * 5000.
+   */
   readonly watchSilenceMs?: number | undefined;
-  /** Default: the runtime's. */
+  /** Default: the system clock. */
   readonly clock?: Clock | undefined;
 }
 
-/** A client over the network. Nothing is connected before the first call; close it when done. */
+/** Creates a network client. It connects on the first call. Close it when done. */
 export function createClient(options: ConnectOptions): EtcdClient {
   checkOptions(options);
   const { tls, transport = httpJson(), ...rest } = options;

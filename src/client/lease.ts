@@ -1,31 +1,39 @@
-/** Leases: granted, kept alive in the background, and reported as lost before the cluster can end them. */
+/**
+ * Leases: granting, background keep-alives, and reporting a loss before the cluster can expire
+ * them.
+ */
 import * as api from "../api/index.ts";
 import type { Timer } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import type { Caller } from "./caller.ts";
 import type { Coding } from "./coding.ts";
 import { type CallOptions, Deadline, pause } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { ClientError, ClosedError, InvalidUseError } from "./errors.ts";
+import type { Caller } from "./retrying-caller.ts";
 
 export interface GrantOptions extends CallOptions {
-  /** Seconds without a renewal after which the cluster ends the lease. The cluster raises it to its minimum (2 s by default). */
+  /**
+   * Seconds without a keep-alive until the lease expires. The cluster raises it to its minimum TTL
+   * (2 s by default) if necessary.
+   */
   readonly ttlSeconds: number;
-  /** Signed 64 bits; absent or 0n: chosen by the cluster. */
+  /** A signed 64-bit ID. If absent or 0n, the cluster chooses one. */
   readonly id?: bigint | undefined;
 }
 
 export interface LeaseOptions extends GrantOptions {
-  /** Default true. */
+  /** Whether to keep the lease alive in the background. Default true. */
   readonly keepAlive?: boolean | undefined;
 }
 
-/** Why a lease is not held any more. */
+/** Why a lease is no longer held. */
 export type LeaseEnd = "unconfirmed" | "expired" | "closed";
 
 /**
- * The lease is not, or soon not any more, this client's. "unconfirmed": no renewal was confirmed in time, so the cluster may end it from about now on;
- * "expired": the cluster has ended it; "closed": this client has.
+ * The client no longer holds the lease, or cannot be sure that it does. `end` gives the reason:
+ * - "unconfirmed": no keep-alive was acknowledged in time, so the lease may expire at any moment.
+ * - "expired": the cluster has expired or revoked it.
+ * - "closed": this client closed it.
  */
 export class LeaseLostError extends ClientError {
   readonly lease: bigint;
@@ -45,42 +53,45 @@ export class LeaseLostError extends ClientError {
 }
 
 export interface TimeToLive<K = string> {
-  /** Whole seconds left. */
+  /** The remaining TTL in whole seconds. */
   readonly ttlSeconds: number;
   readonly grantedTtlSeconds: number;
-  /** Attached, below the client's namespace; only if asked for. */
+  /** The attached keys within the client's namespace. Empty unless requested. */
   readonly keys: readonly K[];
 }
 
-/** Attempts to renew are made this often in the life of a lease. */
+/** The number of keep-alives per TTL. */
 const RENEWALS_PER_TTL = 3;
 const RETRY_MS = 250;
 const CLOSE_MS_MIN = 1000;
-/** How long an attempt waits for its answer, at most, before another member is asked. */
+/** The maximum time that a keep-alive attempt waits before another member is tried. */
 const ATTEMPT_MS_MAX = 5000;
-/** Clocks of different machines may run at rates this much apart, in parts of the TTL, and timers are late. */
+/** The safety margin for clock drift and late timers: 1/100 of the TTL, and at least 100 ms. */
 const MARGIN_PARTS = 100;
 const MARGIN_MIN_MS = 100;
 
 /**
- * A lease of this client, renewed in the background until it is closed or lost. `lost` is aborted (with a {@link LeaseLostError} as its reason) before the
- * cluster can end the lease, as long as the process runs: who may be stopped for long (a suspended machine) must guard its writes, see `Mutex`.
+ * A lease that is kept alive in the background until it is closed or lost.
+ *
+ * While the process is running, `lost` is aborted with a {@link LeaseLostError} before the cluster
+ * can expire the lease. A process that may be paused for long, such as on a suspended machine, must
+ * also guard its writes: see `Mutex`.
  */
 export class Lease {
   readonly id: bigint;
-  /** As granted. */
+  /** The TTL that the cluster granted. */
   readonly ttlSeconds: number;
   readonly #caller: Caller;
   readonly #lost = new AbortController();
   readonly #closing = new Ending();
   readonly #releaseClient: () => void;
-  /** On this client's clock: until then the cluster certainly keeps the lease. */
+  /** The time on this client's clock until which the lease certainly has not expired. */
   #safeUntilMs: number;
   #ending: Timer | undefined;
   #renewal: Timer | undefined;
   #closed: Promise<void> | undefined;
 
-  /** @param facts.sentMs when the request was sent by which the lease was last confirmed */
+  /** @param facts.sentMs when the request that last confirmed the lease was sent */
   constructor(caller: Caller, facts: { id: bigint; ttlSeconds: number; sentMs: number; keepAlive: boolean }) {
     this.#caller = caller;
     this.id = facts.id;
@@ -92,24 +103,31 @@ export class Lease {
     if (caller.closed) this.abandon();
   }
 
-  /** Aborted when the lease is not safely held any more. */
+  /** Aborted when the lease is no longer safely held. */
   get lost(): AbortSignal {
     return this.#lost.signal;
   }
 
-  /** Milliseconds for which the lease is certainly held without another renewal; 0 when it is lost. */
+  /**
+   * Milliseconds for which the lease is certainly held without another keep-alive; 0 if it is lost.
+   */
   get safeForMs(): number {
     return this.lost.aborted ? 0 : Math.max(0, this.#safeUntilMs - this.#caller.clock.monotonicMs());
   }
 
-  /** @throws LeaseLostError also when a timer is late and `lost` has not been aborted yet */
+  /**
+   * @throws LeaseLostError if the lease is lost, even if a late timer has not aborted `lost` yet
+   */
   throwIfLost(): void {
     if (!this.lost.aborted && this.safeForMs > 0) return;
     this.#lose("unconfirmed");
     throw this.lost.reason;
   }
 
-  /** Renews now. @throws LeaseLostError if the cluster has ended it */
+  /**
+   * Sends a keep-alive now.
+   * @throws LeaseLostError if the lease has expired
+   */
   async renew(options?: CallOptions): Promise<void> {
     if (this.lost.aborted) throw this.lost.reason;
     const sentMs = this.#caller.clock.monotonicMs();
@@ -121,14 +139,16 @@ export class Lease {
     this.#confirmed(sentMs);
   }
 
-  /** Stops renewing, without giving the lease back: it ends after its TTL. */
+  /** Stops the keep-alives without revoking the lease, which then expires after its TTL. */
   abandon(): void {
     this.#closing.end(new ClosedError("the lease"));
     this.#renewal?.cancel();
     this.#lose("closed");
   }
 
-  /** Gives the lease back: its keys are deleted now. Succeeds also when it has ended already. Idempotent. */
+  /**
+   * Revokes the lease, which deletes its keys. Also succeeds if it has already expired. Idempotent.
+   */
   close(options?: CallOptions): Promise<void> {
     this.#closed ??= this.#close(options);
     return this.#closed;
@@ -139,12 +159,12 @@ export class Lease {
   }
 
   async #close(options: CallOptions | undefined): Promise<void> {
-    // It ends by itself afterwards, so waiting longer for a cluster that does not answer would be of no use.
+    // The lease expires by itself after this time, so waiting longer would be pointless.
     const timeoutMs = Math.max(CLOSE_MS_MIN, this.safeForMs);
     this.abandon();
     if (this.#caller.closed) return;
     try {
-      // Twice is as good as once.
+      // Revoking is idempotent.
       await this.#caller.unary(api.LeaseService.leaseRevoke, { id: this.id }, { retry: "always", timeoutMs, ...options }, "write");
     } catch (error) {
       if (!api.isRpcError(error, "lease-not-found")) throw error;
@@ -160,7 +180,10 @@ export class Lease {
     if (this.#ending === undefined) this.#scheduleEnd();
   }
 
-  /** One timer at a time, set again when it finds that there was a renewal. Long waits are cut by the clock. */
+  /**
+   * Uses a single timer, which re-arms itself if the lease was renewed meanwhile or the clock
+   * capped a long delay.
+   */
   #scheduleEnd(): void {
     const { clock } = this.#caller;
     this.#ending = clock.timer(Math.max(0, this.#safeUntilMs - clock.monotonicMs()), () => {
@@ -176,7 +199,7 @@ export class Lease {
         () => {
           if (!this.lost.aborted) this.#scheduleRenewal();
         },
-        // Only the end of the lease gets here, and `lost` has told of it.
+        // This rejects only when the lease is lost, which `lost` has already reported.
         () => undefined,
       );
     });
@@ -189,7 +212,7 @@ export class Lease {
         return;
       } catch (error) {
         if (this.lost.aborted) throw error;
-        if (EtcdError.is(error) && FINAL_CODES.has(error.grpcCode)) {
+        if (EtcdError.is(error) && NON_RETRYABLE_CODES.has(error.grpcCode)) {
           this.#lose("unconfirmed", error);
           throw error;
         }
@@ -207,19 +230,19 @@ export class Lease {
   }
 }
 
-/** The member, or the way to it, is not well. */
-const TROUBLE_CODES: ReadonlySet<number> = new Set([GrpcCode.Unavailable, GrpcCode.DeadlineExceeded]);
-/** Refusals that repeating does not change. */
-const FINAL_CODES: ReadonlySet<number> = new Set([GrpcCode.PermissionDenied, GrpcCode.Unimplemented, GrpcCode.Unauthenticated]);
+/** Codes that indicate an unhealthy member or connection. */
+const UNHEALTHY_CODES: ReadonlySet<number> = new Set([GrpcCode.Unavailable, GrpcCode.DeadlineExceeded]);
+/** Errors that a retry would not fix. */
+const NON_RETRYABLE_CODES: ReadonlySet<number> = new Set([GrpcCode.PermissionDenied, GrpcCode.Unimplemented, GrpcCode.Unauthenticated]);
 
-/** The TTL after the renewal; 0 when there is no such lease. */
+/** Returns the TTL after the keep-alive, or 0 if the lease does not exist. */
 async function keepAliveOnce(caller: Caller, id: bigint, options: CallOptions | undefined, closing?: Ending): Promise<number> {
   const endings = closing === undefined ? [caller.closing] : [closing, caller.closing];
   const deadline = new Deadline(caller.clock, options?.timeoutMs ?? 0, options?.signal, ...endings);
   try {
     for (let refused = 0; ; refused += 1) {
       const { channel, waitMs } = caller.endpoints.pick();
-      // A way that failed is given less time to recover than other calls give it: the lease is running out.
+      // Cap the backoff, because the lease is running out.
       if (waitMs > 0) await deadline.pause(Math.min(waitMs, RETRY_MS));
       const context = await caller.context(deadline, options);
       try {
@@ -229,7 +252,7 @@ async function keepAliveOnce(caller: Caller, id: bigint, options: CallOptions | 
       } catch (error) {
         if (caller.tokenRefused(error, context.token) && refused < 2) continue;
         const failure = deadline.error ?? error;
-        if (EtcdError.is(failure) && TROUBLE_CODES.has(failure.grpcCode)) caller.endpoints.failed(channel, failure === deadline.error);
+        if (EtcdError.is(failure) && UNHEALTHY_CODES.has(failure.grpcCode)) caller.endpoints.failed(channel, failure === deadline.error);
         throw failure;
       }
     }
@@ -238,7 +261,7 @@ async function keepAliveOnce(caller: Caller, id: bigint, options: CallOptions | 
   }
 }
 
-/** Leases by their ids. */
+/** Lease operations by ID. */
 export class LeaseClient<K> {
   readonly #caller: Caller;
   readonly #coding: Coding<unknown, K>;
@@ -255,7 +278,7 @@ export class LeaseClient<K> {
     return new Lease(this.#caller, { id, ttlSeconds, sentMs, keepAlive: options.keepAlive ?? true });
   }
 
-  /** Keeps a lease alive that exists already, granted by whomever. */
+  /** Keeps an existing lease alive, whichever client granted it. */
   async adopt(id: bigint, options?: CallOptions): Promise<Lease> {
     const sentMs = this.#caller.clock.monotonicMs();
     const ttlSeconds = await this.keepAliveOnce(id, options);
@@ -263,7 +286,7 @@ export class LeaseClient<K> {
     return new Lease(this.#caller, { id, ttlSeconds, sentMs, keepAlive: true });
   }
 
-  /** Grants a lease and leaves it alone. */
+  /** Grants a lease without keeping it alive. */
   async grant(options: GrantOptions): Promise<{ readonly id: bigint; readonly ttlSeconds: number }> {
     if (!Number.isSafeInteger(options.ttlSeconds))
       throw new InvalidUseError(`ttlSeconds must be a whole number, not ${options.ttlSeconds}`);
@@ -272,17 +295,20 @@ export class LeaseClient<K> {
     return { id, ttlSeconds: ttl };
   }
 
-  /** Ends a lease and deletes its keys. @throws RpcError `lease-not-found` */
+  /**
+   * Revokes a lease and deletes its keys.
+   * @throws RpcError `lease-not-found`
+   */
   async revoke(id: bigint, options?: CallOptions): Promise<void> {
     await this.#caller.unary(api.LeaseService.leaseRevoke, { id }, options, "write");
   }
 
-  /** The TTL in seconds after the renewal; 0 when there is no such lease. */
+  /** Sends one keep-alive. Returns the new TTL in seconds, or 0 if the lease does not exist. */
   keepAliveOnce(id: bigint, options?: CallOptions): Promise<number> {
     return keepAliveOnce(this.#caller, id, options);
   }
 
-  /** Undefined: there is no such lease. */
+  /** Returns undefined if the lease does not exist. */
   async timeToLive(id: bigint, options?: CallOptions & { readonly keys?: boolean }): Promise<TimeToLive<K> | undefined> {
     const request = { id, keys: options?.keys === true };
     const response = await this.#caller.unary(api.LeaseService.leaseTimeToLive, request, options, "read");
@@ -292,7 +318,7 @@ export class LeaseClient<K> {
     return { ttlSeconds: response.ttl, grantedTtlSeconds: response.grantedTtl, keys: own.map((key) => this.#coding.keyOf(key)) };
   }
 
-  /** Ids of all leases, as one member sees them. */
+  /** Returns the IDs of all leases, as seen by one member. */
   async list(options?: CallOptions): Promise<readonly bigint[]> {
     const { leases } = await this.#caller.unary(api.LeaseService.leaseLeases, {}, options, "read");
     return leases.map(({ id }) => id);

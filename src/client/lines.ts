@@ -1,4 +1,4 @@
-/** The lines of a body that comes in pieces. */
+/** Splits a streamed body into lines. */
 import { concatBytes } from "../base/bytes.ts";
 import { BadAnswerError } from "./errors.ts";
 import type { ByteReader } from "./http.ts";
@@ -6,8 +6,9 @@ import type { ByteReader } from "./http.ts";
 const LINE_END = 0x0a;
 
 /**
- * Each line without its end, and what follows the last one if it is not empty. Leaving the loop cancels the body.
- * @throws BadAnswerError for a line of more than `bytesMax` bytes
+ * Yields each non-empty line without its newline, including an unterminated last line. Stopping the
+ * iteration cancels the body.
+ * @throws BadAnswerError if a line is longer than `bytesMax` bytes
  */
 export async function* lines(reader: ByteReader, bytesMax: number): AsyncGenerator<Uint8Array, void, undefined> {
   let pieces: Uint8Array[] = [];
@@ -30,12 +31,12 @@ export async function* lines(reader: ByteReader, bytesMax: number): AsyncGenerat
       if (from === value.length) continue;
       pieces.push(value.subarray(from));
       length += value.length - from;
-      if (length > bytesMax) throw new BadAnswerError(`a message of more than ${bytesMax} bytes`);
+      if (length > bytesMax) throw new BadAnswerError(`received a message of more than ${bytesMax} bytes`);
     }
     ended = true;
     if (length > 0) yield concatBytes(pieces);
   } finally {
-    // A body that has ended or broken has nothing to cancel; a rejection then says only that.
+    // `cancel` rejects only if the body has already ended or failed, which is harmless.
     if (!ended) reader.cancel().catch(() => undefined);
   }
 }

@@ -1,21 +1,24 @@
-/** Clients of members in this process. */
+/** Clients for in-process members. */
 import type { Clock } from "../base/clock.ts";
 import { clientOver, type EtcdClient } from "./client.ts";
 import { inProcess, type LocalMember } from "./in-process.ts";
 import type { Credentials } from "./tokens.ts";
 
 export interface LocalClientOptions {
-  /** A started member is one: `{ name, services: () => server.services }`. */
+  /** For a started member, pass `{ name, services: () => server.services }`. */
   readonly members: readonly LocalMember[];
-  /** Default: the runtime's. */
+  /** Default: the system clock. */
   readonly clock?: Clock | undefined;
-  /** User and password, where the cluster has users. */
+  /** Username and password, if authentication is enabled. */
   readonly credentials?: Credentials | undefined;
-  /** How long a watch may stay silent, although asked, before another member is tried. Default 5000. */
+  /**
+   * How long a watch stream may be unresponsive before it fails over to another member. Default
+   * 5000.
+   */
   readonly watchSilenceMs?: number | undefined;
 }
 
-/** A client without sockets; with several members it goes on at another when one fails. */
+/** Creates a client that uses no sockets. With several members, it fails over between them. */
 export function localClient(options: LocalClientOptions): EtcdClient {
   const { members, ...rest } = options;
   return clientOver({ ...rest, endpoints: members.map(({ name }) => name), transport: inProcess(members) });

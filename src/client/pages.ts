@@ -1,26 +1,29 @@
-/** Large ranges, page by page, all at the revision of the first page. */
+/** Paginated range reads, all at the revision of the first page. */
 import { KvService, type RangeRequest, type RangeResponse } from "../api/index.ts";
-import type { Caller } from "./caller.ts";
 import type { Coding, KeyInput, KeySelection } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { counter, rangeRequest } from "./requests.ts";
 import { headerOf, type RangeResult, rangeResult } from "./results.ts";
+import type { Caller } from "./retrying-caller.ts";
 
 export interface PageOptions<K = string> extends CallOptions, KeySelection<K> {
-  /** Pairs per page. Default 1000. */
+  /** Key-values per page. Default 1000. */
   readonly pageSize?: number | undefined;
-  /** As of this past revision; 0 or absent: the newest when the first page is read. */
+  /** The revision to read at. If 0 or absent, the current revision when the first page is read. */
   readonly revision?: number | undefined;
-  /** What the member knows by itself: quicker, and perhaps old. */
+  /** Reads the member's local state, which is faster but may be stale. */
   readonly serializable?: boolean | undefined;
-  /** From the last key to the first. */
+  /** Iterates from the last key to the first. */
   readonly descending?: boolean | undefined;
 }
 
 export const PAGE_SIZE = 1000;
 
-/** The raw pages. @throws RpcError `compacted` when the pinned revision is compacted away meanwhile. */
+/**
+ * Yields the undecoded pages.
+ * @throws RpcError `compacted` if the pinned revision is compacted in the meantime
+ */
 export async function* rawPages(
   caller: Caller,
   first: RangeRequest,

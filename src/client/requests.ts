@@ -1,4 +1,4 @@
-/** Requests of the key-value service, from options. */
+/** Builds KV requests from call options. */
 import * as api from "../api/index.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import { leaseId } from "./checked-options.ts";
@@ -7,42 +7,42 @@ import type { CallOptions } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 
 export interface GetOptions extends CallOptions {
-  /** As of this past revision; 0 or absent: the newest. */
+  /** The revision to read at. If 0 or absent, the current one. */
   readonly revision?: number | undefined;
-  /** From the member that is asked, without asking a majority: faster, possibly stale. */
+  /** Reads the member's local state without a quorum, which is faster but may be stale. */
   readonly serializable?: boolean | undefined;
 }
 
 export type SortBy = "key" | "version" | "createRevision" | "modRevision" | "value";
 
 export interface RangeOptions<K = string> extends GetOptions, KeySelection<K> {
-  /** Most pairs to return; 0 or absent: all. */
+  /** The maximum number of key-values to return. If 0 or absent, there is no limit. */
   readonly limit?: number | undefined;
   /** Default: ascending by key. */
   readonly sort?: { readonly by: SortBy; readonly order?: "ascending" | "descending" | undefined } | undefined;
-  /** Only how many there are: `kvs` is empty. */
+  /** Returns only the count and leaves `kvs` empty. */
   readonly countOnly?: boolean | undefined;
-  /** Only pairs whose last change is not older than this. */
+  /** Only keys last modified at or after this revision. */
   readonly minModRevision?: number | undefined;
-  /** Only pairs whose last change is not newer than this. */
+  /** Only keys last modified at or before this revision. */
   readonly maxModRevision?: number | undefined;
-  /** Only pairs that were created at this revision or later. */
+  /** Only keys created at or after this revision. */
   readonly minCreateRevision?: number | undefined;
-  /** Only pairs that were created at this revision or before. */
+  /** Only keys created at or before this revision. */
   readonly maxCreateRevision?: number | undefined;
 }
 
 export interface PutOptions extends CallOptions {
-  /** Id of the lease to attach; absent: none, and one that was attached is detached. */
+  /** The ID of the lease to attach. If absent, any current lease is detached. */
   readonly lease?: bigint | undefined;
-  /** Return the pair before. */
+  /** Returns the previous key-value. */
   readonly previous?: boolean | undefined;
-  /** Keep the lease as it is. The key must exist. */
+  /** Keeps the key's current lease. The key must exist. */
   readonly keepLease?: boolean | undefined;
 }
 
 export interface DeleteOptions<K = string> extends CallOptions, KeySelection<K> {
-  /** Return the pairs before. */
+  /** Returns the deleted key-values. */
   readonly previous?: boolean | undefined;
 }
 
@@ -54,7 +54,7 @@ const SORT_TARGETS: Readonly<Record<SortBy, number>> = {
   value: api.SortTarget.VALUE,
 };
 
-/** A revision, limit or the like. */
+/** Validates a non-negative integer such as a revision or limit. Undefined becomes 0. */
 export function counter(value: number | undefined, what: string): number {
   if (value === undefined) return 0;
   if (!Number.isSafeInteger(value) || value < 0) throw new InvalidUseError(`${what} must be a whole number, not ${value}`);
@@ -123,7 +123,10 @@ export function deleteRequest<V, K>(coding: Coding<V, K>, key: KeyInput<K>, opti
   return { key: first, rangeEnd, prevKv: options?.previous === true };
 }
 
-/** A put that changes only the lease (or nothing but the revision): the value stays. The key must exist. */
+/**
+ * A put that keeps the value and changes only the revision and, optionally, the lease. The key must
+ * exist.
+ */
 export function touchRequest<V, K>(coding: Coding<V, K>, key: KeyInput<K>, lease: bigint | undefined): api.PutRequest {
   return {
     key: coding.key(key),

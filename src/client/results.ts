@@ -1,8 +1,8 @@
-/** What calls answer with. */
+/** The result types of KV calls. */
 import type * as api from "../api/index.ts";
 import type { Coding, KeyInfo, KeyValue } from "./coding.ts";
 
-/** Who answered, and at which revision of the store. */
+/** Identifies the responding member and the store's revision. */
 export interface ResponseHeader {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -11,32 +11,32 @@ export interface ResponseHeader {
 }
 
 export interface PutResult<V = string, K = string> {
-  /** Of the store after the put. */
+  /** The store's revision after the put. */
   readonly revision: number;
-  /** The pair before, if it was asked for and there was one. */
+  /** The previous key-value, if it was requested and existed. */
   readonly previous: KeyValue<V, K> | undefined;
   readonly header: ResponseHeader;
 }
 
 export interface RangeResult<V = string, K = string> {
   readonly kvs: readonly KeyValue<V, K>[];
-  /** All keys of the range, also those beyond the limit or the revision filters. */
+  /** The number of keys in the range, ignoring the limit and the revision filters. */
   readonly count: number;
-  /** The limit cut something off. */
+  /** Whether the limit truncated the result. */
   readonly more: boolean;
-  /** Of the store when it was read, also for a read of an older revision. */
+  /** The store's current revision at the time of the read, even when reading an older revision. */
   readonly revision: number;
   readonly header: ResponseHeader;
 }
 
-/** As {@link RangeResult}, without values. */
+/** Like {@link RangeResult}, without values. */
 export interface KeysResult<K = string> extends Omit<RangeResult<unknown, K>, "kvs"> {
   readonly keys: readonly KeyInfo<K>[];
 }
 
 export interface DeleteResult<V = string, K = string> {
   readonly deleted: number;
-  /** The pairs before, in key order, if they were asked for. */
+  /** The deleted key-values in key order, if they were requested. */
   readonly previous: readonly KeyValue<V, K>[];
   readonly revision: number;
   readonly header: ResponseHeader;

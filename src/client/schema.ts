@@ -1,6 +1,6 @@
 /**
- * Values that a schema describes. Any validator of the Standard Schema kind works (zod, valibot, arktype and others): they all have the property `~standard`, so
- * that nothing of them is needed here.
+ * Schema validation for values. Any Standard Schema validator works (zod, valibot, arktype and
+ * others). They all expose the `~standard` property, so this package depends on none of them.
  */
 import type { Codec } from "./codec.ts";
 import { InvalidUseError } from "./errors.ts";
@@ -11,7 +11,7 @@ export interface StandardSchema<Input = unknown, Output = Input> {
     readonly version: 1;
     readonly vendor: string;
     readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>;
-    /** Never there at run time. */
+    /** For type inference only; absent at run time. */
     readonly types?: { readonly input: Input; readonly output: Output } | undefined;
   };
 }
@@ -23,9 +23,9 @@ interface SchemaIssue {
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }
 
-/** What is read. */
+/** The type that reads return. */
 export type OutputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["output"];
-/** What may be written: the output is made of it when it is read. */
+/** The type that writes accept. The schema converts it to the output type on reading. */
 export type InputOf<Schema extends StandardSchema> = NonNullable<Schema["~standard"]["types"]>["input"];
 
 export function isStandardSchema(value: unknown): value is StandardSchema {
@@ -34,12 +34,12 @@ export function isStandardSchema(value: unknown): value is StandardSchema {
   return typeof (value as Partial<StandardSchema>)["~standard"]?.validate === "function";
 }
 
-/** @throws Error that names each place which is wrong */
+/** @throws Error listing each invalid path */
 export function validated<Output>(schema: StandardSchema<unknown, Output>, value: unknown): Output {
   const result = schema["~standard"].validate(value);
   if (result instanceof Promise) {
     result.catch(() => undefined);
-    throw new InvalidUseError(`a schema of ${schema["~standard"].vendor} checks asynchronously, which values of a store cannot wait for`);
+    throw new InvalidUseError(`the ${schema["~standard"].vendor} schema validates asynchronously; only synchronous schemas are supported`);
   }
   if (result.issues === undefined) return result.value;
   throw new Error(result.issues.map(describeIssue).join("; "));
@@ -50,7 +50,9 @@ function describeIssue({ path = [], message }: SchemaIssue): string {
   return place === "" ? message : `${place}: ${message}`;
 }
 
-/** `codec`, for values that fit `schema`. What could not be read again is not written. */
+/**
+ * Adds validation to `codec`. A value that would fail to decode is rejected before it is written.
+ */
 export function withSchema<Output>(codec: Codec<unknown>, schema: StandardSchema<unknown, Output>): Codec<Output> {
   const decode = (bytes: Uint8Array): Output => validated(schema, codec.decode(bytes));
   return {
@@ -61,7 +63,7 @@ export function withSchema<Output>(codec: Codec<unknown>, schema: StandardSchema
       try {
         decode(encoded);
       } catch (error) {
-        throw new InvalidUseError(`a value does not fit its schema: ${error instanceof Error ? error.message : String(error)}`);
+        throw new InvalidUseError(`the value does not match its schema: ${error instanceof Error ? error.message : String(error)}`);
       }
       return encoded;
     },

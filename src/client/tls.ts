@@ -1,12 +1,13 @@
-/** TLS on the way to `https://` endpoints: certificates, and how it is told that one of them was not accepted. */
+/** TLS options for `https://` endpoints, and the error for rejected certificates. */
 import { GrpcCode } from "../base/errors.ts";
 import { ClientError } from "./errors.ts";
 
 export type { TlsOptions as ClientTls } from "../base/tls-options.ts";
 
 /**
- * A certificate was not accepted: the server's by this client, or this client's by the server. Nothing was sent. Other endpoints are tried first; when none is left,
- * this is told at once, because waiting would not help.
+ * The client rejected the server's certificate, or the server rejected the client's. Nothing was
+ * sent. The client tries the other endpoints first. If they fail the same way, it throws
+ * immediately, because retrying would not help.
  */
 export class CertificateError extends ClientError {
   readonly endpoint: string;
@@ -22,12 +23,12 @@ export class CertificateError extends ClientError {
   }
 }
 
-/** OpenSSL's reasons why a certificate cannot be verified, and Node's for one that has another name. */
+/** OpenSSL's verification errors, and Node's error for a host name mismatch. */
 const NOT_TRUSTED = /^(CERT_|UNABLE_TO_|SELF_SIGNED_CERT|DEPTH_ZERO_SELF_SIGNED|INVALID_(CA|PURPOSE)$|ERR_TLS_CERT_ALTNAME_INVALID$)/;
-/** Alerts with which a server says the same. */
+/** TLS alerts with which a server rejects a client certificate. */
 const REFUSED = /^ERR_SSL_\w+_ALERT_(BAD_CERTIFICATE|CERTIFICATE_\w+|UNKNOWN_CA|UNSUPPORTED_CERTIFICATE|ACCESS_DENIED)$/;
 
-/** The error for what broke a connection, if a certificate was the reason. */
+/** Returns a `CertificateError` if a certificate caused the connection failure. */
 export function certificateErrorOf(endpoint: string, failure: unknown): CertificateError | undefined {
   const { code, message } = (failure ?? {}) as { code?: unknown; message?: unknown };
   if (typeof code !== "string") return undefined;

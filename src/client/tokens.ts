@@ -1,11 +1,14 @@
-/** The token that goes with every request when the client has credentials: fetched when first needed, and again when a member refuses it. */
+/**
+ * Manages the auth token of a client with credentials. The token is fetched on first use and again
+ * whenever a member rejects it.
+ */
 import { type AuthenticateRequest, AuthService } from "../api/index.ts";
 import { EtcdError } from "../base/errors.ts";
 
 export interface Credentials {
-  /** Of a user of the cluster. */
+  /** The name of a user of the cluster. */
   readonly username: string;
-  /** As it was given to `auth.addUser`. */
+  /** The password that was passed to `auth.addUser`. */
   readonly password: string;
 }
 
@@ -17,18 +20,18 @@ export class Tokens {
   #token: string | undefined;
   #fetching: Promise<string> | undefined;
 
-  /** @param authenticate asks some member; its deadline is the caller's business. */
+  /** @param authenticate sends the request to any member and applies its own deadline */
   constructor(credentials: Credentials, authenticate: Authenticate) {
     this.#credentials = credentials;
     this.#authenticate = authenticate;
   }
 
-  /** The token at hand; an empty one while authentication is off on the server. */
+  /** The cached token. It is empty while authentication is disabled on the server. */
   get current(): string | undefined {
     return this.#token;
   }
 
-  /** One request for all who wait. */
+  /** Concurrent callers share one request. */
   get(): Promise<string> {
     if (this.#token !== undefined) return Promise.resolve(this.#token);
     this.#fetching ??= this.#fetch().finally(() => {
@@ -37,7 +40,9 @@ export class Tokens {
     return this.#fetching;
   }
 
-  /** A member refused it. Unless there is a newer one already, the next `get` fetches one. */
+  /**
+   * Invalidates a rejected token, unless it was already replaced. The next `get` fetches a new one.
+   */
   refused(token: string | undefined): void {
     if (token === this.#token) this.#token = undefined;
   }
@@ -50,7 +55,8 @@ export class Tokens {
       });
       this.#token = token;
     } catch (error) {
-      // Credentials may be configured before authentication is turned on; a refusal then leads back here.
+      // Credentials may be configured before authentication is enabled. Once it is, the server
+      // rejects the empty token and a real one is fetched.
       if (!EtcdError.is(error) || error.reason !== "auth-not-enabled") throw error;
       this.#token = "";
     }
@@ -60,7 +66,9 @@ export class Tokens {
 
 const WANT_NEW_TOKEN: ReadonlySet<string> = new Set(["invalid-auth-token", "auth-old-revision", "user-empty"]);
 
-/** The request was refused for its token, before anything happened: a new one may help. */
+/**
+ * Whether the request was rejected for its token before it had any effect, so a new token may help.
+ */
 export function wantsNewToken(error: unknown): boolean {
   return EtcdError.is(error) && WANT_NEW_TOKEN.has(error.reason);
 }

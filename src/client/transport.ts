@@ -1,15 +1,15 @@
-/** What the client needs of the way to a member: in this process, over HTTP/JSON, or over gRPC. */
+/** The interface that every transport implements: in-process, HTTP/JSON and gRPC. */
 
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse, MethodDescriptor, WatchRequest, WatchResponse } from "../api/index.ts";
 import type { ClientTls } from "./tls.ts";
 
-/** Travels beside a request. */
+/** Per-call metadata that accompanies a request. */
 export interface CallContext {
   readonly signal?: AbortSignal | undefined;
   readonly token?: string | undefined;
-  /** The member refuses (or ends) the call while it knows no leader. */
+  /** Makes the member reject or end the call while it has no leader. */
   readonly requireLeader?: boolean | undefined;
-  /** What is left of the caller's patience: the member may stop working then. */
+  /** The time remaining until the caller's deadline. The member may abandon the call after that. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -17,26 +17,32 @@ export interface CallContext {
 export interface WatchSession {
   /** Never blocks. */
   send(request: WatchRequest): void;
-  /** All responses that have come; waits for the first. Undefined: the member ended the stream orderly. Rejects when it broke. One call at a time. */
+  /**
+   * Returns all received responses, waiting for at least one. Resolves to undefined if the member
+   * ended the stream cleanly, and rejects if it broke. Only one call may be pending.
+   */
   next(): Promise<readonly WatchResponse[] | undefined>;
-  /** Ends it; a pending `next` gives undefined. Idempotent. */
+  /** Closes the stream. A pending `next` resolves to undefined. Idempotent. */
   close(): void;
 }
 
-/** The way to one member. Every rejection is an EtcdError; `UnavailableError` for what the way itself is to blame for. */
+/**
+ * A channel to one member. Every rejection is an EtcdError, and transport failures are
+ * `UnavailableError`s.
+ */
 export interface Channel {
-  /** How users know it. */
+  /** The endpoint as the user configured it. */
   readonly endpoint: string;
-  /** What its calls have to wait for, if they do: a connection that stands. */
+  /** The underlying connection, if calls must wait for one to be established. */
   readonly connection?: { readonly ready: boolean; connect(): Promise<void> };
-  /** False: a watch session takes one create request and nothing after it, because the way is half duplex. */
+  /** False for a half-duplex transport, where a watch session accepts only one create request. */
   readonly fullDuplex: boolean;
   unary<Request extends object, Response extends object>(
     method: MethodDescriptor<Request, Response>,
     request: Request,
     context: CallContext,
   ): Promise<Response>;
-  /** A stream of answers to one request. */
+  /** Makes a server-streaming call. */
   stream<Request extends object, Response extends object>(
     method: MethodDescriptor<Request, Response>,
     request: Request,
@@ -44,13 +50,13 @@ export interface Channel {
   ): AsyncIterable<Response>;
   watch(context: CallContext): WatchSession;
   keepAlive(request: LeaseKeepAliveRequest, context: CallContext): Promise<LeaseKeepAliveResponse>;
-  /** Ends everything that is under way over it. Idempotent. */
+  /** Closes the channel and ends all calls in flight. Idempotent. */
   close(): void;
 }
 
-/** Opens ways. `connect` does no I/O yet and throws only for an endpoint that makes no sense. */
+/** Creates channels. `connect` does no I/O and throws only for an invalid endpoint. */
 export interface Transport {
-  /** True for a member in this process: calls need no deadline of the client's, the member has its own. */
+  /** True for in-process members. They enforce their own deadlines, so the client adds none. */
   readonly local: boolean;
   connect(endpoint: string, tls?: ClientTls): Channel;
 }

@@ -1,9 +1,9 @@
 /**
- * Transactions: comparisons, then one of two lists of operations, all at one revision. Built from plain descriptions; nothing is sent before `commit`, and a
- * builder is not a promise: awaiting one by mistake does nothing.
+ * Transactions: a set of comparisons selects one of two lists of operations, all applied atomically
+ * at one revision. Nothing is sent until `commit`. A builder is not a promise, so awaiting one by
+ * mistake does nothing.
  */
 import * as api from "../api/index.ts";
-import type { Caller } from "./caller.ts";
 import type { Coding, KeyInput, KeySelection, KeyValue, ValueInput } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { BadAnswerError } from "./errors.ts";
@@ -27,11 +27,12 @@ import {
   type ResponseHeader,
   rangeResult,
 } from "./results.ts";
+import type { Caller } from "./retrying-caller.ts";
 
 export type Relation = "=" | "!=" | ">" | "<";
 type Target = "version" | "createRevision" | "modRevision" | "value" | "lease";
 
-/** One condition. On several keys it must hold for each. See {@link compare}. */
+/** A transaction condition. On a range, it must hold for every key. See {@link compare}. */
 export interface Compare<V = unknown, K = unknown> {
   readonly target: Target;
   readonly key: KeyInput<K>;
@@ -40,29 +41,32 @@ export interface Compare<V = unknown, K = unknown> {
   readonly selection: KeySelection<K> | undefined;
 }
 
-/** Text and bytes are keys for every client, and bytes values; anything else only for one with the right codec. */
+/**
+ * Every client accepts strings and bytes as keys, and bytes as values. Other types need a matching
+ * codec.
+ */
 type OwnValue<V> = V extends Uint8Array ? never : V;
 type OwnKey<K> = K extends string | Uint8Array ? never : K;
 
-/** Conditions of transactions. */
+/** Builds transaction conditions. */
 export const compare = {
-  /** There is no such key (in a selection: none at all). */
+  /** True if the key does not exist or, with a selection, if no selected key exists. */
   absent: <K>(key: KeyInput<K>, selection?: KeySelection<K>): Compare<never, OwnKey<K>> =>
     condition<never, K>("createRevision", key, "=", 0, selection),
   exists: <K>(key: KeyInput<K>): Compare<never, OwnKey<K>> => condition<never, K>("createRevision", key, "!=", 0, undefined),
-  /** Of an absent key: 0. */
+  /** A missing key has version 0. */
   version: <K>(key: KeyInput<K>, relation: Relation, to: number, selection?: KeySelection<K>): Compare<never, OwnKey<K>> =>
     condition<never, K>("version", key, relation, to, selection),
-  /** Of an absent key: 0. */
+  /** A missing key has create revision 0. */
   createRevision: <K>(key: KeyInput<K>, relation: Relation, to: number, selection?: KeySelection<K>): Compare<never, OwnKey<K>> =>
     condition<never, K>("createRevision", key, relation, to, selection),
-  /** Of an absent key: 0. */
+  /** A missing key has mod revision 0. */
   modRevision: <K>(key: KeyInput<K>, relation: Relation, to: number, selection?: KeySelection<K>): Compare<never, OwnKey<K>> =>
     condition<never, K>("modRevision", key, relation, to, selection),
-  /** Never true for an absent key, whatever the relation. */
+  /** Always false for a missing key, whatever the relation. */
   value: <V, K>(key: KeyInput<K>, relation: Relation, to: V, selection?: KeySelection<K>): Compare<OwnValue<V>, OwnKey<K>> =>
     condition("value", key, relation, to as ValueInput<OwnValue<V>>, selection),
-  /** Of a key without a lease, and of an absent one: 0n. */
+  /** A missing key, or a key without a lease, has lease 0n. */
   lease: <K>(key: KeyInput<K>, relation: Relation, to: bigint, selection?: KeySelection<K>): Compare<never, OwnKey<K>> =>
     condition<never, K>("lease", key, relation, to, selection),
 } as const;
@@ -98,7 +102,10 @@ export interface DeleteOp<K = unknown> {
   readonly key: KeyInput<K>;
   readonly options: Omit<DeleteOptions<K>, keyof CallOptions> | undefined;
 }
-/** Its lists hold operations; a type that contains itself cannot say so, {@link op} does. */
+/**
+ * A nested transaction. Its lists hold operations. {@link op} enforces that, since this type cannot
+ * refer to itself.
+ */
 export interface TxnOp<S extends readonly unknown[] = readonly unknown[], F extends readonly unknown[] = readonly unknown[]> {
   readonly op: "txn";
   readonly if: readonly Compare[];
@@ -107,7 +114,7 @@ export interface TxnOp<S extends readonly unknown[] = readonly unknown[], F exte
 }
 export type Op<V = unknown, K = unknown> = GetOp<K> | RangeOp<K> | PutOp<V, K> | DeleteOp<K> | TxnOp;
 
-/** Operations of transactions. */
+/** Builds transaction operations. */
 export const op = {
   get: <K>(key: KeyInput<K>, options?: GetOp["options"]): GetOp<OwnKey<K>> => ({ op: "get", key, options }) as GetOp<OwnKey<K>>,
   range: <K>(key: KeyInput<K>, options: RangeOp<K>["options"] = {}): RangeOp<OwnKey<K>> =>
@@ -116,7 +123,7 @@ export const op = {
     ({ op: "put", key, value: value as ValueInput<V>, options }) as unknown as PutOp<OwnValue<V>, OwnKey<K>>,
   delete: <K>(key: KeyInput<K>, options?: DeleteOp<K>["options"]): DeleteOp<OwnKey<K>> =>
     ({ op: "delete", key, options }) as DeleteOp<OwnKey<K>>,
-  /** A transaction inside: its conditions, too, are judged on the state before the outermost one. */
+  /** A nested transaction. Its conditions also see the state before the outermost transaction. */
   txn: <const S extends readonly Op[] = [], const F extends readonly Op[] = []>(inner: {
     readonly if?: readonly Compare[];
     readonly do?: S;
@@ -124,7 +131,7 @@ export const op = {
   }): TxnOp<S, F> => ({ op: "txn", if: inner.if ?? [], do: (inner.do ?? []) as unknown as S, else: (inner.else ?? []) as unknown as F }),
 } as const;
 
-/** What an operation answers with. */
+/** The result type of an operation. */
 export type OpResult<O, V, K> = O extends { readonly op: "get" }
   ? KeyValue<V, K> | undefined
   : O extends { readonly op: "range" }
@@ -142,9 +149,9 @@ export type OpResult<O, V, K> = O extends { readonly op: "get" }
           : never;
 export type OpResults<List extends readonly unknown[], V, K> = { readonly [I in keyof List]: OpResult<List[I], V, K> };
 
-/** Which list ran, and the answers of its operations in their order. */
+/** Which branch ran, and the results of its operations in order. */
 export type TxnResult<S extends readonly unknown[], F extends readonly unknown[], V = string, K = string> = {
-  /** Of the store after the transaction; 0 inside another one. */
+  /** The store's revision after the transaction; 0 for a nested transaction. */
   readonly revision: number;
   readonly header: ResponseHeader;
 } & (
@@ -152,7 +159,10 @@ export type TxnResult<S extends readonly unknown[], F extends readonly unknown[]
   | { readonly succeeded: false; readonly results: OpResults<F, V, K> }
 );
 
-/** Puts a transaction together; see `client.txn()`. Each call returns a new one, so parts can be reused. */
+/**
+ * Builds a transaction: see `client.txn()`. Each method returns a new builder, so partial
+ * transactions can be reused.
+ */
 export class TxnBuilder<V, K, S extends readonly Op<V, K>[] = [], F extends readonly Op<V, K>[] = []> {
   readonly #run: TxnRunner<V, K>;
   readonly #if: readonly Compare<V, K>[];
@@ -166,22 +176,25 @@ export class TxnBuilder<V, K, S extends readonly Op<V, K>[] = [], F extends read
     this.#else = failure;
   }
 
-  /** All conditions must hold; none means: always. */
+  /** Adds conditions, all of which must hold. Without any, the transaction always succeeds. */
   if(...conditions: readonly Compare<V, K>[]): TxnBuilder<V, K, S, F> {
     return new TxnBuilder(this.#run, [...this.#if, ...conditions], this.#do, this.#else);
   }
 
-  /** What to do when the conditions hold. */
+  /** Adds operations to run if the conditions hold. */
   do<const More extends readonly Op<V, K>[]>(...ops: More): TxnBuilder<V, K, [...S, ...More], F> {
     return new TxnBuilder<V, K, [...S, ...More], F>(this.#run, this.#if, [...this.#do, ...ops], this.#else);
   }
 
-  /** What to do when they do not. */
+  /** Adds operations to run if they do not. */
   else<const More extends readonly Op<V, K>[]>(...ops: More): TxnBuilder<V, K, S, [...F, ...More]> {
     return new TxnBuilder<V, K, S, [...F, ...More]>(this.#run, this.#if, this.#do, [...this.#else, ...ops]);
   }
 
-  /** Sends it. One that only reads may be repeated by the client; any other only when nothing can have happened, or with `retry: "always"`. */
+  /**
+   * Sends the transaction. A read-only transaction is retried like a read. Any other is retried
+   * only if it certainly had no effect, or with `retry: "always"`.
+   */
   async commit(options?: CallOptions): Promise<TxnResult<S, F, V, K>> {
     return (await this.#run(this.#if, this.#do, this.#else, options)) as TxnResult<S, F, V, K>;
   }
@@ -195,7 +208,7 @@ export type TxnRunner<V, K> = (
   options: CallOptions | undefined,
 ) => Promise<AnyTxnResult<V, K>>;
 
-/** Runs transactions of one client. */
+/** Returns the function that runs a client's transactions. */
 export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller): TxnRunner<V, K> {
   return async (conditions, success, failure, options) => {
     const request = txnRequest(coding, conditions, success, failure);
@@ -277,7 +290,7 @@ function txnResult<V, K>(
 ): AnyTxnResult<V, K> {
   const ran = response.succeeded ? success : failure;
   if (response.responses.length !== ran.length)
-    throw new BadAnswerError("a transaction was answered with another number of results than it has operations");
+    throw new BadAnswerError("the number of results in the transaction response does not match the number of operations");
   const header = headerOf(response);
   return {
     succeeded: response.succeeded,
@@ -311,5 +324,5 @@ function opResult<V, K>(coding: Coding<V, K>, response: api.ResponseOp, operatio
     default:
       return operation satisfies never;
   }
-  throw new BadAnswerError(`an operation of a transaction (${operation.op}) was not answered`);
+  throw new BadAnswerError(`the transaction response has no result for a ${operation.op} operation`);
 }

@@ -1,4 +1,4 @@
-/** A namespace with known keys, each with a schema of its own for its value. */
+/** A namespace with known keys, each with its own value schema. */
 import type { EtcdClient } from "./client.ts";
 import { type Codec, json, utf8 } from "./codec.ts";
 import type { KeyValue } from "./coding.ts";
@@ -8,15 +8,16 @@ import type { PutResult } from "./results.ts";
 import { type InputOf, type OutputOf, type StandardSchema, withSchema } from "./schema.ts";
 import type { View, ViewOptions } from "./view.ts";
 
-/** By key, as the namespace sees it. */
+/** Schemas by key, relative to the namespace. */
 export type Schemas = Readonly<Record<string, StandardSchema>>;
 
 type KeyOf<S extends Schemas> = keyof S & string;
 type AnyOutput<S extends Schemas> = OutputOf<S[KeyOf<S>]>;
 
 /**
- * A client of a namespace whose keys are known: `get` gives the type that the key's schema makes, `put` takes what the schema accepts. Keys without a schema, which
- * a newer version of the program may have put there, are read as they are and cannot be written.
+ * A client for a namespace with known keys. `get` returns the output type of the key's schema, and
+ * `put` accepts its input type. Keys without a schema, such as those written by a newer version of
+ * the program, are read without validation and cannot be written.
  */
 export interface TypedKeysClient<S extends Schemas>
   extends Omit<
@@ -25,7 +26,7 @@ export interface TypedKeysClient<S extends Schemas>
   > {
   get<Key extends KeyOf<S>>(key: Key, options?: GetOptions): Promise<KeyValue<OutputOf<S[Key]>> | undefined>;
   put<Key extends KeyOf<S>>(key: Key, value: InputOf<S[Key]>, options?: PutOptions): Promise<PutResult<AnyOutput<S>, string>>;
-  /** A live copy of the whole namespace, or of a part of it. */
+  /** Returns a live copy of all or part of the namespace. */
   view(key?: string, options?: ViewOptions): TypedKeysView<S>;
 }
 
@@ -33,13 +34,13 @@ export interface TypedKeysView<S extends Schemas> extends Omit<View<AnyOutput<S>
   get<Key extends KeyOf<S>>(key: Key): KeyValue<OutputOf<S[Key]>> | undefined;
 }
 
-/** A codec that is told whose value it is. */
+/** A codec that selects the schema by key. */
 export class CodecByKey implements Codec<unknown> {
   readonly #codecs: ReadonlyMap<string, Codec<unknown>>;
   readonly #others: Codec<unknown>;
   readonly takesBytes: boolean | undefined;
 
-  /** @param values how the client stores values; text is taken for JSON then. */
+  /** @param values the client's value codec. The text codec is replaced by JSON. */
   constructor(values: Codec<unknown>, schemas: Schemas) {
     this.#others = values === utf8 ? json() : values;
     this.takesBytes = this.#others.takesBytes;
@@ -54,7 +55,7 @@ export class CodecByKey implements Codec<unknown> {
     return this.#others.decode(bytes);
   }
 
-  /** @throws InvalidUseError for a value that does not fit, and for a key that has no schema */
+  /** @throws InvalidUseError if the value is invalid or the key has no schema */
   encodeFor(key: string, value: unknown): Uint8Array {
     const codec = this.#codecs.get(key);
     if (codec === undefined) throw new InvalidUseError(`no schema was given for the key ${JSON.stringify(key)}`);

@@ -1,37 +1,43 @@
-/** A range of keys, held in memory and kept up to date by a watch: always one consistent revision, never a mixture. */
+/**
+ * An in-memory copy of a key range, kept up to date by a watch. It always reflects a single
+ * revision.
+ */
 import * as api from "../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
 import { compareBytes, copyBytes, type KeyString, keyStringOf, utf8Text } from "../base/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import type { Caller } from "./caller.ts";
 import type { Coding, KeyInput, KeyRange, KeySelection, KeyValue } from "./coding.ts";
 import { type CallOptions, Deadline, pause } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { BadAnswerError, ClosedError, canceledError, UndecodableError } from "./errors.ts";
 import { PAGE_SIZE, rawPages } from "./pages.ts";
 import { headerOf } from "./results.ts";
+import type { Caller } from "./retrying-caller.ts";
 import { warn } from "./warning.ts";
 import { type WatchEvent, watchEvent } from "./watch.ts";
 import type { WatchHandle, WatchHub } from "./watch-hub.ts";
 
-/** Without a selection: all keys that begin with the key. */
+/** By default, a view selects all keys with the given prefix. */
 export interface ViewOptions<K = string> extends KeySelection<K> {
   /**
-   * Called for each pair that the codecs cannot read; the error names its key. The view goes on with what it had under that key before. Default: a warning of the
-   * process.
+   * Called for each key-value that the codecs cannot decode. The error names the key, and the view
+   * keeps the key's previous value. Default: emit a process warning.
    */
   readonly onUndecodable?: ((error: EtcdError) => void) | undefined;
-  /** Default true: the view goes on at another member when this one loses its leader. */
+  /** Whether to fail over to another member when this one loses its leader. Default true. */
   readonly requireLeader?: boolean | undefined;
   /** Closes the view. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** One step of a view: from one revision to the next. */
+/** One update of a view, from one revision to a later one. */
 export interface ViewChange<V = string, K = string> {
   readonly events: readonly WatchEvent<V, K>[];
   readonly revision: number;
-  /** The history in between was compacted away: these are the differences between two states, not everything that happened. */
+  /**
+   * True if the history in between was compacted. The events are then the net difference between
+   * two states, not every change.
+   */
   readonly resynchronized: boolean;
 }
 
@@ -39,7 +45,7 @@ const RETRY_FIRST_MS = 100;
 const RETRY_MAX_MS = 2000;
 const NUDGE_FIRST_MS = 5;
 const NUDGE_MAX_MS = 500;
-/** Progress requests without an answer before the range is read instead. */
+/** The number of unanswered progress requests after which the range is read instead. */
 const NUDGES_BEFORE_READ = 3;
 
 interface Entry<V, K> {
@@ -54,15 +60,18 @@ interface Waiter {
 }
 
 /**
- * A live copy of a range. It survives broken connections, members that fail and compaction. Reading it costs no request and waits for nothing; it may lag behind
- * the cluster: `await view.atLeast(revision)` where that matters, for example after an own put.
+ * A live in-memory copy of a key range. It survives broken connections, member failures and
+ * compaction. Reads are synchronous and make no request, but may lag behind the cluster. To read
+ * your own write, use `await view.atLeast(revision)`.
  */
 export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
-  /** Resolves when the range has been read; rejects when it cannot be, and the view is closed. */
+  /**
+   * Resolves when the range has been loaded. If loading fails, it rejects and the view is closed.
+   */
   readonly ready: Promise<void>;
   readonly #ended: Promise<EtcdError>;
-  /** Somebody will hear of the end. */
-  #heard = false;
+  /** The application has accessed `ended`, so no warning is needed. */
+  #endObserved = false;
   readonly #caller: Caller;
   readonly #hub: WatchHub;
   readonly #coding: Coding<V, K>;
@@ -74,8 +83,8 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   readonly #releaseClient: () => void;
   readonly #listeners = new Set<(change: ViewChange<V, K>) => void>();
   readonly #waiters = new Set<Waiter>();
-  /** Keys whose newest pair cannot be read; what is shown for them, if anything, is older. */
-  readonly #unread = new Set<KeyString>();
+  /** Keys whose latest value cannot be decoded. The view holds an older value for them, or none. */
+  readonly #undecodable = new Set<KeyString>();
   readonly #onUndecodable: (error: EtcdError) => void;
   #entries = new Map<KeyString, Entry<V, K>>();
   #sorted: readonly KeyValue<V, K>[] | undefined;
@@ -92,13 +101,13 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.#caller = hub.caller;
     this.#hub = hub;
     this.#coding = coding;
-    // A view of a single key is possible (`prefix: false`), but what one wants a view of is normally a directory.
+    // Views default to a prefix, which is the usual case. `prefix: false` selects a single key.
     const prefix = options.prefix ?? (options.end === undefined && options.fromKey !== true);
     this.#range = coding.range(key, { ...options, prefix });
     this.#requireLeader = options.requireLeader ?? true;
     this.#signal = options.signal;
     this.#onUndecodable =
-      options.onUndecodable ?? ((error) => warn("HOLDFAST_UNDECODABLE", `${error.message}; the view keeps what it had`));
+      options.onUndecodable ?? ((error) => warn("HOLDFAST_UNDECODABLE", `${error.message}; the view keeps the previous value`));
     addAbortListener(this.#signal, this.#onAbort);
     this.#releaseClient = hub.caller.closing.onEnd((error) => this.#finish(error));
     if (this.#signal?.aborted === true) this.#onAbort();
@@ -107,13 +116,16 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.ready.catch(() => undefined);
   }
 
-  /** Resolves with the reason when the view has ended, be it by `close`. A view that ends by itself, and whose end nobody has asked for, leaves a warning. */
+  /**
+   * Resolves with the reason when the view ends, including by `close`. If a view ends unexpectedly
+   * and this property was never read, a warning is emitted.
+   */
   get ended(): Promise<EtcdError> {
-    this.#heard = true;
+    this.#endObserved = true;
     return this.#ended;
   }
 
-  /** Of the store, that the content is at. 0 before `ready`. */
+  /** The store revision that the content reflects; 0 before `ready`. */
   get revision(): number {
     return this.#revision;
   }
@@ -122,7 +134,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     return this.#entries.size;
   }
 
-  /** True until it is closed, by its owner or by an error. */
+  /** True until the view is closed, explicitly or by an error. */
   get open(): boolean {
     return this.#end === undefined;
   }
@@ -135,7 +147,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     return this.#entries.has(keyStringOf(this.#coding.key(key)));
   }
 
-  /** All pairs in key order, as they are now: what changes later does not show in this list. */
+  /** Returns a snapshot of all key-values in key order. Later changes do not affect it. */
   list(): readonly KeyValue<V, K>[] {
     this.#sorted ??= [...this.#entries.values()].sort((a, b) => compareBytes(a.raw, b.raw)).map(({ kv }) => kv);
     return this.#sorted;
@@ -146,8 +158,8 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   /**
-   * Resolves when the content is at least as new as `revision` (of a put's answer, say).
-   * @throws what ended the view, `canceled`, `deadline-exceeded`
+   * Resolves when the content is at least as new as `revision`, for example that of a put.
+   * @throws `canceled`, `deadline-exceeded`, or the error that ended the view
    */
   async atLeast(revision: number, options?: Pick<CallOptions, "signal" | "timeoutMs">): Promise<this> {
     if (this.#end !== undefined) throw this.#end;
@@ -172,8 +184,9 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   /**
-   * Resolves with what `condition` gives as soon as that is not undefined: now, or after a change.
-   * @throws what ended the view, `canceled`, `deadline-exceeded`
+   * Evaluates `condition` now and after each change, and resolves with its first result that is not
+   * undefined.
+   * @throws `canceled`, `deadline-exceeded`, or the error that ended the view
    */
   async until<T>(condition: (view: this) => T | undefined, options?: Pick<CallOptions, "signal" | "timeoutMs">): Promise<T> {
     if (this.#end !== undefined) throw this.#end;
@@ -195,7 +208,10 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     }
   }
 
-  /** Calls `listener` after each change, when the view already shows it. Returns how to stop that. What it throws becomes an unhandled rejection. */
+  /**
+   * Calls `listener` after each change has been applied to the view. Returns a function that
+   * removes the listener. An exception in the listener becomes an unhandled rejection.
+   */
   onChange(listener: (change: ViewChange<V, K>) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -210,7 +226,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.close();
   }
 
-  // -- filling -----------------------------------------------------------------------------------------------------------------------------
+  // -- Loading --
 
   async #begin(): Promise<void> {
     try {
@@ -229,7 +245,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     const request = api.RangeRequest.create({ ...this.#range, limit: PAGE_SIZE });
     for (;;) {
       entries.clear();
-      this.#unread.clear();
+      this.#undecodable.clear();
       revision = 0;
       try {
         for await (const page of rawPages(this.#caller, request, false, { signal: this.#reading.signal })) {
@@ -241,13 +257,13 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
         }
         return { entries, revision };
       } catch (error) {
-        // Compacted away between two pages: from the beginning.
+        // The revision was compacted between two pages, so start over.
         if (!api.isRpcError(error, "compacted")) throw error;
       }
     }
   }
 
-  /** Undefined when it cannot be read, of which the program is told. */
+  /** Returns undefined, and reports the error to the application, if `kv` cannot be decoded. */
   #entry(kv: api.KeyValue): Entry<V, K> | undefined {
     return this.#readable(kv.key, () => ({ raw: copyBytes(kv.key), kv: this.#coding.pair(kv) }));
   }
@@ -256,17 +272,20 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     const name = keyStringOf(key);
     try {
       const result = read();
-      this.#unread.delete(name);
+      this.#undecodable.delete(name);
       return result;
     } catch (error) {
       if (!EtcdError.is(error) || error.reason !== "undecodable") throw error;
-      this.#unread.add(name);
+      this.#undecodable.add(name);
       this.#report(() => this.#onUndecodable(new UndecodableError("pair", { cause: error.cause, key: JSON.stringify(utf8Text(key)) })));
       return undefined;
     }
   }
 
-  /** Runs what the program gave. Its bugs are told to the program, and kept from whoever else shares the stream. */
+  /**
+   * Runs an application callback. An exception becomes an unhandled rejection, so it cannot break
+   * other watches on the stream.
+   */
   #report(call: () => void): void {
     try {
       call();
@@ -282,7 +301,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.#sorted = undefined;
     this.#revision = revision;
     this.#watch();
-    if (again) this.#tell({ events: differences(before, entries, revision), revision, resynchronized: true });
+    if (again) this.#notify({ events: differences(before, entries, revision), revision, resynchronized: true });
     this.#settle();
   }
 
@@ -323,29 +342,29 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
         return;
       } catch (error) {
         if (this.#end !== undefined) return;
-        if (!mayPass(error)) throw error;
+        if (!isTransient(error)) throw error;
       }
       await pause(this.#caller.clock, waitMs, this.#reading.signal);
     }
   }
 
-  // -- changes -----------------------------------------------------------------------------------------------------------------------------
+  // -- Applying changes --
 
   #onEvents(events: readonly api.Event[], revision: number): void {
-    const told: WatchEvent<V, K>[] = [];
+    const applied: WatchEvent<V, K>[] = [];
     try {
       for (const event of events) {
         const kv = event.kv as api.KeyValue;
-        // Known to have changed nothing in the end: see #confirm.
+        // These events are known to have no net effect: see #confirm.
         if (kv.modRevision <= this.#revision) continue;
         const name = keyStringOf(kv.key);
         const change = this.#readable(kv.key, () => watchEvent(this.#coding, event));
         if (change === undefined) {
-          // A key that was unreadable itself.
-          if (event.type === api.EventType.DELETE) this.#unread.delete(name);
+          // The key itself could not be decoded.
+          if (event.type === api.EventType.DELETE) this.#undecodable.delete(name);
           continue;
         }
-        told.push(change);
+        applied.push(change);
         if (change.type === "put") this.#entries.set(name, { raw: copyBytes(kv.key), kv: change.kv });
         else this.#entries.delete(name);
       }
@@ -353,9 +372,9 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
       this.#finish(asEtcdError(error));
       return;
     }
-    if (told.length > 0) this.#sorted = undefined;
+    if (applied.length > 0) this.#sorted = undefined;
     if (revision > this.#revision) this.#revision = revision;
-    if (told.length > 0) this.#tell({ events: told, revision: this.#revision, resynchronized: false });
+    if (applied.length > 0) this.#notify({ events: applied, revision: this.#revision, resynchronized: false });
     this.#settle();
   }
 
@@ -365,7 +384,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.#settle();
   }
 
-  #tell(change: ViewChange<V, K>): void {
+  #notify(change: ViewChange<V, K>): void {
     for (const listener of [...this.#listeners]) {
       this.#report(() => listener(change));
     }
@@ -379,7 +398,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     }
   }
 
-  // -- waiting for a revision that brings no event ----------------------------------------------------------------------------------------
+  // -- Waiting for a revision that has no event in this range --
 
   #nudge(): void {
     if (this.#nudging) return;
@@ -408,8 +427,9 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
   }
 
   /**
-   * Asks whether the range looks as it does here: no key that was changed later, and as many keys. Then the content here is also that of the revision of the
-   * answer; events up to there, if any, cancel each other out and must not be shown any more.
+   * Checks whether the server's range matches the view: no key was modified later, and the key
+   * count is equal. If so, the content is also valid at the response's revision. Any events up to
+   * that revision cancel each other out and must be skipped.
    */
   async #confirm(): Promise<void> {
     const before = this.#revision;
@@ -419,7 +439,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     try {
       response = await this.#caller.unary(api.KvService.range, request, { signal: this.#reading.signal }, "read");
     } catch (error) {
-      if (mayPass(error)) return; // Next time.
+      if (isTransient(error)) return; // The caller retries.
       throw error;
     }
     if (this.#end !== undefined || this.#revision !== before || this.#handle !== handle) return;
@@ -429,14 +449,14 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.#reached(revision);
   }
 
-  /** In the range on the server, as far as this view knows. */
+  /** The number of keys in the server's range, as far as the view knows. */
   get #keyCount(): number {
     let count = this.#entries.size;
-    for (const name of this.#unread) if (!this.#entries.has(name)) count += 1;
+    for (const name of this.#undecodable) if (!this.#entries.has(name)) count += 1;
     return count;
   }
 
-  // -- the end -----------------------------------------------------------------------------------------------------------------------------
+  // -- Closing --
 
   readonly #onAbort = (): void => this.#finish(canceledError(this.#signal as AbortSignal));
 
@@ -452,13 +472,13 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.#listeners.clear();
     this.#settleEnded(error);
     const wanted = error.reason === "client-closed" || this.#signal?.aborted === true;
-    if (!wanted && !this.#heard && this.#revision > 0)
-      warn("HOLDFAST_VIEW_ENDED", `a view has ended and will not change any more: ${error.message}`);
+    if (!wanted && !this.#endObserved && this.#revision > 0)
+      warn("HOLDFAST_VIEW_ENDED", `a view has ended and will no longer be updated: ${error.message}`);
   }
 }
 
-/** Members may be away for a while. */
-function mayPass(error: unknown): boolean {
+/** Whether the error is temporary unavailability that is worth retrying. */
+function isTransient(error: unknown): boolean {
   return EtcdError.is(error) && (error.grpcCode === GrpcCode.Unavailable || error.grpcCode === GrpcCode.DeadlineExceeded);
 }
 
@@ -466,7 +486,7 @@ function asEtcdError(error: unknown): EtcdError {
   return EtcdError.is(error) ? error : new BadAnswerError(String(error), { cause: error });
 }
 
-/** What leads from one state to another, as if it had happened at `revision`. */
+/** The events that turn `before` into `after`. Deletions are attributed to `revision`. */
 function differences<V, K>(
   before: ReadonlyMap<KeyString, Entry<V, K>>,
   after: ReadonlyMap<KeyString, Entry<V, K>>,

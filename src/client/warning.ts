@@ -1,4 +1,4 @@
-/** What a program should hear of although it did not ask: on Node a process warning, elsewhere a line on the console. */
+/** Emits a warning to the application: a process warning on Node, and `console.warn` elsewhere. */
 
 type EmitWarning = (text: string, options: { type: string; code: string }) => void;
 

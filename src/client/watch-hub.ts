@@ -1,38 +1,47 @@
 /**
- * All watches of a client. Where the way is full duplex they share one stream, else each has its own. A stream that breaks, or that stays silent although it
- * was asked, is taken up again at another member, each watch at exactly the revision that comes next for it.
+ * Manages all watches of a client. On a full-duplex transport they share one stream, and otherwise
+ * each has its own. If a stream breaks or stops responding, its watches fail over to another member
+ * and resume exactly where they left off.
  *
- * What comes next is one more than the revision of the last event (never of the last header, which may be ahead of the events: that once made etcd's own client
- * deliver events twice), or of the last progress notification.
+ * A watch resumes one revision after its last event or progress notification. It never resumes from
+ * the last response header, which can be ahead of the events. That mistake once made etcd's own
+ * client deliver events twice.
  */
 import * as api from "../api/index.ts";
 import type { Timer } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import type { Caller } from "./caller.ts";
 import type { KeyRange } from "./coding.ts";
 import { Deadline } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { BadAnswerError, ClosedError, errorOfCancelReason } from "./errors.ts";
+import type { Caller } from "./retrying-caller.ts";
 import { isCertificateRefused } from "./tls.ts";
 import type { CallContext, Channel, WatchSession } from "./transport.ts";
 
-/** What a watch wants to be told. Called synchronously, in order; must not throw. */
+/**
+ * Receives a watch's notifications. Methods are called synchronously and in order, and must not
+ * throw.
+ */
 export interface WatchSink {
-  /** The watch exists on a member, for the first time or again. `revision`: of that member's store then. */
+  /** A member has created or recreated the watch. `revision` is that member's current revision. */
   onCreated(revision: number): void;
   /**
-   * All events of one or more whole revisions, ascending. Shared: not to be changed, bytes not to be kept without a copy. `revision` is the last one's, `present` the
-   * store's when they were sent.
+   * Delivers all events of one or more revisions, in ascending order. The events are shared: do not
+   * modify them, and copy any bytes that you keep. `revision` is that of the last event, and
+   * `present` is the store's revision when they were sent.
    */
   onEvents(events: readonly api.Event[], revision: number, present: number): void;
-  /** All matching events up to `revision` have been handed over. `periodic`: the member tells that now and then, and was not asked. */
+  /**
+   * All matching events up to `revision` have been delivered. `periodic` is true for the member's
+   * own progress notifications, and false for responses to a progress request.
+   */
   onProgress(revision: number, periodic: boolean): void;
-  /** The end; nothing comes after it. */
+  /** The watch has ended. No further calls follow. */
   onEnd(error: EtcdError): void;
 }
 
 export interface WatchRequestOptions extends KeyRange {
-  /** 0: from now on. */
+  /** 0 starts at the next revision. */
   readonly startRevision: number;
   readonly previous: boolean;
   readonly filters: readonly number[];
@@ -40,35 +49,38 @@ export interface WatchRequestOptions extends KeyRange {
   readonly requireLeader: boolean;
 }
 
-/** One watch, as its owner drives it. */
+/** Controls one watch. */
 export interface WatchHandle {
-  /** Revision of the first event still to come; 0 while "from now on" is not decided yet. */
+  /**
+   * The revision of the next expected event. For a watch from now on, it is 0 until it is created.
+   */
   readonly position: number;
-  /** Events below this need not come: they are known to change nothing. */
+  /** Skips events before `position`, which are known to have no net effect. */
   advance(position: number): void;
-  /** Stops the flow, without losing anything, until {@link resume}. */
+  /** Applies backpressure: stops delivery until {@link resume}, without losing events. */
   pause(): void;
   resume(): void;
-  /** Asks for progress. False where that cannot be asked. May stay without an answer. */
+  /** Sends a progress request, which the member may ignore. Returns false if it cannot be sent. */
   requestProgress(): boolean;
-  /** Idempotent; nothing is called on the sink afterwards. */
+  /** Idempotent. The sink receives no further calls. */
   close(): void;
 }
 
-/** Of the silence that is tolerated: when to ask for progress, and when to ask for what must be answered. */
-const ASK_AT = 0.4;
-const INSIST_AT = 0.7;
-/** Where nothing can be asked: when to take the watch up anew. */
+/** Fractions of the silence timeout at which to send a progress request, and then a ping. */
+const PROGRESS_AT = 0.4;
+const PING_AT = 0.7;
+/** On a half-duplex transport, which cannot ping: the fraction at which to recreate the watch. */
 const RENEW_AT = 0.5;
-/** And when to begin to count the checks that saw no answer to that. */
+/** The fraction from which checks count the recreation as unanswered. */
 const COUNT_AT = 0.8;
 /**
- * Checks in a row without an answer to what must be answered; then it is time to leave, a tenth before the silence is over. Counted, not timed: if it was this
- * process that stood still, what came meanwhile is read between two checks.
+ * Consecutive checks with an unanswered ping before failing over, which happens at nine tenths of
+ * the silence timeout. Checks are counted rather than timed: if this process was paused, it reads
+ * the pending responses between two checks.
  */
 const UNANSWERED_MAX = 2;
 const CHECK_PARTS = 10;
-/** A progress request this old stays without an answer. */
+/** A progress request this old is assumed to have been dropped. */
 const PROGRESS_FORGOTTEN_MS = 30_000;
 const TOKENS_REFUSED_MAX = 3;
 const PING_KEY = new Uint8Array(1);
@@ -80,7 +92,9 @@ export class WatchHub {
   readonly #shared = new Map<boolean, Stream>();
   readonly #streams = new Set<Stream>();
 
-  /** @param silenceMs how long a stream may stay silent before another member is tried. */
+  /**
+   * @param silenceMs how long a stream may be unresponsive before it fails over to another member
+   */
   constructor(caller: Caller, silenceMs: number) {
     this.caller = caller;
     this.silenceMs = silenceMs;
@@ -96,7 +110,7 @@ export class WatchHub {
     return watch;
   }
 
-  /** For streams: a stream without watches is over. */
+  /** Called by a stream that has ended, for example because it has no watches left. */
   dropped(stream: Stream): void {
     this.#streams.delete(stream);
     for (const [requireLeader, shared] of this.#shared) if (shared === stream) this.#shared.delete(requireLeader);
@@ -119,11 +133,13 @@ class Watch implements WatchHandle {
   readonly sink: WatchSink;
   stream: Stream | undefined;
   position: number;
-  /** On the present session; undefined: not there. */
+  /** The watch ID on the current session; undefined if the watch is not on it. */
   id: bigint | undefined;
-  /** Number of the progress requests that had been sent on the session when the creation was confirmed; undefined before. */
+  /**
+   * How many progress requests had been sent when the creation was confirmed; undefined until then.
+   */
   createdAfter: number | undefined;
-  /** Of a response that comes in fragments. */
+  /** The events received so far of a fragmented response. */
   pieces: api.Event[] | undefined;
   paused = false;
   ended = false;
@@ -181,27 +197,33 @@ class Stream {
   #running = false;
   #lastId = 0n;
   /**
-   * The server gives watches numbers of its own, as etcd's proxy does, and may answer in another order than it was asked: then one is created after the other, so that
-   * it is certain which is which.
+   * Set if the server assigns its own watch IDs, as etcd's proxy does. Such a server may also
+   * reorder its responses, so watches are then created one at a time to match each to its ID.
    */
-  #oneByOne = false;
-  /** They wait for their turn. */
+  #serverAssignsIds = false;
+  /** Watches that are waiting to be created. */
   readonly #later = new Set<Watch>();
-  /** Creations without an answer, in the order in which the answers come. `undefined` for a question whether anybody is there. */
+  /** Pending create requests, in response order. `watch` is undefined for a ping. */
   #creating: { readonly id: bigint; readonly watch: Watch | undefined }[] = [];
   #progressAsked = 0;
-  /** Progress requests without an answer: number and time. The member drops those that it cannot answer. */
+  /**
+   * Pending progress requests, with sequence number and time. The member drops those it cannot
+   * answer.
+   */
   #progressOpen: { readonly number: number; readonly atMs: number }[] = [];
-  #heardMs = 0;
+  #lastResponseMs = 0;
   #asked: "nothing" | "progress" | "anything" = "nothing";
-  /** Checks without an answer, in a row. */
+  /** The number of consecutive checks without a response. */
   #unanswered = 0;
   #checker: Timer | undefined;
-  /** A watch was created on the present session. */
+  /** Whether a watch was created on the current session. */
   #used = false;
-  /** The session is to be replaced: by one at the same member, because of silence or for another reason, or by one at another. */
+  /**
+   * Set when the session is to be replaced: on the same member after silence ("renew") or for
+   * another reason ("again"), or on another member ("move").
+   */
   #leave: "renew" | "again" | "move" | undefined;
-  /** Called when there is something to watch again. */
+  /** Called when a watch is added or resumed. */
   #wake: (() => void) | undefined;
 
   constructor(hub: WatchHub, requireLeader: boolean) {
@@ -242,7 +264,7 @@ class Stream {
       return;
     }
     this.#used = true;
-    if (this.#oneByOne && this.#creating.length > 0) {
+    if (this.#serverAssignsIds && this.#creating.length > 0) {
       this.#later.add(watch);
       return;
     }
@@ -261,13 +283,13 @@ class Stream {
         progressNotify,
         filters: [...filters],
         prevKv: previous,
-        watchId: this.#oneByOne ? 0n : id,
+        watchId: this.#serverAssignsIds ? 0n : id,
         fragment: true,
       },
     });
   }
 
-  /** Takes a watch off the session; it may come back under another id. */
+  /** Removes a watch from the session. It may be recreated under another ID. */
   withdraw(watch: Watch): void {
     this.#later.delete(watch);
     const { id } = watch;
@@ -290,7 +312,7 @@ class Stream {
     return true;
   }
 
-  // -- the life of a session -------------------------------------------------------------------------------------------------------------
+  // -- Session lifecycle --
 
   async #run(): Promise<void> {
     const { caller } = this.#hub;
@@ -310,7 +332,7 @@ class Stream {
         try {
           const context = await caller.context(deadline, { requireLeader: this.#requireLeader });
           this.#token = context.token;
-          if (!renewing) this.#heardMs = caller.clock.monotonicMs();
+          if (!renewing) this.#lastResponseMs = caller.clock.monotonicMs();
           await this.#serve(channel, context);
         } catch (error) {
           failure = error;
@@ -325,8 +347,8 @@ class Stream {
           continue;
         }
         if (isCertificateRefused(failure) && caller.endpoints.distrust(channel)) continue;
-        if (failure !== undefined && !isPassing(failure)) throw failure;
-        // Also when the member ended the stream without a word: whoever does that again and again must not be asked without pause.
+        if (failure !== undefined && !isTransient(failure)) throw failure;
+        // Back off even if the member ended the stream cleanly, to avoid a tight reconnect loop.
         caller.endpoints.failed(channel);
         caller.onUnreachable(failure);
       }
@@ -337,7 +359,7 @@ class Stream {
     }
   }
 
-  /** Resolves at once unless every watch is paused. */
+  /** Waits only if every watch is paused. */
   #somethingToWatch(): Promise<void> | undefined {
     if (this.#over.over || [...this.#watches].some(({ paused }) => !paused)) return undefined;
     return new Promise((resolve) => {
@@ -348,7 +370,7 @@ class Stream {
     });
   }
 
-  /** One session, from the first request to its end. */
+  /** Runs one session until it ends. */
   async #serve(channel: Channel, context: CallContext): Promise<void> {
     this.#leave = undefined;
     const session = channel.watch(context);
@@ -369,12 +391,12 @@ class Stream {
       for (;;) {
         const responses = await session.next();
         if (responses === undefined) return;
-        this.#heardMs = this.#hub.caller.clock.monotonicMs();
+        this.#lastResponseMs = this.#hub.caller.clock.monotonicMs();
         this.#asked = "nothing";
         this.#unanswered = 0;
         for (const response of responses) {
           this.#onResponse(response);
-          // What else came is told again on the next session.
+          // The next session delivers the remaining responses again.
           if (this.#leave !== undefined) break;
         }
       }
@@ -394,7 +416,9 @@ class Stream {
     this.#hub.dropped(this);
   }
 
-  /** Looks now and then whether anything was heard lately, asks when not, and leaves when there is no answer. */
+  /**
+   * The periodic liveness check. It probes a silent stream and fails over if there is no response.
+   */
   #check(): void {
     const { silenceMs, caller } = this.#hub;
     this.#checker = caller.clock.timer(silenceMs / CHECK_PARTS, () => {
@@ -402,19 +426,19 @@ class Stream {
       this.#check();
       const session = this.#session;
       if (session === undefined) return;
-      const silentMs = caller.clock.monotonicMs() - this.#heardMs;
+      const silentMs = caller.clock.monotonicMs() - this.#lastResponseMs;
       if (this.#channel?.fullDuplex !== true) {
         if (this.#creating.length === 0) {
           if (silentMs >= silenceMs * RENEW_AT) this.#move("renew");
         } else if (silentMs >= silenceMs * COUNT_AT) this.#unansweredOnce();
-      } else if (silentMs >= silenceMs * INSIST_AT) {
+      } else if (silentMs >= silenceMs * PING_AT) {
         if (this.#asked === "anything") {
           this.#unansweredOnce();
           return;
         }
         this.#asked = "anything";
         this.#ping(session);
-      } else if (silentMs >= silenceMs * ASK_AT && this.#asked === "nothing") {
+      } else if (silentMs >= silenceMs * PROGRESS_AT && this.#asked === "nothing") {
         this.#asked = "progress";
         this.requestProgress();
       }
@@ -426,10 +450,13 @@ class Stream {
     if (this.#unanswered >= UNANSWERED_MAX) this.#move("move");
   }
 
-  /** A creation is answered in any case; a progress request is not while some watch lags or waits for a revision to come. */
+  /**
+   * Pings with a create request, which always gets a response. A progress request does not while a
+   * watch lags or waits for a future revision.
+   */
   #ping(session: WatchSession): void {
-    // What is being created is question enough.
-    if (this.#oneByOne && this.#creating.length > 0) return;
+    // The pending create request already serves as a ping.
+    if (this.#serverAssignsIds && this.#creating.length > 0) return;
     const id = this.#newId();
     this.#creating.push({ id, watch: undefined });
     this.#send(session, {
@@ -440,16 +467,16 @@ class Stream {
         progressNotify: false,
         filters: [api.FilterType.NOPUT, api.FilterType.NODELETE],
         prevKv: false,
-        watchId: this.#oneByOne ? 0n : id,
+        watchId: this.#serverAssignsIds ? 0n : id,
         fragment: false,
       },
     });
   }
 
-  /** One that no server gives, where they give them; it stands for the watch until then. */
+  /** If the server assigns IDs, returns a negative placeholder that cannot collide with them. */
   #newId(): bigint {
     this.#lastId += 1n;
-    return this.#oneByOne ? -1n - this.#lastId : this.#lastId;
+    return this.#serverAssignsIds ? -1n - this.#lastId : this.#lastId;
   }
 
   #move(how: "renew" | "again" | "move"): void {
@@ -466,7 +493,7 @@ class Stream {
     session.send({ createRequest: undefined, cancelRequest: undefined, progressRequest: undefined, ...request });
   }
 
-  // -- what comes in -----------------------------------------------------------------------------------------------------------------------
+  // -- Responses --
 
   #onResponse(response: api.WatchResponse): void {
     if (response.created) this.#onCreated(response);
@@ -477,11 +504,11 @@ class Stream {
 
   #onCreated(response: api.WatchResponse): void {
     const creation = this.#creating.shift();
-    if (creation === undefined) throw new BadAnswerError("a watch was created that nobody asked for");
+    if (creation === undefined) throw new BadAnswerError("received a watch creation response without a matching request");
     const { id, watch } = creation;
     const { watchId, canceled } = response;
-    if (!canceled && watchId !== id && !this.#oneByOne) {
-      this.#oneByOne = true;
+    if (!canceled && watchId !== id && !this.#serverAssignsIds) {
+      this.#serverAssignsIds = true;
       this.#move("again");
       return;
     }
@@ -495,7 +522,8 @@ class Stream {
       return;
     }
     if (watch.id !== id || watch.ended) {
-      // Withdrawn meanwhile; the cancel request is on its way, if the watch has the number that was asked for.
+      // The watch was withdrawn meanwhile. If it got the requested ID, its cancellation is already
+      // in flight.
       if (!canceled && watchId !== id) this.#cancel(watchId);
       return;
     }
@@ -520,7 +548,7 @@ class Stream {
     this.#byId.delete(id);
     watch.id = undefined;
     const error = errorOfCancelReason(response.cancelReason);
-    // The session goes with its token; the next one comes with another.
+    // A token is bound to its session, so open a new session with a new token.
     if (this.#hub.caller.tokenRefused(error, this.#token) && this.#tokensRefused < TOKENS_REFUSED_MAX) {
       this.#tokensRefused += 1;
       this.#move("again");
@@ -531,10 +559,10 @@ class Stream {
 
   #onCanceled(response: api.WatchResponse): void {
     const watch = this.#byId.get(response.watchId);
-    if (watch === undefined) return; // As asked.
+    if (watch === undefined) return; // The client requested the cancellation.
     const { compactRevision, cancelReason } = response;
     if (compactRevision !== 0) {
-      // The id stays taken until it is cancelled from this side, too.
+      // The ID stays in use until the client also cancels the watch.
       this.withdraw(watch);
       watch.end(new api.CompactedError({ requested: watch.position, compacted: compactRevision }));
       return;
@@ -553,8 +581,8 @@ class Stream {
       if (watch !== undefined) this.#progressed(watch, revision, true);
       return;
     }
-    // Which request is answered is not said; the oldest one at the earliest. It speaks for the watches that existed when it was sent: a later one may have
-    // overtaken it and still be on its way through the past.
+    // The response does not identify its request, so assume the oldest. It applies only to watches
+    // that existed when that request was sent. A later watch may still be catching up.
     const request = this.#progressOpen.shift();
     if (request === undefined) return;
     for (const watch of [...this.#byId.values()]) {
@@ -570,7 +598,7 @@ class Stream {
 
   #onEvents(response: api.WatchResponse): void {
     const watch = this.#byId.get(response.watchId);
-    if (watch === undefined) return; // Withdrawn; these come again when it comes back.
+    if (watch === undefined) return; // Withdrawn. The events are resent when it is recreated.
     let events: readonly api.Event[] = response.events;
     if (response.fragment || watch.pieces !== undefined) {
       watch.pieces ??= [];
@@ -595,8 +623,8 @@ class Stream {
   }
 }
 
-/** It may be over soon, or be different at another member. */
-function isPassing(error: unknown): boolean {
+/** Whether the error is transient or specific to one member. */
+function isTransient(error: unknown): boolean {
   if (!EtcdError.is(error)) return false;
   if (error.reason === "not-supported-for-learner") return true;
   switch (error.grpcCode) {

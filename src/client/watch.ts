@@ -1,4 +1,4 @@
-/** A watch as an async iterable of batches, each one or more whole revisions. */
+/** A watch as an async iterable of batches. Each batch holds one or more complete revisions. */
 
 import * as api from "../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
@@ -10,19 +10,25 @@ import type { WatchHandle, WatchHub } from "./watch-hub.ts";
 
 export interface WatchOptions<K = string> extends KeySelection<K> {
   /**
-   * The first revision of interest, inclusive: `seen + 1` goes on without a gap. Absent or 0: from now on. One that is compacted away ends the watch with a
-   * `CompactedError`.
+   * The first revision to deliver, inclusive. Pass `seen + 1` to resume without a gap. If absent or
+   * 0, the watch starts now. A compacted revision ends the watch with a `CompactedError`.
    */
   readonly fromRevision?: number | undefined;
-  /** Give the pair before each change, too, where the server still has it. */
+  /** Includes the previous key-value in each event, if the server still has it. */
   readonly previous?: boolean | undefined;
-  /** Leave the other kind of change out. Default: both. */
+  /** Delivers only this kind of event. Default: both. */
   readonly only?: "puts" | "deletes" | undefined;
-  /** Also yield batches without events, whose `revision` says how far the watch is when nothing matches. Their rhythm is the server's (10 minutes by default). */
+  /**
+   * Also yields empty batches whose `revision` reports progress when no events match. The server
+   * sets their interval (10 minutes by default).
+   */
   readonly progress?: boolean | undefined;
-  /** Default true: a member that loses its leader ends the stream, and the watch goes on elsewhere. */
+  /** Whether to fail over to another member when this one loses its leader. Default true. */
   readonly requireLeader?: boolean | undefined;
-  /** Events that may wait to be consumed before the flow is stopped; nothing is lost by that. Default 10,000. */
+  /**
+   * The number of unconsumed events at which backpressure pauses the watch. No events are lost.
+   * Default 10,000.
+   */
   readonly bufferedEventsMax?: number | undefined;
   /** Ends the watch with an error. */
   readonly signal?: AbortSignal | undefined;
@@ -33,7 +39,7 @@ export type WatchEvent<V = string, K = string> = PutEvent<V, K> | DeleteEvent<V,
 export interface PutEvent<V = string, K = string> {
   readonly type: "put";
   readonly key: K;
-  /** At which it happened. */
+  /** The revision of the change. */
   readonly revision: number;
   readonly kv: KeyValue<V, K>;
   /** The key did not exist before. */
@@ -41,7 +47,7 @@ export interface PutEvent<V = string, K = string> {
   readonly previous: KeyValue<V, K> | undefined;
 }
 
-/** By a delete, or because the key's lease ended. */
+/** A key was deleted, explicitly or because its lease ended. */
 export interface DeleteEvent<V = string, K = string> {
   readonly type: "delete";
   readonly key: K;
@@ -50,15 +56,15 @@ export interface DeleteEvent<V = string, K = string> {
 }
 
 export interface WatchBatch<V = string, K = string> {
-  /** Ascending revisions; all events of a revision are in one batch. */
+  /** In ascending revision order. All events of a revision are in the same batch. */
   readonly events: readonly WatchEvent<V, K>[];
-  /** Everything up to here has been delivered. */
+  /** All events up to this revision have been delivered. */
   readonly revision: number;
 }
 
 export function watchEvent<V, K>(coding: Coding<V, K>, event: api.Event): WatchEvent<V, K> {
   const { kv } = event;
-  if (kv === undefined) throw new BadAnswerError("an event without a pair");
+  if (kv === undefined) throw new BadAnswerError("received a watch event without a key-value");
   const previous = coding.pairOrNone(event.prevKv);
   const revision = kv.modRevision;
   if (event.type === api.EventType.DELETE) return { type: "delete", key: coding.keyOf(kv.key), revision, previous };
@@ -79,12 +85,14 @@ interface Waiting<V, K> {
 }
 
 /**
- * A running watch. Iterate it once; `close` it (or leave the loop, or use `await using`) when done. It outlives broken connections and members: it goes on at
- * exactly the next revision. The iteration ends with an error when the watch cannot go on: `CompactedError` (read the range anew and watch from there),
- * a refusal such as `permission-denied`, or its signal.
+ * A running watch. Iterate it once. To stop it, call `close`, leave the loop, or use `await using`.
+ *
+ * It survives broken connections and member failures, and resumes at exactly the next revision. The
+ * iteration throws if the watch cannot continue: on a `CompactedError` (read the range again and
+ * watch from there), on a rejection such as `permission-denied`, or when its signal is aborted.
  */
 export class Watcher<V = string, K = string> implements AsyncIterableIterator<WatchBatch<V, K>, undefined> {
-  /** Resolves when a member has taken the watch, with the revision of its store then. */
+  /** Resolves with the member's current revision once the watch has been created. */
   readonly ready: Promise<number>;
   readonly #coding: Coding<V, K>;
   readonly #handle: WatchHandle;
@@ -106,7 +114,7 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
     this.ready = new Promise((resolve, reject) => {
       this.#settleReady = { resolve, reject };
     });
-    // Nobody has to wait for it; whoever iterates gets the error.
+    // Awaiting `ready` is optional. The iteration also reports the error.
     this.ready.catch(() => undefined);
     this.#handle = hub.open(
       {
@@ -134,7 +142,7 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
     else addAbortListener(this.#signal, this.#onAbort);
   }
 
-  /** Revision of the first event that is still to be received from the server; 0 before the watch has begun. */
+  /** The revision of the next event expected from the server; 0 before the watch has started. */
   get position(): number {
     return this.#handle.position;
   }
@@ -159,7 +167,7 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
     return Promise.resolve({ done: true, value: undefined });
   }
 
-  /** Ends the watch; what was received and not consumed is dropped. Idempotent. */
+  /** Ends the watch and drops any unconsumed events. Idempotent. */
   close(): void {
     this.#queue = [];
     this.#queuedEvents = 0;
@@ -208,7 +216,7 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
 
   #finish(how: EtcdError | "closed"): void {
     if (this.#end !== undefined) return;
-    // A program that closes its client has closed its watches, and their loops are simply over.
+    // Closing the client closes its watches, so their iterations end without an error.
     const over = how === "closed" || how.reason === "client-closed";
     this.#end = over ? "closed" : how;
     this.#handle?.close();

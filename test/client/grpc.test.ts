@@ -147,11 +147,11 @@ describe("gRPC", () => {
     expect(await outcome((stream) => answer(stream, 0))).toMatchObject({ reason: "bad-answer" });
     expect(await outcome((stream) => answer(stream, 0, "", Uint8Array.of(0, 0, 0, 0, 9, 1)))).toMatchObject({
       reason: "bad-answer",
-      message: "a call ended in the middle of a message",
+      message: "the response ended in the middle of a message",
     });
     expect(await outcome((stream) => answer(stream, 0, "", Uint8Array.of(1, 0, 0, 0, 0)))).toMatchObject({ reason: "bad-answer" });
     expect(await outcome((stream) => answer(stream, 0, "", Uint8Array.of(0, 0, 0, 0, 1, 255)))).toMatchObject({
-      message: "an answer is not a etcdserverpb.PutResponse",
+      message: "the response is not a valid etcdserverpb.PutResponse",
     });
     expect(await outcome((stream) => answer(stream, 13, "50%25 of %C3%A4, %zz"))).toMatchObject({
       grpcCode: 13,
@@ -266,7 +266,7 @@ describe("gRPC over TLS", () => {
     expect(await put({ tls: { ...own, ca: pem("ca"), serverName: "elsewhere" } })).toContain("cannot be reached");
     expect(await put({ tls: { ...own, rejectUnauthorized: false } })).toBe(3);
     // No certificate: the server hangs up.
-    expect(await put({ tls: { ca: pem("ca") } })).toMatch(/cannot be reached|broke off/);
+    expect(await put({ tls: { ca: pem("ca") } })).toMatch(/cannot be reached|was interrupted/);
     await server.close();
   });
 });

@@ -185,10 +185,10 @@ describe.each(WAYS)("keys and values, $name", ({ connect }) => {
       const error = await failureOf((async () => call())());
       return EtcdError.is(error) ? `${error.reason}: ${error.message}` : error;
     };
-    expect(await failure(() => loose.put("a", 5))).toBe("invalid-use: a key or value must be text or bytes, not a number");
-    expect(await failure(() => loose.put("a"))).toBe("invalid-use: a key or value must be text or bytes, not undefined");
-    expect(await failure(() => loose.get({ prefix: "a" }))).toBe("invalid-use: a key or value must be text or bytes, not an object");
-    expect(await failure(() => client.withValues(json()).put("a", undefined))).toBe("invalid-use: undefined has no JSON");
+    expect(await failure(() => loose.put("a", 5))).toBe("invalid-use: a key or value must be a string or bytes, not a number");
+    expect(await failure(() => loose.put("a"))).toBe("invalid-use: a key or value must be a string or bytes, not undefined");
+    expect(await failure(() => loose.get({ prefix: "a" }))).toBe("invalid-use: a key or value must be a string or bytes, not an object");
+    expect(await failure(() => client.withValues(json()).put("a", undefined))).toBe("invalid-use: undefined cannot be encoded as JSON");
     expect(await client.get("a")).toBeUndefined();
   });
 

@@ -430,7 +430,7 @@ describe("recipes used wrongly", () => {
     expect((await failureOf(barrier.enter())).reason).toBe("invalid-use");
     await barrier.leave();
     expect(() => session.doubleBarrier("db", 0)).toThrow(/at least one/);
-    expect(() => new Sequence(client, "s", { block: 0 })).toThrow(/at least one/);
+    expect(() => new Sequence(client, "s", { block: 0 })).toThrow(/positive integer/);
     let kept: Transaction | undefined;
     await stm(client, (tx) => {
       kept = tx;

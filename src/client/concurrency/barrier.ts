@@ -1,4 +1,4 @@
-/** A barrier, by the key of etcd's own recipe: it is up while the key exists. */
+/** A barrier with the same key layout as etcd's recipe: it is held while its key exists. */
 import type { EtcdClient } from "../client.ts";
 import { type CallOptions, Deadline } from "../deadline.ts";
 import { compare, op } from "../txn.ts";
@@ -6,7 +6,10 @@ import { untilDeleted } from "./claim.ts";
 import { BarrierHeldError } from "./errors.ts";
 import type { WaitOptions } from "./session.ts";
 
-/** Who waits is let through when the barrier is released, by anybody. It outlives who put it up: nothing releases it by itself. */
+/**
+ * Blocks waiters until any client releases it. It has no lease, so it stays held even if the client
+ * that held it exits.
+ */
 export class Barrier {
   readonly name: string;
   readonly #client: EtcdClient<Uint8Array, Uint8Array>;
@@ -16,7 +19,10 @@ export class Barrier {
     this.name = name;
   }
 
-  /** Puts it up. @throws BarrierHeldError if it is up already */
+  /**
+   * Holds the barrier.
+   * @throws BarrierHeldError if it is already held
+   */
   async hold(options?: CallOptions): Promise<void> {
     const { succeeded } = await this.#client
       .txn()
@@ -26,12 +32,15 @@ export class Barrier {
     if (!succeeded) throw new BarrierHeldError(this.name);
   }
 
-  /** Lets everybody through. */
+  /** Releases the barrier and unblocks all waiters. */
   async release(options?: CallOptions): Promise<void> {
     await this.#client.delete(this.name, { retry: "always", ...options });
   }
 
-  /** Resolves when it is not up. @throws `canceled`, `deadline-exceeded` */
+  /**
+   * Resolves when the barrier is not held.
+   * @throws `canceled`, `deadline-exceeded`
+   */
   async wait(options?: WaitOptions): Promise<void> {
     const deadline = new Deadline(this.#client.clock, options?.timeoutMs ?? 0, options?.signal);
     try {

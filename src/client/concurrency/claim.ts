@@ -1,6 +1,7 @@
 /**
- * What locks and elections are made of: a key that hangs on the session's lease, in a line with the keys of others. Who has the lowest create revision is first.
- * The create revision is also the fencing token: it grows from holder to holder.
+ * The building block of locks and elections. A claim is a key attached to the session's lease,
+ * queued with other sessions' keys under a common prefix. The claim with the lowest create revision
+ * is the holder. That revision is also the fencing token, since it increases with each holder.
  */
 import { equalBytes, utf8Text } from "../../base/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -15,43 +16,49 @@ import type { Session, WaitOptions } from "./session.ts";
 const EMPTY = new Uint8Array(0);
 const RELEASE_MS_MIN = 100;
 
-/** Where a claim stands in line. */
-interface Line {
+/** Identifies a claim and the queue that it waits in. */
+interface ClaimQueue {
   readonly key: string;
-  /** Claims with this prefix that were created before are ahead of it. */
+  /** The prefix of the claims to wait for. Those created earlier are ahead of this one. */
   readonly ahead: string;
-  /** Whether a key with that prefix is a claim. What programs store there beside the claims, or what claims something below, holds nobody up. */
+  /**
+   * Whether a key with that prefix is a claim. Other keys, such as application data or the claims
+   * of nested locks, do not block.
+   */
   readonly isClaim: (key: string, lease: bigint) => boolean;
 }
 
-/** Of mutexes and elections: `name/<lease in hex>`, on that lease. */
-export function isSessionKey(ahead: string): Line["isClaim"] {
+/** Matches the claims of mutexes and elections: `name/<lease in hex>`, attached to that lease. */
+export function isSessionKey(ahead: string): ClaimQueue["isClaim"] {
   return (key, lease) => lease !== 0n && key === ahead + hexLease(lease);
 }
 
-/** Of a prefix under which every key on a lease is a claim. */
+/** Treats every leased key under the prefix as a claim. */
 export function hasLease(_key: string, lease: bigint): boolean {
   return lease !== 0n;
 }
 
-export interface ClaimOptions extends Line {
+export interface ClaimOptions extends ClaimQueue {
   readonly value?: Uint8Array | undefined;
 }
 
-/** A place in a line, from its creation to its release. */
+/** A position in a lock's queue, from its creation to its release. */
 export class Claim<V, K> {
   readonly key: string;
-  /** Create revision of the key. */
+  /** The key's create revision, used as the fencing token. */
   readonly token: number;
   readonly #session: Session<V, K>;
   readonly #forget: () => void;
-  /** Made when somebody asks for the signal: most locks are held for moments, and a signal and its reason cost as much as the rest. */
+  /**
+   * Created lazily. Most locks are held briefly, and a signal with its reason would double the
+   * cost.
+   */
   #ending: AbortController | undefined;
   #ended = false;
   #cause: unknown;
   #leave: (() => void) | undefined;
   #released: Promise<void> | undefined;
-  /** Given back together with its last writes. */
+  /** The claim was released by {@link finish}, together with its last writes. */
   #finished = false;
 
   constructor(session: Session<V, K>, key: string, token: number, leave: () => void) {
@@ -63,7 +70,10 @@ export class Claim<V, K> {
     if (session.over.error !== undefined) this.#end(session.over.error);
   }
 
-  /** Aborted when the claim may be lost, with a {@link LockLostError}, and when it is released. */
+  /**
+   * Aborted with a {@link LockLostError} when the claim may have been lost, and when it is
+   * released.
+   */
   get signal(): AbortSignal {
     if (this.#ending === undefined) {
       this.#ending = new AbortController();
@@ -76,17 +86,20 @@ export class Claim<V, K> {
     return this.#released !== undefined;
   }
 
-  /** It was held until it was given back together with its last writes. */
+  /** Whether the claim was held until {@link finish} released it. */
   get finished(): boolean {
     return this.#finished;
   }
 
-  /** True while this claim, and no other, is first: the condition of every guarded write. */
+  /** The condition of every guarded write. It holds while this claim's key still exists. */
   get guard(): Compare<never, never> {
     return compare.createRevision(this.key, "=", this.token);
   }
 
-  /** @throws LockLostError by this process's own clock; the cluster may know better */
+  /**
+   * @throws LockLostError if the claim is lost according to the local clock. The cluster is not
+   * consulted.
+   */
   throwIfLost(): void {
     if (this.#ended) throw this.signal.reason;
     try {
@@ -96,7 +109,10 @@ export class Claim<V, K> {
     }
   }
 
-  /** A transaction that does nothing, and rejects with {@link LockLostError}, unless this claim is still there. */
+  /**
+   * A transaction that runs only if the claim still exists, and otherwise rejects with
+   * {@link LockLostError}.
+   */
   txn(): TxnBuilder<V, K> {
     const { client } = this.#session;
     return new TxnBuilder<V, K>(
@@ -113,7 +129,10 @@ export class Claim<V, K> {
     );
   }
 
-  /** True: it was there until now. False: it had been lost before. Never rejects; goes on in the background if it must. */
+  /**
+   * Returns true if the claim was held until now, and false if it was already lost. Never rejects:
+   * on failure, the deletion is retried in the background.
+   */
   async release(options?: WaitOptions): Promise<boolean> {
     const { raw, over, client } = this.#session;
     if (this.#released !== undefined) return false;
@@ -121,8 +140,8 @@ export class Claim<V, K> {
       this.#leaving(Promise.resolve());
       return false;
     }
-    // Not repeated by the client: that the key was gone the second time would not tell who deleted it.
-    // It is over with the lease in any case, so nobody waits longer than that.
+    // No automatic retry here: if a retry found the key gone, it could not tell who deleted it. The
+    // claim ends with the lease anyway, so do not wait longer than that.
     const timeoutMs = Math.max(RELEASE_MS_MIN, this.#session.lease.safeForMs);
     const releasing = raw
       .txn()
@@ -134,14 +153,15 @@ export class Claim<V, K> {
       return (await releasing).succeeded;
     } catch (error) {
       if (!EtcdError.is(error)) throw error;
-      // It was held when this began; nobody can say more.
+      // The claim was held when the release began. Nothing more is known.
       return !client.closed;
     }
   }
 
   /**
-   * Does `ops` and gives the claim back, in one transaction.
-   * @throws LockLostError: nothing was done; anything else: `ops` may have been done, and the claim is given back in any case
+   * Applies `ops` and releases the claim in one transaction.
+   * @throws LockLostError if nothing was applied. After any other error, `ops` may have been
+   * applied, and the claim is released regardless.
    */
   async finish(ops: readonly Op<V, K>[], options: CallOptions | undefined): Promise<AnyTxnResult<V, K>> {
     if (this.released) throw new LockLostError({ key: this.key });
@@ -158,7 +178,7 @@ export class Claim<V, K> {
     return { ...result, results: result.results.slice(1) } as AnyTxnResult<V, K>;
   }
 
-  /** The request that deletes the key is on its way. */
+  /** Records that `request` is deleting the key, and retries the deletion if the request fails. */
   #leaving(request: Promise<unknown>): void {
     const { leaving, over } = this.#session;
     this.#released = request.then(
@@ -172,7 +192,8 @@ export class Claim<V, K> {
     };
     entry.gone.then(forget, forget);
     this.#end(undefined);
-    // The next caller of this process may ask for the same key now: the two requests travel together, and share what the cluster does for them.
+    // Let the next local caller request the same key now. The two requests are then pipelined, and
+    // the cluster can commit them in one batch.
     this.#leave?.();
     this.#leave = undefined;
   }
@@ -197,14 +218,15 @@ export class Claim<V, K> {
 }
 
 /**
- * Takes a place in line and waits until nobody is ahead. If the wait ends early, the place is given up: no key stays behind.
- * @throws `canceled`, `deadline-exceeded`, `lease-lost`, LockLostError (the key was deleted while it waited)
+ * Joins the queue and waits until no claim is ahead. If the wait ends early, the key is deleted.
+ * @throws `canceled`, `deadline-exceeded`, `lease-lost`, or LockLostError if the key was deleted
+ * while waiting
  */
 export async function claim<V, K>(session: Session<V, K>, options: ClaimOptions, wait: WaitOptions | undefined): Promise<Claim<V, K>> {
   return (await take(session, options, wait, true)) as Claim<V, K>;
 }
 
-/** The same, without waiting for others: undefined when somebody is ahead. */
+/** Like {@link claim}, but returns undefined instead of waiting if another claim is ahead. */
 export function tryClaim<V, K>(
   session: Session<V, K>,
   options: ClaimOptions,
@@ -215,29 +237,29 @@ export function tryClaim<V, K>(
 
 async function take<V, K>(
   session: Session<V, K>,
-  line: ClaimOptions,
+  queue: ClaimOptions,
   wait: WaitOptions | undefined,
-  patient: boolean,
+  waitsInQueue: boolean,
 ): Promise<Claim<V, K> | undefined> {
-  const { key, ahead, value = EMPTY } = line;
+  const { key, ahead, value = EMPTY } = queue;
   const deadline = new Deadline(session.client.clock, wait?.timeoutMs ?? 0, wait?.signal, session.over);
   let leave: (() => void) | undefined;
   let token: number | undefined;
   try {
     deadline.throwIfOver();
-    if (!patient && session.turns.taken(key)) return undefined;
-    leave = await session.turns.take(key, deadline.signal);
+    if (!waitsInQueue && session.localLocks.taken(key)) return undefined;
+    leave = await session.localLocks.take(key, deadline.signal);
     let first = await create(session, key, ahead, value, deadline.signal);
     while (first === undefined) {
-      // It came before the one that was to delete the old key.
+      // This request overtook the one that deletes the previous claim's key.
       await unlessAborted(session.leaving.get(key)?.gone ?? Promise.resolve(), deadline.signal);
       first = await create(session, key, ahead, value, deadline.signal);
     }
     token = first.token;
     if (!first.isFirst) {
-      if (patient) {
-        await untilFirst(session, line, token, deadline.signal);
-      } else if ((await nextAhead(session, line, token, deadline.signal)) !== undefined) {
+      if (waitsInQueue) {
+        await untilFirst(session, queue, token, deadline.signal);
+      } else if ((await nextAhead(session, queue, token, deadline.signal)) !== undefined) {
         giveUp(session, key, token, leave);
         return undefined;
       }
@@ -251,14 +273,15 @@ async function take<V, K>(
   }
 }
 
-/** In the background: who gave up does not wait for it. The turn is passed on when the key is gone. */
+/** Deletes the key in the background. The next local caller proceeds once it is gone. */
 function giveUp<V, K>(session: Session<V, K>, key: string, token: number | undefined, leave: () => void): void {
   void session.discard(key, token).then(leave, leave);
 }
 
 /**
- * Doing this twice is as good as once, so it may be repeated until the answer comes.
- * @returns undefined: there is still the key of an earlier claim of this session, which is being given back
+ * Creates the claim's key. This is idempotent, so it is retried until it gets a response.
+ * @returns undefined if the key still belongs to an earlier claim of this session that is being
+ * released
  */
 async function create<V, K>(
   session: Session<V, K>,
@@ -275,7 +298,8 @@ async function create<V, K>(
     .do(op.put(key, value, { lease: session.lease.id }), oldest)
     .else(op.get(key), oldest)
     .commit({ retry: "always", signal });
-  // Not created now: an attempt before this one did, or another process that shares the lease; its last word counts.
+  // If the key exists, an earlier attempt or another process sharing the lease created it. The
+  // latest value wins.
   const present = result.succeeded ? undefined : result.results[0];
   const own = result.succeeded ? result.revision : present?.createRevision;
   if (own === undefined) throw new LockLostError({ key });
@@ -291,33 +315,34 @@ async function create<V, K>(
   return { token: own, isFirst: first === undefined || first.createRevision >= own };
 }
 
-/** Waits for the one just ahead, then looks again: so a release wakes one waiter, not all. */
-async function untilFirst<V, K>(session: Session<V, K>, line: Line, token: number, signal: AbortSignal): Promise<void> {
+/** Waits for the claim directly ahead, then checks again. A release thus wakes only one waiter. */
+async function untilFirst<V, K>(session: Session<V, K>, queue: ClaimQueue, token: number, signal: AbortSignal): Promise<void> {
   for (;;) {
-    const next = await nextAhead(session, line, token, signal);
+    const next = await nextAhead(session, queue, token, signal);
     if (next === undefined) return;
     await untilDeleted(session, next.key, next.revision + 1, signal);
   }
 }
 
-const LOOKED_AT_FIRST = 1;
-const LOOKED_AT_MAX = 128;
+const SCAN_LIMIT_FIRST = 1;
+const SCAN_LIMIT_MAX = 128;
 
 /**
- * The claim just ahead, and the revision at which it was there; undefined when nobody is ahead.
- * @throws LockLostError when the own key is gone
+ * Returns the claim directly ahead and the revision it was read at, or undefined if there is none.
+ * @throws LockLostError if this claim's key no longer exists
  */
 async function nextAhead<V, K>(
   session: Session<V, K>,
-  { key, ahead, isClaim }: Line,
+  { key, ahead, isClaim }: ClaimQueue,
   token: number,
   signal: AbortSignal,
 ): Promise<{ readonly key: Uint8Array; readonly revision: number } | undefined> {
   const { raw } = session;
   let below = token;
-  for (let limit = LOOKED_AT_FIRST; ; limit = Math.min(limit * 8, LOOKED_AT_MAX)) {
+  for (let limit = SCAN_LIMIT_FIRST; ; limit = Math.min(limit * 8, SCAN_LIMIT_MAX)) {
     const older = { prefix: true, maxCreateRevision: below - 1, sort: { by: "createRevision", order: "descending" }, limit } as const;
-    // In one reading: that nobody is ahead counts only if the own key is still there (the lease may have ended while it waited).
+    // Read both atomically. An empty queue ahead counts only if our own key still exists, and the
+    // lease may have expired during the wait.
     const { results, revision } = await raw.txn().do(op.get(key), op.range(ahead, older)).commit({ signal });
     const [own, others] = results as readonly [{ createRevision: number } | undefined, RangeResult<Uint8Array, Uint8Array>];
     if (own?.createRevision !== token) throw new LockLostError({ key });
@@ -325,26 +350,32 @@ async function nextAhead<V, K>(
     for (const kv of kvs) {
       const name = utf8Text(kv.key);
       if (isClaim(name, kv.lease)) return { key: kv.key, revision };
-      if (kv.lease === 0n) tellOfStranger(session, ahead, name);
+      if (kv.lease === 0n) warnAboutUnrelatedKey(session, ahead, name);
     }
     const last = kvs[kvs.length - 1];
     if (last === undefined || kvs.length < limit) return undefined;
-    // Each claim is created at a revision of its own, so none is passed over.
+    // Each claim has a distinct create revision, so none is skipped.
     below = last.createRevision;
   }
 }
 
-/** Once for each line of a session: etcd's own clients take such a key for a holder, and wait for it for ever. */
-function tellOfStranger<V, K>({ strangers }: Session<V, K>, ahead: string, name: string): void {
-  if (strangers.has(ahead)) return;
-  strangers.add(ahead);
+/**
+ * Warns once per session and prefix. etcd's own clients treat such a key as a holder and wait for
+ * it forever.
+ */
+function warnAboutUnrelatedKey<V, K>({ warnedPrefixes }: Session<V, K>, ahead: string, name: string): void {
+  if (warnedPrefixes.has(ahead)) return;
+  warnedPrefixes.add(ahead);
   warn(
     "HOLDFAST_KEY_AMONG_CLAIMS",
-    `the key ${JSON.stringify(name)} lies where a lock or an election has its claims and is not one of them; clients of etcd for other languages wait for it for ever`,
+    `the key ${JSON.stringify(name)} is under the prefix of a lock or election but does not belong to it; etcd clients in other languages will wait for it forever, so move or delete it`,
   );
 }
 
-/** Resolves when the key is deleted at or after `fromRevision`, or when that cannot be told any more: look again. */
+/**
+ * Resolves when the key is deleted at or after `fromRevision`, or when that history has been
+ * compacted. The caller must check the key again.
+ */
 export async function untilDeleted<V, K>(
   session: Pick<Session<V, K>, "raw">,
   key: Uint8Array | string,

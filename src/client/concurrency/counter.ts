@@ -1,9 +1,9 @@
-/** Numbers that many clients share. */
+/** Distributed counters and sequences. */
 import type { EtcdClient } from "../client.ts";
 import type { CallOptions } from "../deadline.ts";
 import { BadAnswerError, InvalidUseError } from "../errors.ts";
 import { compare, op } from "../txn.ts";
-import { Turns } from "./turns.ts";
+import { KeyedMutex } from "./keyed-mutex.ts";
 
 type TextClient = EtcdClient<string, string>;
 
@@ -13,7 +13,9 @@ function read(value: string | undefined, key: string): number {
   return number;
 }
 
-/** One step of compare and set. Undefined: somebody else was faster. */
+/**
+ * One compare-and-swap attempt. If another client wrote first, returns the current value as `seen`.
+ */
 async function step(
   client: TextClient,
   key: string,
@@ -22,7 +24,7 @@ async function step(
   known: { value: number; revision: number } | undefined,
 ): Promise<{ value: number; revision: number } | { seen: { value: number; revision: number } }> {
   const next = (known?.value ?? 0) + change;
-  if (!Number.isSafeInteger(next)) throw new InvalidUseError(`${key} would leave the range of whole numbers`);
+  if (!Number.isSafeInteger(next)) throw new InvalidUseError(`${key} would exceed the safe integer range`);
   const result = await client
     .txn()
     .if(compare.modRevision(key, "=", known?.revision ?? 0))
@@ -49,7 +51,7 @@ async function addTo(
   }
 }
 
-/** A number under one key, in decimal; 0 while there is no key. */
+/** An integer stored in decimal under one key. It is 0 while the key does not exist. */
 export class Counter {
   readonly key: string;
   readonly #client: TextClient;
@@ -63,46 +65,52 @@ export class Counter {
     return read((await this.#client.get(this.key, options))?.value, this.key);
   }
 
-  /** Adds and returns the sum. A rejection may come after it was added: see `mayHaveHappened`. */
+  /**
+   * Adds `change` and returns the new value. A rejected call may still have been applied: see
+   * `mayHaveHappened`.
+   */
   async add(change: number, options?: CallOptions): Promise<number> {
-    if (!Number.isSafeInteger(change)) throw new InvalidUseError(`a counter counts whole numbers, not ${change}`);
+    if (!Number.isSafeInteger(change)) throw new InvalidUseError(`a counter's change must be an integer, not ${change}`);
     return (await addTo(this.#client, this.key, change, options, undefined)).value;
   }
 }
 
 export interface SequenceOptions {
-  /** Numbers taken at once and then given out without asking. They are lost if the process ends before. Default 1. */
+  /**
+   * How many numbers to reserve per write and hand out locally. Unused numbers are lost when the
+   * process exits. Default 1.
+   */
   readonly block?: number | undefined;
 }
 
 /**
- * Numbers that are given out once only: 1, 2, 3 and so on over all clients, in no particular order between them, with gaps where something failed. Callers of one
- * object who ask at the same time share one write.
+ * Generates numbers that are unique across all clients: 1, 2, 3 and so on. They are not ordered
+ * between clients, and failures leave gaps. Concurrent callers of one object share a write.
  */
 export class Sequence {
   readonly key: string;
   readonly #client: TextClient;
   readonly #block: number;
-  readonly #turns = new Turns();
-  /** Waiting for numbers: those who come while a write is under way share the next one. */
-  #asking: { readonly resolve: (number: number) => void; readonly reject: (error: unknown) => void }[] = [];
+  readonly #localLocks = new KeyedMutex();
+  /** Callers waiting for a number. Those that arrive during a write share the next one. */
+  #waiters: { readonly resolve: (number: number) => void; readonly reject: (error: unknown) => void }[] = [];
   #free: { next: number; readonly last: number } = { next: 1, last: 0 };
   #known: { value: number; revision: number } | undefined;
 
   constructor(client: Pick<EtcdClient, "text">, key: string, options: SequenceOptions = {}) {
     const { block = 1 } = options;
-    if (!Number.isSafeInteger(block) || block < 1) throw new InvalidUseError(`a block holds at least one number, not ${block}`);
+    if (!Number.isSafeInteger(block) || block < 1) throw new InvalidUseError(`block must be a positive integer, not ${block}`);
     this.#client = client.text();
     this.key = key;
     this.#block = block;
   }
 
-  /** A number that nobody else gets. */
+  /** Returns a number that no other caller gets. */
   next(): Promise<number> {
-    if (this.#asking.length === 0 && this.#free.next <= this.#free.last) return Promise.resolve(this.#take());
+    if (this.#waiters.length === 0 && this.#free.next <= this.#free.last) return Promise.resolve(this.#take());
     return new Promise((resolve, reject) => {
-      this.#asking.push({ resolve, reject });
-      if (this.#asking.length === 1) void this.#serve();
+      this.#waiters.push({ resolve, reject });
+      if (this.#waiters.length === 1) void this.#serve();
     });
   }
 
@@ -112,27 +120,30 @@ export class Sequence {
     return number;
   }
 
-  /** One at a time; the next one serves all who have come meanwhile. */
+  /** Runs one batch at a time. Each batch serves all callers that have queued up. */
   async #serve(): Promise<void> {
-    const leave = await this.#turns.take("", undefined);
-    const asking = this.#asking;
-    this.#asking = [];
+    const leave = await this.#localLocks.take("", undefined);
+    const waiters = this.#waiters;
+    this.#waiters = [];
     let served = 0;
     try {
-      for (const one of asking) {
-        if (this.#free.next > this.#free.last) await this.#fetch(Math.max(asking.length - served, this.#block));
+      for (const one of waiters) {
+        if (this.#free.next > this.#free.last) await this.#fetch(Math.max(waiters.length - served, this.#block));
         one.resolve(this.#take());
         served += 1;
       }
     } catch (error) {
       this.#known = undefined;
-      for (const one of asking.slice(served)) one.reject(error);
+      for (const one of waiters.slice(served)) one.reject(error);
     } finally {
       leave();
     }
   }
 
-  /** Numbers of an attempt whose answer was lost are never given out: repeating it leaves a gap, nothing worse. */
+  /**
+   * Reserves `count` numbers. Retrying is safe: if a response is lost, its numbers are never used
+   * and only leave a gap.
+   */
   async #fetch(count: number): Promise<void> {
     const { value, revision } = await addTo(this.#client, this.key, count, { retry: "always" }, this.#known);
     this.#known = { value, revision };

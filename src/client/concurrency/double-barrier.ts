@@ -1,4 +1,7 @@
-/** A double barrier, by the keys of etcd's own recipe: `name/waiters/<nanoseconds>` for who is inside, `name/ready` once all have come. */
+/**
+ * A double barrier with the same key layout as etcd's recipe: `name/waiters/<nanoseconds>` for each
+ * participant, and `name/ready` once all have entered.
+ */
 import { EtcdError } from "../../base/errors.ts";
 import { Deadline } from "../deadline.ts";
 import { ClosedError, InvalidUseError } from "../errors.ts";
@@ -9,8 +12,9 @@ import type { Session, WaitOptions } from "./session.ts";
 import { uniqueNanos } from "./unique-key.ts";
 
 /**
- * A number of participants begin together and end together. Each has a session, on which its place hangs: who dies lets the others go on leaving (though not
- * entering: those wait until there are enough).
+ * Lets a fixed number of participants start together and finish together. Each participant's key is
+ * attached to its session. A participant that dies does not block the others from leaving, but
+ * entering still waits for the full count.
  */
 export class DoubleBarrier<V = string, K = string> {
   readonly name: string;
@@ -27,11 +31,12 @@ export class DoubleBarrier<V = string, K = string> {
   }
 
   /**
-   * Takes a place and waits until all have one. If the wait ends early the place is given up.
+   * Enters the barrier and waits until all participants have entered. If the wait ends early, the
+   * participant is removed.
    * @throws TooManyClientsError, `canceled`, `deadline-exceeded`, `lease-lost`
    */
   async enter(options?: WaitOptions): Promise<void> {
-    if (this.#own !== undefined) throw new InvalidUseError("this participant has entered already");
+    if (this.#own !== undefined) throw new InvalidUseError("this participant has already entered");
     const session = this.#session;
     const { raw } = session;
     const ready = `${this.name}/ready`;
@@ -67,8 +72,9 @@ export class DoubleBarrier<V = string, K = string> {
   }
 
   /**
-   * Gives the place back and waits until all others have, too.
-   * @throws `canceled`, `deadline-exceeded`, `lease-lost`; the place may then be given back or not: call it again
+   * Leaves the barrier and waits until all other participants have left.
+   * @throws `canceled`, `deadline-exceeded`, `lease-lost`. The participant may or may not have
+   * left, so call it again.
    */
   async leave(options?: WaitOptions): Promise<void> {
     const own = this.#own;
@@ -78,7 +84,7 @@ export class DoubleBarrier<V = string, K = string> {
     const deadline = new Deadline(session.client.clock, options?.timeoutMs ?? 0, options?.signal, session.over);
     const { signal } = deadline;
     try {
-      // A loop, not a recursion: there may be many participants.
+      // Iterate rather than recurse, since there may be many participants.
       for (;;) {
         deadline.throwIfOver();
         const waiters = await this.#waiters(signal);
@@ -91,7 +97,8 @@ export class DoubleBarrier<V = string, K = string> {
           await raw.delete(own.key, { retry: "always", signal });
           break;
         }
-        // The first one waits for the last one, everybody else goes and waits for the first one: so all see each other leave, and who dies is not waited for.
+        // The first participant waits for the last. All others delete their keys and wait for the
+        // first. Each thus sees all the others leave, and dead participants do not block.
         if (!isLowest) await raw.delete(own.key, { retry: "always", signal });
         const other = isLowest ? highest : lowest;
         await untilDeleted(session, other.name, other.revision + 1, signal);
@@ -104,7 +111,7 @@ export class DoubleBarrier<V = string, K = string> {
     }
   }
 
-  /** In the order in which they entered. */
+  /** The participants in order of entry. */
   async #waiters(signal: AbortSignal): Promise<{ name: string; createRevision: number; revision: number }[]> {
     const { keys, revision } = await this.#session.client.withTextKeys().keys(`${this.name}/waiters`, {
       prefix: true,
@@ -117,10 +124,11 @@ export class DoubleBarrier<V = string, K = string> {
   async #untilReady(ready: string, fromRevision: number, signal: AbortSignal): Promise<void> {
     const watch = this.#session.raw.watch(ready, { fromRevision, only: "puts", signal });
     try {
-      // A watch ends quietly when its client is closed.
+      // A watch ends without an error when its client is closed.
       if ((await watch.next()).done === true) throw new ClosedError();
     } catch (error) {
-      // That it was put up is known only as long as the history is: then it shows in the key itself, which stays until all have left.
+      // If the put has been compacted, read the key instead. It exists until all participants have
+      // left.
       if (!EtcdError.is(error) || error.reason !== "compacted") throw error;
       const present = await this.#session.raw.range(ready, { signal });
       if (present.kvs.length === 0) await this.#untilReady(ready, present.revision + 1, signal);

@@ -1,4 +1,7 @@
-/** Elections, by the keys of etcd's own recipe: candidates are keys `name/<lease>` with their values, the oldest one leads. */
+/**
+ * Leader election with the same key layout as etcd's recipe. Each candidate has a key
+ * `name/<lease>` with its value, and the oldest candidate is the leader.
+ */
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyValue, ValueInput } from "../coding.ts";
@@ -8,21 +11,21 @@ import { op, type TxnBuilder } from "../txn.ts";
 import type { View } from "../view.ts";
 import { type Claim, claim, isSessionKey } from "./claim.ts";
 import { LockLostError } from "./errors.ts";
-import { succeedFormerLife } from "./former-life.ts";
+import { revokePreviousInstance } from "./previous-instance.ts";
 import { openSession, type Session, type WaitOptions } from "./session.ts";
 
-/** Who leads, and what it said last. */
+/** The current leader and its latest value. */
 export interface Leader<V = string> {
   readonly value: V;
   readonly key: string;
-  /** Grows from leader to leader; the same for all values of one. */
+  /** The fencing token. It increases with each new leader and is constant within one leadership. */
   readonly token: number;
-  /** Of the last value. */
+  /** The revision of the latest value. */
   readonly revision: number;
   readonly lease: bigint;
 }
 
-/** Candidates are sessions: one that campaigns twice for the same election takes turns with itself. */
+/** A leader election among sessions. Concurrent campaigns of one session run one after another. */
 export class Election<V = string, K = string> {
   readonly name: string;
   readonly #session: Session<V, K>;
@@ -34,8 +37,9 @@ export class Election<V = string, K = string> {
   }
 
   /**
-   * Stands for election and waits until it is won.
-   * @throws `canceled`, `deadline-exceeded`, `lease-lost`, LockLostError; the candidacy is then withdrawn
+   * Becomes a candidate and waits until elected.
+   * @throws `canceled`, `deadline-exceeded`, `lease-lost`, LockLostError. The candidacy is then
+   * withdrawn.
    */
   async campaign(value: ValueInput<V>, options?: WaitOptions): Promise<Leadership<V, K>> {
     const encoded = encodeValue(this.#session.client, value);
@@ -54,7 +58,7 @@ export class Election<V = string, K = string> {
   }
 }
 
-/** A won election, until it is resigned or lost. */
+/** The leadership of an election, which lasts until it is resigned or lost. */
 export class Leadership<V = string, K = string> {
   readonly #session: Session<V, K>;
   readonly #claim: Claim<V, K>;
@@ -69,27 +73,36 @@ export class Leadership<V = string, K = string> {
     return this.#claim.key;
   }
 
-  /** Grows from leader to leader: see `LockContext.token`. */
+  /** The fencing token, which increases with each new leader: see `LockContext.token`. */
   get token(): number {
     return this.#claim.token;
   }
 
-  /** Aborted before somebody else can lead, and when it is resigned. */
+  /** Aborted before another candidate can become leader, and on resigning. */
   get signal(): AbortSignal {
     return this.#claim.signal;
   }
 
-  /** Milliseconds for which nobody else can lead, as far as this process knows; 0 when it is lost. */
+  /**
+   * Milliseconds for which no other candidate can become leader, as far as this process knows. It
+   * is 0 once the leadership is lost.
+   */
   get safeForMs(): number {
     return this.signal.aborted ? 0 : this.#session.lease.safeForMs;
   }
 
-  /** A transaction that takes place only while this leadership lasts, else rejects with `LockLostError`. */
+  /**
+   * A transaction that runs only while this leadership lasts, and otherwise rejects with
+   * `LockLostError`.
+   */
   txn(): TxnBuilder<V, K> {
     return this.#claim.txn();
   }
 
-  /** Says something new to all who observe. @throws LockLostError */
+  /**
+   * Publishes a new value to all observers.
+   * @throws LockLostError
+   */
   async proclaim(value: ValueInput<V>, options?: CallOptions): Promise<void> {
     const encoded = encodeValue(this.#session.client, value);
     await this.#claim
@@ -98,7 +111,7 @@ export class Leadership<V = string, K = string> {
       .commit({ retry: "always", ...options });
   }
 
-  /** Steps down. True if it had not been lost before. */
+  /** Steps down. Returns false if the leadership was already lost. */
   resign(options?: WaitOptions): Promise<boolean> {
     return this.#claim.release(options);
   }
@@ -108,7 +121,7 @@ export class Leadership<V = string, K = string> {
   }
 }
 
-/** A value in the form in which it needs no codec any more. */
+/** Encodes the value up front, so that later steps need no codec. */
 function encodeValue<V, K>(client: EtcdClient<V, K>, value: ValueInput<V>): Uint8Array {
   return client.encodeValue(value);
 }
@@ -117,11 +130,11 @@ function leaderFrom<V>(kv: KeyValue<V, string>): Leader<V> {
   return { value: kv.value, key: kv.key, token: kv.createRevision, revision: kv.modRevision, lease: kv.lease };
 }
 
-/** Who leads now; undefined: nobody. */
+/** Returns the current leader, or undefined if there is none. */
 export async function leaderOf<V, K>(client: EtcdClient<V, K>, name: string, options?: CallOptions): Promise<Leader<V> | undefined> {
   const ahead = `${name}/`;
   const isCandidate = isSessionKey(ahead);
-  // Read as bytes: what else lies there need not be readable as a value.
+  // Read raw bytes, because other keys under the prefix may not be decodable.
   const keys = client.raw().withTextKeys();
   const oldestFirst = { prefix: true, sort: { by: "createRevision" } } as const;
   let { kvs } = await keys.range(ahead, { ...options, ...oldestFirst, limit: 1 });
@@ -132,8 +145,9 @@ export async function leaderOf<V, K>(client: EtcdClient<V, K>, name: string, opt
 }
 
 /**
- * The leader of now, if there is one, then each new value and each new leader. Never an older leader after a newer one. Who reads slowly misses values in between,
- * never the last one. Goes on until the loop is left, the signal is aborted (that throws), or the client is closed (that throws, too).
+ * Yields the current leader, if any, and then each new value and each new leader. It never yields
+ * an older leader after a newer one. A slow consumer skips intermediate values but always gets the
+ * latest. The iteration throws if the signal is aborted or the client is closed.
  */
 export async function* observeLeader<V, K>(
   client: EtcdClient<V, K>,
@@ -153,12 +167,12 @@ export async function* observeLeader<V, K>(
   });
   try {
     await view.ready;
-    let told: Leader<V> | undefined;
+    let lastYielded: Leader<V> | undefined;
     for (;;) {
       const oldest = first(view, isCandidate);
       if (ended !== undefined) throw ended;
-      if (oldest !== undefined && oldest.revision !== told?.revision) {
-        told = oldest;
+      if (oldest !== undefined && oldest.revision !== lastYielded?.revision) {
+        lastYielded = oldest;
         yield oldest;
         continue;
       }
@@ -184,35 +198,42 @@ function first<V>(view: View<V, string>, isCandidate: (key: string, lease: bigin
 export interface LeaderContext<V = string, K = string> {
   /** See `LockContext.token`. */
   readonly token: number;
-  /** Aborted when the leadership may be lost, or when the caller's signal is aborted. Stop then. */
+  /**
+   * Aborted when the leadership may have been lost or the caller's signal is aborted. Stop working
+   * when it fires.
+   */
   readonly signal: AbortSignal;
-  /** A transaction that takes place only while the leadership lasts. */
+  /** A transaction that runs only while the leadership lasts. */
   readonly txn: () => TxnBuilder<V, K>;
   readonly proclaim: (value: ValueInput<V>) => Promise<void>;
 }
 
 export interface LeaderOptions<V> {
-  /** How long the others wait for this process when it died. Default 15. */
+  /** The session's TTL: how long other candidates wait if this process dies. Default 15. */
   readonly ttlSeconds?: number | undefined;
-  /** What the candidate says of itself. Default: nothing. */
+  /** The candidate's value. Default: empty. */
   readonly value?: ValueInput<V> | undefined;
   /**
-   * Who this process is, also after a restart: the name of its member, host or pod. A candidacy that its former life left behind then ends at once, not after the
-   * TTL. No two that run at the same time may have the same: the later one ends the leadership of the other.
+   * An identity that is stable across restarts, such as the member, host or pod name. A candidacy
+   * left over from before a restart then ends immediately instead of after the TTL. It must be
+   * unique among running processes: a later process ends the leadership of an earlier one with the
+   * same identity.
    */
   readonly identity?: string | undefined;
-  /** Ends it: the candidacy is withdrawn, or `fn` asked to stop and the leadership resigned. */
+  /** Withdraws the candidacy or, while leading, signals `fn` to stop and resigns. */
   readonly signal?: AbortSignal | undefined;
 }
 
 const CAMPAIGN_PAUSE_MS = 500;
-/** A job that waits for a leader that died should not wait for a minute. */
+/** Shorter than the session default, so that failover does not take a minute. */
 const LEADER_TTL_SECONDS = 15;
 
 /**
- * Runs `fn` whenever this process leads: campaigns, runs it, and campaigns again when the leadership was lost. Resolves with what `fn` returns while it leads
- * (then it resigns); rejects with what `fn` throws while it leads, and with `canceled` when the signal is aborted. It never runs `fn` twice at the same time:
- * after a loss it waits until `fn`, asked by its signal, has ended.
+ * Runs `fn` whenever this process is the leader, and campaigns again if the leadership is lost.
+ *
+ * If `fn` returns or throws while still leader, the process resigns and the promise settles with
+ * that result. It rejects with `canceled` if the signal is aborted. `fn` never runs concurrently
+ * with itself: after a loss, its signal is aborted and the next campaign waits for it to finish.
  */
 export async function runWhileLeader<V, K, T>(
   client: EtcdClient<V, K>,
@@ -237,14 +258,17 @@ export async function runWhileLeader<V, K, T>(
   }
 }
 
-/** Lost, or never won because the cluster was away. */
+/**
+ * Whether the leadership was lost or the cluster was unavailable, so that campaigning again may
+ * work.
+ */
 function mayRecover(error: unknown): boolean {
   if (!EtcdError.is(error)) return false;
   if (error.reason === "lock-lost" || error.reason === "lease-lost" || error.reason === "lease-not-found") return true;
   return error.grpcCode === GrpcCode.Unavailable || error.grpcCode === GrpcCode.DeadlineExceeded;
 }
 
-/** Tells what the program's function threw from what happened around it. */
+/** Distinguishes errors thrown by the application's function from errors of the election. */
 class FnError extends Error {}
 
 async function lead<V, K, T>(
@@ -256,7 +280,7 @@ async function lead<V, K, T>(
   const { value = new Uint8Array(0), identity, signal, ttlSeconds = LEADER_TTL_SECONDS } = options;
   const session = await openSession(client, { signal, ttlSeconds });
   try {
-    if (identity !== undefined) await succeedFormerLife(session, name, identity, signal);
+    if (identity !== undefined) await revokePreviousInstance(session, name, identity, signal);
     const leadership = await session.election(name).campaign(value, { signal });
     const stop = linked(leadership.signal, signal);
     try {
@@ -269,7 +293,7 @@ async function lead<V, K, T>(
       if (stop.signal.aborted) throw new LockLostError({ key: leadership.key });
       return result;
     } catch (error) {
-      // What it throws on being asked to stop is its way of stopping.
+      // An error after the stop signal is just how `fn` stopped.
       if (stop.signal.aborted) throw new LockLostError({ key: leadership.key }, { cause: error });
       throw new FnError("", { cause: error });
     } finally {

@@ -2,11 +2,12 @@ import { GrpcCode } from "../../base/errors.ts";
 import { ClientError } from "../errors.ts";
 
 /**
- * The lock (or the leadership) is not held any more: its lease ended, or somebody deleted its key. Thrown by guarded transactions, which then changed nothing,
- * and by `withLock` when it finds so at the end.
+ * The lock or leadership is no longer held, because its lease ended or its key was deleted. Guarded
+ * transactions throw this without changing anything, and `withLock` throws it if the lock was lost
+ * before the function finished.
  */
 export class LockLostError extends ClientError {
-  /** The key whose existence is the lock. */
+  /** The key that represents the lock. */
   readonly key: string;
 
   constructor(facts: { key: string }, options?: { cause?: unknown }) {
@@ -16,28 +17,28 @@ export class LockLostError extends ClientError {
   }
 }
 
-/** A barrier is up already. */
+/** The barrier is already held. */
 export class BarrierHeldError extends ClientError {
   constructor(name: string) {
-    super("barrier-held", GrpcCode.FailedPrecondition, `the barrier ${name} is held already`);
+    super("barrier-held", GrpcCode.FailedPrecondition, `the barrier ${name} is already held`);
     this.name = "BarrierHeldError";
   }
 }
 
-/** A double barrier has as many participants as it takes. */
+/** The double barrier already has its full number of participants. */
 export class TooManyClientsError extends ClientError {
   constructor(name: string) {
-    super("too-many-clients", GrpcCode.FailedPrecondition, `the barrier ${name} has enough participants already`);
+    super("too-many-clients", GrpcCode.FailedPrecondition, `the barrier ${name} already has all its participants`);
     this.name = "TooManyClientsError";
   }
 }
 
-/** A transaction ran into conflicts again and again. */
+/** An STM transaction conflicted on every allowed attempt. */
 export class StmConflictError extends ClientError {
   readonly attempts: number;
 
   constructor(attempts: number) {
-    super("stm-conflict", GrpcCode.Aborted, `the transaction met conflicts in ${attempts} attempts`);
+    super("stm-conflict", GrpcCode.Aborted, `the transaction conflicted in all ${attempts} attempts`);
     this.name = "StmConflictError";
     this.attempts = attempts;
   }

@@ -1,4 +1,7 @@
-/** `holdfast/concurrency`: what programs build on a cluster to work together. The keys are those of etcd's own recipes in Go. */
+/**
+ * `holdfast/concurrency`: locks, elections, queues and other coordination recipes. They use the
+ * same keys as etcd's recipes in Go.
+ */
 export { Barrier } from "./barrier.ts";
 export { Counter, Sequence, type SequenceOptions } from "./counter.ts";
 export type { DoubleBarrier } from "./double-barrier.ts";

@@ -1,4 +1,7 @@
-/** Mutual exclusion, by the keys of etcd's own recipe: Go programs and the Lock service of the API contend for the same locks. */
+/**
+ * A distributed lock with the same key layout as etcd's recipe, so it interoperates with Go
+ * programs and with the Lock service.
+ */
 import { rpcError } from "../../api/index.ts";
 import type { EtcdClient } from "../client.ts";
 import { type CallOptions, linked } from "../deadline.ts";
@@ -7,25 +10,35 @@ import { type Claim, type ClaimOptions, claim, isSessionKey, tryClaim } from "./
 import { LockLostError } from "./errors.ts";
 import { openSession, type Session, type SessionOptions, type WaitOptions } from "./session.ts";
 
-/** What the holder of a lock works with. */
+/** The context passed to code that holds a lock. */
 export interface LockContext<V = string, K = string> {
-  /** Grows from holder to holder: hand it to whatever checks that nobody acts on an older one. */
+  /**
+   * The fencing token, which increases with each holder. Pass it to external systems so that they
+   * can reject older holders.
+   */
   readonly token: number;
-  /** Aborted before the cluster can give the lock to somebody else. Stop then. */
+  /**
+   * Aborted before the cluster can grant the lock to another client. Stop working when it fires.
+   */
   readonly signal: AbortSignal;
-  /** A transaction that takes place only if the lock is still held, else rejects with {@link LockLostError}. */
+  /**
+   * A transaction that runs only if the lock is still held, and otherwise rejects with
+   * {@link LockLostError}.
+   */
   readonly txn: () => TxnBuilder<V, K>;
   /** See {@link HeldLock.finish}. */
   readonly finish: HeldLock<V, K>["finish"];
 }
 
 /**
- * A lock among all clients of the cluster: key `name/<lease>`, the oldest one holds.
+ * A lock shared by all clients of the cluster. Each contender has a key `name/<lease>`, and the
+ * oldest key holds the lock.
  *
- * No lock of any distributed system stops a holder whose process was suspended, or whose clock was wrong, from acting after somebody else got the lock. What is
- * written through `txn()` is safe from that; whatever lies outside of the cluster must compare the `token`.
+ * No distributed lock can stop a holder with a paused process or a wrong clock from acting after
+ * the lock has passed to another client. Writes through `txn()` are safe from this. Systems outside
+ * the cluster must check the fencing `token`.
  *
- * Callers of one session take turns; the order among sessions is that of their asking.
+ * Callers that share a session queue locally. Sessions acquire the lock in request order.
  */
 export class Mutex<V = string, K = string> {
   readonly name: string;
@@ -38,22 +51,26 @@ export class Mutex<V = string, K = string> {
   }
 
   /**
-   * Waits until the lock is held.
-   * @throws `canceled`, `deadline-exceeded`, `lease-lost`, {@link LockLostError}; then nothing stays behind
+   * Waits until the lock is acquired.
+   * @throws `canceled`, `deadline-exceeded`, `lease-lost`, {@link LockLostError}. No key is left
+   * over.
    */
   async lock(options?: WaitOptions): Promise<HeldLock<V, K>> {
     return new HeldLock(await claim(this.#session, this.#place, options));
   }
 
-  /** The lock if it is free, else undefined. */
+  /** Acquires the lock if it is free, and otherwise returns undefined. */
   async tryLock(options?: WaitOptions): Promise<HeldLock<V, K> | undefined> {
     const held = await tryClaim(this.#session, this.#place, options);
     return held === undefined ? undefined : new HeldLock(held);
   }
 
   /**
-   * Runs `fn` while holding the lock, and releases it when `fn` is done or has thrown. Rejects with what `fn` throws; with {@link LockLostError} if the lock was
-   * lost before `fn` was done, even if `fn` did not notice. It waits for `fn` in any case: nobody can stop a function, but `signal` asks it to.
+   * Runs `fn` while holding the lock, and releases the lock when `fn` returns or throws.
+   *
+   * Rejects with the error of `fn`, or with {@link LockLostError} if the lock was lost before `fn`
+   * finished, even if `fn` did not notice. It always waits for `fn`: `signal` can only ask it to
+   * stop.
    */
   async run<T>(fn: (lock: LockContext<V, K>) => Promise<T> | T, options?: WaitOptions): Promise<T> {
     const held = await this.lock(options);
@@ -80,7 +97,7 @@ export class Mutex<V = string, K = string> {
   }
 }
 
-/** A lock in hand. Unlock it, or use `await using`. */
+/** An acquired lock. Call `unlock`, or use `await using`. */
 export class HeldLock<V = string, K = string> {
   readonly #claim: Claim<V, K>;
 
@@ -89,7 +106,7 @@ export class HeldLock<V = string, K = string> {
     this.#claim = held;
   }
 
-  /** The key whose existence is the lock. */
+  /** The key that represents the lock. */
   get key(): string {
     return this.#claim.key;
   }
@@ -109,35 +126,41 @@ export class HeldLock<V = string, K = string> {
     return this.#claim.txn();
   }
 
-  /** @throws LockLostError by this process's own clock, which knows nothing of keys that somebody deleted */
+  /**
+   * @throws LockLostError if the lock is lost according to the local clock. This does not detect a
+   * deleted key.
+   */
   throwIfLost(): void {
     this.#claim.throwIfLost();
   }
 
   /**
-   * The last writes under the lock, which give it back at the same revision: one round to the disks instead of two. Nothing is written if the lock is lost.
-   * @throws LockLostError; with any other error the writes may have taken place (see `mayHaveHappened`), and the lock is given back all the same
+   * Applies the final writes and releases the lock in one transaction, which saves a commit.
+   * Nothing is written if the lock is lost.
+   * @throws LockLostError. After any other error, the writes may have been applied (see
+   * `mayHaveHappened`), and the lock is released regardless.
    */
   async finish(...ops: readonly Op<V, K>[]): Promise<{ readonly revision: number }> {
     const { revision } = await this.#claim.finish(ops, undefined);
     return { revision };
   }
 
-  /** It was held until {@link finish} gave it back. */
+  /** Whether the lock was held until {@link finish} released it. */
   get finished(): boolean {
     return this.#claim.finished;
   }
 
   /**
-   * Gives the lock back. If the cluster cannot be reached, that goes on in the background.
-   * @throws RpcError `mutex-lock-released` the second time; {@link LockLostError} if it had been lost before
+   * Releases the lock. If the cluster is unreachable, the release is retried in the background.
+   * @throws RpcError `mutex-lock-released` on a second call, or {@link LockLostError} if the lock
+   * was already lost
    */
   async unlock(options?: WaitOptions): Promise<void> {
     if (this.#claim.released) throw rpcError("mutex-lock-released");
     if (!(await this.#claim.release(options))) throw new LockLostError({ key: this.key });
   }
 
-  /** The same without complaints: true if it was held until now. */
+  /** Like {@link unlock}, but does not throw. Returns true if the lock was held until now. */
   release(options?: WaitOptions): Promise<boolean> {
     return this.#claim.release(options);
   }
@@ -148,8 +171,8 @@ export class HeldLock<V = string, K = string> {
 }
 
 /**
- * Runs `fn` while holding the lock `name`, with a session of its own: see {@link Mutex.run}. Programs that lock often open one session and use
- * `session.withLock`, which saves the lease.
+ * Runs `fn` while holding the lock `name`, using a new session: see {@link Mutex.run}. If you lock
+ * often, open one session and use `session.withLock` to avoid granting a lease each time.
  */
 export async function withLock<V, K, T>(
   client: EtcdClient<V, K>,

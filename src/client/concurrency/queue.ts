@@ -1,4 +1,4 @@
-/** Queues, by the keys of etcd's own recipes, so that Go programs put in and take out of the same ones. */
+/** Distributed queues with the same key layout as etcd's recipes, so Go programs can share them. */
 import { equalBytes, utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
@@ -7,27 +7,27 @@ import { type CallOptions, Deadline, pause } from "../deadline.ts";
 import { ClientError, canceledError, InvalidUseError } from "../errors.ts";
 import type { RangeOptions } from "../requests.ts";
 import { compare, op } from "../txn.ts";
+import { KeyedMutex } from "./keyed-mutex.ts";
 import type { Session, WaitOptions } from "./session.ts";
-import { Turns } from "./turns.ts";
 import { uniqueNanos } from "./unique-key.ts";
 
-/** Taken out of a queue: it is nobody else's. */
+/** A dequeued item. No other consumer receives it. */
 export interface QueueItem<V = string> {
   readonly value: V;
   readonly key: string;
-  /** At which it was put in. */
+  /** The revision at which it was enqueued. */
   readonly revision: number;
 }
 
-/** Items looked at once: others may take the first ones meanwhile. */
+/** The number of items read at a time, since other consumers may take the first ones. */
 const LOOK_AHEAD = 8;
 const CREATE_ATTEMPTS = 10;
 
-/** Between attempts to learn what became of a taking. */
+/** The delay between retries of a dequeue whose outcome is unknown. */
 const RETRY_MS = 250;
 
-/** Refusals that repeating does not change. */
-const FINAL_CODES: ReadonlySet<number> = new Set([
+/** Errors that a retry would not fix. */
+const NON_RETRYABLE_CODES: ReadonlySet<number> = new Set([
   GrpcCode.InvalidArgument,
   GrpcCode.NotFound,
   GrpcCode.PermissionDenied,
@@ -40,42 +40,44 @@ type Order = Pick<RangeOptions<string>, "sort">;
 
 export interface QueueOptions {
   /**
-   * With a session no item is lost with an answer: each taking leaves a receipt, on the session's lease, by which a second attempt tells whether the first one took
-   * the item. A taking that has begun is then brought to its end, also when its signal is aborted meanwhile; only the end of the session ends it without result.
+   * With a session, a lost response cannot lose an item. Each dequeue writes a receipt attached to
+   * the session's lease, so a retry can tell whether the first attempt took the item. A dequeue
+   * that has started then runs to completion even if its signal is aborted. Only the end of the
+   * session stops it without a result.
    */
   readonly session?: Pick<Session, "lease" | "lost" | "over"> | undefined;
 }
 
-/** By what a taker recognises its own takings. */
+/** Lets a consumer recognize its own earlier dequeues. */
 interface Receipts {
   readonly session: NonNullable<QueueOptions["session"]>;
   readonly key: string;
   taken: number;
 }
 
-/** What both kinds of queue do alike. */
+/** The behavior shared by both kinds of queue. */
 abstract class Queued<V, K> {
   protected readonly client: EtcdClient<V, string>;
-  /** In front of the keys of all items. */
+  /** The prefix of all item keys. */
   protected readonly prefix: string;
   readonly #order: Order;
   readonly #receipts: Receipts | undefined;
-  /** Takers of this process come one after the other, so that they do not all reach for the same item. */
-  readonly #turns = new Turns();
+  /** Serializes this process's consumers, so that they do not contend for the same item. */
+  readonly #localLocks = new KeyedMutex();
 
   constructor(client: EtcdClient<V, K>, name: string, order: Order, { session }: QueueOptions) {
     this.client = client.withTextKeys();
     this.prefix = `${name}/`;
     this.#order = order;
-    // Beside the items, so that nobody takes it for one.
+    // The receipt is outside the item prefix, so it is not mistaken for an item.
     this.#receipts = session === undefined ? undefined : { session, key: `__${name}/taken/${uniqueNanos(client.clock)}`, taken: 0 };
   }
 
   /**
-   * Takes the first item out, or waits for one.
+   * Removes and returns the first item, waiting for one if the queue is empty.
    *
-   * An item is given to at most one taker. Without a session (see {@link QueueOptions}) the item may be gone with the answer to the taking, if that is lost
-   * (`mayHaveHappened`).
+   * Each item is delivered to at most one consumer. Without a session (see {@link QueueOptions}),
+   * the item can be lost if the response is lost (see `mayHaveHappened`).
    * @throws `canceled`, `deadline-exceeded`
    */
   async dequeue(options?: WaitOptions): Promise<QueueItem<V>> {
@@ -83,7 +85,7 @@ abstract class Queued<V, K> {
     let leave: (() => void) | undefined;
     try {
       deadline.throwIfOver();
-      leave = await this.#turns.take("", deadline.signal);
+      leave = await this.#localLocks.take("", deadline.signal);
       for (;;) {
         const { item, revision, contended } = await this.#tryTake(deadline.signal);
         if (item !== undefined) return item;
@@ -97,7 +99,7 @@ abstract class Queued<V, K> {
     }
   }
 
-  /** Takes the first item out; undefined if there is none. */
+  /** Removes and returns the first item, or returns undefined if the queue is empty. */
   async tryDequeue(options?: CallOptions): Promise<QueueItem<V> | undefined> {
     for (;;) {
       const { item, contended } = await this.#tryTake(options?.signal);
@@ -105,7 +107,7 @@ abstract class Queued<V, K> {
     }
   }
 
-  /** How many items there are. */
+  /** Returns the number of items. */
   size(options?: CallOptions): Promise<number> {
     return this.client.count(this.prefix, { ...options, prefix: true });
   }
@@ -118,11 +120,12 @@ abstract class Queued<V, K> {
 
   async #claim(kv: KeyValue<V, string>, signal: AbortSignal | undefined): Promise<boolean> {
     if (this.#receipts !== undefined) {
-      // There is one receipt: one taking at a time. An aborted one does not begin.
-      const leave = await this.#turns.take("taking", signal);
+      // There is only one receipt key, so dequeues run one at a time. An aborted one does not
+      // start.
+      const leave = await this.#localLocks.take("taking", signal);
       try {
         if (signal?.aborted === true) throw canceledError(signal);
-        return await this.#claimSurely(kv, this.#receipts);
+        return await this.#claimWithReceipt(kv, this.#receipts);
       } finally {
         leave();
       }
@@ -135,8 +138,11 @@ abstract class Queued<V, K> {
     return succeeded;
   }
 
-  /** The attempt that took the item wrote the receipt in the same transaction; so one that finds its own receipt there comes second. */
-  async #claimSurely(kv: KeyValue<V, string>, receipts: Receipts): Promise<boolean> {
+  /**
+   * Deletes the item and writes the receipt in one transaction. A retry that finds its own receipt
+   * knows that an earlier attempt succeeded.
+   */
+  async #claimWithReceipt(kv: KeyValue<V, string>, receipts: Receipts): Promise<boolean> {
     const { session, key } = receipts;
     const { clock } = this.client;
     receipts.taken += 1;
@@ -153,7 +159,8 @@ abstract class Queued<V, K> {
         return succeeded || (results[0] !== undefined && equalBytes(results[0].value, mark));
       } catch (error) {
         if (session.over.error !== undefined) throw session.over.error;
-        if (!EtcdError.is(error) || this.client.closed || FINAL_CODES.has(error.grpcCode) || error.reason === "no-space") throw error;
+        if (!EtcdError.is(error) || this.client.closed || NON_RETRYABLE_CODES.has(error.grpcCode) || error.reason === "no-space")
+          throw error;
       }
       await pause(clock, RETRY_MS, session.lost);
     }
@@ -175,13 +182,16 @@ function itemOf<V>(kv: KeyValue<V, string>): QueueItem<V> {
   return { value: kv.value, key: kv.key, revision: kv.modRevision };
 }
 
-/** First in, first out. Items are keys `name/<nanoseconds>`; their order is that of their revisions. */
+/** A FIFO queue. Items are keys `name/<nanoseconds>`, ordered by revision. */
 export class Queue<V = string, K = string> extends Queued<V, K> {
   constructor(client: EtcdClient<V, K>, name: string, options: QueueOptions = {}) {
     super(client, name, { sort: { by: "modRevision" } }, options);
   }
 
-  /** Returns the item's key. A rejection may come after it was put in (see `mayHaveHappened`); with `retry: "always"` it may be put in twice. */
+  /**
+   * Returns the item's key. A rejected call may still have enqueued the item (see
+   * `mayHaveHappened`). With `retry: "always"`, it may be enqueued twice.
+   */
   async enqueue(value: ValueInput<V>, options?: CallOptions): Promise<string> {
     const encoded = this.client.encodeValue(value);
     for (let attempt = 0; attempt < CREATE_ATTEMPTS; attempt += 1) {
@@ -193,7 +203,7 @@ export class Queue<V = string, K = string> extends Queued<V, K> {
         .commit(options);
       if (succeeded) return key;
     }
-    throw new ClientError("already-queued", GrpcCode.Aborted, `no free key in the queue ${this.prefix}`);
+    throw new ClientError("already-queued", GrpcCode.Aborted, `could not find an unused key in the queue ${this.prefix}`);
   }
 }
 
@@ -201,22 +211,23 @@ const PRIORITY_DIGITS = 5;
 const NUMBER_DIGITS = 16;
 
 /**
- * Lower numbers come first; within a priority, first in first out. Items are keys `name/<priority>/<number>`, beside them one key `__name/<priority>` per
- * priority.
+ * A queue where lower priority numbers come first, and items of equal priority are FIFO. Items are
+ * keys `name/<priority>/<number>`. Each priority also has a key `__name/<priority>`.
  */
 export class PriorityQueue<V = string, K = string> extends Queued<V, K> {
   constructor(client: EtcdClient<V, K>, name: string, options: QueueOptions = {}) {
     super(client, name, { sort: { by: "key" } }, options);
   }
 
-  /** @param priority 0 to 65535: more would not sort as numbers */
+  /** @param priority 0 to 65535. The limit keeps the keys in numeric order. */
   async enqueue(value: ValueInput<V>, priority: number, options?: CallOptions): Promise<string> {
     if (!Number.isInteger(priority) || priority < 0 || priority > 0xffff) {
-      throw new InvalidUseError(`a priority is a whole number from 0 to 65535, not ${priority}`);
+      throw new InvalidUseError(`priority must be an integer from 0 to 65535, not ${priority}`);
     }
     const encoded = this.client.encodeValue(value);
     const prefix = this.prefix + String(priority).padStart(PRIORITY_DIGITS, "0");
-    // Changes with every item of the priority, also when the last one is taken out again: so no number is given out twice.
+    // Every enqueue at this priority updates this key, and it survives dequeues. Comparing its
+    // revision keeps two producers from using the same number.
     const base = `__${prefix}`;
     for (;;) {
       const last = await this.client.keys(prefix, { prefix: true, limit: 1, sort: { by: "key", order: "descending" }, ...options });
@@ -232,5 +243,5 @@ export class PriorityQueue<V = string, K = string> extends Queued<V, K> {
   }
 }
 
-/** Bytes are stored as they are, whatever the codec. */
+/** Bytes bypass the codec, so this works for any value type. */
 const EMPTY: unknown = new Uint8Array(0);

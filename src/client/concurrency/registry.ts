@@ -1,6 +1,6 @@
 /**
- * Services that announce where they are, and who looks for them. Keys are `service/<id>` and values JSON in the form of etcd's own naming package, so gRPC clients
- * in Go resolve the same names.
+ * Service registration and discovery. Keys are `service/<id>`, and values use the JSON format of
+ * etcd's naming package, so gRPC clients in Go can resolve the same services.
  */
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -10,7 +10,7 @@ import { ClosedError, InvalidUseError } from "../errors.ts";
 import type { View } from "../view.ts";
 import { openSession, type Session, type WaitOptions } from "./session.ts";
 
-/** One provider of a service. */
+/** One instance of a service. */
 export interface Provider {
   readonly id: string;
   readonly address: string;
@@ -18,24 +18,27 @@ export interface Provider {
 }
 
 export interface RegisterOptions {
-  /** Different for each provider. Default: the address. */
+  /** Must be unique per provider. Default: the address. */
   readonly id?: string | undefined;
-  /** Where it is reached, such as `10.0.0.1:8080`. */
+  /** The provider's address, such as `10.0.0.1:8080`. */
   readonly address: string;
-  /** Anything that JSON can hold. */
+  /** Any JSON-serializable value. */
   readonly metadata?: unknown;
-  /** Seconds after which a provider that died is gone. Default 10. */
+  /** Seconds until a dead provider is removed. Default 10. */
   readonly ttlSeconds?: number | undefined;
-  /** Asked again and again; while it says no (or throws, or takes too long) the provider is not announced. */
+  /**
+   * A periodic health check. The provider is deregistered while it returns false, throws or times
+   * out.
+   */
   readonly health?: ((signal: AbortSignal) => Promise<boolean> | boolean) | undefined;
-  /** Milliseconds between two questions, and the longest that an answer may take. Default 2000. */
+  /** The interval and the timeout of the health check, in milliseconds. Default 2000. */
   readonly healthEveryMs?: number | undefined;
 }
 
 const TTL_SECONDS = 10;
 const HEALTH_EVERY_MS = 2000;
 const RETRY_MS = 500;
-/** etcd's number for "this address is there". */
+/** The `Op` value for an added address in etcd's naming format. */
 const OP_ADD = 0;
 
 export class ServiceRegistry {
@@ -45,7 +48,10 @@ export class ServiceRegistry {
     this.#client = client.raw().withTextKeys();
   }
 
-  /** Announces a provider until it is closed, or this process dies. Await its `ready` to know that it is announced. */
+  /**
+   * Registers a provider until the registration is closed or this process dies. Await its `ready`
+   * to know that it is registered.
+   */
   register(service: string, options: RegisterOptions): Registration {
     return new Registration(this.#client, service, options);
   }
@@ -56,11 +62,14 @@ export class ServiceRegistry {
   }
 }
 
-/** A provider that is announced as long as it is well. Survives the loss of its lease: it is announced anew when the cluster is back. */
+/**
+ * Keeps a provider registered while it is healthy. If the lease is lost, the provider is registered
+ * again once the cluster is reachable.
+ */
 export class Registration {
   readonly service: string;
   readonly id: string;
-  /** Resolves when it is announced for the first time; rejects if it cannot be, or is closed before. */
+  /** Resolves on the first registration. Rejects if that fails permanently or is closed first. */
   readonly ready: Promise<void>;
   readonly #client: EtcdClient<Uint8Array, string>;
   readonly #options: RegisterOptions;
@@ -88,19 +97,19 @@ export class Registration {
     this.#done.catch(() => undefined);
   }
 
-  /** What was announced last, as far as this process knows. */
+  /** Whether the provider is currently registered, as far as this process knows. */
   get announced(): boolean {
     return this.#announced;
   }
 
-  /** Announces other metadata. */
+  /** Replaces the provider's metadata. */
   update(metadata: unknown): void {
     this.#metadata = metadata;
     this.#announced = false;
     this.#wake?.();
   }
 
-  /** Takes the provider out. Idempotent. */
+  /** Deregisters the provider. Idempotent. */
   async close(): Promise<void> {
     this.#over.abort(new ClosedError("the registration"));
     await this.#done.catch(() => undefined);
@@ -122,7 +131,7 @@ export class Registration {
           await this.#session();
         } catch (error) {
           if (signal.aborted) break;
-          if (!mayPass(error)) throw error;
+          if (!isTransient(error)) throw error;
         }
         this.#announced = false;
         await pause(this.#client.clock, RETRY_MS, signal);
@@ -136,14 +145,14 @@ export class Registration {
     this.#settle?.reject(signal.reason);
   }
 
-  /** As long as one lease lasts. */
+  /** Keeps the registration up to date for the lifetime of one lease. */
   async #session(): Promise<void> {
     const { ttlSeconds = TTL_SECONDS } = this.#options;
     const session = await openSession(this.#client, { ttlSeconds, signal: this.#over.signal });
     const stop = linked(session.lost, this.#over.signal);
     try {
       while (!stop.signal.aborted) {
-        await this.#announce(session, await this.#isWell(stop.signal), stop.signal);
+        await this.#announce(session, await this.#isHealthy(stop.signal), stop.signal);
         await this.#untilNext(stop.signal);
       }
     } finally {
@@ -152,14 +161,14 @@ export class Registration {
     }
   }
 
-  async #announce(session: Session<Uint8Array, string>, well: boolean, signal: AbortSignal): Promise<void> {
-    if (signal.aborted || well === this.#announced) return;
-    // Either may be done twice.
-    if (well) {
+  async #announce(session: Session<Uint8Array, string>, healthy: boolean, signal: AbortSignal): Promise<void> {
+    if (signal.aborted || healthy === this.#announced) return;
+    // Both writes are idempotent.
+    if (healthy) {
       const metadata = this.#metadata;
       const value = JSON.stringify({ Op: OP_ADD, Addr: this.#options.address, Metadata: metadata ?? null });
       await this.#client.put(this.#key, utf8Bytes(value), { lease: session.lease.id, retry: "always", signal });
-      // Unless there was an update meanwhile.
+      // If the metadata was updated during the put, it must be written again.
       this.#announced = metadata === this.#metadata;
       this.#settle?.resolve();
     } else {
@@ -168,20 +177,20 @@ export class Registration {
     }
   }
 
-  async #isWell(signal: AbortSignal): Promise<boolean> {
+  async #isHealthy(signal: AbortSignal): Promise<boolean> {
     const { health, healthEveryMs = HEALTH_EVERY_MS } = this.#options;
     if (health === undefined) return true;
     const deadline = new Deadline(this.#client.clock, healthEveryMs, signal);
     try {
       return await unlessAborted(Promise.resolve(health(deadline.signal)), deadline.signal);
     } catch {
-      return false; // Whatever it is that went wrong: it is not well.
+      return false; // Any failure counts as unhealthy.
     } finally {
       deadline.done();
     }
   }
 
-  /** Until the next question is due, or something is to be announced. */
+  /** Waits until the next health check is due or the metadata is updated. */
   async #untilNext(signal: AbortSignal): Promise<void> {
     const everyMs = this.#options.healthEveryMs ?? HEALTH_EVERY_MS;
     const woken = new Promise<void>((resolve) => {
@@ -200,7 +209,7 @@ export class Registration {
   }
 }
 
-function mayPass(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   if (!EtcdError.is(error)) return false;
   if (error.reason === "lease-lost" || error.reason === "lease-not-found") return true;
   return error.grpcCode === GrpcCode.Unavailable || error.grpcCode === GrpcCode.DeadlineExceeded;
@@ -208,12 +217,12 @@ function mayPass(error: unknown): boolean {
 
 /** The providers of one service, kept up to date. */
 export class ServiceView {
-  /** Resolves when the providers have been read. */
+  /** Resolves when the initial list of providers has been read. */
   readonly ready: Promise<void>;
   readonly #view: View<Uint8Array, string>;
   readonly #prefix: string;
   #providers: readonly Provider[] | undefined;
-  #turn = 0;
+  #nextIndex = 0;
 
   /** Use `registry.discover()`. */
   constructor(view: View<Uint8Array, string>, prefix: string) {
@@ -225,27 +234,30 @@ export class ServiceView {
     });
   }
 
-  /** In the order of their ids. Entries that are not of this form are left out. */
+  /** Returns the providers in ID order. Entries in another format are skipped. */
   list(): readonly Provider[] {
     this.#providers ??= this.#view.list().flatMap((kv) => providerIn(kv.key.slice(this.#prefix.length), kv.value));
     return this.#view.revision === 0 ? [] : this.#providers;
   }
 
-  /** One after the other; undefined while there is none. */
+  /** Picks a provider round-robin. Returns undefined if there is none. */
   pick(): Provider | undefined {
     const providers = this.list();
     if (providers.length === 0) return undefined;
-    this.#turn = (this.#turn + 1) % providers.length;
-    return providers[this.#turn];
+    this.#nextIndex = (this.#nextIndex + 1) % providers.length;
+    return providers[this.#nextIndex];
   }
 
-  /** Waits until there is one. @throws `canceled`, `deadline-exceeded`, what ended the view */
+  /**
+   * Waits until there is a provider.
+   * @throws `canceled`, `deadline-exceeded`, or the error that ended the view
+   */
   async waitForOne(options?: WaitOptions): Promise<Provider> {
     await this.ready;
     return this.#view.until(() => this.pick(), options);
   }
 
-  /** Calls `listener` after each change. Returns how to stop that. */
+  /** Calls `listener` after each change. Returns a function that removes the listener. */
   onChange(listener: (providers: readonly Provider[]) => void): () => void {
     return this.#view.onChange(() => listener(this.list()));
   }
@@ -264,7 +276,7 @@ function providerIn(id: string, value: Uint8Array): Provider[] {
   try {
     parsed = JSON.parse(utf8Text(value));
   } catch {
-    return []; // Somebody else's key.
+    return []; // Not a provider entry.
   }
   if (typeof parsed !== "object" || parsed === null) return [];
   const { Addr: address, Metadata: metadata, Op: operation } = parsed as Readonly<Record<string, unknown>>;

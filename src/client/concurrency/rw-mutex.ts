@@ -1,12 +1,16 @@
-/** Many readers or one writer, by the keys of etcd's own recipe: `name/read/<nanoseconds>`, `name/write/<nanoseconds>`. */
+/**
+ * A readers-writer lock with the same key layout as etcd's recipe: `name/read/<nanoseconds>` and
+ * `name/write/<nanoseconds>`.
+ */
 import { type Claim, claim, hasLease } from "./claim.ts";
 import { HeldLock } from "./mutex.ts";
 import type { Session, WaitOptions } from "./session.ts";
 import { uniqueNanos } from "./unique-key.ts";
 
 /**
- * A reader waits for the writers that asked before it, a writer for everybody. A lock may be held several times by one session; so one that holds it as reader
- * and asks for it as writer waits for itself, forever.
+ * A reader waits for all earlier writers, and a writer waits for all earlier readers and writers.
+ * One session can hold the lock several times. It cannot upgrade: requesting the write lock while
+ * holding a read lock deadlocks.
  */
 export class RwMutex<V = string, K = string> {
   readonly name: string;
@@ -18,12 +22,12 @@ export class RwMutex<V = string, K = string> {
     this.name = name;
   }
 
-  /** @throws as `Mutex.lock` */
+  /** @throws the same errors as `Mutex.lock` */
   async readLock(options?: WaitOptions): Promise<HeldLock<V, K>> {
     return new HeldLock(await this.#claim("read", `${this.name}/write`, options));
   }
 
-  /** @throws as `Mutex.lock` */
+  /** @throws the same errors as `Mutex.lock` */
   async writeLock(options?: WaitOptions): Promise<HeldLock<V, K>> {
     return new HeldLock(await this.#claim("write", `${this.name}/`, options));
   }

@@ -1,4 +1,7 @@
-/** A lease that is kept alive, and what hangs on it: locks, elections, barriers. When the process goes, all of it goes after the lease's TTL. */
+/**
+ * A session is a lease that is kept alive and owns locks, elections and barriers. If the process
+ * dies, they are all released when the lease expires.
+ */
 import { addAbortListener } from "../../base/abort-listeners.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
@@ -9,18 +12,21 @@ import type { Lease } from "../lease.ts";
 import { compare, op } from "../txn.ts";
 import { DoubleBarrier } from "./double-barrier.ts";
 import { Election } from "./election.ts";
+import { KeyedMutex } from "./keyed-mutex.ts";
 import { type LockContext, Mutex } from "./mutex.ts";
 import { RwMutex } from "./rw-mutex.ts";
-import { Turns } from "./turns.ts";
 
 export interface SessionOptions extends CallOptions {
-  /** How long what hangs on the session outlives the process. Default 60, as in etcd's own recipes; the cluster raises it to its minimum. */
+  /**
+   * How long the session's keys outlive the process. Default 60, as in etcd's recipes. The cluster
+   * raises it to its minimum TTL if necessary.
+   */
   readonly ttlSeconds?: number | undefined;
-  /** A lease that exists already, instead of a new one. */
+  /** An existing lease to use instead of granting a new one. */
   readonly lease?: bigint | undefined;
 }
 
-/** For calls that wait for others. Without a deadline they wait as long as it takes. */
+/** Options for calls that wait for other clients. Without a timeout, they wait indefinitely. */
 export type WaitOptions = Pick<CallOptions, "signal" | "timeoutMs">;
 
 const TTL_SECONDS = 60;
@@ -28,25 +34,25 @@ const DISCARD_ATTEMPT_MS = 5000;
 const DISCARD_PAUSE_MS = 250;
 
 export class Session<V = string, K = string> {
-  /** As it was given. */
+  /** The client that the session was opened with. */
   readonly client: EtcdClient<V, K>;
-  /** For the recipes: bytes. */
+  /** The same client with byte keys and values, for the recipes. */
   readonly raw: EtcdClient<Uint8Array, Uint8Array>;
   readonly lease: Lease;
-  /** Ends when the lease is lost, with the `LeaseLostError`. */
+  /** Ends with a `LeaseLostError` when the lease is lost. */
   readonly over = new Ending();
   /**
-   * Callers of this process that want the same key.
+   * Serializes the local callers that want the same key.
    * @internal
    */
-  readonly turns = new Turns();
+  readonly localLocks = new KeyedMutex();
   /**
-   * For the recipes: prefixes of claims below which other keys were found.
+   * Claim prefixes for which a warning about unrelated keys was already emitted.
    * @internal
    */
-  readonly strangers = new Set<string>();
+  readonly warnedPrefixes = new Set<string>();
   /**
-   * Keys that are being given back: what is found under one with that create revision is the old one.
+   * Keys that are being released. A key that still has this create revision is the old claim.
    * @internal
    */
   readonly leaving = new Map<string, { readonly token: number; readonly gone: Promise<void> }>();
@@ -61,12 +67,15 @@ export class Session<V = string, K = string> {
     if (lease.lost.aborted) onLost();
   }
 
-  /** Aborted before the cluster can end the lease, and when the session is closed. Its reason is a `LeaseLostError`. */
+  /**
+   * Aborted before the cluster can expire the lease, and when the session is closed. The reason is
+   * a `LeaseLostError`.
+   */
   get lost(): AbortSignal {
     return this.lease.lost;
   }
 
-  /** What etcd's recipes append to a prefix to name the key of this session. */
+  /** The suffix that etcd's recipes append to a prefix to form this session's key. */
   get suffix(): string {
     return hexLease(this.lease.id);
   }
@@ -92,12 +101,14 @@ export class Session<V = string, K = string> {
     return new DoubleBarrier(this, name, count);
   }
 
-  /** Gives the lease back: all locks and leaderships of the session end at once. Idempotent. */
+  /**
+   * Revokes the lease, which immediately ends all locks and leaderships of the session. Idempotent.
+   */
   close(options?: CallOptions): Promise<void> {
     return this.lease.close(options);
   }
 
-  /** The same without complaints: a lease that cannot be given back ends by itself. */
+  /** Like {@link close}, but ignores errors. A lease that cannot be revoked expires by itself. */
   async end(): Promise<void> {
     try {
       await this.close();
@@ -111,10 +122,12 @@ export class Session<V = string, K = string> {
   }
 
   /**
-   * For the recipes. Deletes a key of this session, unless it has been created anew; tries until it is certain. Resolves when it is gone, or when the session is
-   * over and the cluster deletes it. Never rejects.
+   * Deletes a key of this session unless it has been recreated, retrying until that is certain.
+   * Resolves when the key is gone, or when the session ends and the cluster will delete it. Never
+   * rejects.
    * @internal
-   * @param createRevision undefined: whatever it is, if it hangs on this session's lease
+   * @param createRevision if undefined, deletes the key as long as it is attached to this session's
+   * lease
    */
   async discard(key: string, createRevision: number | undefined): Promise<void> {
     const own = createRevision === undefined ? compare.lease(key, "=", this.lease.id) : compare.createRevision(key, "=", createRevision);
@@ -134,7 +147,7 @@ export class Session<V = string, K = string> {
   }
 }
 
-/** Grants a lease, keeps it alive, and gives what hangs on leases. Close it when done. */
+/** Opens a session: grants a lease and keeps it alive. Close the session when done. */
 export async function openSession<V, K>(client: EtcdClient<V, K>, options: SessionOptions = {}): Promise<Session<V, K>> {
   const { ttlSeconds = TTL_SECONDS, lease, ...call } = options;
   return new Session(

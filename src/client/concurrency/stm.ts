@@ -1,6 +1,7 @@
 /**
- * Software transactions: read and write as in a program, commit if nothing that was read has changed meanwhile, else run it again. Four levels of isolation, as in
- * etcd's own package.
+ * Software transactional memory (STM). A function reads and writes keys, and its writes commit only
+ * if nothing that it read has changed. Otherwise it runs again. The four isolation levels are those
+ * of etcd's concurrency package.
  */
 import { isRpcError } from "../../api/index.ts";
 import { type KeyString, keyStringOf } from "../../base/bytes.ts";
@@ -10,50 +11,63 @@ import { type CallOptions, Deadline } from "../deadline.ts";
 import { InvalidUseError } from "../errors.ts";
 import { type Compare, compare, type Op, op } from "../txn.ts";
 import { StmConflictError } from "./errors.ts";
-import { Turns } from "./turns.ts";
+import { KeyedMutex } from "./keyed-mutex.ts";
 
 /**
- * - "serializable-snapshot": all reads see one revision; it commits if neither what it read nor what it writes has changed since.
- * - "serializable": all reads see one revision; it commits if what it read has not changed since.
- * - "repeatable-reads": a key reads the same all through the transaction, different keys perhaps of different revisions; it commits if what it read has not
- *   changed since it was read.
- * - "read-committed": reads see what is committed, and it always commits.
+ * - "serializable-snapshot": all reads see one revision. The transaction commits if no key that it
+ *   read or wrote has changed since.
+ * - "serializable": all reads see one revision. It commits if no key that it read has changed
+ *   since.
+ * - "repeatable-reads": each key reads the same throughout, but different keys may be read at
+ *   different revisions. It commits if no key has changed since it was read.
+ * - "read-committed": reads see the latest committed value, and it always commits.
  */
 export type Isolation = "serializable-snapshot" | "serializable" | "repeatable-reads" | "read-committed";
 
 export interface StmOptions extends Pick<CallOptions, "signal" | "timeoutMs"> {
   /** Default: "serializable-snapshot". */
   readonly isolation?: Isolation | undefined;
-  /** Runs of the function before it is given up with {@link StmConflictError}. Default: no limit. */
+  /** The maximum number of runs before failing with {@link StmConflictError}. Default: no limit. */
   readonly attemptsMax?: number | undefined;
 }
 
-/** What a transaction reads and writes through. It sees its own writes. At most 128 keys altogether may be written, and 128 checked. */
+/**
+ * The reads and writes of an STM transaction. Reads see the transaction's own writes. At most 128
+ * keys can be written and 128 checked for conflicts.
+ */
 export interface Transaction<V = string, K = string> {
-  /** The value, or undefined if there is none. */
+  /** Returns the value, or undefined if the key does not exist. */
   get(key: KeyInput<K>): Promise<V | undefined>;
-  /** Of the last change of the key before the transaction; 0 if there is none. Counts as reading it. */
+  /**
+   * Returns the key's mod revision before the transaction, or 0 if it does not exist. This counts
+   * as a read.
+   */
   revision(key: KeyInput<K>): Promise<number>;
   put(key: KeyInput<K>, value: ValueInput<V>, options?: { readonly lease?: bigint }): void;
   delete(key: KeyInput<K>): void;
 }
 
 export interface StmResult<T> {
-  /** What the function returned in the run that was committed. */
+  /** The function's return value from the run that committed. */
   readonly value: T;
-  /** Of the store after the commit; of the reads, if nothing was written. */
+  /** The store's revision after the commit, or the revision of the reads if nothing was written. */
   readonly revision: number;
   readonly attempts: number;
 }
 
 const BACKOFF_FIRST_MS = 1;
 const BACKOFF_MAX_MS = 100;
-/** Conflicts in a row after which it begins to wait between the attempts: with others than this process's own. */
-const CONFLICTS_AT_ONCE = 3;
+/**
+ * Consecutive conflicts after which retries back off, to reduce contention with other processes.
+ */
+const CONFLICTS_BEFORE_BACKOFF = 3;
 
 /**
- * Runs `fn`, perhaps several times: it must do nothing but read and write through its argument. What it throws ends the transaction without a trace.
- * A rejection with a code that `mayHaveHappened` knows may come after the commit took place; it is then not run again.
+ * Runs `fn` as a transaction and retries it on conflicts. `fn` must have no side effects except
+ * through its argument. If it throws, nothing is written.
+ *
+ * If `mayHaveHappened` is true for a rejection, the commit may have been applied. `fn` is not run
+ * again in that case.
  */
 export async function stm<V, K, T>(
   client: EtcdClient<V, K>,
@@ -69,13 +83,14 @@ export async function stm<V, K, T>(
       const attempt = new Attempt(client, isolation, deadline.signal);
       let committed: { revision: number } | undefined;
       let value: T | undefined;
-      // Transactions of this process that met a conflict take turns: they would only go on meeting each other.
-      const leave = contended === undefined ? undefined : await turnsOf(client).take(contended, deadline.signal);
+      // After a conflict, this process's transactions on the same key run one at a time. Otherwise
+      // they would keep conflicting with each other.
+      const leave = contended === undefined ? undefined : await localLocksOf(client).take(contended, deadline.signal);
       try {
         value = await fn(attempt);
         committed = await attempt.commit();
       } catch (error) {
-        // The revision of the first read was compacted away: that is a conflict with time.
+        // If the pinned read revision was compacted, retry as for a conflict.
         if (!attempt.pinned || !isRpcError(error, "compacted")) throw deadline.error ?? error;
       } finally {
         attempt.end();
@@ -84,7 +99,7 @@ export async function stm<V, K, T>(
       if (committed !== undefined) return { value: value as T, revision: committed.revision, attempts };
       if (attempts >= attemptsMax) throw new StmConflictError(attempts);
       contended = attempt.firstKey;
-      if (attempts > CONFLICTS_AT_ONCE) {
+      if (attempts > CONFLICTS_BEFORE_BACKOFF) {
         const waitMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** Math.min(attempts, 10));
         await deadline.pause(waitMs * Math.random());
       }
@@ -94,14 +109,14 @@ export async function stm<V, K, T>(
   }
 }
 
-const turns = new WeakMap<object, Turns>();
+const localLocks = new WeakMap<object, KeyedMutex>();
 
-/** One for all clients of a connection. */
-function turnsOf(client: { readonly cluster: object }): Turns {
-  let found = turns.get(client.cluster);
+/** Shared by all clients of one connection. */
+function localLocksOf(client: { readonly cluster: object }): KeyedMutex {
+  let found = localLocks.get(client.cluster);
   if (found === undefined) {
-    found = new Turns();
-    turns.set(client.cluster, found);
+    found = new KeyedMutex();
+    localLocks.set(client.cluster, found);
   }
   return found;
 }
@@ -113,7 +128,7 @@ interface Read<V, K> {
 interface Write<V, K> {
   readonly key: KeyInput<K>;
   readonly operation: Op<V, K>;
-  /** What reads of the transaction itself see. */
+  /** The value that the transaction's own reads return. */
   readonly value: V | undefined;
 }
 
@@ -123,7 +138,7 @@ class Attempt<V, K> implements Transaction<V, K> {
   readonly #signal: AbortSignal;
   readonly #reads = new Map<KeyString, Read<V, K>>();
   readonly #writes = new Map<KeyString, Write<V, K>>();
-  /** Of the first read, for the levels that read at one revision. */
+  /** The revision of the first read, for the isolation levels that read at one revision. */
   #revision = 0;
   #first: Promise<unknown> | undefined;
   #over = false;
@@ -134,21 +149,21 @@ class Attempt<V, K> implements Transaction<V, K> {
     this.#signal = signal;
   }
 
-  /** It reads a revision that is past. */
+  /** Whether reads are pinned to a revision. */
   get pinned(): boolean {
     return this.#revision > 0;
   }
 
-  /** Whoever goes on using it does so in vain, and is told. */
+  /** Makes any further use of the transaction throw. */
   end(): void {
     this.#over = true;
   }
 
   #throwIfOver(): void {
-    if (this.#over) throw new InvalidUseError("the transaction is over: its function has ended");
+    if (this.#over) throw new InvalidUseError("the transaction cannot be used after its function has returned");
   }
 
-  /** Of those that it depends on. */
+  /** The first key that the transaction read or, failing that, wrote. */
   get firstKey(): string | undefined {
     return [...this.#reads.keys(), ...this.#writes.keys()][0];
   }
@@ -170,14 +185,14 @@ class Attempt<V, K> implements Transaction<V, K> {
     const known = this.#reads.get(name);
     if (known !== undefined && this.#isolation !== "read-committed") return known.kv;
     const kv = await (this.#atOneRevision ? this.#readPinned(key) : this.#client.get(key, { signal: this.#signal }));
-    // Two reads of the same key at the same time: the first answer counts for both.
+    // For concurrent reads of one key, the first response applies to both.
     const again = this.#reads.get(name);
     if (again !== undefined && this.#isolation !== "read-committed") return again.kv;
     this.#reads.set(name, { key, kv });
     return kv;
   }
 
-  /** The first read decides the revision; others that begin before its answer wait for it. */
+  /** The first read pins the revision. Concurrent reads wait for its response. */
   async #readPinned(key: KeyInput<K>): Promise<KeyValue<V, K> | undefined> {
     if (this.#revision === 0 && this.#first !== undefined) await this.#first;
     if (this.#revision > 0) return this.#client.get(key, { signal: this.#signal, revision: this.#revision });
@@ -190,7 +205,7 @@ class Attempt<V, K> implements Transaction<V, K> {
 
   put(key: KeyInput<K>, value: ValueInput<V>, options?: { readonly lease?: bigint }): void {
     this.#throwIfOver();
-    // Through the codec at once: the value may be changed afterwards, and must read as it will be stored.
+    // Encode now: the caller may mutate the value later, and reads must see what will be stored.
     const encoded = this.#client.encodeValue(value);
     const operation = op.put(key, encoded as V, options);
     this.#writes.set(keyStringOf(this.#client.encodeKey(key)), { key, operation, value: this.#client.decodeValue(encoded) });
@@ -201,14 +216,15 @@ class Attempt<V, K> implements Transaction<V, K> {
     this.#writes.set(keyStringOf(this.#client.encodeKey(key)), { key, operation: op.delete(key), value: undefined });
   }
 
-  /** Undefined: something has changed meanwhile. */
+  /** Returns undefined on a conflict. */
   async commit(): Promise<{ revision: number } | undefined> {
     const writes = [...this.#writes.values()];
-    // What was read at one revision, and changes nothing, needs no proof that it is still so.
+    // A read-only transaction at a single revision is already consistent and needs no validation.
     if (writes.length === 0 && (this.#atOneRevision || this.#reads.size === 0)) return { revision: this.#revision };
     const conditions = this.#conditions();
     if (conditions.length === 0 && writes.length === 0) return { revision: this.#revision };
-    // A transaction of nothing but conditions would be judged by one member alone: read something.
+    // A transaction with only conditions would be evaluated by one member without a quorum. Adding
+    // a read makes it linearizable.
     const proof = writes.length === 0 ? [op.get([...this.#reads.values()].map(({ key }) => key)[0] as KeyInput<K>)] : [];
     const { succeeded, revision } = await this.#client
       .txn()

@@ -1,10 +1,15 @@
-/** Keys that nobody else has, in the form of etcd's own recipes: nanoseconds since 1970, in decimal. */
+/**
+ * Unique key suffixes in the format of etcd's recipes: decimal nanoseconds since the Unix epoch.
+ */
 import type { Clock } from "../../base/clock.ts";
 
-/** What each clock gave last. */
+/** The last value returned for each clock. */
 const lastOf = new WeakMap<Clock, bigint>();
 
-/** Ascending for each clock; the last digits are random, because clocks are not as fine as that. */
+/**
+ * Strictly increasing per clock. The last six digits are random, since the clock only has
+ * milliseconds.
+ */
 export function uniqueNanos(clock: Clock): string {
   const now = BigInt(Math.floor(clock.wallMs())) * 1_000_000n + BigInt(Math.floor(Math.random() * 1_000_000));
   const last = lastOf.get(clock) ?? 0n;

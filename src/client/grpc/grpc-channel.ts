@@ -1,4 +1,4 @@
-/** The way to one member over gRPC. */
+/** The gRPC channel to one member. */
 import * as api from "../../api/index.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { type Address, Connection, type ConnectionOptions, type Failure, frameOf, type GrpcCall } from "../../grpc/index.ts";
@@ -44,7 +44,7 @@ export class GrpcChannel implements Channel {
     return this.duplex(api.WatchService.watch, context);
   }
 
-  /** A call with any number of requests and answers. */
+  /** Opens a bidirectional stream. */
   duplex<Request extends object, Response extends object>(
     method: api.MethodDescriptor<Request, Response>,
     context: CallContext,
@@ -60,9 +60,9 @@ export class GrpcChannel implements Channel {
     const call = this.#begin(api.LeaseService.leaseKeepAlive, context);
     call.write(frameOf(api.LeaseService.leaseKeepAlive.request, request));
     const responses = await call.next();
-    // Not before: etcd's proxy answers nobody who has said his last word.
+    // Half-close only now: etcd's proxy does not respond once the client has closed its side.
     call.end();
-    if (responses?.[0] === undefined) throw new BadAnswerError("a renewal was not answered");
+    if (responses?.[0] === undefined) throw new BadAnswerError("the keep-alive stream ended without a response");
     return responses[0];
   }
 
@@ -72,7 +72,7 @@ export class GrpcChannel implements Channel {
 
   #failed(failure: Failure): EtcdError {
     const error = errorOfFailure(this.endpoint, failure);
-    // No answer came in its time: maybe there is nobody any more.
+    // The call timed out, so check whether the connection is dead.
     if (failure.kind === "canceled" && isDeadlineExceeded(error)) this.connection.probe();
     return error;
   }
@@ -92,14 +92,14 @@ export class GrpcChannel implements Channel {
   }
 }
 
-/** Requests in one direction, answers in the other, until one side ends it. What is sent before the connection stands waits for it. */
+/** A bidirectional stream. Requests sent before the connection is established are queued. */
 export class DuplexCall<Request extends object, Response extends object> {
   readonly #request: api.MessageType<Request>;
   readonly #opening: Promise<GrpcCall<Response>>;
   #call: GrpcCall<Response> | undefined;
   #early: Uint8Array[] = [];
   #closed = false;
-  /** Called by `close` while the connection is still to come. */
+  /** Lets `close` end a `next` that is waiting for the connection. */
   #stopWaiting: (() => void) | undefined;
 
   constructor(request: api.MessageType<Request>, open: () => Promise<GrpcCall<Response>>) {
@@ -111,7 +111,7 @@ export class DuplexCall<Request extends object, Response extends object> {
       this.#early = [];
       return call;
     });
-    // Told by `next`.
+    // `next` reports the error.
     this.#opening.catch(() => undefined);
   }
 

@@ -1,17 +1,17 @@
-/** Turns inside this process: one after the other, in the order of asking. */
+/** An in-process FIFO mutex for each name. */
 import { unlessAborted } from "../deadline.ts";
 
-export class Turns {
+export class KeyedMutex {
   readonly #last = new Map<string, Promise<void>>();
 
-  /** Somebody has his turn for `name`, or waits for it. */
+  /** Whether the mutex for `name` is held or has waiters. */
   taken(name: string): boolean {
     return this.#last.has(name);
   }
 
   /**
-   * Resolves when it is this caller's turn for `name`, with the function that ends it.
-   * @throws the signal's error; the turn is then given up
+   * Acquires the mutex for `name`, and resolves to the function that releases it.
+   * @throws the signal's error, after leaving the queue
    */
   async take(name: string, signal: AbortSignal | undefined): Promise<() => void> {
     const before = this.#last.get(name);

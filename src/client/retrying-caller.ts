@@ -1,11 +1,19 @@
 /**
- * Gets one request to some member and its answer back: which member, how long, with which token, and what to do when it fails. The rule of repetition: what only
- * reads is repeated until the deadline; a write only if it certainly did not reach the cluster, unless its caller asks for more.
+ * Sends unary requests with retries and failover. It picks the endpoint, applies the deadline,
+ * attaches the auth token and handles failures.
+ *
+ * Retry policy:
+ * - Reads are retried until the deadline.
+ * - A write is retried only if it certainly had no effect, or if the caller passes `retry:
+ *   "always"`.
+ * - `retry: "never"` disables both.
+ *
+ * `endpoints.ts` provides the backoff between attempts.
  */
 import { type MethodDescriptor, rpcError } from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import { rethrowWithCallersLines } from "./callers-lines.ts";
+import { rethrowWithCallerStack } from "./caller-stack.ts";
 import { type CallOptions, Deadline, unlessAborted } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import type { Endpoints } from "./endpoints.ts";
@@ -18,20 +26,26 @@ import { warn } from "./warning.ts";
 export interface CallerOptions {
   readonly clock: Clock;
   readonly endpoints: Endpoints;
-  /** Default deadline of calls; 0: none. */
+  /** The default timeout of calls; 0 for none. */
   readonly timeoutMs: number;
-  /** Members in this process: they have deadlines of their own. */
+  /** The members run in this process and enforce their own deadlines. */
   readonly local: boolean;
   readonly credentials: Credentials | undefined;
-  /** Goes with every call in place of credentials: somebody else's, in whose name a proxy calls. */
+  /**
+   * A token sent with every call instead of credentials. A proxy uses it to call on a client's
+   * behalf.
+   */
   readonly token?: string | undefined;
-  /** How long an attempt of a call that may be repeated waits for an answer before another member is asked. Default 5000; 0: as long as the call may take. */
+  /**
+   * How long each attempt of a retryable call waits before another member is tried. Default 5000.
+   * With 0, only the call's deadline applies.
+   */
   readonly attemptMs?: number | undefined;
 }
 
 const ATTEMPT_MS = 5000;
-/** A call without a deadline is not repeated forever. */
-const REPEAT_MS = 15_000;
+/** How long a call without a deadline is retried. */
+const RETRY_WINDOW_MS = 15_000;
 const PLAIN: CallContext = {};
 
 export type Kind = "read" | "write";
@@ -44,14 +58,17 @@ export class Caller {
   readonly #tokens: Tokens | undefined;
   readonly #token: string | undefined;
   readonly #attemptMs: number;
-  /** Of the client. */
+  /** Ends when the client is closed. */
   readonly closing = new Ending();
-  /** Taken without detours: the only way there is, and no token to fetch. */
+  /** A fast path that skips the retry loop, for a single in-process member without credentials. */
   readonly #direct: Channel | undefined;
-  /** Endpoints that have refused, until any has answered or the program was told. */
+  /**
+   * Endpoints that could not be reached. Undefined once one has responded or the warning was
+   * emitted.
+   */
   #refused: Map<string, string> | undefined = new Map();
-  /** Why the last attempt failed, while none has worked since. */
-  #trouble: unknown;
+  /** The error of the last attempt, cleared by the next success. */
+  #lastFailure: unknown;
 
   constructor(options: CallerOptions) {
     this.clock = options.clock;
@@ -64,7 +81,7 @@ export class Caller {
     this.#tokens =
       credentials === undefined
         ? undefined
-        : new Tokens(credentials, (method, request) => this.#attempts(method, request, undefined, true, false, undefined));
+        : new Tokens(credentials, (method, request) => this.#sendWithRetries(method, request, undefined, true, false, undefined));
     this.#direct = options.local && credentials === undefined ? options.endpoints.single : undefined;
   }
 
@@ -86,21 +103,21 @@ export class Caller {
   ): Promise<Response> {
     const signal = options?.signal;
     if (signal?.aborted === true) return Promise.reject(canceledError(signal));
-    const repeatable = kind === "read" ? options?.retry !== "never" : options?.retry === "always";
+    const idempotent = kind === "read" ? options?.retry !== "never" : options?.retry === "always";
     const direct = this.#direct;
     if (direct === undefined || this.closed || (options?.timeoutMs ?? 0) > 0) {
-      return this.#attempts(method, request, options, repeatable, true, signal);
+      return this.#sendWithRetries(method, request, options, idempotent, true, signal);
     }
     const context = options === undefined ? PLAIN : { signal, requireLeader: options.requireLeader };
     const answer = direct.unary(method, request, context);
-    if (!repeatable) return answer;
+    if (!idempotent) return answer;
     return answer.catch((error: unknown) => {
-      if (signal?.aborted === true || !worthRepeating(error, true)) throw error;
-      return this.#attempts(method, request, options, true, true, signal);
+      if (signal?.aborted === true || !shouldRetry(error, true)) throw error;
+      return this.#sendWithRetries(method, request, options, true, true, signal);
     });
   }
 
-  /** To one endpoint only, once. */
+  /** Sends the request to one specific endpoint, without retries. */
   async unaryAt<Request extends object, Response extends object>(
     endpoint: string,
     method: MethodDescriptor<Request, Response>,
@@ -118,34 +135,41 @@ export class Caller {
     }
   }
 
-  /** What goes with a request now. Fetches a token if there is none. */
+  /** Builds the context for one attempt. Fetches a token if there is none yet. */
   async context(deadline: Deadline, options: CallOptions | undefined): Promise<CallContext> {
     const token = await this.token();
     deadline.throwIfOver();
     return {
       signal: deadline.signal,
       timeoutMs: deadline.leftMs,
-      // An empty one of ours says that authentication is off; somebody else's is for the cluster to judge.
+      // Our own empty token means that authentication is disabled. A forwarded token is sent even
+      // if empty, for the cluster to validate.
       ...(token === undefined || (token === "" && this.#token === undefined) ? {} : { token }),
       ...(options?.requireLeader === true ? { requireLeader: true } : {}),
     };
   }
 
-  /** A wrong address looks like members that are about to start. The client goes on trying, but the program hears of it at once. */
+  /**
+   * Emits a warning if no endpoint has ever been reached. A wrong address is indistinguishable from
+   * a member that is still starting, so the client keeps retrying.
+   */
   onUnreachable(failure: unknown): void {
     if (this.#refused === undefined || !(failure instanceof UnavailableError) || failure.requestSent) return;
     this.#refused.set(failure.endpoint, failure.message);
     if (this.#refused.size < this.endpoints.count) return;
-    warn("HOLDFAST_UNREACHABLE", `no endpoint of a client can be reached so far: ${[...this.#refused.values()].join("; ")}`);
+    warn("HOLDFAST_UNREACHABLE", `the client has not been able to reach any endpoint: ${[...this.#refused.values()].join("; ")}`);
     this.#refused = undefined;
   }
 
-  /** Undefined without credentials; empty while authentication is off. */
+  /** Undefined without credentials, and empty while authentication is disabled. */
   token(): Promise<string | undefined> {
     return this.#tokens === undefined ? Promise.resolve(this.#token) : this.#tokens.get();
   }
 
-  /** True if it is worth trying again with another token. */
+  /**
+   * If `error` rejected the token, invalidates it and returns true: a retry with a new one may
+   * work.
+   */
   tokenRefused(error: unknown, token: string | undefined): boolean {
     if (this.#tokens === undefined || !wantsNewToken(error)) return false;
     this.#tokens.refused(token ?? "");
@@ -157,19 +181,19 @@ export class Caller {
     return new Deadline(this.clock, options?.timeoutMs ?? standard, signal, this.closing);
   }
 
-  async #attempts<Request extends object, Response extends object>(
+  async #sendWithRetries<Request extends object, Response extends object>(
     method: MethodDescriptor<Request, Response>,
     request: Request,
     options: CallOptions | undefined,
-    repeatable: boolean,
+    idempotent: boolean,
     withToken: boolean,
     signal: AbortSignal | undefined,
   ): Promise<Response> {
     if (this.closed) throw new ClosedError();
     const { clock } = this;
     const deadline = this.#deadline(options, signal);
-    // Where there is a deadline it alone decides, so that a call that outlasts it always ends the same way.
-    const givesUpMs = deadline.leftMs === undefined ? clock.monotonicMs() + REPEAT_MS : Number.POSITIVE_INFINITY;
+    // If there is a deadline, only it ends the retries, so a timeout always gives the same error.
+    const retryUntilMs = deadline.leftMs === undefined ? clock.monotonicMs() + RETRY_WINDOW_MS : Number.POSITIVE_INFINITY;
     let tokensRefused = 0;
     let tried = false;
     let lastFailure: unknown;
@@ -178,9 +202,11 @@ export class Caller {
         deadline.throwIfOver();
         const { channel: picked, waitMs } = this.endpoints.pick();
         let channel = picked;
-        // Its time may run out before its own first attempt.
-        if (waitMs > 0) lastFailure ??= this.#trouble;
-        // All of them failed lately. Yet a call that has no time to wait is tried once.
+        // The call may time out before its first attempt. Keep the previous call's error as the
+        // cause.
+        if (waitMs > 0) lastFailure ??= this.#lastFailure;
+        // All endpoints are in backoff. A call that would time out while waiting still gets one
+        // attempt.
         if (waitMs > 0 && (tried || waitMs < (deadline.leftMs ?? Number.POSITIVE_INFINITY))) await deadline.pause(waitMs);
         tried = true;
         const context: CallContext = withToken
@@ -190,10 +216,10 @@ export class Caller {
         try {
           const reached = this.endpoints.reached(channel);
           if (reached !== channel) channel = await unlessAborted(Promise.resolve(reached), context.signal);
-          const response = await this.#attempt(channel, method, request, context, repeatable);
+          const response = await this.#attempt(channel, method, request, context, idempotent);
           this.endpoints.worked(channel);
           this.#refused = undefined;
-          this.#trouble = undefined;
+          this.#lastFailure = undefined;
           return response;
         } catch (error) {
           failure = error;
@@ -201,7 +227,7 @@ export class Caller {
         const { error } = deadline;
         if (error === undefined) {
           lastFailure = failure;
-          this.#trouble = failure;
+          this.#lastFailure = failure;
         }
         if (this.tokenRefused(failure, context.token)) {
           tokensRefused += 1;
@@ -211,19 +237,19 @@ export class Caller {
           if (this.endpoints.distrust(channel) && options?.retry !== "never") continue;
           throw failure;
         }
-        // Also when it was the caller's patience that ended; not when the caller changed its mind.
-        if (isTroubled(error ?? failure)) this.endpoints.failed(channel, isSlow(error ?? failure));
+        // A timeout counts against the endpoint. Cancellation by the caller does not.
+        if (isEndpointUnhealthy(error ?? failure)) this.endpoints.failed(channel, isSlow(error ?? failure));
         if (error !== undefined) throw error;
-        if (options?.retry === "never" || !worthRepeating(failure, repeatable) || clock.monotonicMs() >= givesUpMs) throw failure;
-        // Nobody else is there to be asked.
-        if (isLearners(failure) && this.endpoints.count === 1) throw failure;
+        if (options?.retry === "never" || !shouldRetry(failure, idempotent) || clock.monotonicMs() >= retryUntilMs) throw failure;
+        // There is no other endpoint to try.
+        if (isLearnerRejection(failure) && this.endpoints.count === 1) throw failure;
         this.onUnreachable(failure);
       }
     } catch (error) {
-      // Time ran out: what stood in the way until then is worth knowing.
+      // On a timeout, attach the last failure as the cause.
       if (lastFailure !== undefined && error === deadline.error && isOwnDeadline(error))
-        rethrowWithCallersLines(rpcError("deadline-exceeded", { cause: lastFailure }));
-      rethrowWithCallersLines(error);
+        rethrowWithCallerStack(rpcError("deadline-exceeded", { cause: lastFailure }));
+      rethrowWithCallerStack(error);
     } finally {
       deadline.done();
     }
@@ -234,10 +260,10 @@ export class Caller {
     method: MethodDescriptor<Request, Response>,
     request: Request,
     context: CallContext,
-    repeatable: boolean,
+    idempotent: boolean,
   ): Promise<Response> {
-    // A member that does not answer at all must not use up the patience for the others.
-    if (!repeatable || this.endpoints.count === 1 || this.#attemptMs === 0) return channel.unary(method, request, context);
+    // Limit each attempt, so that an unresponsive member cannot use up the whole deadline.
+    if (!idempotent || this.endpoints.count === 1 || this.#attemptMs === 0) return channel.unary(method, request, context);
     const attempt = new Deadline(this.clock, this.#attemptMs, context.signal);
     try {
       return await channel.unary(method, request, { ...context, signal: attempt.signal });
@@ -247,7 +273,7 @@ export class Caller {
   }
 }
 
-function isLearners(error: unknown): boolean {
+function isLearnerRejection(error: unknown): boolean {
   return EtcdError.is(error) && error.reason === "not-supported-for-learner";
 }
 
@@ -255,29 +281,31 @@ function isOwnDeadline(error: unknown): boolean {
   return EtcdError.is(error) && error.reason === "deadline-exceeded" && error.cause === undefined;
 }
 
-/** The member, or the way to it, is not well: others first, for a while. */
-function isTroubled(error: unknown): boolean {
+/**
+ * Whether the member or its connection is unhealthy, so that other endpoints should be preferred.
+ */
+function isEndpointUnhealthy(error: unknown): boolean {
   if (!EtcdError.is(error)) return false;
   if (error.reason === "not-supported-for-learner" || error.reason === "too-many-requests") return true;
   return error.grpcCode === GrpcCode.Unavailable || error.grpcCode === GrpcCode.DeadlineExceeded;
 }
 
-/** It took its time to fail: the next call should not have to go through that, too. */
+/** Whether the failure was a timeout. It gets a longer backoff, to spare later calls the wait. */
 function isSlow(error: unknown): boolean {
   return EtcdError.is(error) && (error.grpcCode === GrpcCode.DeadlineExceeded || error.reason.startsWith("timeout"));
 }
 
 /**
- * Whether another attempt makes sense and is allowed.
- * @param repeatable the request may be executed twice
+ * Whether another attempt is both useful and safe.
+ * @param idempotent the request may be executed twice
  */
-function worthRepeating(error: unknown, repeatable: boolean): boolean {
+function shouldRetry(error: unknown, idempotent: boolean): boolean {
   if (!EtcdError.is(error)) return false;
-  if (error.reason === "unavailable") return repeatable || !(error as UnavailableError).requestSent;
-  // Refused at the door, by a member that cannot serve it.
+  if (error.reason === "unavailable") return idempotent || !(error as UnavailableError).requestSent;
+  // The member rejected the request before processing it.
   if (error.reason === "not-supported-for-learner" || error.reason === "no-leader") return true;
-  // An overloaded member says so to slow writers down: they are told.
-  if (error.reason === "too-many-requests") return repeatable;
+  // An overloaded member uses this error as backpressure, so writers must see it.
+  if (error.reason === "too-many-requests") return idempotent;
   if (error.grpcCode !== GrpcCode.Unavailable && error.grpcCode !== GrpcCode.DeadlineExceeded) return false;
-  return repeatable || !mayHaveHappened(error);
+  return idempotent || !mayHaveHappened(error);
 }

@@ -1,28 +1,31 @@
 /**
- * What was there before: the changes of one key, and what is deleted below a prefix. Both as far as the last compaction has left it, and by nothing but watches, so that they work
- * with every member of every etcd. A watch from the past does not say when it has arrived in the present: it is asked, which takes a way that can carry questions.
+ * Reads history back to the last compaction: the changes of one key, and the deleted keys under a
+ * prefix.
+ *
+ * Both replay a watch, so they work with any etcd server. A watch does not signal when it has
+ * caught up, so the client sends progress requests. That requires a full-duplex transport.
  */
 import * as api from "../api/index.ts";
 import { keyStringOf } from "../base/bytes.ts";
-import type { Caller } from "./caller.ts";
 import type { Coding, KeyInput, KeyRange, KeyValue } from "./coding.ts";
 import { type CallOptions, Deadline, pause } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { headerOf } from "./results.ts";
+import type { Caller } from "./retrying-caller.ts";
 import { filtersOf, type WatchEvent, watchEvent } from "./watch.ts";
 import type { WatchHub } from "./watch-hub.ts";
 
-/** A pair that is gone, as it was, and the revision that deleted it. */
+/** The last version of a deleted key, and the revision that deleted it. */
 export interface DeletedPair<V = string, K = string> {
   readonly kv: KeyValue<V, K>;
   readonly revision: number;
 }
 
-/** There may be much to read. */
+/** Longer than the usual default, since the history can be large. */
 const TIMEOUT_MS = 60_000;
 const ASK_FIRST_MS = 5;
 const ASK_MAX_MS = 200;
-/** Ranges in one transaction; what members allow by default is 128. */
+/** Ranges per transaction. The server's default limit is 128. */
 const RANGES = 100;
 
 interface Past {
@@ -40,7 +43,7 @@ async function within<Result>(caller: Caller, hub: WatchHub, options: CallOption
   }
 }
 
-/** Newest first. A pair that is older than the compaction, and was there then, is the last one. */
+/** Newest first. If the key existed at the compaction revision, that version comes last. */
 export function historyOf<V, K>(
   caller: Caller,
   hub: WatchHub,
@@ -65,7 +68,7 @@ export function historyOf<V, K>(
   });
 }
 
-/** In the order of their keys. */
+/** Returns the deleted keys in key order. */
 export function deletedBelow<V, K>(
   caller: Caller,
   hub: WatchHub,
@@ -108,8 +111,9 @@ export function deletedBelow<V, K>(
 }
 
 /**
- * Shows all events that are left, oldest first, up to the revision that is returned. `compacted`: nothing before it could be seen; 0: everything was. When a compaction comes
- * meanwhile it begins anew.
+ * Visits all uncompacted events, oldest first, up to the returned `revision`. The returned
+ * `compacted` is the compaction revision, or 0 if the history is complete. If a compaction
+ * interrupts the replay, it calls `begin` and starts over.
  */
 async function eachEvent(
   past: Past,
@@ -172,7 +176,7 @@ async function follow(
       await Promise.race([over, pause(caller.clock, waitMs, deadline.signal)]);
       if (!arrived && !handle.requestProgress() && !caller.endpoints.fullDuplex)
         throw new InvalidUseError(
-          "the past can only be read over gRPC, or from a member in this process: over HTTP/JSON a watch cannot be asked how far it is",
+          "history can only be read over gRPC or from an in-process member, because HTTP/JSON does not support watch progress requests",
         );
     }
     await over;

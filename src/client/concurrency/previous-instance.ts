@@ -1,12 +1,13 @@
-/** A process that was started again need not wait for the lease of its former life. */
+/** Lets a restarted process become leader without waiting for its previous lease to expire. */
 import { EtcdError } from "../../base/errors.ts";
 import type { Session } from "./session.ts";
 
 /**
- * Ends the lease that a former life of `identity` left behind in `name`, and with it its candidacy; notes the session's for the next life. The note hangs on the lease
- * that it tells of, so it is there exactly as long as that.
+ * Revokes the lease that a previous instance of `identity` used in the election `name`, which ends
+ * that candidacy. Then records this session's lease for the next instance. The record is attached
+ * to the lease, so it exists exactly as long as the lease does.
  */
-export async function succeedFormerLife<V, K>(
+export async function revokePreviousInstance<V, K>(
   session: Session<V, K>,
   name: string,
   identity: string,

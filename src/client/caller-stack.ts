@@ -1,0 +1,17 @@
+/**
+ * Rethrows `error` with the caller's async stack appended.
+ *
+ * Errors are created in timers and response handlers, so their stacks do not include the
+ * application's code. Call this where the call's promise rejects: there the runtime can still trace
+ * the awaiting functions. Only failures pay the cost.
+ */
+export function rethrowWithCallerStack(error: unknown): never {
+  if (error instanceof Error && typeof error.stack === "string") {
+    // Skip the message line and this function's frame.
+    const callers = (new Error().stack ?? "").split("\n").slice(2);
+    const { stack } = error;
+    const missing = callers.filter((line) => !stack.includes(line));
+    if (missing.length > 0) error.stack = [stack, ...missing].join("\n");
+  }
+  throw error;
+}
