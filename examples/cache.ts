@@ -1,4 +1,7 @@
-/** A cache that forgets what has changed: reads are answered from memory until a watch says that somebody has written. */
+/**
+ * A read-through cache that a watch invalidates. Reads are served from memory until the key
+ * changes.
+ */
 import assert from "node:assert/strict";
 import { startEtcd } from "holdfast";
 import type { EtcdClient } from "holdfast/client";
@@ -9,7 +12,10 @@ class Cache {
   readonly #client: EtcdClient;
   readonly #prefix: string;
   readonly #values = new Map<string, string | undefined>();
-  /** How far the watch has told; what is read at an older revision may be old, and is not kept. */
+  /**
+   * The revision that the watch has reached. A read at an older revision may be stale and is not
+   * cached.
+   */
   #revision = 0;
   readonly #stop = new AbortController();
   readonly #following: Promise<void>;
@@ -34,7 +40,7 @@ class Cache {
     return value;
   }
 
-  /** Resolves when everything up to that revision is known here. */
+  /** Resolves when the cache has seen all changes up to `revision`. */
   async atLeast(revision: number): Promise<void> {
     while (this.#revision < revision) await new Promise<void>((resolve) => this.#wake.push(resolve));
   }
@@ -69,9 +75,9 @@ assert.equal(await cache.get("1"), "Anna");
 for (let i = 0; i < 999; i += 1) assert.equal(await cache.get("1"), "Anna");
 assert.equal(await cache.get("2"), undefined);
 assert.deepEqual([cache.hits, cache.misses], [999, 2]);
-console.log(`1001 reads, ${cache.misses} of them asked the store`);
+console.log(`1001 reads, ${cache.misses} of them went to the store`);
 
-// Somebody else writes.
+// Another client writes.
 const written = await client.put("user/1", "Anna Maria");
 await cache.atLeast(written.revision);
 assert.equal(await cache.get("1"), "Anna Maria");
@@ -79,9 +85,9 @@ const removed = await client.delete("user/1");
 await cache.atLeast(removed.revision);
 assert.equal(await cache.get("1"), undefined);
 assert.deepEqual([cache.hits, cache.misses], [999, 4]);
-console.log("what has changed was read again, nothing else");
+console.log("only the changed keys were read again");
 
-// Where the whole prefix fits into memory, a view does all of this.
+// If the whole prefix fits in memory, a view does all of this for you.
 await using view = client.view("user/");
 await view.ready;
 const last = await client.put("user/3", "Carla");

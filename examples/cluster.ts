@@ -1,4 +1,7 @@
-/** A cluster of three processes, each with a member inside of itself. They log who leads; the leader is killed, and the others go on. */
+/**
+ * A cluster of three processes, each with an embedded member. They log the leader. The leader is
+ * killed, and the other two continue.
+ */
 import assert from "node:assert/strict";
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
@@ -15,7 +18,7 @@ const [role, ...rest] = process.argv.slice(2);
 if (role === "member") await member(rest);
 else await main();
 
-/** One of the three processes: a program with a member in it. */
+/** One of the three processes: a program with an embedded member. */
 async function member([name = "", dataDir = "", peerUrl = "", clientUrl = "", initialCluster = ""]: readonly string[]): Promise<void> {
   const server = await startEtcd({
     name,
@@ -42,7 +45,7 @@ async function member([name = "", dataDir = "", peerUrl = "", clientUrl = "", in
       console.log(`${name} says: ${leading?.name ?? "somebody"} leads`);
     }
   } catch (error) {
-    // On its way out it cannot ask any more.
+    // Requests fail during shutdown.
     if (!leaving) throw error;
   }
 }
@@ -51,7 +54,7 @@ interface Running {
   readonly name: string;
   readonly process: ChildProcess;
   readonly clientUrl: string;
-  /** Whom it called the leader last. */
+  /** The leader that this process last reported. */
   leader: string | undefined;
 }
 
@@ -89,11 +92,11 @@ async function main(): Promise<void> {
 
     const next = await agreed(others);
     assert.notEqual(next, leader);
-    // Nothing is lost, and it goes on.
+    // No data is lost, and writes continue.
     assert.equal((await client.get("written"))?.value, "by the first leader's cluster");
     await client.put("written", "by the second one's", { retry: "always" });
     assert.equal((await client.get("written"))?.value, "by the second one's");
-    console.log(`${next} leads now, nothing is lost`);
+    console.log(`${next} is the new leader, and no data was lost`);
   } finally {
     for (const { process: child } of running) {
       if (child.exitCode !== null || child.signalCode !== null) continue;
@@ -103,10 +106,10 @@ async function main(): Promise<void> {
     }
     await rm(directory, { recursive: true, force: true });
   }
-  assert.deepEqual(codes, [0, 0], "the survivors leave in an orderly way");
+  assert.deepEqual(codes, [0, 0], "the survivors shut down gracefully");
 }
 
-/** Waits until all of them call the same one the leader. */
+/** Waits until all members report the same leader. */
 async function agreed(members: readonly Running[]): Promise<string> {
   const deadline = AbortSignal.timeout(60_000);
   for (;;) {

@@ -1,4 +1,7 @@
-/** Configuration by publish and subscribe: services follow the settings of a prefix as they change, each in the way that suits it. */
+/**
+ * Dynamic configuration. Services follow the settings under a prefix, with either a view or a
+ * watch.
+ */
 import assert from "node:assert/strict";
 import { op, startEtcd } from "holdfast";
 import { json } from "holdfast/client";
@@ -13,12 +16,12 @@ const settings = server.client.namespace("config/").withValues(json<Setting>());
 
 await settings.put("uploads", { limit: 10 });
 
-// One service keeps a live copy and looks into it whenever it needs a value.
+// One service keeps a live copy and reads it whenever it needs a value.
 await using current = settings.view("");
 await current.ready;
 assert.deepEqual(current.get("uploads")?.value, { limit: 10 });
 
-// Another one wants to see every change, from where it stopped reading.
+// Another service watches every change after its initial read.
 const { revision } = await settings.range("", { prefix: true });
 const changes: string[] = [];
 const stop = new AbortController();
@@ -31,7 +34,7 @@ const following = (async () => {
   }
 })();
 
-// The publisher. What belongs together is published together, so that nobody sees half of it.
+// The publisher updates related settings in one transaction, so no reader sees a partial update.
 await settings.put("uploads", { limit: 20 });
 await settings
   .txn()
@@ -44,7 +47,7 @@ await following;
 assert.deepEqual(changes, ["uploads = 20", "uploads = 30", "downloads = 300", "downloads = 301", "uploads is gone"]);
 console.log(changes.join("\n"));
 
-// The copy has everything that had happened by then.
+// Wait until the live copy includes the last change.
 await current.atLeast(last.revision);
 assert.equal(current.get("uploads"), undefined);
 assert.deepEqual(current.get("downloads")?.value, { limit: 301 });

@@ -1,4 +1,7 @@
-/** Leader election: three candidates, one leads; it proclaims what it does, dies, and another one takes over. A job that runs on exactly one of them. */
+/**
+ * Leader election with three candidates: the leader publishes a value and dies, and another takes
+ * over. Then a job that runs on exactly one instance at a time.
+ */
 import assert from "node:assert/strict";
 import { op, startEtcd } from "holdfast";
 import { observeLeader, openSession, runWhileLeader } from "holdfast/concurrency";
@@ -7,7 +10,7 @@ await using server = await startEtcd({ inMemory: true, listenClientUrls: [], lis
 await server.ready;
 const { client } = server;
 
-// Somebody who only wants to know who leads.
+// An observer follows the leader without being a candidate.
 const seen: string[] = [];
 const stop = new AbortController();
 const observing = (async () => {
@@ -26,7 +29,7 @@ const sawLast = async (value: string): Promise<void> => {
   }
 };
 
-// The first one is going to die: its short lease is what the others will wait for.
+// The first candidate will die. The others then wait for its short lease to expire.
 const [first, second, third] = await Promise.all([3, 30, 30].map((ttlSeconds) => openSession(client, { ttlSeconds })));
 assert.ok(first && second && third);
 
@@ -35,11 +38,11 @@ await sawLast("first");
 await reign.proclaim("first, busy");
 await sawLast("first, busy");
 
-// The others stand in line.
+// The other candidates wait in line.
 const secondReign = second.election("scheduler").campaign("second");
 const thirdReign = third.election("scheduler").campaign("third");
 
-// The leader dies: it does not renew its lease any more, and tells nobody.
+// The leader dies: it stops its keep-alives without resigning.
 first.lease.abandon();
 const next = await secondReign;
 await sawLast("second");
@@ -49,7 +52,7 @@ const late = await reign.proclaim("first, still here?").then(
   () => "refused",
 );
 assert.equal(late, "refused");
-console.log("what the dead leader proclaims is", late);
+console.log("the dead leader's proclamation is", late);
 
 // The leader steps down.
 await next.resign();
@@ -59,7 +62,7 @@ await last.resign();
 for (const session of [second, third]) await session.close();
 assert.deepEqual(seen, ["first", "first, busy", "second", "third"]);
 
-// The same for a job that must run on exactly one instance. Every instance calls this.
+// A job that must run on exactly one instance at a time. Every instance makes this call.
 const done: string[] = [];
 const instances = ["a", "b", "c"].map((name) =>
   runWhileLeader(
@@ -67,7 +70,7 @@ const instances = ["a", "b", "c"].map((name) =>
     "job",
     async ({ txn, signal }) => {
       for (let step = 0; step < 3 && !signal.aborted; step += 1) {
-        // Takes place only while this instance leads.
+        // This write succeeds only while this instance is the leader.
         await txn()
           .do(op.put("job/done", `${name} ${step}`))
           .commit();
@@ -79,7 +82,7 @@ const instances = ["a", "b", "c"].map((name) =>
 );
 await Promise.all(instances);
 assert.equal(done.length, 9);
-// One after the other, never mixed.
+// The instances ran in sequence, without interleaving.
 for (let i = 0; i < 9; i += 3)
   assert.deepEqual(
     done.slice(i, i + 3),

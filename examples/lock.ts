@@ -1,4 +1,7 @@
-/** A lock that several processes share: one at a time is inside, and one that lost the lock cannot do harm any more. */
+/**
+ * A distributed lock. Only one client holds it at a time, and a client that has lost it can no
+ * longer write.
+ */
 import assert from "node:assert/strict";
 import { EtcdError, op, startEtcd } from "holdfast";
 import { openSession, withLock } from "holdfast/concurrency";
@@ -7,7 +10,7 @@ await using server = await startEtcd({ inMemory: true, listenClientUrls: [], lis
 await server.ready;
 const { client } = server;
 
-// Eight workers; each one comes with its own session, as if it were a process.
+// Eight workers, each with its own session as if it were a separate process.
 let inside = 0;
 const tokens: number[] = [];
 await client.put("balance", "0");
@@ -15,16 +18,17 @@ await Promise.all(
   Array.from({ length: 8 }, (_, worker) =>
     withLock(client, "account", async ({ token, txn, signal }) => {
       inside += 1;
-      assert.equal(inside, 1, "somebody else is inside");
+      assert.equal(inside, 1, "another worker holds the lock");
       tokens.push(token);
       const balance = Number((await client.get("balance"))?.value);
-      // Work that takes long looks at the signal from time to time: it is aborted before anybody else can have the lock.
+      // Long-running work should check the signal, which is aborted before another client can get
+      // the lock.
       signal.throwIfAborted();
       await txn()
         .do(op.put("balance", String(balance + 10)))
         .commit();
       inside -= 1;
-      console.log(`worker ${worker} was inside with token ${token}`);
+      console.log(`worker ${worker} held the lock with token ${token}`);
     }),
   ),
 );
@@ -34,7 +38,7 @@ assert.deepEqual(
   [...tokens].sort((a, b) => a - b),
 );
 
-// A holder that the cluster has given up, though it does not know yet.
+// A holder whose lease has been revoked, although it does not know that yet.
 const session = await openSession(client, { ttlSeconds: 10 });
 const outcome = await session
   .withLock("account", async ({ txn }) => {
@@ -42,16 +46,16 @@ const outcome = await session
     await withLock(client, "account", async (next) => {
       await next.txn().do(op.put("balance", "100")).commit();
     });
-    // The guard refuses what comes too late.
+    // The guarded transaction rejects the stale holder's write.
     await txn().do(op.put("balance", "-1")).commit();
   })
   .catch((error: unknown) => error);
 assert.ok(EtcdError.is(outcome));
 assert.equal(outcome.reason, "lock-lost");
 assert.equal((await client.get("balance"))?.value, "100");
-console.log(`who lost the lock is told: ${outcome.message.replace(/[0-9a-f]{8,}/, "<lease>")}`);
+console.log(`the stale holder's write is rejected: ${outcome.message.replace(/[0-9a-f]{8,}/, "<lease>")}`);
 
-// Impatient callers leave no trace.
+// A caller that times out leaves no key in the queue.
 const held = await (await openSession(client)).mutex("account").lock();
 const impatient = await openSession(client);
 const late = await impatient
@@ -63,4 +67,4 @@ assert.equal(await impatient.mutex("account").tryLock(), undefined);
 await held.unlock();
 await (await impatient.mutex("account").lock()).unlock();
 await impatient.close();
-console.log("and who gave up waiting comes in another time");
+console.log("a caller that timed out can acquire the lock later");

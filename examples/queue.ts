@@ -1,4 +1,7 @@
-/** Queues: producers put items in, consumers take each one out once, in order; urgent ones first in a priority queue. */
+/**
+ * Queues. Producers enqueue items, and each is dequeued once, in order. A priority queue serves
+ * urgent items first.
+ */
 import assert from "node:assert/strict";
 import { startEtcd } from "holdfast";
 import { json } from "holdfast/client";
@@ -19,7 +22,7 @@ const JOBS_EACH = 50;
 
 const taken: Job[] = [];
 const consumers = Array.from({ length: CONSUMERS }, async () => {
-  // With a session, an item is not lost even if the answer to its taking is.
+  // With a session, an item is not lost even if the dequeue's response is.
   await using session = await openSession(client, { ttlSeconds: 30 });
   const queue = new Queue(client, "jobs", { session });
   for (let i = 0; i < (PRODUCERS.length * JOBS_EACH) / CONSUMERS; i += 1) taken.push((await queue.dequeue()).value);
@@ -35,7 +38,7 @@ await Promise.all(consumers);
 const expected = PRODUCERS.flatMap((from) => Array.from({ length: JOBS_EACH }, (_, i) => `${from} ${i + 1}`)).sort();
 assert.deepEqual(taken.map(({ from, number }) => `${from} ${number}`).sort(), expected);
 assert.equal(await new Queue(client, "jobs").size(), 0);
-console.log(`${taken.length} jobs of ${PRODUCERS.length} producers, each taken once by ${CONSUMERS} consumers`);
+console.log(`${taken.length} jobs of ${PRODUCERS.length} producers, each dequeued once by ${CONSUMERS} consumers`);
 
 const urgent = new PriorityQueue(server.client, "tickets");
 await urgent.enqueue("slow answer", 20);

@@ -1,4 +1,7 @@
-/** A service registry: three providers announce themselves, a caller finds them and takes them in turn; one leaves, one falls ill, one is killed. */
+/**
+ * Service discovery. Three providers register, and a caller picks them round-robin. One leaves, one
+ * becomes unhealthy and one is killed.
+ */
 import assert from "node:assert/strict";
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
@@ -11,7 +14,7 @@ const [role, endpoint = "", address = ""] = process.argv.slice(2);
 if (role === "provider") await provide();
 else await main();
 
-/** A process of its own: announces itself until it is told to leave, or dies. */
+/** A provider process. It stays registered until it is told to leave or dies. */
 async function provide(): Promise<void> {
   const client = createClient({ endpoints: [endpoint] });
   let well = true;
@@ -25,7 +28,7 @@ async function provide(): Promise<void> {
   await provider.ready;
   process.send?.("announced");
   process.on("message", (word) => {
-    if (word === "fall ill") well = false;
+    if (word === "become unhealthy") well = false;
     else if (word === "recover") well = true;
     else if (word === "leave") {
       provider.close().then(() => {
@@ -53,24 +56,24 @@ async function main(): Promise<void> {
 
   const picked = Array.from({ length: 6 }, () => mail.pick()?.address);
   assert.deepEqual([...picked].sort(), [...processes.keys(), ...processes.keys()].sort());
-  console.log("taken in turn:", picked.join(" "));
+  console.log("picked round-robin:", picked.join(" "));
 
   const [first, second, third] = [...processes.values()] as [ChildProcess, ChildProcess, ChildProcess];
   first.send("leave");
   await once(first, "exit");
   await expectProviders(mail, ["10.0.0.2:25", "10.0.0.3:25"], "one has left");
 
-  second.send("fall ill");
-  await expectProviders(mail, ["10.0.0.3:25"], "one is ill");
+  second.send("become unhealthy");
+  await expectProviders(mail, ["10.0.0.3:25"], "one is unhealthy");
   second.send("recover");
-  await expectProviders(mail, ["10.0.0.2:25", "10.0.0.3:25"], "it is well again");
+  await expectProviders(mail, ["10.0.0.2:25", "10.0.0.3:25"], "it is healthy again");
 
   third.kill("SIGKILL");
   await expectProviders(mail, ["10.0.0.2:25"], "one was killed, and its lease has ended");
 
   second.send("leave");
   await once(second, "exit");
-  await expectProviders(mail, [], "nobody is left");
+  await expectProviders(mail, [], "no provider is left");
 }
 
 async function expectProviders(view: ServiceView, addresses: readonly string[], what: string): Promise<void> {
@@ -86,7 +89,7 @@ async function expectProviders(view: ServiceView, addresses: readonly string[], 
         stop();
         resolve();
       });
-      deadline.addEventListener("abort", () => reject(new Error(`${what}: instead there are ${found()}`)), { once: true });
+      deadline.addEventListener("abort", () => reject(new Error(`${what}: timed out, found ${found()}`)), { once: true });
     });
   }
   console.log(`${what}:`, found() || "-");

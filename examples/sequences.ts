@@ -1,4 +1,7 @@
-/** Unique sequence numbers: 500 tasks take 10 numbers each from one counter, by transactions of each level that notices conflicts, and under a lock. */
+/**
+ * Unique sequence numbers. 500 tasks take 10 numbers each from one counter, using STM at each
+ * isolation level that detects conflicts, and then using a lock.
+ */
 import assert from "node:assert/strict";
 import { op, startEtcd } from "holdfast";
 import { type Isolation, openSession, stm } from "holdfast/concurrency";
@@ -10,14 +13,14 @@ await using server = await startEtcd({ inMemory: true, listenClientUrls: [], lis
 await server.ready;
 const { client } = server;
 
-/** Lets all tasks take numbers at the same time, and checks that every number was taken once. */
+/** Runs all tasks concurrently and checks that every number was taken exactly once. */
 async function takeAll(name: string, take: (task: number) => Promise<number>): Promise<void> {
   const began = performance.now();
   const taken = await Promise.all(
     Array.from({ length: TASKS }, async (_, task) => {
       const numbers: number[] = [];
       for (let i = 0; i < NUMBERS_EACH; i += 1) numbers.push(await take(task));
-      // Each task sees its own numbers grow.
+      // Each task's numbers increase.
       assert.deepEqual(
         numbers,
         [...numbers].sort((a, b) => a - b),
@@ -49,14 +52,14 @@ for (const isolation of ["serializable-snapshot", "serializable", "repeatable-re
   });
 }
 
-// Ten sessions, as ten processes would have.
+// Ten sessions simulate ten processes.
 const sessions = await Promise.all(Array.from({ length: 10 }, () => openSession(client, { ttlSeconds: 30 })));
 await takeAll("under a lock", (task) => {
   const session = sessions[task % sessions.length];
   assert.ok(session);
   return session.withLock("sequence/lock", async ({ txn }) => {
     const next = Number((await client.get("sequence/locked"))?.value ?? 0) + 1;
-    // Takes place only while the lock is held.
+    // This write succeeds only while the lock is held.
     await txn()
       .do(op.put("sequence/locked", String(next)))
       .commit();

@@ -1,8 +1,9 @@
 /**
- * A service of three processes that needs no server beside them. Each answers web requests from memory, one of them does the job, and all follow one configuration.
- * Two may die at a time without losing anything; with two of three running it goes on.
+ * A service of three processes that needs no separate etcd server. Each process serves web requests
+ * from memory, one runs the background job, and all share one configuration. The service stays
+ * available while two of the three run. No data is lost even if two crash at the same time.
  *
- *   NAME=a PORT=8001 node service.js     # and b on 8002, c on 8003, each in a terminal of its own
+ *     NAME=a PORT=8001 node service.js   # likewise b on 8002 and c on 8003, in other terminals
  */
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
@@ -22,7 +23,7 @@ const member = await startEtcd({ name: NAME, dataDir: DATA, initialCluster: CLUS
 await member.ready;
 const { client } = member;
 
-// Everything that requests need is a copy in memory, which follows the cluster.
+// Requests read only from in-memory copies that follow the cluster.
 const config = client.view("config/");
 const reports = client.view("reports/");
 const registry = new ServiceRegistry(client);
@@ -44,7 +45,7 @@ const announced = registry.register("web", { address: `127.0.0.1:${PORT}`, ttlSe
 const stop = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => stop.abort());
 
-/** On one process at a time. What it writes counts only while it leads. */
+/** Runs on one process at a time. Its writes succeed only while that process is the leader. */
 async function report({ signal, txn }) {
   while (!signal.aborted) {
     const number = Number.parseInt(reports.get("reports/last")?.value ?? "0", 10) + 1;

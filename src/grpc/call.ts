@@ -1,4 +1,4 @@
-/** One call over one HTTP/2 stream: messages out and in, and how it ended. */
+/** One gRPC call on one HTTP/2 stream: its messages in both directions and its final status. */
 
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
@@ -6,20 +6,20 @@ import { utf8Text } from "../base/bytes.ts";
 import type { Failure } from "./failure.ts";
 import { type Codec, MessageReader } from "./framing.ts";
 
-/** Messages that may wait to be taken before the server is told to stop sending. */
+/** The number of unread messages at which the stream is paused, for backpressure. */
 const WAITING_MAX = 256;
 
 export interface CallParts<Response> {
   readonly response: Codec<Response>;
   readonly messageBytesMax: number;
   readonly signal: AbortSignal | undefined;
-  /** Asked once: with the failure that ends the call, for the error that whoever reads gets. */
+  /** Converts the failure that ends the call into the error that the reader gets. Called once. */
   readonly failed: (failure: Failure) => Error;
 }
 
 export class GrpcCall<Response> {
   readonly #stream: ClientHttp2Stream;
-  /** The stream forgets it at its end. */
+  /** Kept here because the stream clears its own reference when it ends. */
   readonly #session: ClientHttp2Stream["session"];
   readonly #signal: AbortSignal | undefined;
   readonly #failed: (failure: Failure) => Error;
@@ -30,9 +30,12 @@ export class GrpcCall<Response> {
   #error: Error | undefined;
   #broken: Error | undefined;
   #ended = false;
-  /** False for a page of a proxy, say: what comes is not looked at. */
+  /** False if the response is not gRPC, such as a proxy's error page. Its body is then ignored. */
   #isGrpc = false;
-  /** Data that came before the head: Node tells of both in one turn, but of the head sometimes later. */
+  /**
+   * Data received before the headers. Node emits both in one event-loop iteration, but sometimes
+   * the headers second.
+   */
   #early: Uint8Array[] = [];
   #wake: (() => void) | undefined;
 
@@ -62,17 +65,20 @@ export class GrpcCall<Response> {
   }
 
   write(frame: Uint8Array): void {
-    if (!this.#stream.writable) return; // It has ended; whoever reads is told how.
+    if (!this.#stream.writable) return; // The call has ended. The reader gets the reason.
     this.#stream.write(frame);
   }
 
-  /** The last of the request. */
+  /** Sends the last frame, if any, and half-closes the stream. */
   end(frame?: Uint8Array): void {
     if (!this.#stream.writable) return;
     this.#stream.end(frame);
   }
 
-  /** All messages that have come; waits for the first. Undefined: the call ended well. Rejects with how it ended otherwise. */
+  /**
+   * Returns all received messages, waiting for at least one. Resolves to undefined if the call
+   * ended with status OK, and rejects if it failed.
+   */
   async next(): Promise<readonly Response[] | undefined> {
     for (;;) {
       if (this.#waiting.length > 0) {
@@ -89,7 +95,7 @@ export class GrpcCall<Response> {
     }
   }
 
-  /** The one message that the call is answered with, when the status behind it says that it is an answer. */
+  /** Returns the single response of a unary call, once the trailing status confirms success. */
   async only(): Promise<Response> {
     let response: Response | undefined;
     for (;;) {
@@ -101,7 +107,7 @@ export class GrpcCall<Response> {
     return response;
   }
 
-  /** One message after the other. Leaving the loop ends the call. */
+  /** Yields the messages one at a time. Stopping the iteration cancels the call. */
   async *[Symbol.asyncIterator](): AsyncGenerator<Response, void, undefined> {
     try {
       for (;;) {
@@ -114,7 +120,7 @@ export class GrpcCall<Response> {
     }
   }
 
-  /** Ends the call, wherever it is. Idempotent. */
+  /** Cancels the call in any state. Idempotent. */
   cancel(): void {
     this.#stop({ kind: "canceled", signal: undefined });
   }
@@ -169,13 +175,14 @@ export class GrpcCall<Response> {
     if (rstCode === constants.NGHTTP2_REFUSED_STREAM) return { kind: "refused", cause };
     const httpStatus = Number(head?.[":status"] ?? 200);
     if (httpStatus !== 200) return { kind: "http-status", status: httpStatus };
-    // A connection that ends takes its streams with it, and Node gives them the code of a cancellation that nobody sent.
+    // When a connection closes, Node reports its streams as cancelled although the peer sent no
+    // reset.
     if (this.#session?.destroyed === true) return { kind: "broken", cause };
     return { kind: "reset", code: rstCode, answered: head !== undefined, cause };
   }
 }
 
-/** `grpc-message`: UTF-8 with `%XX`; what is no such sequence stays as it is. */
+/** Decodes `grpc-message`, which is percent-encoded UTF-8. Invalid escapes are kept as they are. */
 function percentDecoded(text: string): string {
   if (!text.includes("%")) return text;
   const bytes: number[] = [];

@@ -1,4 +1,7 @@
-/** A connection to one server: made when it is needed, made again when it broke, and given up when nobody is at its other end any more. */
+/**
+ * An HTTP/2 connection to one gRPC server. It connects on demand, reconnects after a failure, and
+ * closes if the server stops responding to pings.
+ */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { connect as connectSocket, type Socket } from "node:net";
 import type { Clock, Timer } from "../base/clock.ts";
@@ -9,47 +12,57 @@ import type { Failure } from "./failure.ts";
 import type { Codec } from "./framing.ts";
 import { secureSocket } from "./secure-socket.ts";
 
-/** Servers take it amiss when they are asked more often. */
+/** The minimum keep-alive interval. Servers penalize more frequent pings. */
 export const KEEPALIVE_MIN_MS = 10_000;
 
 export interface ConnectionOptions {
   readonly clock: Clock;
-  /** For an address that is secure. */
+  /** Used if the address is secure. */
   readonly tls?: TlsOptions | undefined;
   readonly connectTimeoutMs: number;
-  /** Longest message that is accepted. */
+  /** The maximum size of a received message. */
   readonly messageBytesMax: number;
-  /** Sent with every call. Lower-case names. */
+  /** Headers sent with every call. Names must be lowercase. */
   readonly headers: Readonly<Record<string, string>>;
   /**
-   * Asks for a sign of life so often, and gives the connection up when none comes for so long. Undefined: only by {@link Connection.probe}. `whileCalling`: not while no
-   * call is under way, which servers take amiss.
+   * Pings every `everyMs` and closes the connection after `timeoutMs` without a response. If
+   * undefined, only {@link Connection.probe} pings. `whileCalling` suppresses pings while no call
+   * is active, because servers penalize those.
    */
   readonly keepalive?: { readonly everyMs: number; readonly timeoutMs: number; readonly whileCalling?: boolean } | undefined;
-  /** The error that whoever waits gets for a failure. Asked once for each. */
+  /** Converts a failure into the error that callers get. Called once per failure. */
   readonly failed: (failure: Failure) => Error;
 }
 
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined;
-  /** What is left of the caller's patience: the server may stop working then. The call itself ends with the signal only. */
+  /**
+   * The time remaining until the caller's deadline, after which the server may abandon the call.
+   * Locally, only the signal ends the call.
+   */
   readonly timeoutMs?: number | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
 }
 
-/** Of a stream and of the whole connection: answers of megabytes should not wait for permission all the time. */
+/**
+ * The flow-control window of each stream and of the connection. It is large so that multi-megabyte
+ * responses do not keep stalling.
+ */
 const WINDOW_BYTES = 4 * 1024 * 1024;
-/** Node refuses streams beyond that. Its own bound of 10 is reached by ordinary large values. */
+/**
+ * Node rejects new streams above this session memory. Ordinary large values exceed its default of
+ * 10.
+ */
 const SESSION_MEGABYTES_MAX = 4096;
-/** `grpc-timeout` has eight digits at most. */
+/** `grpc-timeout` allows at most eight digits. */
 const TIMEOUT_MS_MAX = 99_999_999;
-/** How long the sign of life may take that is asked for when a call was given up. */
+/** The timeout of the ping that follows a timed-out call. */
 const PROBE_MS = 3000;
-/** Servers take it amiss when they are asked more often than every 5 s. */
+/** The minimum interval between probes. Servers penalize pings more frequent than every 5 s. */
 const PROBE_PAUSE_MS = 6000;
 
-/** One connection on which the server has spoken. */
-interface Line {
+/** An established connection, on which the server has sent its SETTINGS. */
+interface Established {
   readonly session: ClientHttp2Session;
   readonly socket: Socket;
 }
@@ -57,12 +70,12 @@ interface Line {
 export class Connection {
   readonly #address: Address;
   readonly #options: ConnectionOptions;
-  #line: Line | undefined;
+  #established: Established | undefined;
   #connecting: Promise<void> | undefined;
-  /** Of all connections that are not gone yet: those that take no new calls, too. */
+  /** The close functions of all open connections, including those draining after GOAWAY. */
   readonly #ends = new Set<(failure?: Error) => void>();
   #closed = false;
-  /** Calls under way; counted only where somebody asks. */
+  /** The number of active calls. Counted only with `whileCalling`. */
   #calls = 0;
   #probedMs = Number.NEGATIVE_INFINITY;
 
@@ -71,17 +84,17 @@ export class Connection {
     this.#options = options;
   }
 
-  /** It stands and takes calls. */
+  /** Whether the connection is established and accepts calls. */
   get ready(): boolean {
-    return this.#standing !== undefined;
+    return this.#usable !== undefined;
   }
 
-  get #standing(): Line | undefined {
-    const line = this.#line;
-    return line === undefined || line.session.closed || line.session.destroyed ? undefined : line;
+  get #usable(): Established | undefined {
+    const established = this.#established;
+    return established === undefined || established.session.closed || established.session.destroyed ? undefined : established;
   }
 
-  /** Rejects with why there is no connection. One attempt for all who wait. */
+  /** Connects, or rejects with the cause of the failure. Concurrent callers share one attempt. */
   connect(): Promise<void> {
     if (this.ready) return Promise.resolve();
     if (this.#closed)
@@ -92,7 +105,10 @@ export class Connection {
     return this.#connecting;
   }
 
-  /** Begins a call over the connection that stands. Throws, as if the server had refused it, when there is none (any more): {@link connect} first. */
+  /**
+   * Starts a call on the established connection. Call {@link connect} first. Without a connection,
+   * this throws as if the server had refused the stream.
+   */
   call<Response>(path: string, response: Codec<Response>, options: CallOptions): GrpcCall<Response> {
     const { messageBytesMax, failed } = this.#options;
     return new GrpcCall(this.#request(path, options), { response, messageBytesMax, signal: options.signal, failed });
@@ -100,7 +116,7 @@ export class Connection {
 
   #request(path: string, { timeoutMs, headers }: CallOptions): ClientHttp2Stream {
     const { failed } = this.#options;
-    const session = this.#standing?.session;
+    const session = this.#usable?.session;
     if (session === undefined) throw failed({ kind: "refused", cause: undefined });
     const all: Record<string, string> = {
       ":method": "POST",
@@ -118,7 +134,7 @@ export class Connection {
       if (this.#options.keepalive?.whileCalling === true) this.#count(stream);
       return stream;
     } catch (error) {
-      // The connection ended in this very moment.
+      // The connection has just closed.
       throw failed({ kind: "refused", cause: error as Error });
     }
   }
@@ -130,13 +146,13 @@ export class Connection {
     });
   }
 
-  /** A call got no answer in its time: is anybody there? If not, the next call gets a connection of its own. */
+  /** Pings the server after a call timed out. Without a response, the next call reconnects. */
   probe(): void {
-    const line = this.#standing;
+    const established = this.#usable;
     const nowMs = this.#options.clock.monotonicMs();
-    if (line === undefined || nowMs - this.#probedMs < PROBE_PAUSE_MS) return;
+    if (established === undefined || nowMs - this.#probedMs < PROBE_PAUSE_MS) return;
     this.#probedMs = nowMs;
-    this.#demandSignOfLife(line, PROBE_MS);
+    this.#ping(established, PROBE_MS);
   }
 
   close(): void {
@@ -148,18 +164,19 @@ export class Connection {
     return this.#address.secure ? "https" : "http";
   }
 
-  /** Gives the connection up when nothing at all comes for `withinMs`. */
-  #demandSignOfLife({ session, socket }: Line, withinMs: number): void {
+  /** Sends a ping, and closes the connection if no bytes at all arrive for `withinMs`. */
+  #ping({ session, socket }: Established, withinMs: number): void {
     const { clock } = this.#options;
-    let heard = socket.bytesRead;
+    let bytesSeen = socket.bytesRead;
     let timer: Timer;
     const check = (): void => {
-      // The answer may be behind a lot of other bytes: while these come, somebody is there.
-      if (socket.bytesRead === heard) {
+      // The ACK may be queued after a lot of data. Any incoming bytes show that the server is
+      // alive.
+      if (socket.bytesRead === bytesSeen) {
         session.destroy(new Error("keepalive ping failed to receive ACK within timeout"));
         return;
       }
-      heard = socket.bytesRead;
+      bytesSeen = socket.bytesRead;
       timer = clock.timer(withinMs, check);
     };
     timer = clock.timer(withinMs, check);
@@ -167,16 +184,16 @@ export class Connection {
     session.ping(() => timer.cancel());
   }
 
-  #keepAlive(line: Line): void {
+  #keepAlive(established: Established): void {
     const { clock, keepalive } = this.#options;
     if (keepalive === undefined) return;
-    const { session } = line;
-    const ask = (): void => {
+    const { session } = established;
+    const sendKeepAlive = (): void => {
       if (session.closed || session.destroyed) return;
-      if (keepalive.whileCalling !== true || this.#calls > 0) this.#demandSignOfLife(line, keepalive.timeoutMs);
-      timer = clock.timer(keepalive.everyMs, ask);
+      if (keepalive.whileCalling !== true || this.#calls > 0) this.#ping(established, keepalive.timeoutMs);
+      timer = clock.timer(keepalive.everyMs, sendKeepAlive);
     };
-    let timer = clock.timer(keepalive.everyMs, ask);
+    let timer = clock.timer(keepalive.everyMs, sendKeepAlive);
     session.once("close", () => timer.cancel());
   }
 
@@ -189,8 +206,8 @@ export class Connection {
         settings: { enablePush: false, initialWindowSize: WINDOW_BYTES },
         maxSessionMemory: SESSION_MEGABYTES_MAX,
       });
-      const line: Line = { session, socket };
-      let standing = false;
+      const established: Established = { session, socket };
+      let isEstablished = false;
       let timedOut = false;
       let afterHandshake = false;
       socket.once("secureConnect", () => {
@@ -200,12 +217,13 @@ export class Connection {
         timedOut = true;
         end();
       });
-      // Node's session does not always notice or tell the end of its socket: not when TLS is refused after the handshake, for example.
+      // Node's session does not always report that its socket closed, for example when the
+      // certificate is rejected after the TLS handshake.
       const end = (cause?: Error): void => {
         if (!this.#ends.delete(end)) return;
         timer.cancel();
-        if (this.#line === line) this.#line = undefined;
-        if (!standing) reject(failed({ kind: "unreachable", timedOut, afterHandshake, cause }));
+        if (this.#established === established) this.#established = undefined;
+        if (!isEstablished) reject(failed({ kind: "unreachable", timedOut, afterHandshake, cause }));
         session.destroy(cause);
         socket.destroy();
       };
@@ -214,19 +232,19 @@ export class Connection {
       socket.on("close", () => end());
       session.on("error", end);
       session.once("close", () => end());
-      // The server has spoken: it is one for HTTP/2.
+      // The server's SETTINGS frame confirms that it speaks HTTP/2.
       session.once("remoteSettings", () => {
         timer.cancel();
         if (session.destroyed) return;
         session.setLocalWindowSize(WINDOW_BYTES);
-        standing = true;
-        this.#line = line;
-        this.#keepAlive(line);
+        isEstablished = true;
+        this.#established = established;
+        this.#keepAlive(established);
         resolve();
       });
       session.on("goaway", () => {
-        // Calls under way may end there; new ones need another connection.
-        if (this.#line === line) this.#line = undefined;
+        // Active calls may finish on this connection. New calls need another one.
+        if (this.#established === established) this.#established = undefined;
         session.close();
       });
     });

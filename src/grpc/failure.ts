@@ -1,23 +1,28 @@
-/** Why a call did not end well. Callers put it into errors of their own: `ConnectionOptions.failed`. */
+/** Why a call failed. Callers convert this to their own errors in `ConnectionOptions.failed`. */
 export type Failure =
-  /** No connection came about, so nothing was sent. `cause` is undefined when the connection was closed without a word. */
+  /**
+   * No connection was established, so nothing was sent. `cause` is undefined if the connection
+   * closed without an error.
+   */
   | { readonly kind: "unreachable"; readonly timedOut: boolean; readonly afterHandshake: boolean; readonly cause: Error | undefined }
-  /** The server, or a connection that was about to end, has not looked at the call. */
+  /** The call was not processed: the server refused the stream, or the connection was closing. */
   | { readonly kind: "refused"; readonly cause: Error | undefined }
-  /** The connection ended under the call. */
+  /** The connection closed during the call. */
   | { readonly kind: "broken"; readonly cause: Error | undefined }
-  /** The server ended the stream with this code of HTTP/2. `answered`: it had begun to answer. */
+  /**
+   * The server reset the stream with this HTTP/2 code. `answered` is true if it had sent headers.
+   */
   | { readonly kind: "reset"; readonly code: number; readonly answered: boolean; readonly cause: Error | undefined }
-  /** The server's refusal. */
+  /** The server returned a gRPC error status. */
   | { readonly kind: "status"; readonly code: number; readonly message: string }
-  /** Something answered that does not speak gRPC. */
+  /** The response came from something other than a gRPC server. */
   | { readonly kind: "http-status"; readonly status: number }
   | { readonly kind: "too-large"; readonly bytes: number; readonly bytesMax: number }
   | { readonly kind: "compressed" }
   | { readonly kind: "undecodable"; readonly typeName: string; readonly cause: unknown }
-  /** It ended well, but in the middle of a message. */
+  /** The status was OK, but the last message was incomplete. */
   | { readonly kind: "cut-off" }
-  /** It ended well, but without the one message that was due. */
+  /** The status was OK, but a unary call had no response message. */
   | { readonly kind: "unanswered" }
-  /** By its caller: with this signal, or by `cancel`. */
+  /** The caller cancelled the call, with this signal or with `cancel`. */
   | { readonly kind: "canceled"; readonly signal: AbortSignal | undefined };

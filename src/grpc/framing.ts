@@ -1,7 +1,9 @@
-/** gRPC's framing: each message behind five bytes, a flag and its length. */
+/**
+ * gRPC message framing. Each message follows a five-byte prefix: a compression flag and the length.
+ */
 import type { Failure } from "./failure.ts";
 
-/** How messages of a type become bytes. The messages of `src/api` are such. */
+/** Encodes and decodes one message type. The message types in `src/api` implement this. */
 export interface Codec<T> {
   readonly typeName: string;
   encode(message: T): Uint8Array;
@@ -19,13 +21,13 @@ export function frameOf<T>(codec: Codec<T>, message: T): Uint8Array {
   return frame;
 }
 
-/** Puts messages together from what comes, however it is cut. */
+/** Reassembles messages from arbitrarily split chunks. */
 export class MessageReader<T> {
   readonly #codec: Codec<T>;
   readonly #bytesMax: number;
   #chunks: Uint8Array[] = NO_CHUNKS;
   #held = 0;
-  /** Bytes that the next message takes with its prefix; 0: unknown yet. */
+  /** The size of the next message including its prefix; 0 if not yet known. */
   #wanted = 0;
 
   constructor(codec: Codec<T>, bytesMax: number) {
@@ -33,12 +35,15 @@ export class MessageReader<T> {
     this.#bytesMax = bytesMax;
   }
 
-  /** A message has begun and is not complete. */
+  /** Whether a partial message is buffered. */
   get unfinished(): boolean {
     return this.#held > 0;
   }
 
-  /** Adds what `chunk` completes to `into`. Returns what is wrong with it, if something is: nothing can be read after that. */
+  /**
+   * Appends the messages that `chunk` completes to `into`. Returns a failure for invalid input,
+   * after which the reader is unusable.
+   */
   push(chunk: Uint8Array, into: T[]): Failure | undefined {
     if (this.#held === 0) this.#chunks = [chunk];
     else this.#chunks.push(chunk);

@@ -1,6 +1,7 @@
 /**
- * gRPC for whoever calls: connections, calls and their messages, the same for the client, the command line tool and the exporter of traces. Which of several servers
- * is asked, how often, and in which words a failure is told, is up to them.
+ * The client side of gRPC: connections, calls and framing. The client library, the command-line
+ * tool and the trace exporter share it. Each does its own load balancing, retries and error
+ * messages.
  */
 
 export type { TlsOptions } from "../base/tls-options.ts";

@@ -1,4 +1,4 @@
-/** Sockets with TLS to servers. */
+/** TLS client sockets. */
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "../base/clock.ts";
 import type { TlsOptions } from "../base/tls-options.ts";
@@ -7,11 +7,14 @@ import { connectSecurely } from "../tls/connect.ts";
 export interface SocketPlace {
   readonly host: string;
   readonly port: number;
-  /** Of a socket file, in place of host and port. */
+  /** The path of a Unix socket, used instead of host and port. */
   readonly path?: string | undefined;
 }
 
-/** Its first bytes leave when the server's certificate has been found to be good. `protocols`: what is spoken, for the server to choose from. */
+/**
+ * Opens a TLS socket that sends no application data until the server's certificate is verified.
+ * `protocols` are offered through ALPN.
+ */
 export function secureSocket({ host, port, path }: SocketPlace, tls: TlsOptions, clock: Clock, protocols: string[] = []): TLSSocket {
   const { ca, cert, key, passphrase, serverName, rejectUnauthorized } = tls;
   return connectSecurely({

@@ -1,4 +1,6 @@
-/** `--experimental-enable-grpc-logging`: each call with its request and answer, without what is stored and what is secret. */
+/**
+ * `--experimental-enable-grpc-logging`: logs each request and response, without values and secrets.
+ */
 import * as api from "../api/index.ts";
 import type { Logger } from "../base/logger.ts";
 import { type CallContext, type Services, servicesFrom } from "../server/index.ts";
@@ -19,13 +21,13 @@ export function withCallLog(services: Services, logger: Logger): Services {
 
 function loggedUnary(call: Unary, method: Method, logger: Logger): Unary {
   return async (request, context) => {
-    tellRequest(method, request, logger);
+    logRequest(method, request, logger);
     try {
       const response = await call(request, context);
-      tellResponse(method, response, logger);
+      logResponse(method, response, logger);
       return response;
     } catch (error) {
-      tellFailure(method, error, logger);
+      logFailure(method, error, logger);
       throw error;
     }
   };
@@ -33,14 +35,14 @@ function loggedUnary(call: Unary, method: Method, logger: Logger): Unary {
 
 function loggedStream(call: Streaming, method: Method, logger: Logger): Streaming {
   return async function* (request, context) {
-    tellRequest(method, request, logger);
+    logRequest(method, request, logger);
     try {
       for await (const response of call(request, context)) {
-        tellResponse(method, response, logger);
+        logResponse(method, response, logger);
         yield response;
       }
     } catch (error) {
-      tellFailure(method, error, logger);
+      logFailure(method, error, logger);
       throw error;
     }
   };
@@ -53,12 +55,12 @@ function loggedWatch(watch: Services["watch"], logger: Logger): Services["watch"
       const session = watch.watch(context);
       return {
         send(request) {
-          tellRequest(method, request, logger);
+          logRequest(method, request, logger);
           session.send(request);
         },
         async next(bytesMax) {
           const responses = await session.next(bytesMax);
-          for (const response of responses ?? []) tellResponse(method, response, logger);
+          for (const response of responses ?? []) logResponse(method, response, logger);
           return responses;
         },
         get congested() {
@@ -70,17 +72,17 @@ function loggedWatch(watch: Services["watch"], logger: Logger): Services["watch"
   };
 }
 
-function tellRequest(method: Method, request: object, logger: Logger): void {
+function logRequest(method: Method, request: object, logger: Logger): void {
   const fields = { ...nameOf(method), "grpc.request.content": shown(request) };
   logger.info(fields, "received payload logged as grpc.request.content field");
 }
 
-function tellResponse(method: Method, response: object, logger: Logger): void {
+function logResponse(method: Method, response: object, logger: Logger): void {
   const fields = { ...nameOf(method), "grpc.response.content": shown(response) };
   logger.info(fields, "returned response payload logged as grpc.response.content field");
 }
 
-function tellFailure(method: Method, error: unknown, logger: Logger): void {
+function logFailure(method: Method, error: unknown, logger: Logger): void {
   logger.info({ ...nameOf(method), "grpc.response.error": (error as Error).message }, "the call failed");
 }
 
@@ -88,7 +90,7 @@ function nameOf({ service, name }: Method): Readonly<Record<string, string>> {
   return { "grpc.service": service, "grpc.method": name };
 }
 
-/** As JSON; keys are text where they are some. */
+/** Formats a message as JSON, with keys decoded as UTF-8. */
 function shown(message: object): string {
   return JSON.stringify(message, (name, value: unknown) => {
     if (HIDDEN.has(name)) return undefined;

@@ -1,6 +1,7 @@
 /**
- * Cluster through the proxy. Clients that look for members are told of the proxies, so that they stay with them: of all that are registered under the resolver's prefix,
- * or else of this one. Changes of the members go to the cluster.
+ * The proxy's Cluster service. MemberList returns proxies instead of members, so that clients which
+ * sync their endpoints keep using a proxy. It lists all proxies registered under the resolver
+ * prefix, or else only this one. Membership changes are forwarded to the cluster.
  */
 import * as api from "../api/index.ts";
 import type { Services } from "../server/index.ts";
@@ -14,9 +15,9 @@ export interface ProxyMember {
 
 export interface ClusterParts {
   readonly upstream: Upstream;
-  /** Undefined: nothing is advertised, and clients are told of the members themselves. */
+  /** If undefined, the proxy advertises no URL and MemberList returns the real members. */
   readonly self: ProxyMember | undefined;
-  /** Those that are registered now. */
+  /** Returns the currently registered proxies. */
   readonly registered: () => readonly ProxyMember[];
 }
 

@@ -1,4 +1,7 @@
-/** A gRPC proxy in front of any cluster of etcd's API, put together: many clients, few connections, watches and renewals. */
+/**
+ * Assembles the gRPC proxy, which works with any etcd v3 cluster. It coalesces the connections,
+ * watches and lease keep-alives of many clients into a few.
+ */
 import { hostname } from "node:os";
 import * as api from "../api/index.ts";
 import { utf8Bytes } from "../base/bytes.ts";
@@ -21,11 +24,11 @@ import {
 import type { TlsIdentity } from "../tls/index.ts";
 import { withCallLog } from "./call-log.ts";
 import { buildProxyHttp } from "./http.ts";
+import { KeepAliveCoalescer } from "./lease-keep-alive.ts";
 import { Namespace } from "./namespace.ts";
 import { RangeCache } from "./range-cache.ts";
 import { Reads } from "./reads.ts";
 import { Registration } from "./registration.ts";
-import { Renewals } from "./renewals.ts";
 import { createProxyServices } from "./services.ts";
 import { Upstream, type UpstreamOptions } from "./upstream.ts";
 import { createWatchProxy, type WatchProxy } from "./watch/service.ts";
@@ -34,32 +37,32 @@ export interface GrpcProxyOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Where clients are served. */
+  /** The address to serve clients on. */
   readonly address: ListenAddress;
-  /** Where health and metrics are served, too; `secure`: with the same certificates. */
+  /** An additional address for health and metrics. With `secure`, it uses the same certificates. */
   readonly metricsAddress?: { readonly address: ListenAddress; readonly secure: boolean } | undefined;
-  /** What clients are shown, and asked for; undefined: no TLS. */
+  /** The server certificate and client certificate requirements. If undefined, TLS is disabled. */
   readonly tls?: TlsIdentity | undefined;
-  /** Connections that clients may have open at a time. */
+  /** The maximum number of open client connections. */
   readonly connectionsMax: number;
   readonly limits?: GrpcServerOptions["limits"];
   readonly upstream: Omit<UpstreamOptions, "clock" | "first">;
-  /** How often the members are asked who the members are, ms; 0: the endpoints stay. */
+  /** The interval in ms for syncing the endpoints with the member list. 0 disables syncing. */
   readonly syncMs: number;
-  /** What clients are told when they ask for members; empty: the members. */
+  /** The URL returned by MemberList. If empty, the real members are returned. */
   readonly advertisedUrl: string;
   readonly resolver?: { readonly prefix: string; readonly ttlSeconds: number } | undefined;
-  /** Put in front of every key. */
+  /** A prefix added to every key. */
   readonly namespace: string;
-  /** Serializable reads never go back behind what was seen before. */
+  /** Makes serializable reads monotonic: none returns an older revision than was already seen. */
   readonly readsInOrder: boolean;
   readonly enableProfiling: boolean;
   readonly logsCalls: boolean;
-  /** Event bytes that may wait unread on one stream of watches. Default 16 MiB, as in a member. */
+  /** The maximum unread event bytes per watch stream. Default 16 MiB, as in a member. */
   readonly watchStreamBytesMax?: number | undefined;
 }
 
-/** gRPC's own limit of a message that a server takes, less what the server adds to the largest request. */
+/** gRPC's default receive limit, minus the overhead that the server adds to the request limit. */
 const REQUEST_BYTES_MAX = 4 * 1024 * 1024 - 512 * 1024;
 const CACHE = { entriesMax: 2048, bytesMax: 64 * 1024 * 1024, ageMaxMs: 1000 };
 const CLOSE_GRACE_MS = 500;
@@ -68,11 +71,11 @@ const OPERATOR_CONNECTIONS_MAX = 32;
 export class GrpcProxy {
   readonly services: Services;
   readonly metrics = new ServerMetrics();
-  /** Resolves with what went wrong in the proxy itself. */
+  /** Resolves with the error if the proxy hits an internal failure. */
   readonly failed: Promise<Error>;
   readonly #options: GrpcProxyOptions;
   readonly #upstream: Upstream;
-  readonly #renewals: Renewals;
+  readonly #keepAlives: KeepAliveCoalescer;
   readonly #watches: WatchProxy;
   readonly #ports: ClientPort[] = [];
   #fail: (error: Error) => void = () => undefined;
@@ -82,7 +85,7 @@ export class GrpcProxy {
   #sync: Timer | undefined;
   #closed: Promise<void> | undefined;
 
-  /** @throws EtcdError for endpoints that make no sense */
+  /** @throws EtcdError if an endpoint is invalid */
   constructor(options: GrpcProxyOptions) {
     const { clock, random, advertisedUrl, resolver } = options;
     this.#options = options;
@@ -98,12 +101,12 @@ export class GrpcProxy {
       metrics.proxyEventsCoalesced.value += Math.max(0, watchers - 1);
     };
     this.#upstream = upstream;
-    this.#renewals = new Renewals(upstream);
+    this.#keepAlives = new KeepAliveCoalescer(upstream);
     this.#watches = createWatchProxy({ upstream, namespace, reads, onShared, streamBytesMax: options.watchStreamBytesMax });
     const self = advertisedUrl === "" ? undefined : { name: hostname(), address: advertisedUrl };
     const services = createProxyServices({
       ...{ upstream, namespace, cache, reads, self },
-      renewals: this.#renewals,
+      keepAlives: this.#keepAlives,
       watch: this.#watches.service,
       registered: () => this.#registration?.proxies ?? [],
     });
@@ -118,7 +121,7 @@ export class GrpcProxy {
     }
   }
 
-  /** @throws the system's error for an address that cannot be had */
+  /** @throws the system error if an address cannot be bound */
   async start(): Promise<void> {
     const { clock, logger, limits, upstream, advertisedUrl, enableProfiling, address, metricsAddress, connectionsMax } = this.#options;
     const { services, metrics } = this;
@@ -141,17 +144,17 @@ export class GrpcProxy {
     this.#syncLater();
   }
 
-  /** The members that it asks now. */
+  /** The current upstream endpoints. */
   get endpoints(): readonly string[] {
     return this.#upstream.endpoints;
   }
 
-  /** Where clients are served; the port really bound. */
+  /** The client port that was actually bound. */
   get port(): number {
     return this.#ports[0]?.port ?? 0;
   }
 
-  /** Where health and metrics are; 0 if not apart. */
+  /** The separate port for health and metrics; 0 if there is none. */
   get metricsPort(): number {
     return this.#ports[1]?.port ?? 0;
   }
@@ -169,7 +172,7 @@ export class GrpcProxy {
     const graceMs = CLOSE_GRACE_MS;
     const ports = this.#ports.map((port) => port.close());
     await Promise.all([this.#grpc?.close({ graceMs }), this.#http?.close({ graceMs })]);
-    this.#renewals.close();
+    this.#keepAlives.close();
     this.#upstream.close();
     await Promise.all(ports);
   }
@@ -190,7 +193,7 @@ export class GrpcProxy {
     await port.listen();
   }
 
-  /** Follows the members of the cluster. */
+  /** Periodically replaces the endpoints with the client URLs of the voting members. */
   #syncLater(): void {
     const { clock, syncMs, logger } = this.#options;
     if (syncMs <= 0 || this.#closed !== undefined) return;

@@ -1,4 +1,4 @@
-/** What the proxy serves beside gRPC: the health and the metrics of the cluster, and its own. */
+/** The proxy's HTTP routes: health and metrics, for both the cluster and the proxy itself. */
 import { type IncomingMessage, request as plainRequest, type ServerResponse } from "node:http";
 import { request as secureRequest } from "node:https";
 import { buffer } from "node:stream/consumers";
@@ -15,12 +15,12 @@ import type { Upstream } from "./upstream.ts";
 export interface ProxyHttpOptions {
   readonly services: Services;
   readonly upstream: Upstream;
-  /** For the members' metrics. */
+  /** Used to fetch the members' metrics. */
   readonly tls: TlsOptions | undefined;
   readonly metrics: ServerMetrics;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** False: nothing is advertised, so nobody reaches the cluster by way of this proxy. */
+  /** False if the proxy advertises no URL, in which case `/proxy/health` fails. */
   readonly advertised: boolean;
   readonly enableProfiling: boolean;
 }
@@ -39,19 +39,19 @@ export function buildProxyHttp(options: ProxyHttpOptions): Promise<HttpApp> {
     else answerError(req, res, 503, body);
   };
   const routes = {
-    "/health": health(() => whyClusterFails(options)),
+    "/health": health(() => probeCluster(options)),
     "/proxy/health": health(async () => {
       if (!advertised) return "no connection to proxy";
-      const reason = await whyClusterFails(options);
-      return reason === "" ? whyWatchesFail(options) : reason;
+      const reason = await probeCluster(options);
+      return reason === "" ? probeWatches(options) : reason;
     }),
     "/metrics": (req: IncomingMessage, res: ServerResponse) => answerMembersMetrics(options, req, res),
   };
   return buildPlainApp({ clock, logger, routes, metrics: { path: "/proxy/metrics", of: metrics }, enableProfiling });
 }
 
-/** Empty if it does not. */
-async function whyClusterFails({ services, clock }: ProxyHttpOptions): Promise<string> {
+/** Probes the cluster with a read. Returns the failure, or "" if it is healthy. */
+async function probeCluster({ services, clock }: ProxyHttpOptions): Promise<string> {
   return within(clock, READ_MS, async (signal) => {
     try {
       await services.health.probeRead({ serializable: false, signal });
@@ -62,8 +62,8 @@ async function whyClusterFails({ services, clock }: ProxyHttpOptions): Promise<s
   });
 }
 
-/** The same for watches. */
-async function whyWatchesFail({ services, clock }: ProxyHttpOptions): Promise<string> {
+/** Probes the cluster with a watch. Returns the failure, or "" if it is healthy. */
+async function probeWatches({ services, clock }: ProxyHttpOptions): Promise<string> {
   return within(clock, WATCH_MS, async (signal) => {
     const session = services.watch.watch({ signal });
     try {
@@ -88,7 +88,7 @@ async function within(clock: Clock, ms: number, work: (signal: AbortSignal) => P
   }
 }
 
-/** Of the first member that gives them. */
+/** Serves the metrics of the first member that responds. */
 async function answerMembersMetrics(
   { upstream, tls, clock, logger }: ProxyHttpOptions,
   req: IncomingMessage,
@@ -100,7 +100,7 @@ async function answerMembersMetrics(
       answer(req, res, 200, ["Content-Type", "text/plain; version=0.0.4"], text);
       return;
     } catch (error) {
-      logger.warn({ endpoint, error: (error as Error).message }, "a member's metrics cannot be read");
+      logger.warn({ endpoint, error: (error as Error).message }, "failed to fetch a member's metrics");
     }
   }
   answerError(req, res, 500, "Internal server error");

@@ -1,4 +1,4 @@
-/** KV through the proxy: serializable reads out of a cache, everything else asked of the cluster. */
+/** The proxy's KV service. Serializable reads are cached, and everything else is forwarded. */
 import * as api from "../api/index.ts";
 import { EMPTY_BYTES } from "../base/bytes.ts";
 import type { Services } from "../server/index.ts";
@@ -15,7 +15,7 @@ export interface KvParts {
 }
 
 export function createKvProxy({ upstream, namespace, cache, reads }: KvParts): Services["kv"] {
-  /** Whatever becomes of the write: when it fails it may have taken place, or may still do so. */
+  /** Invalidates the keys even if the write fails, since it may still have been applied. */
   const writing = async <Response extends { readonly header: api.ResponseHeader | undefined }>(
     keys: readonly Keys[],
     write: () => Promise<Response>,
@@ -78,7 +78,7 @@ export function createKvProxy({ upstream, namespace, cache, reads }: KvParts): S
 
 type Keys = Pick<api.DeleteRangeRequest, "key" | "rangeEnd">;
 
-/** What either branch may change. */
+/** Yields the keys and ranges that either branch may modify. */
 function* writtenBy({ success, failure }: api.TxnRequest): Generator<Keys> {
   for (const { requestPut, requestDeleteRange, requestTxn } of [...success, ...failure]) {
     if (requestPut !== undefined) yield { key: requestPut.key, rangeEnd: EMPTY_BYTES };

@@ -1,13 +1,13 @@
-/** `--namespace`: clients see the keys below a prefix, without it. */
+/** `--namespace`: adds a prefix to the keys in requests and strips it from responses. */
 import * as api from "../api/index.ts";
 import { concatBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import { prefixEnd } from "../client/coding.ts";
 
-/** A range as the cluster has it. */
+/** A key range with the prefix applied. */
 export interface UpstreamRange {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
-  /** A key of it as clients see it. */
+  /** Strips the prefix from a key in this range. */
   shown(key: Uint8Array): Uint8Array;
 }
 
@@ -22,17 +22,17 @@ export class Namespace {
     this.#end = prefix.length === 0 ? EMPTY_BYTES : prefixEnd(prefix);
   }
 
-  /** There is none: keys are what they are. */
+  /** True if no namespace is configured, so keys pass through unchanged. */
   get empty(): boolean {
     return this.#prefix.length === 0;
   }
 
   range(key: Uint8Array, rangeEnd: Uint8Array): UpstreamRange {
     if (this.empty) return { key, rangeEnd, shown: same };
-    return { key: this.#below(key), rangeEnd: this.#endOf(rangeEnd), shown: this.shown };
+    return { key: this.#addPrefix(key), rangeEnd: this.#endOf(rangeEnd), shown: this.shown };
   }
 
-  /** Undefined: the key is none of the namespace's. */
+  /** Strips the prefix. Returns undefined if the key is outside the namespace. */
   keyIn(key: Uint8Array): Uint8Array | undefined {
     const prefix = this.#prefix;
     return key.length >= prefix.length && prefix.every((byte, at) => key[at] === byte) ? this.shown(key) : undefined;
@@ -40,12 +40,12 @@ export class Namespace {
 
   readonly shown = (key: Uint8Array): Uint8Array => (this.empty ? key : key.subarray(this.#prefix.length));
 
-  /** @throws RpcError key-not-provided: an empty key would be the prefix itself */
+  /** @throws RpcError key-not-provided for an empty key, which would address the prefix itself */
   request<Request extends { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array }>(request: Request): Request {
     if (this.empty) return request;
     if (request.key.length === 0) throw api.rpcError("key-not-provided");
     const { key, rangeEnd } = request;
-    return { ...request, key: this.#below(key), ...(rangeEnd === undefined ? {} : { rangeEnd: this.#endOf(rangeEnd) }) };
+    return { ...request, key: this.#addPrefix(key), ...(rangeEnd === undefined ? {} : { rangeEnd: this.#endOf(rangeEnd) }) };
   }
 
   txn(request: api.TxnRequest): api.TxnRequest {
@@ -57,26 +57,26 @@ export class Namespace {
       requestTxn: one.requestTxn === undefined ? undefined : this.txn(one.requestTxn),
     });
     return {
-      compare: request.compare.map((one) => ({ ...one, key: this.#below(one.key), rangeEnd: this.#endOf(one.rangeEnd) })),
+      compare: request.compare.map((one) => ({ ...one, key: this.#addPrefix(one.key), rangeEnd: this.#endOf(one.rangeEnd) })),
       success: request.success.map(operation),
       failure: request.failure.map(operation),
     };
   }
 
-  // Answers are the proxy's own, so their keys are cut in place.
+  // The proxy owns these responses, so it strips their keys in place.
 
   rangeAnswer(answer: api.RangeResponse): api.RangeResponse {
-    this.#cut(answer.kvs);
+    this.#stripPrefix(answer.kvs);
     return answer;
   }
 
   putAnswer(answer: api.PutResponse): api.PutResponse {
-    if (answer.prevKv !== undefined) this.#cut([answer.prevKv]);
+    if (answer.prevKv !== undefined) this.#stripPrefix([answer.prevKv]);
     return answer;
   }
 
   deleteAnswer(answer: api.DeleteRangeResponse): api.DeleteRangeResponse {
-    this.#cut(answer.prevKvs);
+    this.#stripPrefix(answer.prevKvs);
     return answer;
   }
 
@@ -91,17 +91,19 @@ export class Namespace {
     return answer;
   }
 
-  #cut(pairs: readonly api.KeyValue[]): void {
+  #stripPrefix(pairs: readonly api.KeyValue[]): void {
     if (!this.empty) for (const pair of pairs) pair.key = this.shown(pair.key);
   }
 
-  #below(key: Uint8Array): Uint8Array {
+  #addPrefix(key: Uint8Array): Uint8Array {
     return concatBytes([this.#prefix, key]);
   }
 
-  /** One zero byte stands for the end of all keys. */
+  /**
+   * A single zero byte means "to the end of the key space", which becomes the end of the namespace.
+   */
   #endOf(rangeEnd: Uint8Array): Uint8Array {
     if (rangeEnd.length === 0) return rangeEnd;
-    return rangeEnd.length === 1 && rangeEnd[0] === 0 ? this.#end : this.#below(rangeEnd);
+    return rangeEnd.length === 1 && rangeEnd[0] === 0 ? this.#end : this.#addPrefix(rangeEnd);
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Answers to serializable reads, given again for a little while. Such a read may show an old state in any case; here nobody sees one that is older than what was
- * written over this proxy.
+ * A short-lived cache for serializable reads. Such reads may be stale anyway, but the cache never
+ * returns data older than a write made through this proxy.
  */
 import * as api from "../api/index.ts";
 import { compareBytes, latin1Text } from "../base/bytes.ts";
@@ -11,7 +11,7 @@ export interface RangeCacheOptions {
   readonly clock: Clock;
   readonly entriesMax: number;
   readonly bytesMax: number;
-  /** How long an answer is good, ms: others may write to the cluster without coming by here. */
+  /** The lifetime of an entry in ms. It bounds staleness from writes that bypass the proxy. */
   readonly ageMaxMs: number;
 }
 
@@ -27,10 +27,10 @@ interface Entry {
   readonly untilMs: number;
 }
 
-/** A read whose answer is on its way. */
+/** A read that is in flight. */
 export interface Reading {
   readonly request: api.RangeRequest;
-  /** Something in its range was written meanwhile: its answer may be from before. */
+  /** Its range was written during the read, so the response may predate that write. */
   outdated: boolean;
 }
 
@@ -42,8 +42,8 @@ export class RangeCache {
   readonly #entries = new Map<string, Entry>();
   readonly #readings = new Set<Reading>();
   #bytes = 0;
-  /** Nothing older is taken in. */
-  #least: Revision = 0;
+  /** Responses older than this revision are not cached. */
+  #minRevision: Revision = 0;
   hits = 0;
   misses = 0;
 
@@ -55,7 +55,7 @@ export class RangeCache {
     return this.#entries.size;
   }
 
-  /** The answer to the same question of the same caller. */
+  /** Returns the cached response to the same request with the same token. */
   get(request: api.RangeRequest, token: string | undefined): api.RangeResponse | undefined {
     const id = idOf(request, token);
     const entry = this.#entries.get(id);
@@ -68,21 +68,21 @@ export class RangeCache {
     return undefined;
   }
 
-  /** Before the cluster is asked; {@link end} has to follow. */
+  /** Registers a read before it is sent. Always follow it with {@link end}. */
   begin(request: api.RangeRequest): Reading {
     const reading: Reading = { request, outdated: false };
     this.#readings.add(reading);
     return reading;
   }
 
-  /** Keeps the answer, if it came and is not outdated. */
+  /** Caches the response, if there is one and it is not outdated. */
   end(reading: Reading, token: string | undefined, response: api.RangeResponse | undefined): void {
     this.#readings.delete(reading);
-    if (response === undefined || reading.outdated || (response.header?.revision ?? 0) < this.#least) return;
+    if (response === undefined || reading.outdated || (response.header?.revision ?? 0) < this.#minRevision) return;
     const { entriesMax, bytesMax, ageMaxMs, clock } = this.#options;
     const wire = api.RangeResponse.encode(response);
     if (wire.length > bytesMax / 16) return;
-    // In memory of its own: what came holds on to everything that came with it.
+    // Copy the response, because the original retains the whole buffer that it arrived in.
     const own = api.RangeResponse.decode(wire);
     const request = api.RangeRequest.decode(api.RangeRequest.encode(reading.request));
     const id = idOf(request, token);
@@ -97,15 +97,15 @@ export class RangeCache {
     }
   }
 
-  /** These keys were written, or may have been, at the latest at `revision`. */
+  /** Invalidates keys that were or may have been written at or before `revision`. */
   invalidate(keys: Keys, revision: Revision): void {
-    this.#least = Math.max(this.#least, revision);
+    this.#minRevision = Math.max(this.#minRevision, revision);
     for (const reading of this.#readings) if (overlap(reading.request, keys)) reading.outdated = true;
-    // What was read at a revision stays as it is.
+    // Reads at a fixed revision are not affected by writes.
     for (const [id, entry] of this.#entries) if (entry.request.revision === 0 && overlap(entry.request, keys)) this.#drop(id, entry);
   }
 
-  /** For changes that concern everything: compactions, and who may read what. */
+  /** For changes that affect every entry: compactions and permission changes. */
   clear(): void {
     for (const reading of this.#readings) reading.outdated = true;
     this.#entries.clear();

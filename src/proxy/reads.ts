@@ -1,4 +1,4 @@
-/** Reads of ranges, and what the proxy has learned by them and by writes: how far the store is at least. */
+/** Forwards range reads and tracks the highest revision that the proxy has seen. */
 import * as api from "../api/index.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
@@ -6,13 +6,13 @@ import { pause } from "../base/waiting.ts";
 import type { CallContext } from "../server/index.ts";
 import type { Upstream } from "./upstream.ts";
 
-/** How often members are asked, in turn, for an answer that is not older than one that was given before. */
+/** Attempts per member to get a response that is at least as new as the earlier ones. */
 const ATTEMPTS_PER_MEMBER = 5;
 const RETRY_MS = 10;
 
 export class Reads {
   readonly #upstream: Upstream;
-  /** No serializable read goes back behind what was seen before, whichever member answers it. */
+  /** Makes serializable reads monotonic, whichever member serves them. */
   readonly #inOrder: boolean;
   #header = api.ResponseHeader.create({});
 
@@ -21,7 +21,7 @@ export class Reads {
     this.#inOrder = options.inOrder;
   }
 
-  /** Of the answer with the newest revision that anybody got. */
+  /** The header with the highest revision seen so far. */
   get header(): api.ResponseHeader {
     return this.#header;
   }
@@ -30,7 +30,7 @@ export class Reads {
     if (header !== undefined && header.revision >= this.#header.revision) this.#header = header;
   }
 
-  /** Events were told of up to there. */
+  /** Records a revision up to which watch events were delivered. */
   sawRevision(revision: Revision): void {
     if (revision > this.#header.revision) this.#header = { ...this.#header, revision };
   }

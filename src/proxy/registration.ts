@@ -1,6 +1,7 @@
 /**
- * `--resolver-prefix`: the proxy writes where it is into the cluster, under a lease, and learns there of the others that do so. Keys and values are those of etcd's
- * package for naming, which Go programs resolve endpoints with.
+ * `--resolver-prefix`: the proxy registers its address in the cluster under a lease, and watches
+ * the registrations of other proxies. Keys and values use the format of etcd's naming package,
+ * which Go programs use to resolve endpoints.
  */
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
 import type { Clock } from "../base/clock.ts";
@@ -36,20 +37,20 @@ export class Registration {
     this.#running = Promise.all([this.#register(), this.#watch()]);
   }
 
-  /** All that are registered now, this one included. */
+  /** The currently registered proxies, including this one. */
   get proxies(): readonly ProxyMember[] {
     return [...(this.#others ?? [])].flatMap(({ value }) => readProxy(value) ?? []);
   }
 
-  /** Takes itself off the list. */
+  /** Deregisters this proxy. */
   async close(): Promise<void> {
     this.#closing.abort();
     this.#others?.close();
     try {
-      // If the cluster cannot be told, the lease ends by itself.
+      // If the cluster is unreachable, the lease expires by itself.
       await this.#lease?.close({ timeoutMs: CLOSE_MS });
     } catch (error) {
-      this.#options.logger.warn({ error: (error as Error).message }, "the registration was not taken back");
+      this.#options.logger.warn({ error: (error as Error).message }, "failed to deregister the proxy; the entry expires with its lease");
     }
     await this.#running;
   }
@@ -57,7 +58,7 @@ export class Registration {
   async #register(): Promise<void> {
     const { client, logger, prefix, self, ttlSeconds } = this.#options;
     const value = JSON.stringify({ Op: 0, Addr: self.address, Metadata: JSON.stringify({ name: self.name }) });
-    await this.#again("failed to create a session", async (signal) => {
+    await this.#keepRunning("failed to create a session", async (signal) => {
       const lease = await client.lease({ ttlSeconds, signal });
       this.#lease = lease;
       await client.put(`${prefix}/${self.address}`, value, { lease: lease.id, signal });
@@ -69,7 +70,7 @@ export class Registration {
   }
 
   async #watch(): Promise<void> {
-    await this.#again("failed to establish endpoint watch", async (signal) => {
+    await this.#keepRunning("failed to establish endpoint watch", async (signal) => {
       const view = this.#options.client.view(`${this.#options.prefix}/`, { prefix: true, requireLeader: false });
       this.#others = view;
       await view.ready;
@@ -78,8 +79,8 @@ export class Registration {
     });
   }
 
-  /** Does it anew whenever it ends, until the proxy closes. */
-  async #again(problem: string, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
+  /** Restarts `work` whenever it ends, until the proxy closes. */
+  async #keepRunning(problem: string, work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const { clock, logger } = this.#options;
     const { signal } = this.#closing;
     while (!signal.aborted) {
@@ -88,24 +89,24 @@ export class Registration {
       } catch (error) {
         if (!signal.aborted) logger.warn({ error: (error as Error).message }, problem);
       }
-      // Aborted: the loop ends.
+      // The pause rejects on abort, which also ends the loop.
       await pause(clock, RETRY_MS, signal).catch(() => undefined);
     }
   }
 }
 
-/** Undefined for what is no registration. */
+/** Returns undefined if the value is not a registration. */
 function readProxy(value: string): ProxyMember | undefined {
   try {
     const { Addr: address, Metadata: metadata } = JSON.parse(value) as { Addr?: unknown; Metadata?: unknown };
     const { name = "" } = JSON.parse(String(metadata)) as { name?: unknown };
     return typeof address === "string" ? { name: String(name), address } : undefined;
   } catch {
-    return undefined; // Somebody else's key.
+    return undefined; // Not a registration.
   }
 }
 
-/** Resolves with the first of them. */
+/** Resolves when any of the signals is aborted. */
 function aborted(...signals: readonly AbortSignal[]): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

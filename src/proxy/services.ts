@@ -1,13 +1,16 @@
-/** The services of etcd's API as the proxy serves them: what can be shared is, everything else is passed on to the cluster. */
+/**
+ * The etcd services as the proxy serves them. It coalesces or caches what it can and forwards the
+ * rest to the cluster.
+ */
 import * as api from "../api/index.ts";
 import type { EtcdError } from "../base/errors.ts";
 import { type CallContext, type Services, servicesFrom } from "../server/index.ts";
 import { type ClusterParts, createClusterProxy } from "./cluster.ts";
 import { createKvProxy } from "./kv.ts";
+import type { KeepAliveCoalescer } from "./lease-keep-alive.ts";
 import type { Namespace } from "./namespace.ts";
 import type { RangeCache } from "./range-cache.ts";
 import type { Reads } from "./reads.ts";
-import type { Renewals } from "./renewals.ts";
 import type { Upstream } from "./upstream.ts";
 
 export interface ProxyParts extends Pick<ClusterParts, "self" | "registered"> {
@@ -15,28 +18,28 @@ export interface ProxyParts extends Pick<ClusterParts, "self" | "registered"> {
   readonly namespace: Namespace;
   readonly cache: RangeCache;
   readonly reads: Reads;
-  readonly renewals: Renewals;
+  readonly keepAlives: KeepAliveCoalescer;
   readonly watch: Services["watch"];
 }
 
 export function createProxyServices(parts: ProxyParts): Services {
   const { upstream, cache, watch } = parts;
-  const passedOn = servicesFrom((method, service) => {
+  const forwarded = servicesFrom((method, service) => {
     if (method.serverStreaming) return (request: object, context: CallContext) => upstream.stream(method, request, context);
     if (api.REPEATABLE.has(method.path)) return (request: object, context: CallContext) => upstream.call(method, request, context, "read");
     const write = (request: object, context: CallContext): Promise<object> => upstream.call(method, request, context, "write");
-    // Whoever may read something now may not have been allowed to before, and the other way round.
+    // Auth changes can grant or revoke read permissions, so they clear the cache.
     return service === "auth" ? (request: object, context: CallContext) => write(request, context).finally(() => cache.clear()) : write;
   });
   return {
-    ...passedOn,
+    ...forwarded,
     kv: createKvProxy(parts),
     watch,
-    lease: createLeaseProxy(parts, passedOn.lease),
+    lease: createLeaseProxy(parts, forwarded.lease),
     cluster: createClusterProxy(parts),
     health: {
       alarms: () => [],
-      // Whether there is one is known to the members alone, and they are asked with each call that wants one.
+      // Only the members know whether there is a leader. They check each call that requires one.
       leader: () => 1n,
       isLearner: () => false,
       outage: () => undefined,
@@ -47,18 +50,21 @@ export function createProxyServices(parts: ProxyParts): Services {
   };
 }
 
-function createLeaseProxy({ namespace, renewals }: ProxyParts, passedOn: Services["lease"]): Services["lease"] {
+function createLeaseProxy({ namespace, keepAlives }: ProxyParts, forwarded: Services["lease"]): Services["lease"] {
   return {
-    ...passedOn,
-    leaseKeepAlive: ({ id }, { token }) => renewals.renew(id, token),
+    ...forwarded,
+    leaseKeepAlive: ({ id }, { token }) => keepAlives.renew(id, token),
     async leaseTimeToLive(request, context) {
-      const answer = await passedOn.leaseTimeToLive(request, context);
+      const answer = await forwarded.leaseTimeToLive(request, context);
       return { ...answer, keys: answer.keys.flatMap((key) => namespace.keyIn(key) ?? []) };
     },
   };
 }
 
-/** What `/health` asks: any key. That it may not be read is an answer, too. */
+/**
+ * The health probe, which reads an arbitrary key. A permission error also proves that the cluster
+ * responds.
+ */
 export async function probe(reads: Reads, signal: AbortSignal | undefined): Promise<void> {
   try {
     await reads.range(api.RangeRequest.create({ key: PROBED_KEY }), { signal });

@@ -1,6 +1,6 @@
 /**
- * The cluster behind the proxy: every call goes to some member that works, with the token of whoever made it. What only reads is repeated at another member when one
- * fails, and so is what certainly did not reach any.
+ * The proxy's connection to the cluster. Each call goes to a healthy member with the client's own
+ * token. Reads are retried on another member, and so are requests that were certainly not sent.
  */
 import type { MethodDescriptor } from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
@@ -16,21 +16,21 @@ import { type Address, addressOf, CLIENT_PORT, type ConnectionOptions } from "..
 import type { CallContext } from "../server/index.ts";
 
 export interface UpstreamOptions extends Pick<ConnectionOptions, "clock" | "tls" | "connectTimeoutMs" | "messageBytesMax" | "keepalive"> {
-  /** URLs of members. */
+  /** Member URLs. */
   readonly endpoints: readonly string[];
-  /** Longest request that is sent on. */
+  /** The maximum size of a forwarded request. */
   readonly requestBytesMax: number;
-  /** Index of the endpoint to begin with. */
+  /** The index of the first endpoint to use. */
   readonly first: number;
 }
 
-/** Whether a call may be executed twice. */
+/** Determines the retry policy: only a read may be executed twice. */
 export type Effect = "read" | "write";
 
 const HEADERS = { "user-agent": "holdfast-grpc-proxy" };
-/** How often a stream of answers is begun at another member. */
+/** The maximum number of attempts to start a streaming call. */
 const STREAM_ATTEMPTS = 10;
-/** How long a watch may stay silent, although asked, before another member is tried. */
+/** How long a watch stream may be unresponsive before it fails over to another member. */
 const WATCH_SILENCE_MS = 5000;
 
 export class Upstream {
@@ -38,7 +38,7 @@ export class Upstream {
   readonly #options: UpstreamOptions;
   readonly #endpoints: Endpoints<GrpcChannel>;
 
-  /** @throws EtcdError for endpoints that make no sense */
+  /** @throws EtcdError if an endpoint is invalid */
   constructor(options: UpstreamOptions) {
     this.clock = options.clock;
     this.#options = options;
@@ -54,7 +54,7 @@ export class Upstream {
     return this.#endpoints.names;
   }
 
-  /** From now on these members. */
+  /** Replaces the endpoints. */
   useEndpoints(endpoints: readonly string[]): void {
     this.#endpoints.replace(endpoints);
   }
@@ -75,7 +75,7 @@ export class Upstream {
     }
   }
 
-  /** The answers to one request. */
+  /** Forwards a server-streaming call. */
   async *stream<Request extends object, Response extends object>(
     method: MethodDescriptor<Request, Response>,
     request: Request,
@@ -95,7 +95,7 @@ export class Upstream {
     }
   }
 
-  /** To some member, for as long as it lasts; `failed` is to be called when the member was to blame for its end. */
+  /** Opens a bidirectional stream to one member. Call `failed` if the member caused it to end. */
   duplex<Request extends object, Response extends object>(
     method: MethodDescriptor<Request, Response>,
     context: CallContext,
@@ -104,18 +104,19 @@ export class Upstream {
     return { call: channel.duplex(method, contextOf(context)), waitMs, failed: () => this.#endpoints.failed(channel) };
   }
 
-  /** Something to open watches at, in the name of that token: those of one share a stream. */
+  /** Returns a hub for opening watches with this token. Its watches share one stream. */
   watches(token: string | undefined): WatchHub {
     return new WatchHub(this.#caller(token), WATCH_SILENCE_MS);
   }
 
-  /** Ends everything that is under way. */
+  /** Ends all calls in flight. */
   close(): void {
     this.#endpoints.close();
   }
 
   #caller(token: string | undefined): Caller {
-    // A member that is long about an answer may have much to read: whether it is alive is asked on its connection.
+    // No attempt timeout: a slow response may be a large read. Connection pings detect dead
+    // members.
     const alike = { clock: this.clock, endpoints: this.#endpoints, timeoutMs: 0, attemptMs: 0, local: false, credentials: undefined };
     return new Caller({ ...alike, token });
   }
@@ -123,7 +124,12 @@ export class Upstream {
   #connect(endpoint: string): GrpcChannel {
     const { clock, tls, connectTimeoutMs, messageBytesMax, keepalive } = this.#options;
     const address: Address | undefined = addressOf(endpoint, CLIENT_PORT);
-    if (address === undefined) throw new EtcdError("invalid-use", GrpcCode.InvalidArgument, `${endpoint} is no URL of a member`);
+    if (address === undefined)
+      throw new EtcdError(
+        "invalid-use",
+        GrpcCode.InvalidArgument,
+        `invalid endpoint ${endpoint}; expected a URL such as http://127.0.0.1:2379`,
+      );
     return new GrpcChannel(endpoint, address, { clock, tls, connectTimeoutMs, messageBytesMax, keepalive, headers: HEADERS });
   }
 
@@ -149,7 +155,10 @@ function isUnsent(error: unknown): boolean {
   return EtcdError.is(error) && error.reason === "unavailable" && !(error as UnavailableError).requestSent;
 }
 
-/** That the proxy and a member do not trust each other is no mistake of its clients: to them the cluster cannot be reached. */
+/**
+ * A certificate problem between proxy and member is not the client's fault, so it is reported as
+ * unavailability.
+ */
 function asSeenByClients(error: unknown): unknown {
   if (!isCertificateRefused(error)) return error;
   return new EtcdError("unavailable", GrpcCode.Unavailable, (error as EtcdError).message, { cause: error });

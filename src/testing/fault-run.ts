@@ -1,4 +1,7 @@
-/** Programs under faults: a cluster and its clients in simulated time, with faults that a seed decides, so that what went wrong once goes wrong again. */
+/**
+ * Deterministic fault injection for programs. A cluster and its clients run in simulated time with
+ * faults chosen by a seed, so every failure is reproducible.
+ */
 import type { Clock } from "../base/clock.ts";
 import { type Random, seededRandom } from "../base/random.ts";
 import type { EtcdClient } from "../client/index.ts";
@@ -7,54 +10,65 @@ import { takeGlobals } from "./simulation/sim-globals.ts";
 import { type FaultEvent, World } from "./simulation/world.ts";
 
 export interface FaultRunOptions<T> {
-  /** A whole number. Equal seeds give equal runs, as long as `body` uses no time, chance or input but the run's. */
+  /**
+   * An integer. The same seed gives the same run, provided that `body` uses only the run's time,
+   * randomness and input.
+   */
   readonly seed: number;
-  /** Members of the cluster. Default 3. */
+  /** The number of members. Default 3. */
   readonly members?: number | undefined;
-  /** Milliseconds of simulated time in which there are faults. Default 20,000. */
+  /** Simulated milliseconds during which faults are injected. Default 20,000. */
   readonly durationMs?: number | undefined;
-  /** Milliseconds of simulated time in which `body` must end after the last fault. Default 120,000. */
+  /**
+   * Simulated milliseconds within which `body` must finish after the faults end. Default 120,000.
+   */
   readonly settleMs?: number | undefined;
-  /** Which faults there are. Default: all kinds. */
+  /** The kinds of faults to inject. Default: all. */
   readonly faults?: readonly FaultKind[] | undefined;
-  /** The program. It should go on until `run.signal` is aborted, then come to its end. */
+  /** The program under test. It should run until `run.signal` is aborted, and then finish. */
   readonly body: (run: FaultRun) => Promise<T>;
 }
 
-/** What the program under test works with. */
+/** The environment passed to the program under test. */
 export interface FaultRun {
   readonly seed: number;
-  /** Chance that the seed decides. `Math.random` is so, too, while the run lasts. */
+  /** Seeded randomness. `Math.random` is also seeded during the run. */
   readonly random: Random;
-  /** Simulated time. `setTimeout`, `setInterval`, `setImmediate`, `Date.now` and `performance.now` follow it, too, while the run lasts. */
+  /**
+   * The simulated clock. During the run, `setTimeout`, `setInterval`, `setImmediate`, `Date.now`
+   * and `performance.now` follow it too.
+   */
   readonly clock: Clock;
-  /** Aborted when the faults are over and healed: whatever is asked of the cluster from then on succeeds. */
+  /** Aborted when all faults have been healed. From then on, requests to the cluster succeed. */
   readonly signal: AbortSignal;
-  /** A client program of its own, with its own way to the members; faults strike it on its own. Closed at the end. */
+  /**
+   * Creates a client with its own connections, which faults affect independently. It is closed when
+   * the run ends.
+   */
   client(name?: string): EtcdClient;
-  /** Resolves after that much simulated time. */
+  /** Resolves after `ms` of simulated time. */
   sleep(ms: number): Promise<void>;
 }
 
 export interface FaultRunResult<T> {
-  /** What `body` returned. */
+  /** The return value of `body`. */
   readonly value: T;
   readonly seed: number;
-  /** What was done to the cluster and its clients. */
+  /** The faults that were injected into the cluster and its clients. */
   readonly faults: readonly FaultEvent[];
   readonly simulatedMs: number;
-  /** Equal for equal runs. */
+  /** Identical runs have the same fingerprint. */
   readonly fingerprint: string;
 }
 
-/** The program failed, or did not end. Its `cause` is what `body` threw. */
+/** The program failed or did not finish. `cause` is the error that `body` threw. */
 export class FaultRunError extends Error {
   readonly seed: number;
   readonly faults: readonly FaultEvent[];
 
   constructor(facts: { seed: number; faults: readonly FaultEvent[]; what: string }, options?: { cause?: unknown }) {
     const history = facts.faults.map(({ atMs, what }) => `  ${atMs} ms: ${what}`).join("\n");
-    super(`seed ${facts.seed}: ${facts.what}\nwhat had been done:\n${history === "" ? "  nothing" : history}`, options);
+    super(`seed ${facts.seed}: ${facts.what}\ninjected faults:\n${history === "" ? "  none" : history}`, options);
     this.name = "FaultRunError";
     this.seed = facts.seed;
     this.faults = facts.faults;
@@ -65,14 +79,16 @@ const DURATION_MS = 20_000;
 const SETTLE_MS = 120_000;
 const MEMBERS = 3;
 
-/** Runs share the globals: one after the other. */
+/** Runs patch the same globals, so they are serialized. */
 let last: Promise<unknown> = Promise.resolve();
 
 /**
- * Runs `body` against a cluster that suffers faults. The members are whole servers, their disks and the network are simulated, and so is time: twenty seconds
- * take a fraction of one. Runs that are asked for at the same time follow each other.
+ * Runs `body` against a cluster under fault injection. The members are complete servers with
+ * simulated disks, network and time, so twenty seconds take less than one. Concurrent calls run one
+ * after another.
  *
- * What waits for the real world inside of `body` (sockets, files, child processes) never sees its answer in simulated time: keep it out.
+ * Do not use real I/O (sockets, files, child processes) in `body`. It never completes in simulated
+ * time.
  * @throws FaultRunError
  */
 export function faultRun<T>(options: FaultRunOptions<T>): Promise<FaultRunResult<T>> {
@@ -83,8 +99,8 @@ export function faultRun<T>(options: FaultRunOptions<T>): Promise<FaultRunResult
 
 async function runOnce<T>(options: FaultRunOptions<T>): Promise<FaultRunResult<T>> {
   const { seed, members = MEMBERS, durationMs = DURATION_MS, settleMs = SETTLE_MS, faults = FAULT_KINDS, body } = options;
-  if (!Number.isSafeInteger(seed)) throw new Error(`a seed is a whole number, not ${seed}`);
-  if (!Number.isInteger(members) || members < 1) throw new Error(`a cluster has at least one member, not ${members}`);
+  if (!Number.isSafeInteger(seed)) throw new Error(`seed must be an integer, not ${seed}`);
+  if (!Number.isInteger(members) || members < 1) throw new Error(`members must be an integer of at least 1, not ${members}`);
   const world = new World(seed, members);
   const release = takeGlobals(world.clock, seededRandom(BigInt(seed) ^ 0xc4a7ce5n));
   const failed = (what: string, cause: unknown): FaultRunError => new FaultRunError({ seed, faults: world.events, what }, { cause });
@@ -106,8 +122,8 @@ async function runOnce<T>(options: FaultRunOptions<T>): Promise<FaultRunResult<T
     const outcome = watched((async () => body(runOf(world, seed, over.signal)))());
     const endMs = durationMs + settleMs;
     await world.drive(() => outcome.settled || world.failure !== undefined || world.nowMs > endMs);
-    if (world.failure !== undefined) throw failed(`a member ended: ${describe(world.failure)}`, world.failure);
-    if (!outcome.settled) throw failed(`it did not end within ${settleMs} ms after the last fault`, undefined);
+    if (world.failure !== undefined) throw failed(`a member failed: ${describe(world.failure)}`, world.failure);
+    if (!outcome.settled) throw failed(`the program did not finish within ${settleMs} ms after the last fault`, undefined);
     if ("error" in outcome) throw failed(describe(outcome.error), outcome.error);
     return {
       value: outcome.value as T,

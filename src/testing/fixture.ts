@@ -1,4 +1,4 @@
-/** How test frameworks run something before and after the tests. */
+/** Connects servers to the setup and teardown hooks of test frameworks. */
 
 /** `beforeAll` and `afterAll` of vitest and jest, `before` and `after` of node:test. */
 export interface Hooks {
@@ -6,7 +6,10 @@ export interface Hooks {
   readonly after: (fn: () => Promise<void>) => unknown;
 }
 
-/** Starts `make` before the tests and closes it after them. What it gives is there while tests run. */
+/**
+ * Calls `make` before the tests and closes its result after them. The returned accessor works only
+ * while the tests run.
+ */
 export function fixture<T extends { close(): Promise<void> }>(hooks: Hooks, make: () => Promise<T>): () => T {
   let running: T | undefined;
   hooks.before(async () => {
@@ -18,7 +21,7 @@ export function fixture<T extends { close(): Promise<void> }>(hooks: Hooks, make
     await ended?.close();
   });
   return () => {
-    if (running === undefined) throw new Error("the fixture is there only while tests run");
+    if (running === undefined) throw new Error("the fixture is only available while tests are running");
     return running;
   };
 }

@@ -1,10 +1,10 @@
-/** A member that does nothing for a while, as a stopped process or a suspended machine would. */
+/** Pauses a member, simulating a stopped process or a suspended machine. */
 
 import type { Clock, Timer } from "../base/clock.ts";
 import { unlessAborted } from "../base/waiting.ts";
 import type { LocalServices, WatchSession } from "../client/index.ts";
 
-/** Shut, it holds back everything that wants to go through; opened again, it lets it go, in order. */
+/** Queues callbacks while closed, and runs them in order when opened. */
 export class Gate {
   #held: (() => void)[] | undefined;
 
@@ -33,7 +33,10 @@ export class Gate {
   }
 }
 
-/** A clock whose timers fire only while the gate is open. Time itself goes on, as it does for a stopped process. */
+/**
+ * A clock whose timers fire only while the gate is open. Time still passes, as it does for a
+ * stopped process.
+ */
 export function gatedClock(clock: Clock, gate: Gate): Clock {
   return {
     monotonicMs: () => clock.monotonicMs(),
@@ -60,7 +63,7 @@ interface Context {
 }
 type Call = (request: unknown, context: Context) => unknown;
 
-/** The services of a member as clients outside of it see them: no call goes in and no answer comes out while the gate is shut. */
+/** Wraps a member's services so that no request or response passes while the gate is closed. */
 export function gatedServices(services: LocalServices, gate: Gate): LocalServices {
   const gated: Record<string, object> = {};
   for (const [group, service] of Object.entries(services)) {

@@ -1,4 +1,4 @@
-/** `holdfast/testing`: servers and clusters for the tests of programs that use them. */
+/** `holdfast/testing`: servers and clusters for testing programs that use holdfast. */
 export { type FaultRun, FaultRunError, type FaultRunOptions, type FaultRunResult, faultRun } from "./fault-run.ts";
 export type { Hooks } from "./fixture.ts";
 export type { FaultKind } from "./simulation/fault-plan.ts";

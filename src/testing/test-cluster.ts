@@ -1,4 +1,4 @@
-/** Clusters in this process, to see how a program bears the failure of members. */
+/** In-process clusters for testing how a program handles member failures. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,24 +12,24 @@ import { Gate, gatedClock, gatedServices } from "./gate.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
 export interface TestClusterOptions {
-  /** Members. Default 3. They are named `m1`, `m2`, and so on. */
+  /** The number of members, named `m1`, `m2` and so on. Default 3. */
   readonly size?: number | undefined;
-  /** Each member also listens on a port of 127.0.0.1 which the system chooses; see `endpoints`. Default false. */
+  /** Makes each member also listen on a free port of 127.0.0.1: see `endpoints`. Default false. */
   readonly listen?: boolean | undefined;
-  /** Watches of its clients go on at another member after this silence. Default 1000. */
+  /** How long a client's watch stream may be unresponsive before it fails over. Default 1000. */
   readonly watchSilenceMs?: number | undefined;
-  /** More settings of all members. */
+  /** Additional configuration for all members. */
   readonly config?: EtcdConfig | undefined;
 }
 
-interface Seat {
+interface MemberSlot {
   readonly name: string;
   readonly gate: Gate;
   server: EtcdServer | undefined;
-  /** The services of `server` behind the gate. */
+  /** The services of `server`, wrapped by the gate. */
   services: LocalServices | undefined;
   memberId: EtcdServer["server"]["memberId"] | undefined;
-  /** Between stop and start, while one of them is under way. */
+  /** Serializes the starts and stops of this member. */
   busy: Promise<void>;
 }
 
@@ -40,29 +40,33 @@ const LEADER_WITHIN_MS = 20_000;
 const POLL_MS = 5;
 
 /**
- * Members over an in-process network, with real logs and stores in a temporary directory and short timings. What is done to a member is over when the promise
- * resolves; how the others take it shows later.
+ * A cluster on an in-process network, with short timeouts and real WALs and stores in a temporary
+ * directory. An action on a member is complete when its promise resolves, but the other members may
+ * react later.
  */
 export class TestCluster {
-  /** The time of all members and clients. Putting it forward by more than some seconds at once may cost the leader its office, as a stalled machine would. */
+  /**
+   * The clock of all members and clients. Advancing it by more than a few seconds in one call may
+   * trigger a leader election, as a stalled machine would.
+   */
   readonly clock = new VirtualClock();
   readonly names: readonly string[];
   readonly #options: TestClusterOptions;
   readonly #directory: string;
   readonly #network: MemoryNetwork;
-  readonly #seats: ReadonlyMap<string, Seat>;
+  readonly #slots: ReadonlyMap<string, MemberSlot>;
   readonly #clients = new Set<EtcdClient>();
   #groups: readonly (readonly string[])[] | undefined;
   #client: EtcdClient | undefined;
   #closed: Promise<void> | undefined;
 
-  /** For {@link startTestCluster}. */
+  /** Use {@link startTestCluster} instead. */
   constructor(options: TestClusterOptions, directory: string) {
     this.#options = options;
     this.#directory = directory;
     this.#network = new MemoryNetwork({ clock: this.clock });
     this.names = Array.from({ length: options.size ?? 3 }, (_, i) => `m${i + 1}`);
-    this.#seats = new Map(
+    this.#slots = new Map(
       this.names.map((name) => [
         name,
         { name, gate: new Gate(), server: undefined, services: undefined, memberId: undefined, busy: Promise.resolve() },
@@ -70,126 +74,132 @@ export class TestCluster {
     );
   }
 
-  /** A client of all members, which goes on at another one when one fails. */
+  /** A client for all members, with failover. */
   get client(): EtcdClient {
     this.#client ??= this.newClient();
     return this.#client;
   }
 
-  /** URLs of the running members; empty unless `listen` was asked for. */
+  /** The client URLs of the running members. Empty unless `listen` is set. */
   get endpoints(): readonly string[] {
-    return [...this.#seats.values()].flatMap(({ server }) => server?.clientUrls ?? []);
+    return [...this.#slots.values()].flatMap(({ server }) => server?.clientUrls ?? []);
   }
 
-  /** Another client, of all members or of those named. It is closed with the cluster. */
+  /** Creates a client for the named members, or for all. It is closed with the cluster. */
   newClient(...names: readonly string[]): EtcdClient {
-    const members = (names.length === 0 ? this.names : names).map((name) => this.#localMember(this.#seat(name)));
+    const members = (names.length === 0 ? this.names : names).map((name) => this.#localMember(this.#slot(name)));
     const client = localClient({ members, clock: this.clock, watchSilenceMs: this.#options.watchSilenceMs ?? WATCH_SILENCE_MS });
     this.#clients.add(client);
     return client;
   }
 
-  /** A running member. */
+  /** Returns a running member. */
   member(name: string): EtcdServer {
-    const { server } = this.#seat(name);
-    if (server === undefined) throw new Error(`${name} does not run`);
+    const { server } = this.#slot(name);
+    if (server === undefined) throw new Error(`${name} is not running`);
     return server;
   }
 
-  /** The name of the member that leads and can be reached by a majority; waits for it. */
+  /** Waits for a leader that can reach a quorum, and returns its name. */
   async leader(): Promise<string> {
     const endMs = performance.now() + LEADER_WITHIN_MS;
     for (;;) {
-      for (const seat of this.#seats.values()) {
-        if (seat.server?.isLeader === true && !seat.gate.shut && this.#reachesMajority(seat.name)) return seat.name;
+      for (const slot of this.#slots.values()) {
+        if (slot.server?.isLeader === true && !slot.gate.shut && this.#reachesMajority(slot.name)) return slot.name;
       }
       if (performance.now() > endMs) throw new Error("no leader was elected");
       await new Promise<void>((resolve) => setTimeout(resolve, POLL_MS));
     }
   }
 
-  /** The first of the members that do not lead. */
+  /** Returns the name of the first running, unpaused member that is not the leader. */
   async follower(): Promise<string> {
     const leader = await this.leader();
-    const found = [...this.#seats.values()].find(({ name, server, gate }) => name !== leader && server !== undefined && !gate.shut);
-    if (found === undefined) throw new Error("there is no other member");
+    const found = [...this.#slots.values()].find(({ name, server, gate }) => name !== leader && server !== undefined && !gate.shut);
+    if (found === undefined) throw new Error("there is no running follower");
     return found.name;
   }
 
-  /** Ends a member as `kill -9` would: no word to anybody. Its data stays. */
+  /** Kills a member like `kill -9`, without notifying the others. Its data is kept. */
   kill(name: string): Promise<void> {
-    const seat = this.#seat(name);
-    return this.#next(seat, async () => {
-      const { server } = seat;
+    const slot = this.#slot(name);
+    return this.#serialize(slot, async () => {
+      const { server } = slot;
       if (server === undefined) return;
-      seat.server = undefined;
-      this.#network.partition(this.#cuts(name));
-      seat.gate.open();
+      slot.server = undefined;
+      this.#network.partition(this.#partitionGroups(name));
+      slot.gate.open();
       await server.server.close({ transfer: false });
       await server.close();
     });
   }
 
-  /** Stops a member in an orderly way: it hands over leadership first. Its data stays. */
+  /** Shuts a member down gracefully, transferring leadership first. Its data is kept. */
   stop(name: string): Promise<void> {
-    const seat = this.#seat(name);
-    return this.#next(seat, async () => {
-      const { server } = seat;
+    const slot = this.#slot(name);
+    return this.#serialize(slot, async () => {
+      const { server } = slot;
       if (server === undefined) return;
-      seat.gate.open();
+      slot.gate.open();
       await server.close();
-      seat.server = undefined;
+      slot.server = undefined;
     });
   }
 
-  /** Starts a member that was stopped or killed, or stops and starts one that runs; resolves when it serves, so only with a majority. */
+  /**
+   * Starts a member, stopping it first if it is running. Resolves when it is serving, which
+   * requires a quorum.
+   */
   async restart(name: string): Promise<void> {
     await this.stop(name);
     await this.start(name);
     await this.member(name).ready;
   }
 
-  /** Starts a member without waiting until it serves. */
+  /** Starts a member without waiting for it to serve. */
   start(name: string): Promise<void> {
-    const seat = this.#seat(name);
-    return this.#next(seat, async () => {
-      if (seat.server !== undefined) return;
-      const server = await startEtcd(this.#configOf(seat));
-      seat.server = server;
-      seat.memberId = server.server.memberId;
-      this.#network.partition(this.#cuts());
+    const slot = this.#slot(name);
+    return this.#serialize(slot, async () => {
+      if (slot.server !== undefined) return;
+      const server = await startEtcd(this.#configOf(slot));
+      slot.server = server;
+      slot.memberId = server.server.memberId;
+      this.#network.partition(this.#partitionGroups());
     });
   }
 
   /**
-   * Members of different groups do not hear each other; who is in no group is alone. Clients still reach every member.
-   * `partition(["m1"], ["m2", "m3"])`
+   * Partitions the network into groups that cannot reach each other. A member in no group is
+   * isolated. Clients still reach every member. Example: `partition(["m1"], ["m2", "m3"])`.
    */
   partition(...groups: readonly (readonly string[])[]): void {
-    for (const name of groups.flat()) this.#seat(name);
+    for (const name of groups.flat()) this.#slot(name);
     this.#groups = groups;
-    this.#network.partition(this.#cuts());
+    this.#network.partition(this.#partitionGroups());
   }
 
   /** Undoes {@link partition}. */
   heal(): void {
     this.#groups = undefined;
-    this.#network.partition(this.#cuts());
+    this.#network.partition(this.#partitionGroups());
   }
 
-  /** Stops a member as SIGSTOP would: it does nothing and answers nobody, neither members nor clients of this cluster, while time goes on. */
+  /**
+   * Pauses a member like SIGSTOP. Time passes, but it responds to neither its peers nor this
+   * cluster's clients.
+   */
   pause(name: string): void {
-    this.#seat(name).gate.close();
-    this.#network.partition(this.#cuts());
+    this.#slot(name).gate.close();
+    this.#network.partition(this.#partitionGroups());
   }
 
   /** Undoes {@link pause}. */
   resume(name: string): void {
-    this.#seat(name).gate.open();
-    this.#network.partition(this.#cuts());
+    this.#slot(name).gate.open();
+    this.#network.partition(this.#partitionGroups());
   }
 
-  /** Puts the time of all members and clients forward. */
+  /** Advances the clock of all members and clients. */
   advance(ms: number): Promise<void> {
     return this.clock.advance(ms);
   }
@@ -206,43 +216,46 @@ export class TestCluster {
 
   async #close(): Promise<void> {
     for (const client of this.#clients) client.close();
-    // Nobody is left to hand leadership over to.
+    // Kill rather than stop: no member remains to take over leadership.
     await Promise.all(this.names.map((name) => this.kill(name)));
     await rm(this.#directory, { recursive: true, force: true });
   }
 
-  #seat(name: string): Seat {
-    const seat = this.#seats.get(name);
-    if (seat === undefined) throw new Error(`there is no member ${name}; the members are ${this.names.join(", ")}`);
-    return seat;
+  #slot(name: string): MemberSlot {
+    const slot = this.#slots.get(name);
+    if (slot === undefined) throw new Error(`there is no member ${name}; the members are ${this.names.join(", ")}`);
+    return slot;
   }
 
-  /** One thing at a time is done to a member. */
-  #next(seat: Seat, act: () => Promise<void>): Promise<void> {
-    const done = seat.busy.then(act);
-    seat.busy = done.catch(() => undefined);
+  /** Runs the actions on one member in sequence. */
+  #serialize(slot: MemberSlot, act: () => Promise<void>): Promise<void> {
+    const done = slot.busy.then(act);
+    slot.busy = done.catch(() => undefined);
     return done;
   }
 
-  #localMember(seat: Seat): LocalMember {
+  #localMember(slot: MemberSlot): LocalMember {
     return {
-      name: seat.name,
+      name: slot.name,
       services: () => {
-        const { server } = seat;
+        const { server } = slot;
         if (server === undefined) throw new EtcdError("server-stopped", GrpcCode.Unavailable, "etcdserver: server stopped");
-        if (seat.services === undefined || gatedOf.get(seat.services) !== server) {
-          seat.services = gatedServices(server.services, seat.gate);
-          gatedOf.set(seat.services, server);
+        if (slot.services === undefined || gatedOf.get(slot.services) !== server) {
+          slot.services = gatedServices(server.services, slot.gate);
+          gatedOf.set(slot.services, server);
         }
-        return seat.services;
+        return slot.services;
       },
     };
   }
 
-  /** Who does not hear whom now. @param dead one more who hears nobody */
-  #cuts(dead?: string): EtcdServer["server"]["memberId"][][] {
+  /**
+   * Returns the groups of members that can currently reach each other.
+   * @param dead an additional member to isolate
+   */
+  #partitionGroups(dead?: string): EtcdServer["server"]["memberId"][][] {
     const groups = new Map<unknown, EtcdServer["server"]["memberId"][]>();
-    for (const { name, gate, memberId } of this.#seats.values()) {
+    for (const { name, gate, memberId } of this.#slots.values()) {
       if (memberId === undefined) continue;
       const at = this.#groups?.findIndex((group) => group.includes(name)) ?? 0;
       const group = gate.shut || name === dead || at < 0 ? name : at;
@@ -252,29 +265,29 @@ export class TestCluster {
   }
 
   #reachesMajority(name: string): boolean {
-    const { memberId } = this.#seat(name);
-    const group = this.#cuts().find((ids) => memberId !== undefined && ids.includes(memberId)) ?? [];
-    const running = new Set([...this.#seats.values()].filter(({ server }) => server !== undefined).map((seat) => seat.memberId));
+    const { memberId } = this.#slot(name);
+    const group = this.#partitionGroups().find((ids) => memberId !== undefined && ids.includes(memberId)) ?? [];
+    const running = new Set([...this.#slots.values()].filter(({ server }) => server !== undefined).map((slot) => slot.memberId));
     return group.filter((id) => running.has(id)).length > this.names.length / 2;
   }
 
-  #configOf(seat: Seat): EtcdConfig {
+  #configOf(slot: MemberSlot): EtcdConfig {
     const urlOf = (name: string): string => `http://${name}.holdfast.test:2380`;
     return {
-      name: seat.name,
-      dataDir: join(this.#directory, seat.name),
-      // A test that pulls the plug of the machine does not run on it.
+      name: slot.name,
+      dataDir: join(this.#directory, slot.name),
+      // These tests do not simulate power loss, so fsync is unnecessary.
       unsafeNoFsync: true,
       listenPeerUrls: [],
       listenClientUrls: this.#options.listen === true ? ["http://127.0.0.1:0"] : [],
       ...(this.#options.listen === true ? {} : { advertiseClientUrls: [`http://${seat.name}.holdfast.test:2379`] }),
-      initialAdvertisePeerUrls: [urlOf(seat.name)],
+      initialAdvertisePeerUrls: [urlOf(slot.name)],
       initialCluster: this.names.map((name) => `${name}=${urlOf(name)}`).join(","),
       heartbeatInterval: HEARTBEAT_MS,
       electionTimeout: ELECTION_MS,
       transport: () => this.#network.transport(),
-      clock: gatedClock(this.clock, seat.gate),
-      defer: (fn) => void setImmediate(() => seat.gate.pass(fn)),
+      clock: gatedClock(this.clock, slot.gate),
+      defer: (fn) => void setImmediate(() => slot.gate.pass(fn)),
       ...this.#options.config,
     };
   }
@@ -282,7 +295,7 @@ export class TestCluster {
 
 const gatedOf = new WeakMap<LocalServices, EtcdServer>();
 
-/** `const cluster = await startTestCluster();`: three members, all serving. */
+/** Starts a cluster, of three members by default, and resolves when all are serving. */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const directory = await mkdtemp(join(tmpdir(), "holdfast-test-"));
   const cluster = new TestCluster(options, directory);
@@ -296,7 +309,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   }
 }
 
-/** The same around all tests of a file or a suite; see `useTestEtcd`. */
+/** Runs a cluster for all tests of a file or suite: see `useTestEtcd`. */
 export function useTestCluster(hooks: Hooks, options?: TestClusterOptions): () => TestCluster {
   return fixture(hooks, () => startTestCluster(options));
 }

@@ -1,4 +1,4 @@
-/** A server for one test file, in one line. */
+/** A single-member server for tests. */
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -11,27 +11,30 @@ import { fixture, type Hooks } from "./fixture.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
 export interface TestEtcdOptions {
-  /** Default false: everything in memory, gone at the end. True: in a temporary directory, so that it can be restarted; gone at the end, too. */
+  /**
+   * Stores data in a temporary directory instead of memory, so that the server can be restarted.
+   * The data is discarded on close either way. Default false.
+   */
   readonly onDisk?: boolean | undefined;
-  /** Also listen on a port of 127.0.0.1 which the system chooses; see `endpoints`. Default false. */
+  /** Also listens on a free port of 127.0.0.1: see `endpoints`. Default false. */
   readonly listen?: boolean | undefined;
-  /** More settings of the member. */
+  /** Additional configuration for the member. */
   readonly config?: EtcdConfig | undefined;
 }
 
-/** How long what an advance of time sets in motion may take. */
+/** How long `advance` waits for the proposals that it triggered. */
 const SETTLE_MS = 5000;
 
 /** A running server with its client. */
 export class TestEtcd {
-  /** Its time: real time, until it is put forward with {@link advance}. */
+  /** The server's clock. It runs in real time and can be moved forward with {@link advance}. */
   readonly clock: VirtualClock;
   readonly #options: TestEtcdOptions;
   readonly #directory: string | undefined;
   #server: EtcdServer;
   #closed: Promise<void> | undefined;
 
-  /** For {@link startTestEtcd}. */
+  /** Use {@link startTestEtcd} instead. */
   constructor(options: TestEtcdOptions, clock: VirtualClock, directory: string | undefined, server: EtcdServer) {
     this.#options = options;
     this.clock = clock;
@@ -43,26 +46,28 @@ export class TestEtcd {
     return this.#server;
   }
 
-  /** Without sockets. After a {@link restart} there is a new one. */
+  /** An in-process client. {@link restart} replaces it. */
   get client(): EtcdClient {
     return this.#server.client;
   }
 
-  /** For clients over the network; empty unless `listen` was asked for. */
+  /** The URLs for network clients. Empty unless `listen` is set. */
   get endpoints(): readonly string[] {
     return this.#server.clientUrls;
   }
 
-  /** Puts the time of the server and its client forward, and waits until leases that end by that are gone. */
+  /**
+   * Advances the clock of the server and its client, and waits until expired leases are revoked.
+   */
   async advance(ms: number): Promise<void> {
     await this.clock.advance(ms);
     const endMs = performance.now() + SETTLE_MS;
     while (this.#server.server.pendingProposals > 0 && performance.now() < endMs) await nextTurn();
   }
 
-  /** Stops and starts again with the same data. Needs `onDisk`. */
+  /** Restarts the server with the same data. Requires `onDisk`. */
   async restart(): Promise<void> {
-    if (this.#directory === undefined) throw new Error("a server in memory has nothing to start again from: use onDisk");
+    if (this.#directory === undefined) throw new Error("an in-memory server cannot be restarted; start it with onDisk: true");
     await this.#server.close();
     this.#server = await startMember(this.#options, this.clock, this.#directory);
   }
@@ -83,7 +88,7 @@ export class TestEtcd {
   }
 }
 
-/** `const etcd = await startTestEtcd();` and at the end `await etcd.close();`, or `await using`. */
+/** Starts a test server. Close it with `await etcd.close()`, or use `await using`. */
 export async function startTestEtcd(options: TestEtcdOptions = {}): Promise<TestEtcd> {
   const clock = new VirtualClock();
   const directory = options.onDisk === true ? await mkdtemp(join(tmpdir(), "holdfast-test-")) : undefined;
@@ -96,7 +101,8 @@ export async function startTestEtcd(options: TestEtcdOptions = {}): Promise<Test
 }
 
 /**
- * The same around all tests of a file or a suite: `const etcd = useTestEtcd({ before: beforeAll, after: afterAll });`, then `etcd().client` in the tests.
+ * Runs a server for all tests of a file or suite. Write `const etcd = useTestEtcd({ before:
+ * beforeAll, after: afterAll });` and use `etcd().client` in the tests.
  */
 export function useTestEtcd(hooks: Hooks, options?: TestEtcdOptions): () => TestEtcd {
   return fixture(hooks, () => startTestEtcd(options));
@@ -107,7 +113,7 @@ async function startMember(options: TestEtcdOptions, clock: VirtualClock, direct
     name: "test",
     listenClientUrls: options.listen === true ? ["http://127.0.0.1:0"] : [],
     listenPeerUrls: [],
-    // A test that pulls the plug of the machine does not run on it.
+    // These tests do not simulate power loss, so fsync is unnecessary.
     ...(directory === undefined ? { inMemory: true } : { dataDir: join(directory, "data"), unsafeNoFsync: true }),
     clock,
     ...options.config,

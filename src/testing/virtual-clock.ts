@@ -1,4 +1,7 @@
-/** Time that runs as usual and can also be put forward, so that leases end and elections happen when a test says so. */
+/**
+ * A clock that runs in real time and can also be advanced, so tests can trigger lease expiry and
+ * elections.
+ */
 
 import type { Clock, Timer } from "../base/clock.ts";
 import { systemClock } from "../base/clock-system.ts";
@@ -14,8 +17,8 @@ interface Alarm {
 }
 
 /**
- * Real time plus what it has been put forward by. Give it to a member (`startEtcd({ clock })`) and its client, and `await clock.advance(10_000)` makes both believe
- * that ten seconds have passed.
+ * Real time plus an offset. Pass it to a member (`startEtcd({ clock })`) and its client. After
+ * `await clock.advance(10_000)`, ten more seconds have passed for both.
  */
 export class VirtualClock implements Clock {
   readonly #real: Clock = systemClock();
@@ -44,8 +47,9 @@ export class VirtualClock implements Clock {
   }
 
   /**
-   * Puts time forward, in steps of 20 ms (of a five-thousandth of the whole, if that is more) with turns of the event loop in between: so members hear each other
-   * in time and their leader stays. Resolves when all timers up to there have fired; what they set in motion may still be under way.
+   * Advances time in steps of 20 ms, or of 1/5000 of `ms` if that is larger. The event loop runs
+   * between steps, so heartbeats arrive in time and the leader keeps its role. Resolves when all
+   * due timers have fired. Work that they started may still be running.
    */
   advance(ms: number): Promise<void> {
     this.#advancing = this.#advancing.then(() => this.#advance(ms));
@@ -57,7 +61,7 @@ export class VirtualClock implements Clock {
     for (let leftMs = ms; leftMs > 0; leftMs -= stepMs) {
       this.#aheadMs += Math.min(stepMs, leftMs);
       this.#fireDue();
-      // Two turns: one for what the timers started, one for the answers to it.
+      // One event-loop iteration for the work that the timers started, and one for the responses.
       await nextTurn();
       await nextTurn();
     }
@@ -66,13 +70,13 @@ export class VirtualClock implements Clock {
   #fireDue(): void {
     const nowMs = this.monotonicMs();
     const due = [...this.#alarms].filter((alarm) => alarm.dueMs <= nowMs).sort((a, b) => a.dueMs - b.dueMs);
-    // One of them may cancel another.
+    // A timer callback may cancel another due timer.
     for (const alarm of due) if (this.#alarms.has(alarm)) this.#fire(alarm);
   }
 
   #arm(alarm: Alarm): void {
     alarm.real = this.#real.timer(Math.max(0, alarm.dueMs - this.monotonicMs()), () => {
-      // Timers may be early by a fraction, and long waits are cut.
+      // Real timers can fire slightly early, and long delays are capped.
       if (alarm.dueMs - this.monotonicMs() >= 1) this.#arm(alarm);
       else this.#fire(alarm);
     });

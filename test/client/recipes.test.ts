@@ -436,8 +436,8 @@ describe("recipes used wrongly", () => {
       kept = tx;
     });
     expect((await failureOf((kept as Transaction).get("x"))).reason).toBe("invalid-use");
-    expect(() => kept?.put("x", "1")).toThrow(/is over/);
-    expect(() => kept?.delete("x")).toThrow(/is over/);
+    expect(() => kept?.put("x", "1")).toThrow(/cannot be used after/);
+    expect(() => kept?.delete("x")).toThrow(/cannot be used after/);
     await session.close();
   });
 });

@@ -90,7 +90,7 @@ describe("a fault run", { timeout }, () => {
     );
     // It had the time until the settling was over, an hour was too long.
     expect(error).toBeInstanceOf(FaultRunError);
-    expect((error as FaultRunError).message).toContain("it did not end within 120000 ms after the last fault");
+    expect((error as FaultRunError).message).toContain("the program did not finish within 120000 ms after the last fault");
     expect(simulated).toBe(0);
     const thrown = faultRun({ seed: 1, faults: [], body: () => Promise.reject(new Error("of the program")) });
     await expect(thrown).rejects.toMatchObject({ message: expect.stringContaining("seed 1: of the program"), seed: 1 });

@@ -1,6 +1,6 @@
 /**
- * A TCP proxy in front of a cluster: each connection is led to one member, whatever is spoken on it. A member that does not take a connection is left alone for the
- * retry delay and then tried once.
+ * A TCP proxy that forwards each connection to one member, regardless of protocol. A member that
+ * fails to accept a connection is deactivated and probed once per retry delay.
  */
 import { connect, type Socket } from "node:net";
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -12,14 +12,14 @@ import { type Target, Targets } from "./targets.ts";
 export interface GatewayOptions {
   readonly address: ListenAddress;
   readonly targets: readonly Target[];
-  /** How long a member that cannot be reached is left alone, ms. */
+  /** The interval in ms at which unreachable members are probed. */
   readonly retryDelayMs: number;
-  /** Connections that may be open at a time; whoever comes beyond that waits. */
+  /** The maximum number of open connections. Further clients wait. */
   readonly connectionsMax: number;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** How long a member may take to accept a connection. Default 5000 ms. */
+  /** The timeout for connecting to a member. Default 5000 ms. */
   readonly connectMs?: number;
 }
 
@@ -40,7 +40,7 @@ export class Gateway {
     this.#connections = new ConnectionLimit(options.connectionsMax);
   }
 
-  /** @throws the system's error for an address that cannot be had */
+  /** @throws the system error if the address cannot be bound */
   async listen(): Promise<void> {
     const { address, targets, logger } = this.#options;
     await this.#listener.listen(address, (error) => logger.error({ error: error.message }, "the listener failed"));
@@ -49,12 +49,12 @@ export class Gateway {
     this.#retryLater();
   }
 
-  /** The port really bound. */
+  /** The port that was actually bound. */
   get port(): number {
     return this.#listener.port;
   }
 
-  /** Ends every connection. */
+  /** Closes the listener and all connections. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#retry?.cancel();
@@ -80,7 +80,7 @@ export class Gateway {
     join(client, member);
   }
 
-  /** A connection to some member; undefined when none takes one. */
+  /** Connects to any member. Returns undefined if none is reachable. */
   async #reach(): Promise<Socket | undefined> {
     const { logger, retryDelayMs } = this.#options;
     for (;;) {
@@ -143,13 +143,13 @@ export class Gateway {
   }
 }
 
-/** Passes everything on, as fast as the other side takes it. */
+/** Pipes data in both directions, with backpressure. */
 function join(client: Socket, member: Socket): void {
   pass(client, member);
   pass(member, client);
 }
 
-/** One that has said everything may still listen; one that breaks off takes the other with it. */
+/** A half-closed socket can still receive. An abrupt close also closes the other socket. */
 function pass(from: Socket, to: Socket): void {
   from.pipe(to);
   from.once("close", () => {
@@ -162,5 +162,5 @@ function nameOf({ host, port }: Target): string {
 }
 
 function ignore(): void {
-  // "close" follows, and ends the other side.
+  // A "close" event follows, which closes the other side.
 }

@@ -1,30 +1,33 @@
-/** Which member the gateway leads the next connection to: by the priorities and weights of SRV records (RFC 2782), among those that can be reached. */
+/** Picks a reachable member for each gateway connection, by SRV priority and weight (RFC 2782). */
 import type { Random } from "../../base/random.ts";
 
 export interface Target {
   readonly host: string;
   readonly port: number;
-  /** Smaller ones come first; the others serve only while none of those can be reached. */
+  /** Lower values are preferred. Higher ones are used only while no lower one is reachable. */
   readonly priority: number;
-  /** Share among targets of one priority. Where some have one, those with 0 are hardly ever chosen. */
+  /**
+   * The relative share among targets of equal priority. If some have a weight, those with 0 are
+   * rarely chosen.
+   */
   readonly weight: number;
 }
 
-/** Of a hundred connections, how many go to targets without a weight where others have one. */
+/** The percentage of connections that go to zero-weight targets when others have a weight. */
 const WEIGHTLESS_PERCENT = 1;
 
 export class Targets {
   readonly #all: readonly Target[];
   readonly #random: Random;
   readonly #failed = new Set<Target>();
-  #turn = 0;
+  #nextIndex = 0;
 
   constructor(all: readonly Target[], random: Random) {
     this.#all = all;
     this.#random = random;
   }
 
-  /** Those that are left alone for now. */
+  /** The targets that are currently deactivated. */
   get failed(): readonly Target[] {
     return [...this.#failed];
   }
@@ -37,7 +40,7 @@ export class Targets {
     this.#failed.delete(target);
   }
 
-  /** Undefined: none can be reached. */
+  /** Returns undefined if no target is reachable. */
   pick(): Target | undefined {
     const working = this.#all.filter((target) => !this.#failed.has(target));
     const best = working.reduce((least, { priority }) => Math.min(least, priority), Number.POSITIVE_INFINITY);
@@ -45,13 +48,13 @@ export class Targets {
     const weighted = first.filter(({ weight }) => weight > 0);
     const weightless = first.filter(({ weight }) => weight === 0);
     const toWeightless = weighted.length === 0 || (weightless.length > 0 && this.#random.chance({ of: WEIGHTLESS_PERCENT, outOf: 100 }));
-    return toWeightless ? this.#inTurn(weightless) : this.#byWeight(weighted);
+    return toWeightless ? this.#roundRobin(weightless) : this.#byWeight(weighted);
   }
 
-  #inTurn(targets: readonly Target[]): Target | undefined {
+  #roundRobin(targets: readonly Target[]): Target | undefined {
     if (targets.length === 0) return undefined;
-    this.#turn += 1;
-    return targets[(this.#turn - 1) % targets.length];
+    this.#nextIndex += 1;
+    return targets[(this.#nextIndex - 1) % targets.length];
   }
 
   #byWeight(targets: readonly Target[]): Target | undefined {

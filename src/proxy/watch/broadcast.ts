@@ -1,4 +1,7 @@
-/** One watch at the cluster and the clients' watchers that share it: each gets every event from its own position on, and nothing twice. */
+/**
+ * One upstream watch and the client watchers that share it. Each watcher gets every event from its
+ * own position onward, exactly once.
+ */
 import { type Event, EventType, type KeyValue } from "../../api/index.ts";
 import { copyBytes, keyStringOf } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
@@ -10,46 +13,49 @@ import { WatchEvent } from "../../watch/watch-event.ts";
 import type { Watcher } from "../../watch/watcher.ts";
 import type { UpstreamRange } from "../namespace.ts";
 
-/** Whom a broadcast tells what became of it. */
+/** Receives a broadcast's state changes. */
 export interface BroadcastOwner {
-  /** It has caught up with the present. */
+  /** The broadcast has caught up with the current revision. */
   onLive(broadcast: Broadcast): void;
-  /** Its position has moved. */
+  /** The broadcast's position has advanced. */
   onMoved(): void;
-  /** The watcher's stream has no room for these events: from its position on it has to get them later. */
+  /** The watcher's stream is full. It must get these events later, starting at its position. */
   onFull(watcher: Watcher): void;
   onEnd(broadcast: Broadcast, error: EtcdError): void;
-  /** So many watchers get what one would have got; the store was at `revision`. */
+  /** One upstream response is fanned out to `watchers` watchers. The store was at `revision`. */
   onShared(watchers: number, revision: Revision): void;
 }
 
-/** Where watches at the cluster are opened. */
+/** Opens upstream watches. */
 export type WatchOpener = Pick<WatchHub, "open">;
 
 export interface BroadcastOptions {
   readonly hub: WatchOpener;
   readonly token: string | undefined;
   readonly range: UpstreamRange;
-  /** 0: from now on. */
+  /** 0 starts at the next revision. */
   readonly start: Revision;
   readonly owner: BroadcastOwner;
-  /** Called once, however it ends. */
+  /** Called exactly once when the broadcast ends, for any reason. */
   readonly onClosed: () => void;
 }
 
 export class Broadcast implements WatchSink {
-  /** Of whoever opened it; the cluster was asked in their name. */
+  /** The token of the client that opened the broadcast, which the upstream watch uses. */
   readonly token: string | undefined;
   readonly watchers = new Set<Watcher>();
-  /** The first revision that it tells of; 0: it begins now, and the cluster has not said yet when that is. */
+  /**
+   * The first revision that it delivers. For a watch from now on, it is 0 until the cluster
+   * confirms the creation.
+   */
   start: Revision;
-  /** Of the last event that it told of. */
+  /** The revision of the last delivered event. */
   last: Revision = 0;
-  /** Every event up to here was told. Never below `last`. */
+  /** All events up to this revision have been delivered. Never less than `last`. */
   through: Revision;
-  /** It has caught up with the present. */
+  /** Whether it has caught up with the current revision. */
   live = false;
-  /** How often the cluster has told how far it is. */
+  /** The number of progress notifications received. */
   progresses = 0;
   readonly #range: UpstreamRange;
   readonly #owner: BroadcastOwner;
@@ -64,17 +70,17 @@ export class Broadcast implements WatchSink {
     this.through = Math.max(0, start - 1);
     this.#range = range;
     this.#owner = owner;
-    // With previous pairs, because some watcher that joins may want them.
+    // Always request previous key-values, because a watcher that joins later may want them.
     const options = { startRevision: start, previous: true, filters: [], progressNotify: true, requireLeader: false };
     this.#handle = hub.open({ key: range.key, rangeEnd: range.rangeEnd, ...options }, this);
   }
 
-  /** Whether somebody who has everything before `next` misses nothing here. */
+  /** Whether a watcher whose next revision is `next` can join without missing events. */
   serves(next: Revision): boolean {
     return this.start !== 0 && this.start <= next && this.last < next;
   }
 
-  /** Lets the cluster tell how far it is. */
+  /** Sends a progress request upstream. */
   askProgress(): void {
     this.#handle.requestProgress();
   }
@@ -87,7 +93,7 @@ export class Broadcast implements WatchSink {
   }
 
   onCreated(revision: Revision): void {
-    if (this.live) return; // Taken up again at another member.
+    if (this.live) return; // Recreated after a failover.
     if (this.start === 0) {
       this.start = revision + 1;
       this.through = revision;
@@ -115,7 +121,8 @@ export class Broadcast implements WatchSink {
     }
     this.last = revision;
     this.through = Math.max(this.through, revision);
-    // It may have lost its last watcher just now, which had no room, and is over then: nobody else must come to it.
+    // If its last watcher was just removed for being full, the broadcast is closed and must not
+    // attract new watchers.
     if (revision === present && !this.live && !this.#isClosed) this.#isLive();
     this.#owner.onMoved();
   }
@@ -151,7 +158,10 @@ export class Broadcast implements WatchSink {
     return change;
   }
 
-  /** As clients see it, in memory of its own: a few bytes must not keep everything that came with them. */
+  /**
+   * Strips the namespace and copies the bytes, so that a small key-value does not retain the whole
+   * buffer it arrived in.
+   */
   #own(kv: KeyValue): KeyValue {
     return { ...kv, key: copyBytes(this.#range.shown(kv.key)), value: copyBytes(kv.value) };
   }

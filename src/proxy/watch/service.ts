@@ -1,4 +1,4 @@
-/** Watch through the proxy. */
+/** The proxy's Watch service. */
 import * as api from "../../api/index.ts";
 import type { Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -6,39 +6,39 @@ import type { CallContext, Services } from "../../server/index.ts";
 import type { Namespace } from "../namespace.ts";
 import type { Reads } from "../reads.ts";
 import type { Upstream } from "../upstream.ts";
-import { JoinedWatches, type WatchedCluster } from "./joined-watches.ts";
 import { ProxiedWatch } from "./session.ts";
+import { WatchCoalescer, type WatchedCluster } from "./watch-coalescer.ts";
 
 export interface WatchProxyOptions {
   readonly upstream: WatchedCluster & Pick<Upstream, "call">;
   readonly namespace: Namespace;
   readonly reads: Pick<Reads, "header" | "saw" | "sawRevision">;
-  /** Called for each response of the cluster with the number of watchers that get it. */
+  /** Called for each upstream response with the number of watchers that receive it. */
   readonly onShared: (watchers: number) => void;
-  /** Event bytes that may wait unread on one stream. */
+  /** The maximum unread event bytes per stream. */
   readonly streamBytesMax?: number | undefined;
 }
 
 export interface WatchProxy {
   readonly service: Services["watch"];
-  /** Watchers that share the watch of another one. */
+  /** The number of watchers that share another's upstream watch. */
   readonly coalesced: number;
   /** Ends every stream with `error`. */
   close(error: EtcdError): void;
 }
 
-/** As in a member. */
+/** The same limit as in a member. */
 const STREAM_BYTES_MAX = 16 * 1024 * 1024;
-/** What a member's largest request and the envelope around it come to. */
+/** A member's maximum request size plus overhead. */
 const FRAGMENT_BYTES = 2 * 1024 * 1024;
 const WATCHERS_PER_STREAM_MAX = 1_000_000;
-/** How often the cluster is asked whether it has a leader, for streams that want one, and how long it may take to say so. */
+/** The interval and the timeout of the leader check for streams that require a leader. */
 const LEADER_MS = 1000;
 const LEADERLESS_MS = 3000;
 const FIRST_KEY = new Uint8Array(1);
 
 export function createWatchProxy({ upstream, namespace, reads, onShared, streamBytesMax }: WatchProxyOptions): WatchProxy {
-  const joined = new JoinedWatches(upstream, namespace, (watchers, revision) => {
+  const coalescer = new WatchCoalescer(upstream, namespace, (watchers, revision) => {
     reads.sawRevision(revision);
     onShared(watchers);
   });
@@ -46,8 +46,12 @@ export function createWatchProxy({ upstream, namespace, reads, onShared, streamB
   const wantLeader = new Set<ProxiedWatch>();
   let asking: Timer | undefined;
 
-  /** A range that is not there costs the cluster nothing; who has no token may read everything or nothing. */
-  const look = async (request: api.WatchCreateRequest, context: CallContext): Promise<api.ResponseHeader> => {
+  /**
+   * Checks the client's read permission with a count-only read, and learns the current revision.
+   * Without a token a client can read everything or nothing, so a single key suffices and is
+   * cheaper.
+   */
+  const checkAccess = async (request: api.WatchCreateRequest, context: CallContext): Promise<api.ResponseHeader> => {
     const all = namespace.range(request.key.length === 0 ? FIRST_KEY : request.key, request.rangeEnd);
     const keys = context.token === undefined ? { key: all.key } : { key: all.key, rangeEnd: all.rangeEnd };
     const range = api.RangeRequest.create({ ...keys, serializable: true, countOnly: true, limit: 1 });
@@ -55,23 +59,23 @@ export function createWatchProxy({ upstream, namespace, reads, onShared, streamB
     reads.saw(header);
     return api.ResponseHeader.create({ ...header, revision: reads.header.revision });
   };
-  const askForLeader = (): void => {
+  const scheduleLeaderCheck = (): void => {
     asking ??= upstream.clock.timer(LEADER_MS, async () => {
       const range = api.RangeRequest.create({ key: FIRST_KEY, serializable: true, countOnly: true });
       try {
         await upstream.call(api.KvService.range, range, { requireLeader: true }, "read", LEADERLESS_MS);
       } catch (error) {
-        // Any other answer than silence and "no leader" comes from a member that has one.
+        // Any error other than a timeout or "no leader" comes from a member that has a leader.
         if (isLeaderless(error)) for (const session of [...wantLeader]) session.fail(api.rpcError("no-leader"));
       }
       asking = undefined;
-      if (wantLeader.size > 0) askForLeader();
+      if (wantLeader.size > 0) scheduleLeaderCheck();
     });
   };
   const parts = {
     clock: upstream.clock,
     header: () => reads.header,
-    ...{ joined, look, streamBytesMax: streamBytesMax ?? STREAM_BYTES_MAX, fragmentBytes: FRAGMENT_BYTES },
+    ...{ coalescer, checkAccess, streamBytesMax: streamBytesMax ?? STREAM_BYTES_MAX, fragmentBytes: FRAGMENT_BYTES },
     watchersPerStreamMax: WATCHERS_PER_STREAM_MAX,
   };
   return {
@@ -84,18 +88,18 @@ export function createWatchProxy({ upstream, namespace, reads, onShared, streamB
         sessions.add(session);
         if (context.requireLeader === true) {
           wantLeader.add(session);
-          askForLeader();
+          scheduleLeaderCheck();
         }
         return session;
       },
     },
     get coalesced() {
-      return joined.coalesced;
+      return coalescer.coalesced;
     },
     close(error) {
       asking?.cancel();
       for (const session of [...sessions]) session.fail(error);
-      joined.close();
+      coalescer.close();
     },
   };
 }

@@ -1,4 +1,7 @@
-/** One client's stream of watches through the proxy: its requests in order, its watchers joined with those of others, and a bounded queue of what it has not read. */
+/**
+ * One client's watch stream through the proxy. Its requests are handled in order, its watchers are
+ * coalesced with those of other clients, and its unread responses are held in a bounded queue.
+ */
 import * as api from "../../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../../base/abort-listeners.ts";
 import { copyBytes, keyStringOf } from "../../base/bytes.ts";
@@ -11,34 +14,34 @@ import { WatchReader } from "../../watch/reader.ts";
 import { type StreamHost, WatchStream } from "../../watch/stream.ts";
 import type { Watcher } from "../../watch/watcher.ts";
 import type { Broadcast } from "./broadcast.ts";
-import type { JoinedWatches, WatcherOwner } from "./joined-watches.ts";
 import type { SharedRange } from "./shared-range.ts";
+import type { WatchCoalescer, WatcherOwner } from "./watch-coalescer.ts";
 
-/** What the sessions of a proxy share. */
+/** Shared by all sessions of a proxy. */
 export interface SessionParts {
-  readonly joined: JoinedWatches;
+  readonly coalescer: WatchCoalescer;
   readonly clock: Clock;
   /**
-   * Asks the cluster in the caller's name whether they may read the range, and how far the store is.
+   * Checks upstream that the client may read the range, and returns the store's current header.
    * @throws EtcdError
    */
-  look(request: api.WatchCreateRequest, context: CallContext): Promise<api.ResponseHeader>;
-  /** The newest of all that the cluster has sent to anybody. */
+  checkAccess(request: api.WatchCreateRequest, context: CallContext): Promise<api.ResponseHeader>;
+  /** The newest header that the proxy has seen. */
   header(): api.ResponseHeader;
   readonly streamBytesMax: number;
   readonly fragmentBytes: number;
   readonly watchersPerStreamMax: number;
 }
 
-/** Requests that may wait for those before them until no more are read. */
+/** The number of queued requests at which the proxy stops reading more. */
 const REQUESTS_CONGESTED = 256;
-/** And until the client is told that it does not listen. */
+/** The number of queued requests at which further ones are rejected. */
 const REQUESTS_MAX = 4096;
 const FIRST_KEY = new Uint8Array(1);
 
 interface Waiting {
   readonly request: api.WatchRequest;
-  /** Of a creation: what the cluster says to it. */
+  /** For a create request, the result of the permission check. */
   answer: Answer | undefined;
 }
 
@@ -51,13 +54,13 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
   readonly #onEnd: (session: ProxiedWatch) => void;
   readonly #stream: WatchStream;
   #requests: Waiting[] = [];
-  /** The ids in it are told to the client. */
+  /** Supplies the cluster and member IDs for responses. */
   #header: api.ResponseHeader;
-  /** What a watcher that is created now has as its present. */
+  /** The current revision as seen by a watcher that is created now. */
   #present: Revision = 0;
-  /** Progress that was asked for: how often each broadcast had told of some by then. */
-  #asked: Map<Broadcast, number> | undefined;
-  /** All watchers have everything up to here. */
+  /** While a progress request is pending: each broadcast's notification count when it was made. */
+  #progressBaseline: Map<Broadcast, number> | undefined;
+  /** All watchers have received every event up to this revision. */
   #notified: Revision = 0;
   readonly #reader: WatchReader;
 
@@ -79,11 +82,11 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     const { createRequest } = request;
     if (createRequest === undefined) this.#requests.push({ request, answer: undefined });
     else {
-      // It is kept for later, and the bytes it came in are used again.
+      // Copy the keys: the request is kept, and its buffer will be reused.
       const own = { ...createRequest, key: copyBytes(createRequest.key), rangeEnd: copyBytes(createRequest.rangeEnd) };
       const waiting: Waiting = { request: { ...request, createRequest: own }, answer: undefined };
       this.#requests.push(waiting);
-      void this.#ask(waiting, own);
+      void this.#checkCreate(waiting, own);
     }
     this.#serveRequests();
   }
@@ -104,13 +107,13 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     this.#end(error);
   }
 
-  // -- requests ----------------------------------------------------------------------------------------------------------------------------
+  // -- Requests --
 
-  /** Several are asked about at a time; they are answered in their order. */
-  async #ask(waiting: Waiting, request: api.WatchCreateRequest): Promise<void> {
+  /** Permission checks run concurrently, but the requests are answered in order. */
+  async #checkCreate(waiting: Waiting, request: api.WatchCreateRequest): Promise<void> {
     const range = request.startRevision === 0 ? this.#rangeOf(request) : undefined;
     try {
-      const [header] = await Promise.all([this.#parts.look(request, this.#context), range?.hold(this.token)]);
+      const [header] = await Promise.all([this.#parts.checkAccess(request, this.#context), range?.hold(this.token)]);
       waiting.answer = { header, held: range };
     } catch (error) {
       range?.release();
@@ -121,11 +124,11 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     else if ("header" in waiting.answer) waiting.answer.held?.release();
   }
 
-  /** Undefined for one without keys: the stream refuses it. */
+  /** Undefined for an empty range, which the stream rejects. */
   #rangeOf({ key, rangeEnd }: api.WatchCreateRequest): SharedRange | undefined {
     const start = keyStringOf(key.length === 0 ? FIRST_KEY : key);
     const end = rangeEnd.length === 0 ? undefined : endOf(rangeEnd);
-    return end !== undefined && end <= start ? undefined : this.#parts.joined.range(start, end);
+    return end !== undefined && end <= start ? undefined : this.#parts.coalescer.range(start, end);
   }
 
   #serveRequests(): void {
@@ -150,66 +153,72 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     }
     const { header, held } = answer;
     this.#header = header;
-    // Nothing that others were told already is news to somebody who begins now.
+    // A watcher that starts now must start after the events already delivered to others.
     this.#present = Math.max(header.revision, held?.presentThrough ?? 0);
     this.#stream.create(request);
     held?.release();
   }
 
-  /** As the cluster would have refused the watcher; if it could not be asked, the client has to come again. */
+  /**
+   * Rejects the watcher as the cluster would. If the cluster was unreachable, fails the stream so
+   * that the client retries.
+   */
   #refuse(error: EtcdError): void {
     const { grpcCode, message } = error;
     if (grpcCode === GrpcCode.Unavailable || grpcCode === GrpcCode.DeadlineExceeded || grpcCode === GrpcCode.Canceled) this.fail(error);
     else this.#stream.refuse(`rpc error: code = ${codeName(grpcCode)} desc = ${message}`);
   }
 
-  // -- progress ------------------------------------------------------------------------------------------------------------------------------
+  // -- Progress --
 
   #askProgress(): void {
     const broadcasts = this.#broadcasts();
     if (broadcasts.length === 0) return;
-    this.#asked ??= new Map(broadcasts.map((broadcast) => [broadcast, broadcast.progresses]));
-    this.#parts.joined.askProgress(this, broadcasts);
+    this.#progressBaseline ??= new Map(broadcasts.map((broadcast) => [broadcast, broadcast.progresses]));
+    this.#parts.coalescer.askProgress(this, broadcasts);
   }
 
-  /** Answers when the cluster has spoken about each watcher since it was asked. */
+  /**
+   * Answers a pending progress request once every broadcast has reported progress since it was
+   * made.
+   */
   onMoved(): void {
-    const asked = this.#asked;
+    const asked = this.#progressBaseline;
     const broadcasts = this.#broadcasts();
     if (asked === undefined || broadcasts.some((one) => one.progresses <= (asked.get(one) ?? -1))) return;
-    this.#asked = undefined;
-    this.#parts.joined.awaitingProgress.delete(this);
+    this.#progressBaseline = undefined;
+    this.#parts.coalescer.awaitingProgress.delete(this);
     if (broadcasts.length === 0) return;
     this.#notified = Math.min(...broadcasts.map(({ through }) => through));
     this.#stream.requestProgress();
   }
 
   #broadcasts(): Broadcast[] {
-    const { joined } = this.#parts;
-    return [...new Set([...this.#stream.watchers].flatMap((watcher) => joined.broadcastOf(watcher) ?? []))];
+    const { coalescer } = this.#parts;
+    return [...new Set([...this.#stream.watchers].flatMap((watcher) => coalescer.broadcastOf(watcher) ?? []))];
   }
 
-  // -- answers -------------------------------------------------------------------------------------------------------------------------------
+  // -- Responses --
 
   #host(): StreamHost {
-    const { joined, streamBytesMax, fragmentBytes, watchersPerStreamMax } = this.#parts;
+    const { coalescer, streamBytesMax, fragmentBytes, watchersPerStreamMax } = this.#parts;
     return {
       ...{ streamBytesMax, fragmentBytes, watchersPerStreamMax },
       notified: () => this.#notified,
       isHandingOut: () => false,
       askLater: () => undefined,
       current: () => Math.max(this.#present, this.#parts.header().revision),
-      add: (watcher: Watcher) => joined.add(watcher, this),
-      remove: (watcher: Watcher) => joined.remove(watcher),
-      resume: (stream) => joined.resume(stream),
-      readable: (stream) => joined.readable(stream),
-      flush: () => joined.flush(),
+      add: (watcher: Watcher) => coalescer.add(watcher, this),
+      remove: (watcher: Watcher) => coalescer.remove(watcher),
+      resume: (stream) => coalescer.resume(stream),
+      readable: (stream) => coalescer.readable(stream),
+      flush: () => coalescer.flush(),
       countPending: () => undefined,
       closed: () => undefined,
     };
   }
 
-  // -- the end -------------------------------------------------------------------------------------------------------------------------------
+  // -- Closing --
 
   readonly #onAbort = (): void => this.fail(api.rpcError("watch-canceled"));
 
@@ -218,7 +227,7 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     removeAbortListener(this.#context.signal, this.#onAbort);
     for (const { answer } of this.#requests) if (answer !== undefined && "header" in answer) answer.held?.release();
     this.#requests = [];
-    this.#parts.joined.awaitingProgress.delete(this);
+    this.#parts.coalescer.awaitingProgress.delete(this);
     this.#stream.close();
     this.#onEnd(this);
   }

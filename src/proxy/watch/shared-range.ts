@@ -1,24 +1,25 @@
 /**
- * All watchers of one range. Those that have the present share one watch at the cluster; whoever starts in the past, or was too slow, gets a watch from there on,
- * together with others at the same place, until it has caught up and joins.
+ * All watchers of one range. Those that are up to date share one upstream watch. A watcher that
+ * starts at an old revision or falls behind uses a catch-up watch, shared with others at the same
+ * position. It joins the main watch once it has caught up.
  */
 import type { EtcdError } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { Watcher } from "../../watch/watcher.ts";
 import type { Broadcast } from "./broadcast.ts";
 
-/** Opens a watch at the cluster, in the name of a token. `start` 0: from now on. */
+/** Opens an upstream watch with `token`. A `start` of 0 means the next revision. */
 export type OpenBroadcast = (range: SharedRange, token: string | undefined, start: Revision) => Broadcast;
 
 export class SharedRange {
   readonly #open: OpenBroadcast;
   readonly #onEmpty: () => void;
-  /** Tells of the present, or will as soon as the cluster has answered. */
+  /** The main broadcast, which is up to date or will be once the cluster confirms it. */
   #present: Broadcast | undefined;
   readonly #behind = new Set<Broadcast>();
-  /** Those who are about to add a watcher. */
+  /** The number of callers that are about to add a watcher. */
   #holds = 0;
-  /** They wait until the present is watched. */
+  /** Callers waiting for the main broadcast to become live. */
   #waiting: { resolve(): void; reject(error: unknown): void }[] = [];
 
   constructor(open: OpenBroadcast, onEmpty: () => void) {
@@ -30,17 +31,22 @@ export class SharedRange {
     return this.#present === undefined ? [...this.#behind] : [this.#present, ...this.#behind];
   }
 
-  /** Some have to catch up. */
+  /** Whether any broadcast is catching up. */
   get hasBehind(): boolean {
     return this.#behind.size > 0;
   }
 
-  /** Up to which revision the present was told; undefined while nobody watches it. */
+  /**
+   * The revision up to which the main broadcast has delivered; undefined if there is no live one.
+   */
   get presentThrough(): Revision | undefined {
     return this.#present?.live === true ? this.#present.through : undefined;
   }
 
-  /** Resolves when the present is watched. It goes on being so until {@link release}, which has to be called whatever comes of this. */
+  /**
+   * Resolves when the main broadcast is live, and keeps it open until {@link release}. Call
+   * `release` even if this rejects.
+   */
   async hold(token: string | undefined): Promise<void> {
     this.#holds += 1;
     this.#present ??= this.#open(this, token, 0);
@@ -50,14 +56,14 @@ export class SharedRange {
 
   release(): void {
     this.#holds -= 1;
-    this.#tidy();
+    this.#closeUnused();
   }
 
-  /** Serves the watcher from its position on; returns by what. */
+  /** Adds a watcher at its position and returns the broadcast that serves it. */
   add(watcher: Watcher, token: string | undefined): Broadcast {
     const { next } = watcher;
     let broadcast = this.#present?.serves(next) === true ? this.#present : undefined;
-    // Not one that has to go a long way through the past first.
+    // Do not join a broadcast that is further behind than the watcher.
     broadcast ??= [...this.#behind].find((one) => one.serves(next) && next <= one.through + 1);
     if (broadcast === undefined) {
       broadcast = this.#open(this, token, next);
@@ -69,7 +75,7 @@ export class SharedRange {
 
   remove(watcher: Watcher, broadcast: Broadcast): void {
     broadcast.watchers.delete(watcher);
-    this.#tidy();
+    this.#closeUnused();
   }
 
   onLive(broadcast: Broadcast): void {
@@ -81,7 +87,9 @@ export class SharedRange {
     for (const { resolve } of this.#waiting.splice(0)) resolve();
   }
 
-  /** Who has caught up joins the others. Calls `moved` for each watcher that is served by another broadcast now. */
+  /**
+   * Moves the watchers of broadcasts that have caught up to the main one, calling `moved` for each.
+   */
   join(moved: (watcher: Watcher, to: Broadcast) => void): void {
     const present = this.#present;
     if (present?.live === true) {
@@ -96,10 +104,10 @@ export class SharedRange {
         one.watchers.clear();
       }
     }
-    this.#tidy();
+    this.#closeUnused();
   }
 
-  /** The cluster has ended it; its watchers are the caller's business. */
+  /** Removes a broadcast that the cluster has ended. The caller handles its watchers. */
   ended(broadcast: Broadcast, error: EtcdError): void {
     this.#behind.delete(broadcast);
     if (broadcast !== this.#present) return;
@@ -109,8 +117,8 @@ export class SharedRange {
     else this.onLive(other);
   }
 
-  /** Ends what nobody needs. */
-  #tidy(): void {
+  /** Closes broadcasts that have no watchers. */
+  #closeUnused(): void {
     for (const one of this.#behind) {
       if (one.watchers.size > 0) continue;
       this.#behind.delete(one);

@@ -1,4 +1,7 @@
-/** Every watcher of the proxy's clients, joined: one watch at the cluster for all that want the same range, however many streams they come over. */
+/**
+ * Watch coalescing: all client watchers of the same range share one upstream watch, whichever
+ * streams they are on.
+ */
 import { type CompactedError, isRpcError } from "../../api/index.ts";
 import { bytesOfKey, type KeyString } from "../../base/bytes.ts";
 import type { Timer } from "../../base/clock.ts";
@@ -11,44 +14,47 @@ import type { Upstream } from "../upstream.ts";
 import { Broadcast, type BroadcastOwner, type WatchOpener } from "./broadcast.ts";
 import { type OpenBroadcast, SharedRange } from "./shared-range.ts";
 
-/** A client's stream, as far as its watchers concern it. */
+/** The client stream that owns a watcher. */
 export interface WatcherOwner {
   readonly token: string | undefined;
-  /** Something has moved on: called while it is among those who wait for progress. */
+  /** Called when a broadcast advances, while this owner is waiting for progress. */
   onMoved(): void;
-  /** The cluster does not serve its watchers any more. */
+  /** Called when the cluster no longer serves this owner's watchers. */
   fail(error: EtcdError): void;
 }
 
 interface Place {
   readonly owner: WatcherOwner;
   range: SharedRange;
-  /** Undefined while its stream is not read. */
+  /** Undefined while the watcher is stalled because its stream is full. */
   broadcast: Broadcast | undefined;
 }
 
-/** How often watches that catch up are asked how far they are: in the past nothing may happen any more that would tell. */
-const ASK_MS = 500;
+/**
+ * The interval of progress requests for broadcasts that are catching up. Without further events,
+ * nothing else would show that they have caught up.
+ */
+const PROGRESS_INTERVAL_MS = 500;
 const NO_END = new Uint8Array(0);
 const OPEN = new Uint8Array(1);
 
-/** The cluster, as far as watches need it. */
+/** The part of the upstream that watches need. */
 export interface WatchedCluster extends Pick<Upstream, "clock"> {
   watches(token: string | undefined): WatchOpener;
 }
 
-export class JoinedWatches {
+export class WatchCoalescer {
   readonly #upstream: WatchedCluster;
   readonly #namespace: Namespace;
   readonly #onShared: BroadcastOwner["onShared"];
   readonly #ranges = new Map<string, SharedRange>();
   readonly #places = new Map<Watcher, Place>();
-  /** Watches in the name of one token share a stream at the cluster. */
+  /** Watches with the same token share one upstream stream. */
   readonly #hubs = new Map<string | undefined, { readonly hub: WatchOpener; uses: number }>();
-  /** Streams that wait to hear how far their watchers are. */
+  /** Streams that are waiting for the response to a progress request. */
   readonly awaitingProgress = new Set<WatcherOwner>();
   #readable: WatchStream[] = [];
-  #asking: Timer | undefined;
+  #progressTimer: Timer | undefined;
 
   /** `onShared` is called for each response with events. */
   constructor(upstream: WatchedCluster, namespace: Namespace, onShared: BroadcastOwner["onShared"]) {
@@ -57,13 +63,13 @@ export class JoinedWatches {
     this.#onShared = onShared;
   }
 
-  /** Watchers that cost the cluster nothing, because others have the same range. */
+  /** The number of watchers that share another's upstream watch and so cost the cluster nothing. */
   get coalesced(): number {
     const shared = [...this.#ranges.values()].flatMap(({ broadcasts }) => broadcasts.map(({ watchers }) => watchers.size));
     return shared.reduce((sum, watchers) => sum + Math.max(0, watchers - 1), 0);
   }
 
-  /** The range of a key and an end as they stand in watchers. */
+  /** Returns the shared range for a watcher's start and end, creating it if necessary. */
   range(start: KeyString, end: KeyString | undefined): SharedRange {
     const id = `${start.length}:${start}${end === undefined ? "" : `-${end}`}`;
     const known = this.#ranges.get(id);
@@ -90,7 +96,7 @@ export class JoinedWatches {
     if (place.broadcast !== undefined) place.range.remove(watcher, place.broadcast);
   }
 
-  /** Its queue was read: watchers that had no room in it go on where they were. */
+  /** Resumes the stalled watchers of a stream whose queue has been drained. */
   resume(stream: WatchStream): void {
     const stalled = [...stream.stalled];
     stream.stalled.clear();
@@ -103,12 +109,12 @@ export class JoinedWatches {
     }
   }
 
-  /** By what a watcher is served; undefined while its stream is not read. */
+  /** The broadcast that serves a watcher; undefined while the watcher is stalled. */
   broadcastOf(watcher: Watcher): Broadcast | undefined {
     return this.#places.get(watcher)?.broadcast;
   }
 
-  /** Its owner is told at the next {@link flush}. */
+  /** Marks a stream as readable. Its owner is notified at the next {@link flush}. */
   readable(stream: WatchStream): void {
     this.#readable.push(stream);
   }
@@ -118,14 +124,14 @@ export class JoinedWatches {
   }
 
   close(): void {
-    this.#asking?.cancel();
+    this.#progressTimer?.cancel();
   }
 
   #serve(watcher: Watcher, place: Place): void {
-    // The former one is forgotten if nobody was left in it.
+    // Look the range up again, since it is dropped when its last watcher leaves.
     place.range = this.range(watcher.start, watcher.end);
     place.broadcast = place.range.add(watcher, place.owner.token);
-    if (!place.broadcast.live) this.#askLater();
+    if (!place.broadcast.live) this.#scheduleProgressRequest();
   }
 
   #opener(start: KeyString, end: KeyString | undefined): OpenBroadcast {
@@ -138,7 +144,7 @@ export class JoinedWatches {
           this.#moved(range);
         },
         onMoved: () => this.#moved(range),
-        onFull: (watcher) => this.#setAside(watcher),
+        onFull: (watcher) => this.#stall(watcher),
         onEnd: (broadcast, error) => this.#ended(range, broadcast, error),
         onShared: this.#onShared,
       };
@@ -173,8 +179,11 @@ export class JoinedWatches {
     this.flush();
   }
 
-  /** Its stream is full. Nobody else waits for it: it gets a watch of its own when it reads on. */
-  #setAside(watcher: Watcher): void {
+  /**
+   * Backpressure: detaches a watcher whose stream is full, so that it does not hold up the others.
+   * It catches up on a separate upstream watch once the client reads again.
+   */
+  #stall(watcher: Watcher): void {
     const place = this.#places.get(watcher);
     if (place?.broadcast === undefined) return;
     watcher.state = "stalled";
@@ -196,7 +205,8 @@ export class JoinedWatches {
       place.broadcast = undefined;
       watcher.next = Math.max(watcher.next, broadcast.through + 1);
       if (compacted !== undefined && watcher.next < compacted) this.#compacted(watcher, compacted);
-      // The cluster was asked in somebody else's name, who may have lost their rights.
+      // Retry if the upstream watch used another client's token, which may have lost its
+      // permissions.
       else if (compacted !== undefined || place.owner.token !== broadcast.token) this.#serve(watcher, place);
       else place.owner.fail(error);
     }
@@ -210,18 +220,18 @@ export class JoinedWatches {
     watcher.stream.pushCompacted(watcher, compactRevision);
   }
 
-  #askLater(): void {
-    this.#asking ??= this.#upstream.clock.timer(ASK_MS, () => {
-      this.#asking = undefined;
+  #scheduleProgressRequest(): void {
+    this.#progressTimer ??= this.#upstream.clock.timer(PROGRESS_INTERVAL_MS, () => {
+      this.#progressTimer = undefined;
       const catchingUp = [...this.#ranges.values()].flatMap(({ hasBehind, broadcasts }) => (hasBehind ? broadcasts : []));
       if (catchingUp.length === 0) return;
-      this.#ask(catchingUp);
-      this.#askLater();
+      this.#requestProgress(catchingUp);
+      this.#scheduleProgressRequest();
     });
   }
 
-  /** Has the cluster tell how far these are. One question for all that share a stream there. */
-  #ask(broadcasts: readonly Broadcast[]): void {
+  /** Requests progress for these broadcasts, with one request per upstream stream. */
+  #requestProgress(broadcasts: readonly Broadcast[]): void {
     const asked = new Set<string | undefined>();
     for (const broadcast of broadcasts) {
       if (asked.has(broadcast.token)) continue;
@@ -232,6 +242,6 @@ export class JoinedWatches {
 
   askProgress(owner: WatcherOwner, broadcasts: readonly Broadcast[]): void {
     this.awaitingProgress.add(owner);
-    this.#ask(broadcasts);
+    this.#requestProgress(broadcasts);
   }
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { StepClock, settle } from "../../test/support/step-clock.ts";
 import * as api from "../api/index.ts";
-import { Renewals } from "./renewals.ts";
+import { KeepAliveCoalescer } from "./lease-keep-alive.ts";
 import type { Upstream } from "./upstream.ts";
 
 test("clients that arrive while a keep-alive is in flight share the next one, which sees a revocation in between", async () => {
@@ -19,12 +19,12 @@ test("clients that arrive while a keep-alive is in flight share the next one, wh
     deliver([api.LeaseKeepAliveResponse.create({ id: 7n, ttl })]);
     await settle();
   };
-  const renewals = new Renewals({ clock: new StepClock(), duplex: () => ({ call, waitMs: 0 }) } as unknown as Upstream);
-  const responses = Promise.all([1, 2, 3].map(() => renewals.renew(7n, undefined)));
+  const keepAlives = new KeepAliveCoalescer({ clock: new StepClock(), duplex: () => ({ call, waitMs: 0 }) } as unknown as Upstream);
+  const responses = Promise.all([1, 2, 3].map(() => keepAlives.renew(7n, undefined)));
   expect(sent).toEqual([7n]);
   await respond(60);
   await respond(0);
   expect((await responses).map(({ ttl }) => ttl)).toEqual([60, 0, 0]);
   expect(sent).toEqual([7n, 7n]);
-  renewals.close();
+  keepAlives.close();
 });

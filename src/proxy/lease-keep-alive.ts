@@ -1,6 +1,7 @@
 /**
- * Forwards keep-alives over one stream for each token, with at most one request per lease in flight.
- * If a member fails or is silent, the open requests go to another one: renewing twice does no harm.
+ * Coalesces the clients' lease keep-alives. There is one upstream stream per auth token, with at
+ * most one request per lease in flight. If a member fails or stops responding, pending keep-alives
+ * are resent to another member, which is safe because they are idempotent.
  *
  * Invariant: a client only gets the response to a request that was sent after its own arrived. An
  * earlier response could report a lease alive whose revocation has been acknowledged since.
@@ -19,16 +20,16 @@ interface Waiter {
   reject(error: unknown): void;
 }
 
-/** How long a member may be silent about a renewal until another one is asked. */
+/** How long to wait for a response before trying another member. */
 const SILENCE_MS = 5000;
-/** Members that are asked for a renewal before its clients are told that it failed. */
+/** The number of attempts before a keep-alive fails for its clients. */
 const ATTEMPTS = 5;
-/** A stream over which nothing was asked for so long is ended. */
+/** A stream that is idle for this long is closed. */
 const IDLE_MS = 60_000;
 
-export class Renewals {
+export class KeepAliveCoalescer {
   readonly #upstream: Upstream;
-  readonly #streams = new Map<string | undefined, RenewalStream>();
+  readonly #streams = new Map<string | undefined, KeepAliveStream>();
 
   constructor(upstream: Upstream) {
     this.#upstream = upstream;
@@ -37,7 +38,7 @@ export class Renewals {
   renew(lease: bigint, token: string | undefined): Promise<api.LeaseKeepAliveResponse> {
     let stream = this.#streams.get(token);
     if (stream === undefined) {
-      stream = new RenewalStream(this.#upstream, token, () => this.#streams.delete(token));
+      stream = new KeepAliveStream(this.#upstream, token, () => this.#streams.delete(token));
       this.#streams.set(token, stream);
     }
     return stream.renew(lease);
@@ -48,19 +49,21 @@ export class Renewals {
   }
 }
 
-class RenewalStream {
+class KeepAliveStream {
   readonly #upstream: Upstream;
   readonly #clock: Clock;
   readonly #token: string | undefined;
   readonly #onIdle: () => void;
-  /** Who waits for which lease. */
-  readonly #asked = new Map<bigint, Waiter[]>();
-  /** Clients that arrived while a request for their lease was in flight. They share the next one. */
+  /** The clients waiting for a response, by lease. */
+  readonly #pending = new Map<bigint, Waiter[]>();
+  /**
+   * Clients that arrived while a request for their lease was in flight. They share the next one.
+   */
   readonly #queued = new Map<bigint, Waiter[]>();
   #call: Call | undefined;
   #running = false;
   #closed = false;
-  /** Attempts in a row that brought nothing. */
+  /** The number of consecutive failed attempts. */
   #failures = 0;
   #watchdog: Timer | undefined;
   #idle: Timer | undefined;
@@ -74,15 +77,15 @@ class RenewalStream {
 
   renew(lease: bigint): Promise<api.LeaseKeepAliveResponse> {
     return new Promise((resolve, reject) => {
-      if (this.#asked.has(lease)) {
+      if (this.#pending.has(lease)) {
         const queued = this.#queued.get(lease) ?? [];
         queued.push({ resolve, reject });
         this.#queued.set(lease, queued);
         return;
       }
-      this.#asked.set(lease, [{ resolve, reject }]);
+      this.#pending.set(lease, [{ resolve, reject }]);
       this.#call?.send({ id: lease });
-      this.#watch();
+      this.#armWatchdog();
       if (!this.#running) void this.#run();
     });
   }
@@ -97,7 +100,7 @@ class RenewalStream {
 
   async #run(): Promise<void> {
     this.#running = true;
-    while (!this.#closed && this.#asked.size > 0) {
+    while (!this.#closed && this.#pending.size > 0) {
       let failed: (() => void) | undefined;
       let error: unknown;
       try {
@@ -112,7 +115,7 @@ class RenewalStream {
       if (this.#closed) break;
       this.#failures += 1;
       failed?.();
-      if (this.#asked.size > 0 && (!isPassing(error) || this.#failures >= ATTEMPTS)) {
+      if (this.#pending.size > 0 && (!isTransient(error) || this.#failures >= ATTEMPTS)) {
         this.#fail(error ?? api.rpcError("canceled"));
         this.#failures = 0;
       }
@@ -120,32 +123,32 @@ class RenewalStream {
     this.#running = false;
   }
 
-  /** Until the stream ends. */
+  /** Sends keep-alives and dispatches the responses until the stream ends. */
   async #serve(call: Call): Promise<void> {
     this.#call = call;
-    for (const lease of this.#asked.keys()) call.send({ id: lease });
-    this.#watch();
+    for (const lease of this.#pending.keys()) call.send({ id: lease });
+    this.#armWatchdog();
     for (let responses = await call.next(); responses !== undefined; responses = await call.next()) {
       this.#failures = 0;
       for (const response of responses) {
-        const waiters = this.#asked.get(response.id) ?? [];
-        this.#asked.delete(response.id);
+        const waiters = this.#pending.get(response.id) ?? [];
+        this.#pending.delete(response.id);
         for (const { resolve } of waiters) resolve(response);
         const queued = this.#queued.get(response.id);
         if (queued === undefined) continue;
         this.#queued.delete(response.id);
-        this.#asked.set(response.id, queued);
+        this.#pending.set(response.id, queued);
         call.send({ id: response.id });
       }
       this.#watchdog?.cancel();
       this.#watchdog = undefined;
-      if (this.#asked.size > 0) this.#watch();
-      else this.#rest();
+      if (this.#pending.size > 0) this.#armWatchdog();
+      else this.#scheduleIdleClose();
     }
   }
 
-  /** Leaves a member that does not answer. */
-  #watch(): void {
+  /** Arms the watchdog that closes the stream to an unresponsive member. */
+  #armWatchdog(): void {
     this.#idle?.cancel();
     this.#idle = undefined;
     this.#watchdog ??= this.#clock.timer(SILENCE_MS, () => {
@@ -154,7 +157,7 @@ class RenewalStream {
     });
   }
 
-  #rest(): void {
+  #scheduleIdleClose(): void {
     this.#idle ??= this.#clock.timer(IDLE_MS, () => {
       this.#onIdle();
       this.close();
@@ -162,15 +165,15 @@ class RenewalStream {
   }
 
   #fail(error: unknown): void {
-    const all = [...this.#asked.values(), ...this.#queued.values()];
-    this.#asked.clear();
+    const all = [...this.#pending.values(), ...this.#queued.values()];
+    this.#pending.clear();
     this.#queued.clear();
     for (const { reject } of all.flat()) reject(error);
   }
 }
 
-/** It may go better at another member. */
-function isPassing(error: unknown): boolean {
+/** Whether retrying on another member may succeed. */
+function isTransient(error: unknown): boolean {
   if (error === undefined) return true;
   if (!EtcdError.is(error)) return false;
   return error.grpcCode === GrpcCode.Unavailable || error.grpcCode === GrpcCode.DeadlineExceeded || error.grpcCode === GrpcCode.Internal;
