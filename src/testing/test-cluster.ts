@@ -280,7 +280,7 @@ export class TestCluster {
       unsafeNoFsync: true,
       listenPeerUrls: [],
       listenClientUrls: this.#options.listen === true ? ["http://127.0.0.1:0"] : [],
-      ...(this.#options.listen === true ? {} : { advertiseClientUrls: [`http://${seat.name}.holdfast.test:2379`] }),
+      ...(this.#options.listen === true ? {} : { advertiseClientUrls: [`http://${slot.name}.holdfast.test:2379`] }),
       initialAdvertisePeerUrls: [urlOf(slot.name)],
       initialCluster: this.names.map((name) => `${name}=${urlOf(name)}`).join(","),
       heartbeatInterval: HEARTBEAT_MS,

@@ -247,8 +247,8 @@ async function take<V, K>(
   let token: number | undefined;
   try {
     deadline.throwIfOver();
-    if (!waitsInQueue && session.localLocks.taken(key)) return undefined;
-    leave = await session.localLocks.take(key, deadline.signal);
+    if (!waitsInQueue && session.turns.taken(key)) return undefined;
+    leave = await session.turns.take(key, deadline.signal);
     let first = await create(session, key, ahead, value, deadline.signal);
     while (first === undefined) {
       // This request overtook the one that deletes the previous claim's key.

@@ -45,7 +45,7 @@ export class Session<V = string, K = string> {
    * Serializes the local callers that want the same key.
    * @internal
    */
-  readonly localLocks = new KeyedMutex();
+  readonly turns = new KeyedMutex();
   /**
    * Claim prefixes for which a warning about unrelated keys was already emitted.
    * @internal
