@@ -9,28 +9,32 @@ export interface RaftConfig {
   readonly heartbeatTicks: number;
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
-  /** Entry payload bytes per append message; one entry always goes, however large. */
+  /** Entry payload bytes per append message. One entry is always sent, however large. */
   readonly appendBytesMax: number;
   /** Append messages in flight per follower in state "replicate". */
   readonly inflightMessagesMax: number;
   readonly inflightBytesMax: number;
   /**
-   * Payload bytes proposed on this leader and not handed out as committed yet, beyond which proposals answer "over-limit" (one is
-   * always accepted). Also bounds what a follower collects for one turn of forwarding.
+   * Limit on the payload bytes that a leader has appended but not handed out as committed. Beyond
+   * it, proposals return "over-limit", but one is always accepted. It also bounds the proposals
+   * that a follower holds for forwarding.
    */
   readonly uncommittedBytesMax: number;
-  /** Payload bytes of committed entries handed out per ready (one entry always). Nothing more while twice as much is not applied yet. */
+  /**
+   * Payload bytes of committed entries per Ready, with at least one entry. No more are handed out
+   * while twice this amount waits to be applied.
+   */
   readonly committedBytesMax: number;
   /**
-   * Index up to which the state machine already is when starting; entries at or below are not handed out again. When it is
-   * above the stored commit index, the commit index starts there: what is applied was committed.
+   * The state machine's applied index at startup. Entries up to it are not handed out again. If it
+   * is greater than the stored commit index, the commit index starts there.
    */
   readonly applied: LogIndex;
   /**
-   * This member has lost its log (or part of it), and with it what it had promised: it starts with an empty one, does not vote and does not
-   * campaign until it is healed. See `RawNodeFace.admit`.
+   * The member has lost acknowledged state. It does not vote or campaign until it has healed. See
+   * `RaftNode.admit`.
    */
   readonly quarantined?: boolean | undefined;
-  /** Hears of role changes, refused messages, truncations and the like; see `trace.ts`. */
+  /** Receives role changes, ignored messages, truncations and other events. See `trace.ts`. */
   readonly trace?: TraceSink | undefined;
 }

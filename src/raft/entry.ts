@@ -5,11 +5,15 @@ export interface Entry {
   readonly term: Term;
   readonly index: LogIndex;
   readonly type: EntryType;
-  /** Opaque to raft, except for `conf-change` entries, whose data is `encodeConfChange(...)`. Empty for the no-op at term start. */
+  /**
+   * Opaque to raft, except for `conf-change` entries, whose data is `encodeConfChange(...)`. Empty
+   * for the no-op at term start.
+   */
   readonly data: Uint8Array;
   /**
-   * Memory only, never replicated or stored: what the proposer passed to `propose`. Lets the member that proposed an entry skip
-   * decoding it when it commits. Undefined on every other member and after a restart, and cleared by whoever has applied the entry.
+   * The value that the proposer passed to `propose`, so that it can skip decoding its own entry. It
+   * is never replicated or stored. It is undefined on other members and after a restart, and is
+   * cleared when the entry is applied.
    */
   context?: unknown;
 }
@@ -43,7 +47,10 @@ export interface SnapshotMetadata {
   readonly confState: ConfState;
 }
 
-/** A snapshot as raft sees it. The state machine's data is streamed by the server and never passes through raft. */
+/**
+ * A snapshot as raft sees it. The state machine's data is streamed by the server and never passes
+ * through raft.
+ */
 export interface Snapshot {
   readonly metadata: SnapshotMetadata;
 }
@@ -55,7 +62,10 @@ export interface ConfChangeStep {
   readonly memberId: MemberId;
 }
 
-/** One step is a simple change; several steps go through a joint configuration; none leaves a joint configuration. */
+/**
+ * One step is a simple change; several steps go through a joint configuration; none leaves a joint
+ * configuration.
+ */
 export interface ConfChange {
   readonly steps: readonly ConfChangeStep[];
   /** Force the joint protocol even for one step; default false. */

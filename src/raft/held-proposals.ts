@@ -16,7 +16,7 @@ export class HeldProposals {
     return this.#payloads.length === 0;
   }
 
-  /** The first are taken however large they are. */
+  /** The first proposal is accepted however large it is. */
   hasRoomFor(bytes: number): boolean {
     return this.isEmpty || this.#bytes + bytes <= this.#bytesMax;
   }
@@ -34,7 +34,9 @@ export class HeldProposals {
   }
 }
 
-/** Where the message ends that begins at `start`: it has `bytesMax` at most, or one proposal. */
+/**
+ * The end of the message that begins at `start`. It holds at most `bytesMax`, or a single proposal.
+ */
 export function endOfMessage(payloads: readonly Payload[], start: number, bytesMax: number): number {
   let end = start;
   let bytes = 0;

@@ -40,7 +40,7 @@ export type {
   VoteResponse,
 } from "./message.ts";
 export { READS_PENDING_MAX, type ResetOutcome } from "./raft.ts";
-export { type AppendTicket, type AppendWork, RawNode, type RawNodeFace, type Ready } from "./raw-node.ts";
+export { type AppendTicket, type AppendWork, type RaftNode, RawNode, type Ready } from "./raw-node.ts";
 export type {
   PeerStatus,
   ProposeConfChangeOutcome,

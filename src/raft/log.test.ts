@@ -162,7 +162,7 @@ test("a state machine that does not apply is not given more and more", () => {
   expect(durable.handOutCommitted(20)).toHaveLength(0);
   durable.appliedTo(2);
   expect(durable.handOutCommitted(20)).toHaveLength(2);
-  expect(() => durable.appliedTo(7)).toThrow("only entries that were handed out are applied");
+  expect(() => durable.appliedTo(7)).toThrow("applied that was never handed out");
   expect(log.hasCommitted(1)).toBe(false);
 });
 
@@ -183,7 +183,7 @@ test("a snapshot replaces the log; nothing is handed out until it is installed",
 test("storage that does not hold what is reported durable is found out", () => {
   const { log } = make([1, 1], { stored: 1 });
   const { record } = log.unstable.handOut(1, NO_MEMBER);
-  expect(() => log.completeAppend(record.sequence)).toThrow("storage holds an append before it is reported durable");
+  expect(() => log.completeAppend(record.sequence)).toThrow("reported durable but is not in the storage");
 });
 
 test("random appends agree with a naive log, durable or not", () => {

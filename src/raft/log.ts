@@ -7,12 +7,12 @@ import { Unstable } from "./unstable.ts";
 
 const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 
-/** How many entries `check` looks at, and how often it looks at all. */
+/** `check` examines this many entries, and the whole log once in this many calls. */
 const CHECKED_ENTRIES = 32;
 const CHECKS_PER_WHOLE = 64;
 
 /**
- * The replicated log as raft acts on it: the durable part in storage, behind it the {@link Unstable} part.
+ * The replicated log: the durable part in storage, followed by the {@link Unstable} part.
  *
  *     compacted | first ............... offset .............. last
  *               |       storage         |      unstable       |
@@ -25,10 +25,12 @@ export class RaftLog {
   committed: LogIndex;
   /** The state machine has everything up to here. */
   applied: LogIndex;
-  /** End of what was handed out to be applied. */
+  /** The last index that was handed out to be applied. */
   handedOut: LogIndex;
   #last: LogIndex;
-  /** Payload of what was handed out and is not applied, one element per hand-out, oldest first. */
+  /**
+   * Payload bytes that were handed out but not applied yet. One element per batch, oldest first.
+   */
   #outstanding: { readonly lastIndex: LogIndex; readonly bytes: number }[] = [];
   #outstandingBytes = 0;
   #checks = 0;
@@ -37,19 +39,24 @@ export class RaftLog {
     this.#storage = storage;
     const first = storage.firstIndex();
     const last = storage.lastIndex();
-    assert(first >= 1 && last >= first - 1, "storage holds [first, last]", { first, last });
-    // A commit index beyond the log means that this member has lost entries it had acknowledged (docs/CATALOGUE.md: BR23, BM11).
-    assert(commit <= last, "the stored commit index is within the log: entries that this member had acknowledged are missing", {
-      commit,
-      last,
-    });
-    assert(applied <= last, "the state machine is not ahead of the log: entries that this member had acknowledged are missing", {
+    assert(first >= 1 && last >= first - 1, "the storage has an invalid index range", { first, last });
+    // A commit index beyond the log means that this member has lost entries it had acknowledged
+    // (docs/CATALOGUE.md: BR23, BM11).
+    assert(
+      commit <= last,
+      "the stored commit index is greater than the last log index: entries that this member had acknowledged are missing",
+      {
+        commit,
+        last,
+      },
+    );
+    assert(applied <= last, "the applied index is greater than the last log index: entries that this member had acknowledged are missing", {
       applied,
       last,
     });
-    assert(applied >= first - 1, "the state machine is not behind the log's first entry", { applied, first });
+    assert(applied >= first - 1, "the log begins after the next entry to apply", { applied, first });
     this.unstable = new Unstable(last);
-    // What is applied was committed, also when the commit index was not stored in time (BS10).
+    // Applied entries are committed, even if a crash lost the commit index (BS10).
     this.committed = Math.max(commit, applied);
     this.applied = applied;
     this.handedOut = applied;
@@ -63,13 +70,13 @@ export class RaftLog {
 
   get lastTerm(): Term {
     const term = this.term(this.#last);
-    assert(term !== undefined, "the term of the last entry is known");
+    assert(term !== undefined, "the term of the last entry is unknown");
     return term;
   }
 
   get committedTerm(): Term {
     const term = this.term(this.committed);
-    assert(term !== undefined, "the term of the commit index is known");
+    assert(term !== undefined, "the term of the commit index is unknown");
     return term;
   }
 
@@ -84,7 +91,10 @@ export class RaftLog {
     return snapshot === undefined ? this.#storage.firstIndex() : snapshot.index + 1;
   }
 
-  /** Term of the entry at `index`; undefined when it is compacted or not there. The position before the first entry still has one. */
+  /**
+   * The term of the entry at `index`, or undefined if it is compacted or past the end. The term of
+   * the index just before the first entry is known.
+   */
   term(index: LogIndex): Term | undefined {
     if (index > this.#last) return undefined;
     const unstable = this.unstable;
@@ -94,22 +104,25 @@ export class RaftLog {
     return this.#storage.term(index);
   }
 
-  /** A log ending in (lastIndex, lastTerm) is at least as complete as this one (Raft paper, 5.4.1). */
+  /**
+   * A log ending in (lastIndex, lastTerm) is at least as complete as this one (Raft paper, 5.4.1).
+   */
   isUpToDate(lastIndex: LogIndex, lastTerm: Term): boolean {
     const own = this.lastTerm;
     return lastTerm > own || (lastTerm === own && lastIndex >= this.#last);
   }
 
-  /** Leader: one entry behind the last. */
+  /** Leader: appends one entry. */
   push(entry: Entry): void {
-    assert(entry.index === this.#last + 1, "entries are contiguous");
+    assert(entry.index === this.#last + 1, "a new entry does not follow the last one");
     this.unstable.push(entry);
     this.#last = entry.index;
   }
 
   /**
-   * Follower: takes over `entries`, before which the logs agree. Entries already here are skipped; from the
-   * first conflict on the log is replaced. Answers the index from which it was truncated, 0 when nothing was.
+   * Follower: appends `entries`. The logs must agree before the first one. Entries that are already
+   * present are skipped. From the first conflict on, the log is replaced. Returns the index from
+   * which it was truncated, or 0.
    */
   append(entries: readonly Entry[]): LogIndex {
     let at = 0;
@@ -118,7 +131,7 @@ export class RaftLog {
       if (entry.index > this.#last) break;
       const term = this.term(entry.index);
       if (term !== entry.term) {
-        // Compacted here, hence committed, hence equal.
+        // A compacted entry is committed, so it equals the leader's.
         if (term === undefined && entry.index < this.firstIndex()) {
           at += 1;
           continue;
@@ -132,7 +145,10 @@ export class RaftLog {
     return this.#replace(at === 0 ? entries : entries.slice(at));
   }
 
-  /** The largest index at or below `index` whose term is at most `term` or no longer known; 0 at the log's beginning. */
+  /**
+   * The largest index at or below `index` whose term is at most `term` or no longer known; 0 at the
+   * log's beginning.
+   */
   findByTerm(index: LogIndex, term: Term): LogIndex {
     let at = Math.min(index, this.#last);
     while (at > 0) {
@@ -143,30 +159,38 @@ export class RaftLog {
     return at;
   }
 
-  /** False when that is no news. */
+  /** Returns false if the commit index did not advance. */
   commitTo(index: LogIndex): boolean {
     if (index <= this.committed) return false;
-    // Only a member that lost acknowledged entries is told of a commit beyond its log (docs/CATALOGUE.md: BR23, BM11).
-    assert(index <= this.#last, "the commit index is within the log: entries that this member had acknowledged are missing", {
-      commit: index,
-      last: this.#last,
-    });
+    // Only a member that lost acknowledged entries receives a commit index past its log
+    // (docs/CATALOGUE.md: BR23, BM11).
+    assert(
+      index <= this.#last,
+      "the commit index is greater than the last log index: entries that this member had acknowledged are missing",
+      {
+        commit: index,
+        last: this.#last,
+      },
+    );
     this.committed = index;
     return true;
   }
 
   /** The whole log is replaced by the snapshot's position. */
   restore(snapshot: SnapshotMetadata): void {
-    assert(snapshot.index > this.committed, "a snapshot is restored only beyond the commit index");
+    assert(snapshot.index > this.committed, "a restored snapshot is not past the commit index");
     this.unstable.restore(snapshot);
     this.#last = snapshot.index;
     this.committed = snapshot.index;
     this.handedOut = snapshot.index;
   }
 
-  /** Entries in [from, to), at least one, at most `bytesMax` of payload unless the first alone is larger; undefined when compacted. */
+  /**
+   * Entries in [from, to), at least one, at most `bytesMax` of payload unless the first alone is
+   * larger; undefined when compacted.
+   */
   slice(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] | undefined {
-    assert(from < to && to <= this.#last + 1, "log read within [first, last]");
+    assert(from < to && to <= this.#last + 1, "a read is outside the log");
     if (from < this.firstIndex()) return undefined;
     const unstable = this.unstable;
     const offset = unstable.offset;
@@ -184,7 +208,10 @@ export class RaftLog {
     return stored.concat(view.slice(0, end));
   }
 
-  /** End of what may be handed out: committed, and durable here so that a restart cannot forget it (docs/CATALOGUE.md: BW2). */
+  /**
+   * The last index that may be applied. It must be committed, and durable here so that a restart
+   * cannot lose it (docs/CATALOGUE.md: BW2).
+   */
   get #available(): LogIndex {
     if (this.unstable.snapshot !== undefined) return 0;
     return Math.min(this.committed, this.unstable.durable);
@@ -195,15 +222,16 @@ export class RaftLog {
   }
 
   /**
-   * The next committed entries, at most `bytesMax` of payload (one at least), each handed out once. Empty while two such portions
-   * are being applied: a slow state machine must not pile up entries here.
+   * Hands out the next committed entries: at least one, and otherwise at most `bytesMax` of
+   * payload. Returns none while two such batches wait to be applied, which is the backpressure from
+   * a slow state machine.
    */
   handOutCommitted(bytesMax: number): readonly Entry[] {
     if (!this.hasCommitted(bytesMax)) return NO_ENTRIES;
     const entries = this.slice(this.handedOut + 1, this.#available + 1, bytesMax);
-    assert(entries !== undefined && entries.length > 0, "entries that are not applied are not compacted");
+    assert(entries !== undefined && entries.length > 0, "entries were compacted before they were applied");
     const last = entries[entries.length - 1] as Entry;
-    assert((entries[0] as Entry).index === this.handedOut + 1, "entries are handed out in order, each once");
+    assert((entries[0] as Entry).index === this.handedOut + 1, "committed entries were handed out twice or out of order");
     this.handedOut = last.index;
     let bytes = 0;
     for (const entry of entries) bytes += entry.data.length;
@@ -212,26 +240,26 @@ export class RaftLog {
     return entries;
   }
 
-  /** The state machine has everything up to `index`. False when that is no news. */
+  /** The state machine has applied everything up to `index`. Returns false if that was known. */
   appliedTo(index: LogIndex): boolean {
     if (index <= this.applied) return false;
-    assert(index <= this.handedOut, "only entries that were handed out are applied");
+    assert(index <= this.handedOut, "an entry was applied that was never handed out");
     this.#setApplied(index);
     return true;
   }
 
   /**
-   * Appends up to `sequence` are durable, and storage has them. Answers the newest of them (undefined: it is old news); a snapshot
-   * among them is in the state machine too.
+   * All appends up to `sequence` are durable and in the storage. A snapshot among them is also in
+   * the state machine. Returns the newest of them, or undefined if they were reported before.
    */
   completeAppend(sequence: number): { term: Term; vote: MemberId; stale: boolean; snapshot: SnapshotMetadata | undefined } | undefined {
     const done = this.unstable.complete(sequence);
     if (done === undefined) return undefined;
     const { record, snapshot } = done;
-    // Two paths to the same fact: the driver must have filled storage before it says so.
+    // The driver must update the storage before it reports an append.
     if (record.lastIndex > 0 && this.unstable.snapshot === undefined) {
       const stored = this.#storage.term(record.lastIndex);
-      assert(stored !== undefined && stored === this.term(record.lastIndex), "storage holds an append before it is reported durable", {
+      assert(stored !== undefined && stored === this.term(record.lastIndex), "an append was reported durable but is not in the storage", {
         index: record.lastIndex,
         stored,
       });
@@ -240,10 +268,10 @@ export class RaftLog {
     return { term: record.term, vote: record.vote, stale: record.lastIndex < record.handedLastIndex, snapshot };
   }
 
-  /** Cheap, after every step. */
+  /** Cheap enough to run after every step. */
   assertOrder(): void {
     if (this.applied <= this.handedOut && this.handedOut <= this.committed && this.committed <= this.#last) return;
-    throw new InvariantError("applied <= handed out <= committed <= last", {
+    throw new InvariantError("the order applied <= handed out <= committed <= last is broken", {
       applied: this.applied,
       handedOut: this.handedOut,
       committed: this.committed,
@@ -251,22 +279,22 @@ export class RaftLog {
     });
   }
 
-  /** Costly. */
+  /** Expensive. */
   check(): void {
     this.unstable.check();
-    assert(this.#last === Math.max(this.unstable.lastIndex, 0), "the last index is the end of the unstable part");
-    // What a step changes lies at the end; the rest is looked at now and then.
+    assert(this.#last === Math.max(this.unstable.lastIndex, 0), "the last index is not the end of the unstable log");
+    // A step changes only the end of the log, so the rest is checked less often.
     const first = this.firstIndex();
     const from = this.#checks++ % CHECKS_PER_WHOLE === 0 ? first : Math.max(first, this.#last + 1 - CHECKED_ENTRIES);
     let before = this.term(from - 1) ?? 0;
     for (let index = from; index <= this.#last; index++) {
       const term = this.term(index);
-      assert(term !== undefined && term >= before, "terms do not decrease along the log", { index, term, before });
+      assert(term !== undefined && term >= before, "a term decreases along the log", { index, term, before });
       before = term;
     }
     let outstanding = 0;
     for (const portion of this.#outstanding) outstanding += portion.bytes;
-    assert(outstanding === this.#outstandingBytes, "bytes being applied equal the recomputed sum");
+    assert(outstanding === this.#outstandingBytes, "the bytes waiting to be applied differ from the recomputed sum");
   }
 
   #setApplied(index: LogIndex): void {
@@ -292,7 +320,10 @@ export class RaftLog {
 
 export type LogView = Readonly<Pick<RaftLog, "firstIndex" | "last" | "lastTerm" | "committed" | "term" | "slice">>;
 
-/** This log and the leader's differ within what is committed: one of them is broken, and going on would spread it. */
+/**
+ * This log and the leader's differ in a committed entry. One of them is corrupt, and continuing
+ * would spread the damage.
+ */
 export function conflictWithCommitted(index: LogIndex, own: Term | undefined, theirs: Term): InvariantError {
   return new InvariantError("a committed entry conflicts with the leader's", { index, ownTerm: own, leaderTerm: theirs });
 }

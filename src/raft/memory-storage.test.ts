@@ -16,7 +16,7 @@ test("an append replaces a suffix and leaves no gap", () => {
   const storage = filled(1, 1, 1);
   storage.append([entry(2, 2)]);
   expect([storage.lastIndex(), storage.term(2), storage.term(3)]).toEqual([2, 2, undefined]);
-  expect(() => storage.append([entry(4, 2)])).toThrow("leaves no gap");
+  expect(() => storage.append([entry(4, 2)])).toThrow("leaves a gap");
   expect(() => storage.append([entry(3, 2), entry(5, 2)])).toThrow("contiguous");
 });
 
@@ -26,8 +26,8 @@ test("compaction keeps the term of its point, and nothing before", () => {
   expect([storage.firstIndex(), storage.lastIndex(), storage.term(1), storage.term(2), storage.term(3)]).toEqual([3, 3, undefined, 2, 3]);
   storage.compact(1);
   expect(storage.firstIndex()).toBe(3);
-  expect(() => storage.compact(9)).toThrow("within the log");
-  expect(() => storage.append([entry(2, 3)])).toThrow("nothing compacted");
+  expect(() => storage.compact(9)).toThrow("outside the log");
+  expect(() => storage.append([entry(2, 3)])).toThrow("overwrites compacted");
   expect(() => storage.entries(2, 3, 10)).toThrow("log read within");
   expect(() => storage.entries(3, 5, 10)).toThrow("log read within");
 });
@@ -46,7 +46,7 @@ test("a snapshot replaces the log and its configuration becomes the initial one"
   expect([storage.firstIndex(), storage.lastIndex(), storage.term(7)]).toEqual([8, 7, 3]);
   expect(storage.initialState().confState).toEqual(CONF);
   expect(storage.snapshot()?.index).toBe(7);
-  expect(() => storage.applySnapshot({ index: 7, term: 3, confState: CONF })).toThrow("beyond the compaction point");
+  expect(() => storage.applySnapshot({ index: 7, term: 3, confState: CONF })).toThrow("not past the compaction point");
   const started = new MemoryStorage({ index: 7, term: 3, confState: CONF });
   expect([started.firstIndex(), started.initialState().confState]).toEqual([8, CONF]);
 });
@@ -57,5 +57,5 @@ test("the newest snapshot made is the one offered", () => {
   storage.createSnapshot(3, CONF);
   storage.createSnapshot(2, CONF);
   expect(storage.snapshot()).toEqual({ index: 3, term: 2, confState: CONF });
-  expect(() => storage.createSnapshot(4, CONF)).toThrow("within the log");
+  expect(() => storage.createSnapshot(4, CONF)).toThrow("outside the log");
 });

@@ -8,20 +8,22 @@ import type { RaftStorage } from "./storage.ts";
 export const EMPTY_HARD_STATE: HardState = Object.freeze({ term: 0, vote: NO_MEMBER, commit: 0 });
 export const EMPTY_SNAPSHOT: SnapshotMetadata = Object.freeze({ index: 0, term: 0, confState: EMPTY_CONF });
 
-/** The durable log in memory: what the driver keeps beside the WAL, and the whole storage of tests. */
+/** An in-memory copy of the durable log. The driver keeps it in step with the WAL. */
 export class MemoryStorage implements RaftStorage {
   #hardState: HardState = EMPTY_HARD_STATE;
   #confState: ConfState = EMPTY_CONF;
   #snapshot: SnapshotMetadata | undefined;
-  /** Position of the entry before the first one: the compaction point, whose term is still known. */
+  /**
+   * Position of the entry before the first one: the compaction point, whose term is still known.
+   */
   #baseIndex: LogIndex = 0;
   #baseTerm: Term = 0;
-  /** The older ones; the first {@link #packedBefore} of them are compacted. */
+  /** The older entries. The first {@link #packedBefore} of them are compacted. */
   readonly #packed = new PackedEntries();
   #packedBefore = 0;
   #entries: Entry[] = [];
 
-  /** Starts empty, or behind `snapshot`, whose configuration becomes the initial one. */
+  /** Starts empty, or after `snapshot`, whose configuration becomes the initial one. */
   constructor(snapshot: SnapshotMetadata = EMPTY_SNAPSHOT) {
     if (snapshot.index > 0) this.applySnapshot(snapshot);
     else this.#confState = snapshot.confState;
@@ -33,7 +35,7 @@ export class MemoryStorage implements RaftStorage {
 
   entries(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] {
     if (from <= this.#baseIndex || to > this.lastIndex() + 1 || from >= to) {
-      assert(false, "log read within [first, last]", { from, to, first: this.firstIndex(), last: this.lastIndex() });
+      assert(false, "a read is outside the log", { from, to, first: this.firstIndex(), last: this.lastIndex() });
     }
     const packed = this.#packedCount;
     const start = from - this.#baseIndex - 1;
@@ -79,19 +81,25 @@ export class MemoryStorage implements RaftStorage {
     this.#hardState = hardState;
   }
 
-  /** What `initialState` answers from now on; call it with the state machine's configuration before a restart. */
+  /**
+   * Sets the configuration that `initialState` returns. Call it with the state machine's before a
+   * restart.
+   */
   setConfState(confState: ConfState): void {
     this.#confState = confState;
   }
 
-  /** Appends contiguous entries. The first may lie inside the log: everything from its index on is replaced. */
+  /**
+   * Appends contiguous entries. If the first index is already in the log, the log is replaced from
+   * there.
+   */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
     if (first === undefined) return;
     const length = this.lastIndex() - this.#baseIndex;
     const at = first.index - this.#baseIndex - 1;
-    assert(at >= 0 && at <= length, "an append leaves no gap and touches nothing compacted");
-    assert((entries[entries.length - 1] as Entry).index === first.index + entries.length - 1, "appended entries are contiguous");
+    assert(at >= 0 && at <= length, "an append leaves a gap or overwrites compacted entries");
+    assert((entries[entries.length - 1] as Entry).index === first.index + entries.length - 1, "appended entries are not contiguous");
     if (at < length) this.#truncate(at);
     for (const entry of entries) this.#entries.push(entry);
     while (this.#entries.length >= 2 * PACK_ENTRIES && this.#areApplied()) {
@@ -100,20 +108,23 @@ export class MemoryStorage implements RaftStorage {
     }
   }
 
-  /** The first {@link PACK_ENTRIES}: whoever applies an entry clears its context, which is lost in a pack. */
+  /**
+   * Whether the first {@link PACK_ENTRIES} entries can be packed. A pack drops `context`, which is
+   * needed until the entry is applied.
+   */
   #areApplied(): boolean {
     for (let i = PACK_ENTRIES - 1; i >= 0; i--) if (this.#entries[i]?.context !== undefined) return false;
     return true;
   }
 
-  /** Keeps so many behind the compaction point. */
+  /** Keeps `length` entries after the compaction point. */
   #truncate(length: number): void {
     const packed = this.#packedCount;
     if (length >= packed) {
       this.#entries.length = length - packed;
       return;
     }
-    // The rest of a pack becomes objects again.
+    // The kept entries of the cut pack are unpacked.
     const from = Math.max(this.#packedBefore, this.#packedBefore + length - ((this.#packedBefore + length) % PACK_ENTRIES));
     this.#entries = [];
     for (let at = from; at < this.#packedBefore + length; at++)
@@ -126,7 +137,7 @@ export class MemoryStorage implements RaftStorage {
   compact(index: LogIndex): void {
     if (index <= this.#baseIndex) return;
     const term = this.term(index);
-    assert(term !== undefined, "compaction stays within the log");
+    assert(term !== undefined, "the compaction index is outside the log");
     const dropped = index - this.#baseIndex;
     const packed = Math.min(dropped, this.#packedCount);
     this.#packedBefore += packed;
@@ -140,7 +151,7 @@ export class MemoryStorage implements RaftStorage {
 
   /** The whole log is replaced by the snapshot's position. */
   applySnapshot(snapshot: SnapshotMetadata): void {
-    assert(snapshot.index > this.#baseIndex, "a snapshot is installed only beyond the compaction point");
+    assert(snapshot.index > this.#baseIndex, "an installed snapshot is not past the compaction point");
     this.#snapshot = snapshot;
     this.#confState = snapshot.confState;
     this.#baseIndex = snapshot.index;
@@ -150,17 +161,20 @@ export class MemoryStorage implements RaftStorage {
     this.#entries = [];
   }
 
-  /** From now on a snapshot at `index`, which is applied, may be sent to followers. An older one than before is ignored. */
+  /** Makes a snapshot at the applied `index` available to followers, unless a newer one exists. */
   createSnapshot(index: LogIndex, confState: ConfState): SnapshotMetadata {
     const term = this.term(index);
-    assert(term !== undefined, "a snapshot lies within the log");
+    assert(term !== undefined, "the snapshot index is outside the log");
     const snapshot = { index, term, confState };
     if (this.#snapshot === undefined || this.#snapshot.index < index) this.#snapshot = snapshot;
     return snapshot;
   }
 }
 
-/** End of the longest run of `entries` from `start` (at least one entry) that ends by `end` and keeps within `bytesMax` of payload. */
+/**
+ * End of the longest run of `entries` from `start` (at least one entry) that ends by `end` and
+ * keeps within `bytesMax` of payload.
+ */
 export function cutByBytes(entries: readonly Entry[], start: number, end: number, bytesMax: number): number {
   let bytes = 0;
   let at = start;

@@ -3,8 +3,9 @@ import type { Entry } from "./entry.ts";
 import type { Message } from "./message.ts";
 
 /**
- * A message from the network whose parts do not contradict each other. What passes may still be old, lost its sense or come from
- * nobody we know, but no field of it can send the algorithm out of bounds (docs/CATALOGUE.md: BR22, I14).
+ * Checks that the fields of a received message are consistent. A message that passes may still be
+ * stale or from an unknown sender, but it cannot send the algorithm out of bounds
+ * (docs/CATALOGUE.md: BR22, I14).
  */
 export function isWellFormed(message: Message): boolean {
   if (!isCounter(message.term) || typeof message.from !== "bigint" || typeof message.to !== "bigint") return false;

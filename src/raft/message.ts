@@ -1,7 +1,10 @@
 import type { LogIndex, MemberId, Term } from "../base/ids.ts";
 import type { Entry, Snapshot } from "./entry.ts";
 
-/** Header fields first and in the same order everywhere, so that all messages share one hidden class prefix. */
+/**
+ * Header fields first and in the same order everywhere, so that all messages share one hidden class
+ * prefix.
+ */
 interface Header<Type extends string> {
   readonly type: Type;
   readonly from: MemberId;
@@ -9,12 +12,18 @@ interface Header<Type extends string> {
   readonly term: Term;
 }
 
-/** Asks for a vote (or, with `pre`, whether a vote would be given; `term` is then the term the sender would start). */
+/**
+ * Requests a vote. With `pre`, it only checks whether the vote would be granted, and `term` is the
+ * term that the sender would start.
+ */
 export interface VoteRequest extends Header<"vote-request"> {
   readonly pre: boolean;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
-  /** The sender's commit index and that entry's term: whoever has the same entry may take it for committed (catalogue BR28). */
+  /**
+   * The sender's commit index and that entry's term. A receiver with the same entry may commit it
+   * (BR28).
+   */
   readonly commit: LogIndex;
   readonly commitTerm: Term;
   /** Set after a leadership transfer: the receiver votes although it still hears a leader. */
@@ -29,7 +38,7 @@ export interface VoteResponse extends Header<"vote-response"> {
   readonly commitTerm: Term;
 }
 
-/** Replicates `entries` behind (prevIndex, prevTerm) and tells the commit index. */
+/** Replicates `entries` after (prevIndex, prevTerm), and reports the commit index. */
 export interface AppendRequest extends Header<"append-request"> {
   readonly prevIndex: LogIndex;
   readonly prevTerm: Term;
@@ -39,7 +48,10 @@ export interface AppendRequest extends Header<"append-request"> {
 
 export interface AppendResponse extends Header<"append-response"> {
   readonly rejected: boolean;
-  /** Accepted: last index covered by the request (never more, catalogue I9). Rejected: the request's prevIndex. */
+  /**
+   * Accepted: last index covered by the request (never more, catalogue I9). Rejected: the request's
+   * prevIndex.
+   */
   readonly index: LogIndex;
   /**
    * Rejected: the index and term at which the follower guesses that the logs agree.
@@ -52,28 +64,31 @@ export interface AppendResponse extends Header<"append-response"> {
 export interface Heartbeat extends Header<"heartbeat"> {
   readonly commit: LogIndex;
   /**
-   * Number of this broadcast, from 1 on: unique and increasing within (leader, term), never reused (catalogue BR15). Reads that
-   * joined this round or an earlier one are confirmed by a quorum of answers to it. 0: only tells the commit index, and nobody answers.
+   * The number of this broadcast. It starts at 1, increases, and is never reused by a leader in a
+   * term (BR15). Responses from a quorum confirm the reads of this round and all earlier ones.
+   * Round 0 only reports the commit index and gets no response.
    */
   readonly round: number;
 }
 
 export interface HeartbeatResponse extends Header<"heartbeat-response"> {
-  /** The round of the heartbeat it answers; 0 tells a leader of an old term that it is one. */
+  /** The round of the heartbeat. Round 0 only reports the current term to a stale leader. */
   readonly round: number;
 }
 
-/** The follower is too far behind for the log. The server streams the state beside this message. */
+/**
+ * The follower needs entries that are compacted. The server streams the state beside this message.
+ */
 export interface SnapshotRequest extends Header<"snapshot"> {
   readonly snapshot: Snapshot;
 }
 
-/** Proposals forwarded by a follower, for the log of this term. Term 0: for that of any. */
+/** Proposals that a follower forwards for this term. Term 0 means any term. */
 export interface Propose extends Header<"propose"> {
   readonly entries: readonly { readonly type: Entry["type"]; readonly data: Uint8Array }[];
 }
 
-/** Asks the leader for a read index on behalf of a follower. `context` is opaque to the leader. */
+/** Requests a read index from the leader. `context` is opaque to the leader. */
 export interface ReadIndexRequest extends Header<"read-index-request"> {
   readonly context: bigint;
 }
@@ -83,7 +98,7 @@ export interface ReadIndexResponse extends Header<"read-index-response"> {
   readonly index: LogIndex;
 }
 
-/** Asks the leader to hand over to `transferee` (forwarded from a follower). */
+/** A follower forwards a request to transfer leadership to `transferee`. */
 export interface TransferLeader extends Header<"transfer-leader"> {
   readonly transferee: MemberId;
 }

@@ -4,13 +4,16 @@ import type { Entry } from "./entry.ts";
 
 /** Entries in one pack. */
 export const PACK_ENTRIES = 512;
-/** Data from this length on stays where it is: copying it would cost more than the object that holds it. */
+/**
+ * Data of this length or more is not copied into the pack. The copy would cost more than the
+ * object.
+ */
 const LARGE_BYTES = 4096;
-/** Packs that are kept to be filled again. */
+/** The most packs that are kept for reuse. */
 const SPARE_MAX = 32;
 
 interface Pack {
-  /** The data of all entries, one behind the other, but for those that are large. */
+  /** The concatenated data of all entries, except the large ones. */
   bytes: Uint8Array;
   readonly ends: Uint32Array;
   readonly terms: Float64Array;
@@ -20,8 +23,9 @@ interface Pack {
 }
 
 /**
- * Applied entries that are kept for members that are behind, and as a rule never read again. As objects, thousands of them would live just long enough to be copied by
- * every collection of the young generation; here they are a few arrays, which are used again.
+ * Compact storage for applied entries. They are kept for lagging followers and rarely read. As
+ * objects, thousands of them would be copied by every young-generation garbage collection. Here
+ * they are a few reusable arrays.
  */
 export class PackedEntries {
   readonly #packs: Pack[] = [];
@@ -31,7 +35,7 @@ export class PackedEntries {
     return this.#packs.length * PACK_ENTRIES;
   }
 
-  /** Takes the first {@link PACK_ENTRIES} of them. */
+  /** Packs the first {@link PACK_ENTRIES} of `entries`. */
   add(entries: readonly Entry[]): void {
     let length = 0;
     for (let i = 0; i < PACK_ENTRIES; i++) {
@@ -64,7 +68,7 @@ export class PackedEntries {
     return large.get(i)?.length ?? (ends[i] as number) - (i === 0 ? 0 : (ends[i - 1] as number));
   }
 
-  /** A new object with data of its own: the pack may be filled with other entries while it is in use. */
+  /** Returns a copy, because the pack may be reused while the entry is in use. */
   entry(at: number, index: LogIndex): Entry {
     const { bytes, ends, terms, changes, large } = this.#packOf(at);
     const i = at % PACK_ENTRIES;
@@ -81,7 +85,7 @@ export class PackedEntries {
     this.#drop(this.#packs.splice(0, packs));
   }
 
-  /** Forgets all packs from the one on that holds the entry `at`. */
+  /** Drops the pack that holds the entry `at`, and all later packs. */
   dropFrom(at: number): void {
     this.#drop(this.#packs.splice(Math.floor(at / PACK_ENTRIES)));
   }

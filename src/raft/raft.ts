@@ -1,18 +1,24 @@
 /**
- * The Raft algorithm: elections with pre-vote and check-quorum, replication, commitment, membership, reads and leadership transfer.
- * Sources: "In Search of an Understandable Consensus Algorithm" (the paper), "Consensus: Bridging Theory and Practice" (the thesis)
- * and etcd/raft for the parts that both leave open. References like BR7 or I3 are rows of the project's failure catalogue.
+ * The Raft algorithm: leader election with pre-vote and check-quorum, replication, commitment,
+ * membership changes, ReadIndex and leadership transfer.
  *
- * Everything here is synchronous and deterministic: inputs are ticks, messages, proposals and two acknowledgements (entries durable,
- * entries applied), outputs pile up in `messages`, `promises`, `readStates` and the log until the face (`raw-node.ts`) collects them.
+ * "The paper" is "In Search of an Understandable Consensus Algorithm". "The thesis" is "Consensus:
+ * Bridging Theory and Practice". Where both leave a choice, we follow etcd/raft. ADRs 4 and 9 to 12
+ * list the departures. References such as BR7 or I3 are rows of docs/CATALOGUE.md.
  *
- * Two classes of outgoing messages:
- * - `messages` may leave at once;
- * - `promises` may leave only when everything handed out for the log so far is durable: votes, acknowledgements of entries that are
- *   not durable yet, and every message of a term or vote that is not durable yet (I1, BR2).
+ * This class is synchronous and deterministic. Its inputs are ticks, messages, proposals and two
+ * notifications: entries are durable, and entries are applied. Its outputs accumulate until
+ * `RawNode` collects them.
  *
- * Appends and read rounds are not sent when their cause arises but in `flush`, right before the face collects: any number of
- * proposals and acknowledgements between two collections share the messages.
+ * Outgoing messages go into one of two queues:
+ * - `messages` may be sent immediately.
+ * - `messagesAfterAppend` may be sent only when every append handed out so far is durable. These
+ *   are votes, acknowledgements of entries that are not durable yet, and all messages of a term or
+ *   vote that is not durable yet (I1, BR2).
+ *
+ * Appends and ReadIndex heartbeats are created in `flush`, just before `RawNode` collects the
+ * output. All proposals and acknowledgements since the last collection therefore share the same
+ * messages.
  */
 import { assert } from "../base/assert.ts";
 import { type LogIndex, type MemberId, NO_MEMBER, type Term } from "../base/ids.ts";
@@ -42,21 +48,26 @@ import type { DropReason, IgnoreReason, TraceSink } from "./trace.ts";
 import type { Progress } from "./tracker/progress.ts";
 import { Tracker } from "./tracker/tracker.ts";
 
-/** Read requests on a leader that are not answered yet; more are dropped, and their callers ask again. */
+/**
+ * Limit on pending ReadIndex requests at a leader. Further ones are dropped and retried by their
+ * callers.
+ */
 export const READS_PENDING_MAX = 4096;
-/** Page size when looking through committed entries for configuration changes. */
+/** Page size when scanning the log for configuration changes. */
 const SCAN_BYTES = 1024 * 1024;
-/** Between the campaigns of two voters whose leader has ended: enough for an election. */
-const TURN_TICKS = 2;
+/**
+ * Delay between the campaigns of two voters after their leader has exited. One election fits in it.
+ */
+const CAMPAIGN_STAGGER_TICKS = 2;
 
-/** Says at which term, and from which index on, a member that began anew is admitted; or why not now. */
+/** The term and fence with which the leader admits a member that lost its log, or why it cannot. */
 export type ResetOutcome =
   | { readonly term: Term; readonly fence: LogIndex }
-  /** This member does not lead (any more). */
+  /** This member is not the leader. */
   | "not-leader"
-  /** That one is in no role in the configuration. */
+  /** The member is not in the configuration. */
   | "unknown-member"
-  /** The others, without all that are in the same situation, are no majority: nothing could be committed without it. */
+  /** The voters that are not healing are no quorum, so the fence could not be committed. */
   | "no-quorum"
   | "transferring"
   | "over-limit";
@@ -72,17 +83,17 @@ export class Raft {
   readonly tracker: Tracker;
   /** Never decreases (I1). */
   term: Term;
-  /** Within a term it only changes from none to a member (I1). */
+  /** Within a term, it changes only from no vote to one member (I1). */
   vote: MemberId;
-  /** Of this term, as far as known. */
+  /** The leader of this term, if known. */
   leader: MemberId = NO_MEMBER;
   role: Role = "follower";
-  /** Leader: who leadership is being transferred to. */
+  /** Leader: the target of the leadership transfer in progress. */
   transferee: MemberId = NO_MEMBER;
 
-  /** See the head of the file. The face takes the arrays away. */
+  /** See the comment at the top of this file. `RawNode` takes these arrays. */
   messages: Message[] = [];
-  promises: Message[] = [];
+  messagesAfterAppend: Message[] = [];
   readStates: ReadState[] = [];
 
   readonly #config: RaftConfig;
@@ -92,8 +103,8 @@ export class Raft {
   readonly #reads = new ReadOnly(READS_PENDING_MAX);
 
   /**
-   * The configuration as of the applied index. The tracker's, on which this member acts, is the same except while an accepted snapshot
-   * is not installed yet: then it is the snapshot's.
+   * The configuration at the applied index. The tracker has the same one, except while an accepted
+   * snapshot waits to be installed. The tracker then has the snapshot's.
    */
   #appliedConf: ConfState;
 
@@ -101,43 +112,65 @@ export class Raft {
   #durableTerm: Term;
   #durableVote: MemberId;
 
-  /** Follower: ticks since the leader was heard or a vote was given. Leader: ticks since the last check of its quorum. */
+  /**
+   * Follower: ticks since it heard from the leader or granted a vote. Leader: ticks since the last
+   * check-quorum.
+   */
   #electionElapsed = 0;
   #heartbeatElapsed = 0;
-  /** In [electionTimeoutTicks, 2 electionTimeoutTicks - 1], drawn anew at every change of role or term. */
+  /**
+   * In [electionTimeoutTicks, 2 * electionTimeoutTicks - 1]. Redrawn when the role or term changes.
+   */
   #electionTimeout = 0;
 
-  /** Leader: index of the first entry of its term. Reads and configuration changes wait until it is committed (I11, I12, BR14, BM1). */
+  /**
+   * Leader: index of the first entry of its term. Reads and configuration changes wait until it is
+   * committed (I11, I12, BR14, BM1).
+   */
   #termStart: LogIndex = 0;
   /** Leader: no configuration change may be proposed before this index is applied. */
   #pendingConfIndex: LogIndex = 0;
-  /** Leader: the last index when the configuration last changed. A removed member got no later entry. */
+  /**
+   * Leader: the last index when the configuration last changed. A removed member received no later
+   * entry.
+   */
   #sharedIndex: LogIndex = 0;
-  /** Leader: payload of own-term entries that are not handed out for applying yet. */
+  /** Leader: payload bytes of this term's entries that have not been handed out to be applied. */
   #uncommittedBytes = 0;
-  /** Leader: number of the last heartbeat broadcast; the token of read requests (BR15). */
+  /**
+   * Leader: the number of the last heartbeat round. It identifies ReadIndex confirmations (BR15).
+   */
   #round = 0;
-  /** Leader: the latest round that went to all voters, until one of them has answered it; then 0. */
+  /**
+   * Leader: the latest round that was sent to all voters, or 0 once a voter has responded to it.
+   */
   #openRound = 0;
-  /** Leader: who was the first to answer such a round. Where its answer is enough, it alone is asked in between. */
+  /**
+   * Leader: the first voter to respond to such a round. Read rounds go to it alone if that is a
+   * quorum.
+   */
   #fastestFollower: Progress | undefined;
   #transferElapsed = 0;
-  /** Leader: it is not in the configuration any more and only hands over. */
+  /** Leader: it has been removed from the configuration and is only transferring leadership. */
   #resigning = false;
   /** Leader: `flush` should look for appends to send. */
   #appendsDue = false;
 
   /**
-   * This member has lost what it had promised (its log, its term, its vote) and must not vote before that can do no harm any more. Until a
-   * leader has told its fence (`leader` is not NO_MEMBER) it hears nobody; then that leader in that term. See docs/adr/0004-healing.md.
+   * Set while this member has lost acknowledged state (its log, term or vote) and must not vote. It
+   * ignores all messages until a leader admits it. After that it accepts only that leader's
+   * messages of that term. See docs/adr/0004-healing.md.
    */
   #quarantine: { readonly leader: MemberId; readonly term: Term; readonly fence: LogIndex } | undefined;
 
-  /** Follower: proposals for the leader, sent as one message by `flush`. */
+  /** Follower: proposals that `flush` forwards to the leader. */
   readonly #forward: HeldProposals;
-  /** Proposals for the log of any term that came while nobody could take them: for the next who leads. */
-  readonly #late: HeldProposals;
-  #lateTicks = 0;
+  /**
+   * Proposals without a term that arrived while no leader could accept them. They go to the next
+   * leader.
+   */
+  readonly #heldForNextLeader: HeldProposals;
+  #heldTicks = 0;
 
   constructor(config: RaftConfig, storage: RaftStorage, random: Random) {
     assertConfig(config);
@@ -147,16 +180,16 @@ export class Raft {
     this.#random = random;
     this.#trace = config.trace;
     const { hardState, confState } = storage.initialState();
-    assert(isWellFormedConf(confState, true), "the stored configuration is well-formed");
+    assert(isWellFormedConf(confState, true), "the stored configuration is malformed");
     this.log = new RaftLog(storage, hardState.commit, config.applied);
-    assert(hardState.term >= this.log.lastTerm, "the stored term is not behind the log", {
+    assert(hardState.term >= this.log.lastTerm, "the stored term is lower than the term of the last entry", {
       term: hardState.term,
       logTerm: this.log.lastTerm,
     });
     this.log.commitTo(this.#committedByConfChanges());
     this.tracker = new Tracker(config.id, confState, this.log.last, config);
     this.#forward = new HeldProposals(config.uncommittedBytesMax);
-    this.#late = new HeldProposals(config.uncommittedBytesMax);
+    this.#heldForNextLeader = new HeldProposals(config.uncommittedBytesMax);
     this.#appliedConf = confState;
     this.term = hardState.term;
     this.vote = hardState.vote;
@@ -166,15 +199,15 @@ export class Raft {
     this.#drawElectionTimeout();
   }
 
-  // ---------------------------------------------------------------------------------------------------------------- inputs
+  // ---- inputs
 
   tick(ticks: number): void {
-    assert(Number.isSafeInteger(ticks) && ticks >= 1, "ticks are a positive integer", { ticks });
+    assert(Number.isSafeInteger(ticks) && ticks >= 1, "ticks is not a positive integer", { ticks });
     if (this.role === "leader") this.#tickLeader(ticks);
     else this.#tickFollower();
-    if (!this.#late.isEmpty) {
-      this.#lateTicks += ticks;
-      if (this.#lateTicks > 2 * this.#config.electionTimeoutTicks) this.#dropProposals(this.#late.take().length, "no-leader");
+    if (!this.#heldForNextLeader.isEmpty) {
+      this.#heldTicks += ticks;
+      if (this.#heldTicks > 2 * this.#config.electionTimeoutTicks) this.#dropProposals(this.#heldForNextLeader.take().length, "no-leader");
     }
   }
 
@@ -184,10 +217,10 @@ export class Raft {
     if (this.#quarantine !== undefined && !this.#passesQuarantine(message)) return this.#ignore(message, "quarantined");
     if (message.term > this.term) {
       if (message.type === "vote-request") {
-        if (this.#refusesVotes(message)) return this.#ignore(message, "lease");
+        if (this.#ignoresVotes(message)) return this.#ignore(message, "lease");
         if (!message.pre) this.#becomeFollower(message.term, NO_MEMBER);
       } else if (message.type === "vote-response" && message.pre && message.granted) {
-        // Carries the term that a campaign would have; nobody is in it yet.
+        // A granted pre-vote carries the term of a future campaign. No member is in that term yet.
       } else {
         this.#becomeFollower(message.term, comesFromLeader(message) ? message.from : NO_MEMBER);
       }
@@ -205,7 +238,8 @@ export class Raft {
         return this.#handleAppendRequest(message);
       case "heartbeat": {
         if (!this.#followLeader(message)) return "ignored";
-        // To a member in quarantine it may have been sent before the leader knew that it began anew; appends tell the commit index, too.
+        // The leader may have sent this heartbeat before it learned that the log was lost. A
+        // quarantined member therefore takes the commit index only from appends.
         if (this.#quarantine === undefined && this.log.commitTo(message.commit)) this.#traceCommit();
         if (message.round > 0) {
           this.#send({ type: "heartbeat-response", from: this.id, to: message.from, term: this.term, round: message.round });
@@ -278,7 +312,7 @@ export class Raft {
       return before;
     }
     this.#appliedConf = after;
-    // From before a snapshot whose configuration is acted on already: only the state machine is still there.
+    // This change precedes a pending snapshot, whose configuration the tracker already uses.
     if (this.log.unstable.snapshot !== undefined) return after;
     this.tracker.switchTo(after, this.log.last);
     this.#trace?.({ type: "conf-applied", confState: after });
@@ -289,7 +323,7 @@ export class Raft {
       if (!voter) {
         this.#resign();
       } else {
-        // A smaller quorum may have what it needs already.
+        // A smaller quorum may already have acknowledged enough.
         this.#maybeCommit();
         this.#confirmReads();
         this.#appendsDue = true;
@@ -327,8 +361,8 @@ export class Raft {
     if (peer === undefined || id === this.id) return;
     if (peer === this.#fastestFollower) {
       this.#fastestFollower = undefined;
-      // The others can confirm what it was asked alone.
-      if (this.#reads.roundUnderWay) this.#broadcastHeartbeat(false);
+      // The round went to this follower alone. The others can confirm it instead.
+      if (this.#reads.roundInFlight) this.#broadcastHeartbeat(false);
     }
     if (peer.state !== "replicate") return;
     peer.becomeProbe();
@@ -336,15 +370,16 @@ export class Raft {
   }
 
   /**
-   * A follower whose leader has ended need not wait for its heartbeats. The voters that are left campaign one after the other, so that they do not split the votes.
-   * If the news is wrong, whoever still hears the leader refuses its pre-vote, and the next heartbeat is followed again.
+   * The process of member `id` has exited. If it was the leader, this follower campaigns without
+   * waiting for the election timeout. The voters campaign in the order of their ids to avoid a
+   * split vote. If the report is wrong, members that still hear the leader reject the pre-vote.
    */
   reportEnded(id: MemberId): void {
     if (this.role !== "follower" || this.leader !== id || !this.#config.preVote) return;
     if (this.#quarantine !== undefined) return;
     this.leader = NO_MEMBER;
     const first = this.tracker.peers.filter((peer) => peer.id !== id && peer.id < this.id && this.tracker.isVoter(peer.id)).length;
-    this.#electionElapsed = Math.max(this.#electionElapsed, this.#electionTimeout - 1 - first * TURN_TICKS);
+    this.#electionElapsed = Math.max(this.#electionElapsed, this.#electionTimeout - 1 - first * CAMPAIGN_STAGGER_TICKS);
     this.#traceRole();
   }
 
@@ -352,7 +387,7 @@ export class Raft {
     const peer = this.role === "leader" ? this.tracker.progress(id) : undefined;
     if (peer === undefined || id === this.id || index <= peer.match || index <= peer.unsendable || index > this.log.last) return;
     peer.unsendable = index;
-    // It was not sent, and neither was anything behind it.
+    // Neither that entry nor any later one was sent.
     if (peer.state === "replicate") peer.becomeProbe();
     peer.paused = false;
     peer.appendDue = true;
@@ -365,15 +400,18 @@ export class Raft {
     if (peer === undefined || peer.state !== "snapshot") return;
     if (outcome === "failed") peer.pendingSnapshot = 0;
     peer.becomeProbe();
-    // Received: its acknowledgement says where to go on. Failed: not again before the next heartbeat interval.
+    // If it was received, the follower's acknowledgement resumes replication. If it failed, the
+    // leader retries after the next heartbeat.
     peer.paused = true;
     this.#traceProgress(peer);
   }
 
   /**
-   * Leader: the member `id` has lost its log and has begun anew with an empty one. From now on nothing counts that it said before; and it counts in
-   * no quorum until an entry that is appended now (`fence`, for the state machine) is committed by the others. Then no candidate can win any more that
-   * has a vote from its former life (docs/adr/0004-healing.md). It gets a snapshot at or behind that entry.
+   * Leader: member `id` has lost its log. The leader discards everything that the member has
+   * acknowledged and appends an entry, the fence, whose data is `fence`. The member counts in no
+   * quorum until the other voters have committed the fence. From then on, no candidate can win with
+   * a vote that the member granted before the loss (docs/adr/0004-healing.md). The member gets a
+   * snapshot that includes the fence.
    */
   resetProgress(id: MemberId, fence: Uint8Array): ResetOutcome {
     if (this.role !== "leader" || this.#resigning) return "not-leader";
@@ -384,29 +422,31 @@ export class Raft {
     if (this.#overLimit(fence.length)) return "over-limit";
     this.#push("normal", fence, undefined);
     const index = this.log.last;
-    this.tracker.beginAnew(peer, index);
+    this.tracker.resetToFence(peer, index);
     this.#trace?.({ type: "fenced", peer: id, fence: index });
     return { term: this.term, fence: index };
   }
 
-  /** This running member has turned out to have lost acknowledged state. */
+  /** Called when a running member finds that it has lost acknowledged state. */
   enterQuarantine(): void {
     this.#becomeFollower(this.term, NO_MEMBER);
     this.#quarantine = NOT_ADMITTED;
   }
 
   /**
-   * In quarantine: the leader of `term` has reset its view of this member, and appended `fence` after that. From now on it is heard. False: the answer is
-   * of an older term than one this member has been in.
+   * In quarantine: the leader of `term` has reset this member's progress and appended the entry at
+   * index `fence`. This member now accepts its messages. Returns false if this member is already in
+   * a later term.
    */
   admit(leader: MemberId, term: Term, fence: LogIndex): boolean {
-    assert(this.#quarantine !== undefined, "only a member in quarantine is admitted");
-    assert(leader !== NO_MEMBER && leader !== this.id && fence > 0, "another member admits, with a fence");
+    assert(this.#quarantine !== undefined, "a member was admitted outside quarantine");
+    assert(leader !== NO_MEMBER && leader !== this.id && fence > 0, "an admission lacks a leader or a fence");
     if (term < this.term) return false;
     if (term > this.term) this.#becomeFollower(term, leader);
-    // It may have voted in this term in its former life. Nobody but its leader can win it; a vote for that one is no second vote.
+    // The member may have voted in this term before the loss. Only this leader can win the term, so
+    // a vote for it is harmless.
     if (this.vote === NO_MEMBER) this.vote = leader;
-    assert(this.leader === NO_MEMBER || this.leader === leader, "one leader per term", { term });
+    assert(this.leader === NO_MEMBER || this.leader === leader, "two leaders in one term", { term });
     this.leader = leader;
     this.#electionElapsed = 0;
     this.#quarantine = { leader, term, fence };
@@ -414,21 +454,24 @@ export class Raft {
     return true;
   }
 
-  /** In quarantine, and it may end: this member has everything that it may ever have promised, and its former votes are void. */
+  /**
+   * The quarantine may end: this member has every entry that it may have acknowledged, and its
+   * earlier votes can no longer elect a leader.
+   */
   get healed(): boolean {
     const quarantine = this.#quarantine;
     if (quarantine === undefined || quarantine.leader === NO_MEMBER || quarantine.term !== this.term) return false;
     const { log } = this;
-    // All of it durable, so that a crash does not forget it again.
+    // All of it must be durable, or a crash could lose it again.
     return (
       log.applied >= quarantine.fence && log.durable >= quarantine.fence && log.unstable.snapshot === undefined && this.#hardStateDurable
     );
   }
 
-  /** The owner has made durable that the quarantine is over. */
+  /** Call after the end of the quarantine has been made durable. */
   endQuarantine(): void {
     const quarantine = this.#quarantine;
-    assert(quarantine !== undefined && this.healed, "only a healed member leaves quarantine");
+    assert(quarantine !== undefined && this.healed, "a member left quarantine before it had healed");
     this.#quarantine = undefined;
     this.#electionElapsed = 0;
     this.#trace?.({ type: "quarantine", phase: "ended", ...quarantine });
@@ -438,12 +481,15 @@ export class Raft {
     return this.#quarantine !== undefined;
   }
 
-  /** False when `step` would ignore it because of a quarantine. */
+  /** False when `step` would ignore the message because of the quarantine. */
   hears(message: Message): boolean {
     return this.#quarantine === undefined || this.#passesQuarantine(message);
   }
 
-  /** The fence's leader of its term is the only one heard; a snapshot of a lower index was begun for the former life. */
+  /**
+   * Only the admitting leader is heard, in its term. A snapshot below the fence was started before
+   * the loss.
+   */
   #passesQuarantine(message: Message): boolean {
     const { leader, term, fence } = this.#quarantine ?? NOT_ADMITTED;
     if (leader === NO_MEMBER || message.from !== leader || message.term !== term) return false;
@@ -451,7 +497,7 @@ export class Raft {
     return message.type === "append-request" || message.type === "heartbeat";
   }
 
-  /** Appends up to `sequence` are durable, and storage has them. */
+  /** All appends up to `sequence` are durable and in the storage. */
   appended(sequence: number, ticketIndex: LogIndex): void {
     const done = this.log.completeAppend(sequence);
     if (done === undefined) return;
@@ -463,7 +509,7 @@ export class Raft {
       const own = this.tracker.progress(this.id);
       if (own?.acknowledged(this.log.durable) && this.#maybeCommit()) this.#appendsDue = true;
     } else if (this.role === "candidate" && this.#hardStateDurable) {
-      // The vote for itself counts when a crash cannot forget it (BR2, BR4).
+      // A candidate counts its own vote only when it is durable (BR2, BR4).
       this.tracker.recordVote(this.id, true);
       this.#countVotes();
     }
@@ -473,19 +519,21 @@ export class Raft {
     if (this.log.appliedTo(index)) this.#maybeLeaveJoint();
   }
 
-  /** Entries are being handed out for applying: what the leader proposed among them is no longer uncommitted. */
+  /**
+   * These entries are being handed out to be applied, so they no longer count as uncommitted bytes.
+   */
   handedOut(entries: readonly Entry[]): void {
     if (this.role !== "leader" || this.#uncommittedBytes === 0) return;
     for (const entry of entries) if (entry.index >= this.#termStart) this.#uncommittedBytes -= entry.data.length;
-    assert(this.#uncommittedBytes >= 0, "uncommitted bytes do not go below zero");
+    assert(this.#uncommittedBytes >= 0, "uncommitted bytes are negative");
   }
 
-  /** Turns what has piled up into messages. To be called before collecting; calling it again changes nothing. */
+  /** Turns pending work into messages. Call it before collecting the output. It is idempotent. */
   flush(): void {
     if (!this.#forward.isEmpty) this.#sendForward();
-    if (!this.#late.isEmpty) this.#settleLate();
+    if (!this.#heldForNextLeader.isEmpty) this.#releaseHeld();
     if (this.role === "leader") {
-      if (this.#reads.hasWaiting && !this.#reads.roundUnderWay && this.#ownTermCommitted) this.#broadcastHeartbeat(false);
+      if (this.#reads.hasWaiting && !this.#reads.roundInFlight && this.#ownTermCommitted) this.#broadcastHeartbeat(false);
       if (this.#appendsDue) {
         this.#appendsDue = false;
         this.#broadcastAppends();
@@ -493,7 +541,7 @@ export class Raft {
     }
   }
 
-  // ---------------------------------------------------------------------------------------------------------------- state
+  // ---- state
 
   status(): RaftStatus {
     const leading = this.role === "leader";
@@ -513,34 +561,34 @@ export class Raft {
     };
   }
 
-  /** Cheap, after every input. */
+  /** Cheap enough to run after every input. */
   assertOrder(): void {
     this.log.assertOrder();
-    assert(this.role !== "leader" || this.leader === this.id, "a leader knows that it leads");
+    assert(this.role !== "leader" || this.leader === this.id, "a leader names another member as leader");
   }
 
-  /** Recomputes what is kept incrementally. Costly. */
+  /** Recomputes and checks the state that is maintained incrementally. Expensive. */
   check(): void {
     this.log.check();
     assert(
       this.log.unstable.snapshot !== undefined || this.#appliedConf === this.tracker.config,
-      "the configuration acted on is the applied one",
+      "the active configuration is not the applied one",
     );
     this.tracker.check(this.log.last);
-    assert(this.#committedByConfChanges() === 0, "at most one uncommitted configuration change (I11)");
+    assert(this.#committedByConfChanges() === 0, "more than one configuration change is uncommitted (I11)");
     if (this.role !== "leader") return;
     const own = this.tracker.progress(this.id);
-    assert((own?.match ?? 0) <= this.log.durable, "the leader counts only its durable entries (I4)");
+    assert((own?.match ?? 0) <= this.log.durable, "the leader counts its own entries that are not durable (I4)");
     let uncommitted = 0;
     const from = Math.max(this.#termStart, this.log.handedOut + 1);
     if (from <= this.log.last) uncommitted = payloadBytes(this.log.slice(from, this.log.last + 1, Number.MAX_SAFE_INTEGER) ?? NO_ENTRIES);
-    assert(uncommitted === this.#uncommittedBytes, "uncommitted bytes equal the recomputed sum", {
+    assert(uncommitted === this.#uncommittedBytes, "uncommitted bytes differ from the recomputed sum", {
       counted: this.#uncommittedBytes,
       recomputed: uncommitted,
     });
   }
 
-  /** Term and vote are durable: a crash cannot take back what messages of this term say. */
+  /** The term and vote are durable, so a crash cannot contradict messages of this term. */
   get #hardStateDurable(): boolean {
     return this.term === this.#durableTerm && this.vote === this.#durableVote;
   }
@@ -549,17 +597,18 @@ export class Raft {
     return this.log.committed >= this.#termStart;
   }
 
-  // ---------------------------------------------------------------------------------------------------------------- time
+  // ---- time
 
   #tickFollower(): void {
-    // One tick, however many have passed: a stalled process must not campaign on a backlog before it has read what is waiting.
+    // Count one tick, however many have passed. After a stall the process must read its waiting
+    // messages before it campaigns.
     this.#electionElapsed += 1;
     if (this.#electionElapsed < this.#electionTimeout) return;
     this.#electionElapsed = 0;
     if (this.tracker.isVoter(this.id) && this.#quarantine === undefined) {
       this.#campaignIfAllowed(false);
     } else if (this.leader !== NO_MEMBER) {
-      // It will not find out by campaigning.
+      // This member never campaigns, so it has to forget the silent leader here.
       this.leader = NO_MEMBER;
       this.#traceRole();
     }
@@ -590,9 +639,10 @@ export class Raft {
     if (this.#heartbeatElapsed >= this.#config.heartbeatTicks) {
       this.#heartbeatElapsed = 0;
       this.#broadcastHeartbeat(true);
-      // The first one may have been lost, or have come before the target had applied its promotion (BR27).
+      // The first timeout-now may have been lost, or have arrived before the target applied its
+      // promotion (BR27).
       const target = this.transferee === NO_MEMBER ? undefined : this.tracker.progress(this.transferee);
-      if (target !== undefined) this.#tellToCampaign(target);
+      if (target !== undefined) this.#sendTimeoutNow(target);
       this.#maybeLeaveJoint();
     }
   }
@@ -602,15 +652,18 @@ export class Raft {
     this.#electionTimeout = base + this.#random.below(base);
   }
 
-  /** Heard from a leader less than an election timeout ago: an election now would only disturb it (thesis, 4.2.3). */
-  #refusesVotes(request: VoteRequest): boolean {
+  /**
+   * Leader stickiness: a member that heard from a leader within the election timeout ignores vote
+   * requests (thesis, 4.2.3).
+   */
+  #ignoresVotes(request: VoteRequest): boolean {
     if (request.transfer) return false;
-    // Who asks for votes of a higher term has ceased to lead, even if it is the leader we heard of (BR11).
+    // A leader that requests votes for a higher term has stepped down (BR11).
     if (!this.#config.checkQuorum || this.leader === NO_MEMBER || this.leader === request.from) return false;
     return this.#electionElapsed < this.#config.electionTimeoutTicks;
   }
 
-  // ---------------------------------------------------------------------------------------------------------------- roles
+  // ---- roles
 
   #becomeFollower(term: Term, leader: MemberId): void {
     this.#reset(term);
@@ -620,7 +673,7 @@ export class Raft {
   }
 
   #becomePreCandidate(): void {
-    // The term and the vote stay: that is what pre-vote is for (thesis, 9.6).
+    // Pre-vote leaves the term and the vote unchanged (thesis, 9.6).
     this.#reset(this.term);
     this.role = "pre-candidate";
     this.#traceRole();
@@ -634,16 +687,17 @@ export class Raft {
   }
 
   #becomeLeader(): void {
-    assert(this.role === "candidate", "only a candidate becomes leader", { role: this.role });
+    assert(this.role === "candidate", "a member became leader without being a candidate", { role: this.role });
     this.#reset(this.term);
     this.role = "leader";
     this.leader = this.id;
     this.#termStart = this.log.last + 1;
-    // Changes of earlier terms may be in the log: none is proposed before all of it is applied.
+    // The log may contain configuration changes of earlier terms. No new one is proposed until the
+    // whole log is applied.
     this.#pendingConfIndex = this.log.last;
     this.#traceRole();
     const own = this.tracker.progress(this.id);
-    assert(own !== undefined, "a leader is in its configuration (I7)");
+    assert(own !== undefined, "the new leader is not in its configuration (I7)");
     own.acknowledged(this.log.durable);
     own.becomeReplicate();
     own.recentActive = true;
@@ -654,12 +708,12 @@ export class Raft {
 
   #reset(term: Term): void {
     if (term !== this.term) {
-      assert(term > this.term, "terms do not decrease (I1)", { from: this.term, to: term });
+      assert(term > this.term, "the term decreased (I1)", { from: this.term, to: term });
       this.term = term;
       this.vote = NO_MEMBER;
-      // What was promised to somebody of an older term, and has not left, is of no use to him any more.
-      if (this.promises.length > 0) this.promises = [];
-      // These were taken in for the leader of the older term: see `#handlePropose`.
+      // Unsent votes and acknowledgements of an older term are useless.
+      if (this.messagesAfterAppend.length > 0) this.messagesAfterAppend = [];
+      // These proposals were bound to the older term. See `#handlePropose`.
       if (!this.#forward.isEmpty) this.#dropProposals(this.#forward.take().length, "stale-term");
     }
     this.leader = NO_MEMBER;
@@ -681,7 +735,10 @@ export class Raft {
     this.#appendsDue = false;
   }
 
-  /** A message that only a leader of this term sends. False: it is refused. */
+  /**
+   * Handles the sender of a message that only this term's leader sends. Returns false to reject the
+   * message.
+   */
   #followLeader(message: AppendRequest | Message): boolean {
     if (this.role === "leader" || (this.leader !== NO_MEMBER && this.leader !== message.from)) {
       this.#ignore(message, "second-leader");
@@ -696,7 +753,7 @@ export class Raft {
     return true;
   }
 
-  // ---------------------------------------------------------------------------------------------------------------- elections
+  // ---- elections
 
   #campaignIfAllowed(transfer: boolean): void {
     if (this.#quarantine !== undefined) {
@@ -706,7 +763,7 @@ export class Raft {
     } else if (this.log.unstable.snapshot !== undefined) {
       this.#trace?.({ type: "campaign-held", reason: "snapshot-pending" });
     } else if (this.#hasUnappliedConfChange()) {
-      // It would count votes by a configuration that is known to be superseded.
+      // The candidate would count votes by a configuration that it knows to be outdated.
       this.#trace?.({ type: "campaign-held", reason: "unapplied-conf-change" });
     } else if (this.#config.preVote && !transfer) {
       this.#preCampaign();
@@ -719,7 +776,7 @@ export class Raft {
     let from = this.log.applied + 1;
     while (from <= this.log.committed) {
       const entries = this.log.slice(from, this.log.committed + 1, SCAN_BYTES);
-      assert(entries !== undefined, "entries that are not applied are not compacted");
+      assert(entries !== undefined, "entries were compacted before they were applied");
       for (const entry of entries) if (entry.type === "conf-change") return true;
       from += entries.length;
     }
@@ -727,9 +784,12 @@ export class Raft {
   }
 
   /**
-   * Every configuration change in the log but the last is committed: a leader proposes one only when it has applied the one before. A
-   * member that has one in its log is told so together with it, but the commit index may be lost in a crash. Without it the member
-   * would campaign by a configuration that is more than one step old, whose quorums need not meet the newest one's (I11, J9).
+   * The index of the second-last uncommitted configuration change in the log, or 0.
+   *
+   * That change must be committed, because a leader proposes a change only after applying the one
+   * before. The commit index arrives with the later change, but a crash can lose it. The member
+   * would then campaign by a configuration that is two changes old, whose quorums need not
+   * intersect the newest one's (I11, J9).
    */
   #committedByConfChanges(): LogIndex {
     let before = 0;
@@ -737,7 +797,7 @@ export class Raft {
     let from = this.log.committed + 1;
     while (from <= this.log.last) {
       const entries = this.log.slice(from, this.log.last + 1, SCAN_BYTES);
-      assert(entries !== undefined, "entries that are not committed are not compacted");
+      assert(entries !== undefined, "entries were compacted before they were committed");
       for (const entry of entries) {
         if (entry.type !== "conf-change") continue;
         before = newest;
@@ -780,9 +840,10 @@ export class Raft {
   }
 
   /**
-   * Whoever asks may be given the vote, also by a learner and by one that is not in any configuration yet: they may not have applied
-   * their promotion, and without their votes a cluster could not elect anybody then. The candidate counts only voters of its own
-   * configuration (I7). Granting never touches the log (BR6), and granting again to the same candidate is harmless (BR5).
+   * Any member may grant a vote, even a learner or a member without a configuration. It may not
+   * have applied its promotion yet, and the cluster may need its vote. The candidate counts only
+   * the voters of its own configuration (I7). Granting never changes the log (BR6). Granting again
+   * to the same candidate is harmless (BR5).
    */
   #handleVoteRequest(request: VoteRequest): StepOutcome {
     const { pre, from } = request;
@@ -812,9 +873,11 @@ export class Raft {
   }
 
   /**
-   * What one member knows to be committed is committed, and who has the same entry has everything before it (log matching). Without
-   * this an election could hang for ever: configurations switch when they are applied, so a candidate that has not heard of the commit
-   * may need the vote of one that has, is no voter any more and has the longer log (BR28; raft-rs has the same remedy).
+   * Takes the commit index from a vote message. If this log has the sender's committed entry, it
+   * also has all earlier ones (log matching).
+   *
+   * Without this, elections could fail forever. A candidate that missed the commit of a removal may
+   * need the vote of the removed member, which has the longer log (BR28). raft-rs does the same.
    */
   #learnCommit({ commit, commitTerm }: VoteRequest | VoteResponse): void {
     if (this.role === "leader" || commit <= this.log.committed || this.log.term(commit) !== commitTerm) return;
@@ -829,7 +892,8 @@ export class Raft {
     if (!asked || response.term !== wantedTerm) return this.#ignore(response, "no-effect");
     if (!this.tracker.isMember(response.from)) return this.#ignore(response, "unknown-sender");
     if (this.#hasUnappliedConfChange()) {
-      // Just learned: the votes are being counted by a configuration that is superseded.
+      // The response revealed a committed change, so the votes are being counted by an outdated
+      // configuration.
       this.#becomeFollower(this.term, NO_MEMBER);
       return "ok";
     }
@@ -851,17 +915,21 @@ export class Raft {
     }
   }
 
-  /** An answer for the sender of an old term, where one helps. Undefined: the message does not depend on the term. */
+  /**
+   * Handles a message of an older term, and responds if that helps the sender. Returns undefined
+   * for a message that is valid in any term.
+   */
   #stepOldTerm(message: Message): StepOutcome | undefined {
     switch (message.type) {
       case "append-request":
       case "heartbeat":
       case "snapshot":
-        // It may not find out otherwise: with pre-vote or leases nobody raises its term by campaigning (BR10). Round 0 confirms nothing.
+        // With pre-vote or leader stickiness, no campaign raises the stale leader's term, so report
+        // the term here (BR10). Round 0 confirms no read.
         this.#send({ type: "heartbeat-response", from: this.id, to: message.from, term: this.term, round: 0 });
         return this.#ignore(message, "stale-term");
       case "vote-request":
-        // A candidate that is behind would otherwise ask in vain for ever (BR10).
+        // Otherwise a candidate with an old term would request votes forever (BR10).
         this.#learnCommit(message);
         this.#respondToVote(message, false);
         return this.#ignore(message, "stale-term");
@@ -874,10 +942,10 @@ export class Raft {
     }
   }
 
-  // ---------------------------------------------------------------------------------------------------------------- following
+  // ---- following
 
   #handleAppendRequest(request: AppendRequest): StepOutcome {
-    assert(this.role === "follower", "only a follower takes entries from elsewhere (I6)");
+    assert(this.role === "follower", "a member that is not a follower received entries (I6)");
     const { log } = this;
     const { prevIndex, prevTerm, entries } = request;
     const ownTerm = log.term(prevIndex);
@@ -896,12 +964,14 @@ export class Raft {
         });
         return "ok";
       }
-      // Compacted here, hence committed, hence equal to the leader's. Known and different: one of the two is broken.
+      // A compacted entry is committed, so it equals the leader's. If a committed entry differs,
+      // one of the two logs is corrupt.
       if (ownTerm !== undefined) throw conflictWithCommitted(prevIndex, ownTerm, prevTerm);
     }
     const truncated = log.append(entries);
     if (truncated > 0) this.#trace?.({ type: "truncated", from: truncated });
-    // Not more than this request covered: what is behind it may differ from the leader's log (BR7, I9).
+    // Commit no further than this request covers. Later entries may differ from the leader's (BR7,
+    // I9).
     const covered = prevIndex + entries.length;
     if (log.commitTo(Math.min(request.commit, covered))) this.#traceCommit();
     this.#acknowledge(request.from, covered);
@@ -909,7 +979,7 @@ export class Raft {
   }
 
   #handleSnapshot(request: SnapshotRequest): StepOutcome {
-    assert(this.role === "follower", "only a follower takes a snapshot (I6)");
+    assert(this.role === "follower", "a member that is not a follower received a snapshot (I6)");
     const { metadata } = request.snapshot;
     const { log } = this;
     if (metadata.index <= log.committed) {
@@ -938,12 +1008,13 @@ export class Raft {
       hintTerm: 0,
     };
     if (index <= this.log.durable) this.#send(response);
-    else this.promises.push(response);
+    else this.messagesAfterAppend.push(response);
   }
 
   #forwardProposal(type: EntryType, data: Uint8Array): ProposeOutcome {
     const { config } = this.tracker;
-    // A member with no configuration at all is about to join; one that has a configuration without itself was removed.
+    // A member with an empty configuration is about to join. One that is missing from its
+    // configuration was removed.
     if (config.voters.length > 0 && !this.tracker.isMember(this.id)) return "not-member";
     if (this.leader === NO_MEMBER) return "no-leader";
     if (!this.#forward.hasRoomFor(data.length)) return "over-limit";
@@ -953,7 +1024,7 @@ export class Raft {
 
   #sendForward(): void {
     const payloads = this.#forward.take();
-    // The leader that they were taken in for is gone, and there is no other to send them to.
+    // The leader for which they were accepted is gone, and no other is known.
     if (this.leader === NO_MEMBER) this.#dropProposals(payloads.length, "no-leader");
     else this.#sendProposals(payloads, this.term);
   }
@@ -966,9 +1037,9 @@ export class Raft {
     }
   }
 
-  // ---------------------------------------------------------------------------------------------------------------- leading
+  // ---- leading
 
-  /** A proposal whose proposer does not wait for the outcome. Dropped when it cannot be taken. */
+  /** Appends a forwarded proposal, or drops it. The proposer gets no response either way. */
   #proposeOnBehalf({ type, data }: Payload): void {
     const change = type === "conf-change" ? decodeConfChange(data) : undefined;
     if (this.transferee !== NO_MEMBER) {
@@ -985,12 +1056,16 @@ export class Raft {
   }
 
   /**
-   * Of this term: a proposal gets into a log in the term that it was made in, or never. So its proposer knows, as soon as it has applied an entry of a later term,
-   * whether it took place, and may make it again if it did not. A former leader must not pass it on for the same reason. Term 0 is that of members which do not ask for this:
-   * they would wait for an answer until their callers' time is up, so what they propose to one that hands over, or has just done so, is kept for the next leader.
+   * Invariant: a proposal enters the log in the term in which it was made, or never. Once the
+   * proposer has applied an entry of a later term, it knows the outcome and can safely retry. A
+   * former leader must therefore not forward the proposal.
+   *
+   * etcd and older releases send term 0 and never retry, so their clients would wait for a timeout.
+   * Their proposals are kept for the next leader if they arrive during or just after a leadership
+   * transfer.
    */
   #handlePropose(message: Propose): StepOutcome {
-    if (message.term === 0 && (this.role !== "leader" || this.transferee !== NO_MEMBER)) return this.#keepLate(message);
+    if (message.term === 0 && (this.role !== "leader" || this.transferee !== NO_MEMBER)) return this.#holdForNextLeader(message);
     if (this.role !== "leader") {
       this.#dropProposals(message.entries.length, "no-leader");
       return "ignored";
@@ -1000,23 +1075,26 @@ export class Raft {
     return "ok";
   }
 
-  /** It may come from who leads now, and followed this member when it left. Nothing goes in circles: each step is to a later term. */
-  #keepLate({ from, entries }: Propose): StepOutcome {
-    const isOver = !this.#late.hasRoomFor(payloadBytes(entries));
+  /**
+   * Keeps a proposal without a term for the next leader. The sender may be that leader itself. The
+   * proposal cannot circulate, because each hop goes to a later term.
+   */
+  #holdForNextLeader({ from, entries }: Propose): StepOutcome {
+    const isOver = !this.#heldForNextLeader.hasRoomFor(payloadBytes(entries));
     if (isOver || !this.tracker.isMember(from)) {
       this.#dropProposals(entries.length, isOver ? "over-limit" : "no-leader");
       return "ignored";
     }
-    if (this.#late.isEmpty) this.#lateTicks = 0;
-    for (const payload of entries) this.#late.add(payload);
+    if (this.#heldForNextLeader.isEmpty) this.#heldTicks = 0;
+    for (const payload of entries) this.#heldForNextLeader.add(payload);
     return "ok";
   }
 
-  #settleLate(): void {
+  #releaseHeld(): void {
     if (this.role !== "leader") {
-      if (this.leader !== NO_MEMBER) this.#sendProposals(this.#late.take(), 0);
+      if (this.leader !== NO_MEMBER) this.#sendProposals(this.#heldForNextLeader.take(), 0);
     } else if (this.transferee === NO_MEMBER) {
-      for (const payload of this.#late.take()) this.#proposeOnBehalf(payload);
+      for (const payload of this.#heldForNextLeader.take()) this.#proposeOnBehalf(payload);
     }
   }
 
@@ -1024,7 +1102,9 @@ export class Raft {
     this.#trace?.({ type: "proposals-dropped", count, reason });
   }
 
-  /** While a quorum is missing the log must not grow without bound (BR20); but one proposal, however large, is always taken. */
+  /**
+   * Bounds the log while there is no quorum (BR20). One proposal is always accepted, however large.
+   */
   #overLimit(bytes: number): boolean {
     return this.#uncommittedBytes > 0 && bytes > 0 && this.#uncommittedBytes + bytes > this.#config.uncommittedBytesMax;
   }
@@ -1040,7 +1120,10 @@ export class Raft {
     this.#pendingConfIndex = this.log.last;
   }
 
-  /** At most one change that is not applied (thesis, 4.1; I11), and none before an entry of this term is committed (BM1). */
+  /**
+   * At most one change may be unapplied (thesis, 4.1; I11). None is proposed before an entry of
+   * this term is committed (BM1).
+   */
   #confChangeMustWait(change: ConfChange): boolean {
     if (!this.#ownTermCommitted) return true;
     if (this.#pendingConfIndex > this.log.applied) return true;
@@ -1060,35 +1143,42 @@ export class Raft {
     return 2 * healing.length >= after.voters.length;
   }
 
-  /** A joint configuration that is applied and was to be left by itself. A leader elected in between takes over, too. */
+  /**
+   * Leaves an applied joint configuration that has `autoLeave`. A newly elected leader does this
+   * too.
+   */
   #maybeLeaveJoint(): void {
     if (this.role !== "leader" || !this.tracker.config.autoLeave || this.transferee !== NO_MEMBER) return;
     if (this.log.applied < this.#pendingConfIndex || !this.#ownTermCommitted) return;
     this.#pushConfChange(encodeConfChange({ steps: [], context: NO_BYTES }));
   }
 
-  /** Only entries of the own term are committed by counting; earlier ones come with them (paper, 5.4.2; I4, BR1). */
+  /**
+   * Only entries of the current term are committed by counting replicas. Earlier entries are
+   * committed with them (paper, 5.4.2; I4, BR1).
+   */
   #maybeCommit(): boolean {
     const index = Math.min(this.tracker.committed(), this.log.last);
     if (index <= this.log.committed) return false;
     if (this.log.term(index) !== this.term) return false;
     this.log.commitTo(index);
     this.#traceCommit();
-    // Who counts again may have more than the others.
+    // A healing member that counts again may have acknowledged more than the others.
     if (this.tracker.unmute(index)) this.#maybeCommit();
     return true;
   }
 
   #handleAppendResponse(response: AppendResponse, peer: Progress): StepOutcome {
-    // Said before it lost its log.
-    if (response.index < peer.fence) return this.#ignore(response, "former-life");
+    // The member sent this before it lost its log.
+    if (response.index < peer.fence) return this.#ignore(response, "before-fence");
     peer.recentActive = true;
     if (response.rejected) {
-      // Both sides skip a whole term per round trip: the follower's guess is the end of its entries of at most prevTerm, and the
-      // leader goes on to the end of its entries of at most the guess's term (paper, end of 5.3; see etcd/raft for the proof).
+      // Each side skips a whole term per round trip. The follower's hint is its last entry with a
+      // term of at most prevTerm. The leader continues at its own last entry with a term of at most
+      // the hint's (paper, end of 5.3; etcd/raft has the proof).
       const hint = response.hintTerm > 0 ? this.log.findByTerm(response.hintIndex, response.hintTerm) : response.hintIndex;
       const before = peer.state;
-      if (!peer.refused(response.index, hint)) return this.#ignore(response, "no-effect");
+      if (!peer.rejected(response.index, hint)) return this.#ignore(response, "no-effect");
       if (before !== peer.state) this.#traceProgress(peer);
       peer.appendDue = true;
       this.#appendsDue = true;
@@ -1108,7 +1198,8 @@ export class Raft {
           peer.becomeReplicate();
           this.#traceProgress(peer);
         } else if (peer.match >= peer.pendingSnapshot) {
-          // Installed, but the log has been compacted further meanwhile: it takes another one.
+          // The snapshot is installed, but the log has been compacted past it. The follower needs
+          // another one.
           peer.becomeProbe();
           this.#traceProgress(peer);
         }
@@ -1121,7 +1212,7 @@ export class Raft {
     }
     this.#maybeCommit();
     this.#appendsDue = true;
-    if (peer.id === this.transferee) this.#tellToCampaign(peer);
+    if (peer.id === this.transferee) this.#sendTimeoutNow(peer);
     return "ok";
   }
 
@@ -1136,7 +1227,8 @@ export class Raft {
     if (peer.heartbeatDue) {
       peer.heartbeatDue = false;
       peer.paused = false;
-      // It lives; should all that was sent have been lost, the answer to one more append, empty if need be, will tell.
+      // The follower is alive. One more append, even an empty one, reveals whether earlier appends
+      // were lost.
       if (peer.match < this.log.last || peer.state === "probe") {
         peer.appendDue = true;
         this.#appendsDue = true;
@@ -1160,7 +1252,7 @@ export class Raft {
         }
         let entries = NO_ENTRIES;
         if (next <= this.log.last && !(peer.state === "replicate" && peer.inflights.full())) {
-          // Followers that are equally far share one list.
+          // Followers with the same next index share one array.
           if (sharedFrom !== next) {
             const sliced = this.log.slice(next, this.log.last + 1, this.#config.appendBytesMax);
             if (sliced === undefined) {
@@ -1174,8 +1266,9 @@ export class Raft {
         }
         if (entries.length === 0 && !peer.appendDue) {
           const { committed } = this.log;
-          if (!peer.canTellCommit(committed)) break;
-          // Whoever is known to have all of it need not answer. (One that began anew hears a commit index from appends alone.)
+          if (!peer.canAdvanceCommit(committed)) break;
+          // A follower that has all committed entries need not respond. A healing member takes the
+          // commit index only from appends.
           if (peer.state === "replicate" && peer.match >= committed && peer.fence === 0) {
             this.#send({ type: "heartbeat", from: this.id, to: peer.id, term: this.term, commit: committed, round: 0 });
             peer.sentCommit = committed;
@@ -1199,19 +1292,20 @@ export class Raft {
   }
 
   #sendSnapshot(peer: Progress): void {
-    // Not to one that does not answer; and what cannot be continued from the log is no help. Both are tried again later.
+    // Send no snapshot to an inactive follower, and none that the log cannot continue. Both cases
+    // are retried later.
     if (!peer.recentActive) return;
     const metadata = this.#storage.snapshot(peer.snapshotFrom);
     if (metadata === undefined || metadata.index + 1 < this.log.firstIndex() || metadata.index <= peer.match) return;
     if (metadata.index < peer.snapshotFrom) return;
-    assert(metadata.index <= this.log.committed, "a snapshot holds only committed entries", { index: metadata.index });
+    assert(metadata.index <= this.log.committed, "a snapshot is past the commit index", { index: metadata.index });
     this.#send({ type: "snapshot", from: this.id, to: peer.id, term: this.term, snapshot: { metadata } });
     peer.becomeSnapshot(metadata.index);
     peer.appendDue = false;
     this.#trace?.({ type: "snapshot-sent", to: peer.id, index: metadata.index });
   }
 
-  // ---------------------------------------------------------------------------------------------------------------- reads
+  // ---- reads
 
   /**
    * Whether the applied state may serve a linearizable read without a ReadIndex round.
@@ -1227,8 +1321,9 @@ export class Raft {
   }
 
   /**
-   * Leader: who passes on a question in `term` has followed nobody of a later term since it was put, and neither has this member. Where the two are a quorum nobody else
-   * can have led by then, which is all that a round of heartbeats could tell.
+   * Leader: whether a ReadIndex request that `peer` sent in `term` needs no heartbeat round. After
+   * the read began, neither member was in a later term. If the two are a quorum, no later leader
+   * can have been elected by then (docs/adr/0009-linearizable-reads.md).
    */
   isConfirmedBy(peer: MemberId, term: Term): boolean {
     return this.role === "leader" && term === this.term && !this.#resigning && this.#ownTermCommitted && this.tracker.isQuorumWith(peer);
@@ -1246,8 +1341,9 @@ export class Raft {
   }
 
   /**
-   * `periodic`: by the clock, to everybody; otherwise for reads, to those whose answer counts, or to as many of them as are needed. Each broadcast is a new round.
-   * What a single one does not answer is confirmed by the next that goes to all.
+   * Starts a new heartbeat round. A periodic round goes to all members. A round for reads goes to
+   * the voters, or only to the fastest follower. If that follower does not respond, the next
+   * periodic round confirms the reads.
    */
   #broadcastHeartbeat(periodic: boolean): void {
     this.#round += 1;
@@ -1258,11 +1354,11 @@ export class Raft {
         this.#trace?.({ type: "read-round", round, index: started.index, requests: started.requests.length });
       }
     }
-    const asked = periodic ? undefined : this.#askedAlone();
+    const asked = periodic ? undefined : this.#soleRecipient();
     if (asked === undefined) this.#openRound = round;
     for (const peer of this.tracker.peers) {
       if (peer.id === this.id || (!periodic && peer.learner) || (asked !== undefined && asked !== peer)) continue;
-      // Not more than it is known to have (and never a reason to believe that its log matches further).
+      // The follower's log is known to match only up to its match index.
       const commit = Math.min(peer.match, this.log.committed);
       this.#send({ type: "heartbeat", from: this.id, to: peer.id, term: this.term, commit, round });
       peer.sentRound = round;
@@ -1271,15 +1367,17 @@ export class Raft {
     this.#confirmReads();
   }
 
-  /** Who has not answered the last one may have a reason to be slow. */
-  #askedAlone(): Progress | undefined {
+  /**
+   * The fastest follower, if it has responded to its last round and forms a quorum with the leader.
+   */
+  #soleRecipient(): Progress | undefined {
     const fastest = this.#fastestFollower;
     if (fastest === undefined || fastest.ackedRound !== fastest.sentRound) return undefined;
     return this.tracker.progress(fastest.id) === fastest && this.tracker.isQuorumWith(fastest.id) ? fastest : undefined;
   }
 
   #confirmReads(): void {
-    if (!this.#reads.roundUnderWay) return;
+    if (!this.#reads.roundInFlight) return;
     const confirmed = this.tracker.confirmedRound(this.#round);
     for (const { round, index, requests } of this.#reads.confirm(confirmed)) {
       this.#trace?.({ type: "read-confirmed", round, index, requests: requests.length });
@@ -1287,9 +1385,12 @@ export class Raft {
     }
   }
 
-  // ---------------------------------------------------------------------------------------------------------------- transfer
+  // ---- transfer
 
-  /** Refused without a word: to itself, to a learner, to one outside the configuration. A transfer to another target replaces one under way. */
+  /**
+   * Ignores a transfer to this member, to a learner or to an unknown member. A new target replaces
+   * a transfer in progress.
+   */
   #startTransfer(to: MemberId): void {
     const target = this.tracker.progress(to);
     if (target === undefined || !this.tracker.isVoter(to) || this.transferee === to) return;
@@ -1298,15 +1399,16 @@ export class Raft {
     this.transferee = to;
     this.#transferElapsed = 0;
     this.#trace?.({ type: "transfer", phase: "started", to });
-    this.#tellToCampaign(target);
+    this.#sendTimeoutNow(target);
     target.appendDue = true;
     this.#appendsDue = true;
   }
 
   /**
-   * This leader's own removal (or demotion) is applied. It counts in no quorum any more and takes no new work, but leads until
-   * another voter takes over, an election timeout at most: were it to stop here, the others might not know yet that the change is
-   * committed, and need the vote of one that has left (BR28; thesis, 4.2.2 and 3.10).
+   * The leader has applied its own removal or demotion. It counts in no quorum and accepts no new
+   * work. It keeps leading until another voter takes over, for at most one election timeout. If it
+   * stopped now, the others might not learn that the change is committed, and would need its vote
+   * (BR28; thesis, 4.2.2 and 3.10).
    */
   #resign(): void {
     let best: Progress | undefined;
@@ -1315,7 +1417,7 @@ export class Raft {
       if (best === undefined || (peer.recentActive && !best.recentActive)) best = peer;
       else if (peer.recentActive === best.recentActive && peer.match > best.match) best = peer;
     }
-    assert(best !== undefined, "a configuration has a voter");
+    assert(best !== undefined, "the configuration has no voter");
     this.#resigning = true;
     const unanswered = this.#reads.clear();
     if (unanswered > 0) this.#trace?.({ type: "reads-dropped", count: unanswered });
@@ -1324,8 +1426,8 @@ export class Raft {
     this.#appendsDue = true;
   }
 
-  /** Only when it has the whole log, so that it wins (thesis, 3.10). */
-  #tellToCampaign(target: Progress): void {
+  /** Sends timeout-now only when the target has the whole log, so that it wins (thesis, 3.10). */
+  #sendTimeoutNow(target: Progress): void {
     if (target.match < this.log.last) return;
     this.#send({ type: "timeout-now", from: this.id, to: target.id, term: this.term });
     this.#trace?.({ type: "transfer", phase: "timeout-now", to: target.id });
@@ -1336,11 +1438,11 @@ export class Raft {
     this.transferee = NO_MEMBER;
   }
 
-  // ---------------------------------------------------------------------------------------------------------------- leaf work
+  // ---- leaf work
 
   #send(message: Message): void {
     if (this.#hardStateDurable) this.messages.push(message);
-    else this.promises.push(message);
+    else this.messagesAfterAppend.push(message);
   }
 
   #ignore(message: Message, reason: IgnoreReason): StepOutcome {
@@ -1367,11 +1469,11 @@ function comesFromLeader(message: Message): boolean {
 
 function assertConfig(config: RaftConfig): void {
   const { electionTimeoutTicks, heartbeatTicks } = config;
-  assert(config.id !== NO_MEMBER, "a member id is not zero");
-  assert(heartbeatTicks >= 1 && electionTimeoutTicks > heartbeatTicks, "the election timeout exceeds the heartbeat interval", {
+  assert(config.id !== NO_MEMBER, "the member id is zero");
+  assert(heartbeatTicks >= 1 && electionTimeoutTicks > heartbeatTicks, "the election timeout does not exceed the heartbeat interval", {
     electionTimeoutTicks,
     heartbeatTicks,
   });
-  assert(config.appendBytesMax >= 1 && config.committedBytesMax >= 1, "byte limits are positive");
-  assert(config.uncommittedBytesMax >= 1, "byte limits are positive");
+  assert(config.appendBytesMax >= 1 && config.committedBytesMax >= 1, "a byte limit is not positive");
+  assert(config.uncommittedBytesMax >= 1, "a byte limit is not positive");
 }

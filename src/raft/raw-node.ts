@@ -9,9 +9,9 @@ import { Raft, type ResetOutcome } from "./raft.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome, RaftStatus, ReadState, Role, SoftState, StepOutcome } from "./status.ts";
 import type { RaftStorage } from "./storage.ts";
 
-/** Opaque. Names one append; see {@link RawNodeFace.appended}. */
+/** Identifies one append. Opaque to the driver. See {@link RaftNode.appended}. */
 export interface AppendTicket {
-  /** The term it was handed out in. */
+  /** The term in which it was handed out. */
   readonly term: Term;
   readonly sequence: number;
   /** End of the log as of this append. */
@@ -19,15 +19,21 @@ export interface AppendTicket {
   readonly lastTerm: Term;
 }
 
-/** One portion of work, to be done in the order of the fields unless they say otherwise. */
+/** One batch of work. Process the fields in order unless they say otherwise. */
 export interface Ready {
   /** Present when leader or role changed. */
   readonly softState?: SoftState | undefined;
-  /** May leave at once, also before `append` is durable. */
+  /** May be sent immediately, before `append` is durable. */
   readonly messages: readonly Message[];
-  /** Make durable in ticket order; only then fill the storage, call `appended(ticket)` and send `thenSend`. */
+  /**
+   * Persist appends in ticket order. Then update the storage, call `appended(ticket)` and send
+   * `thenSend`.
+   */
   readonly append?: AppendWork | undefined;
-  /** Committed and durable on this node, in order, to be applied; each entry is handed out once. */
+  /**
+   * Entries to apply, in order. They are committed and durable on this member. Each is handed out
+   * once.
+   */
   readonly committed: readonly Entry[];
   readonly readStates: readonly ReadState[];
 }
@@ -36,63 +42,94 @@ export interface AppendWork {
   readonly ticket: AppendTicket;
   /** Present when it changed. */
   readonly hardState?: HardState | undefined;
-  /** May overwrite a suffix of what was appended before: the first entry's index tells where. */
+  /** May overwrite a suffix of the log, starting at the first entry's index. */
   readonly entries: readonly Entry[];
-  /** Install this first (it replaces the whole log); with `appended` it counts as applied. */
+  /** Install this first. It replaces the whole log, and counts as applied after `appended`. */
   readonly snapshot?: Snapshot | undefined;
-  /** False when only the commit index changed, or nothing (the messages wait for earlier appends): may be written without a sync. */
+  /**
+   * False when the append needs no fsync: it has only a commit index, or only messages that wait
+   * for earlier appends.
+   */
   readonly mustSync: boolean;
   readonly thenSend: readonly Message[];
 }
 
-export interface RawNodeFace {
+export interface RaftNode {
   /**
-   * `ticks` logical ticks have passed (default 1). The driver derives them from a monotonic clock, so a stalled event loop hands in several
-   * at once; a leader counts them all (check-quorum), a follower must not campaign on a backlog: it counts at most one.
+   * Advances logical time by `ticks` (default 1). After a stalled event loop the driver passes
+   * several ticks. A leader counts them all for check-quorum. A follower counts only one, so that a
+   * backlog does not start an election.
    */
   tick(ticks?: number): void;
-  /** Throws InvariantError only when the message proves that this member or the leader has lost committed entries. */
+  /**
+   * Throws InvariantError only when the message proves that this member or the leader has lost
+   * committed entries.
+   */
   step(message: Message): StepOutcome;
   /**
-   * `context` is kept on the local Entry (memory only). On a follower the proposal is forwarded and `context` is lost. What is accepted gets into the log in the
-   * present {@link term} or never.
+   * `context` stays on the local entry, in memory only. A follower forwards the proposal without
+   * it. An accepted proposal enters the log in the current {@link term} or never.
    */
   propose(data: Uint8Array, context?: unknown): ProposeOutcome;
-  /** `pending` also when the change does not fit: a leave outside a joint configuration, another change inside one. */
+  /**
+   * Also returns `pending` for leaving outside a joint configuration, and for any other change
+   * inside one.
+   */
   proposeConfChange(change: ConfChange): ProposeConfChangeOutcome;
-  /** To be called for each committed conf-change entry; `undefined` when the state machine refused it (then nothing changes but the pending mark). */
+  /**
+   * Call for each committed configuration change. Pass `undefined` if the state machine rejected
+   * it.
+   */
   applyConfChange(change: ConfChange | undefined): ConfState;
-  /** The answer comes as a ReadState with the same context, or never (leader lost): the caller retries with a new context. */
+  /**
+   * Produces a ReadState with the same context, or nothing if the leader is lost. The caller then
+   * retries with a new context.
+   */
   readIndex(context: bigint): void;
   /** The applied state may serve a linearizable read now, without {@link readIndex}. */
   readonly readsLocally: boolean;
-  /** This member leads in `term`, and a question that `peer` passes on in that term needs no other confirmation: see Raft. */
+  /** Whether a ReadIndex request from `peer` in `term` confirms this leader by itself. */
   isConfirmedBy(peer: MemberId, term: Term): boolean;
-  /** Ignored when `to` is this leader, a learner or unknown. `status().transferee` tells whether one is under way. */
+  /**
+   * Ignored when `to` is this leader, a learner or unknown. `status().transferee` shows a transfer
+   * in progress.
+   */
   transferLeader(to: MemberId): void;
   /** Starts an election now, if this node may. */
   campaign(): void;
-  /** The last message to that peer may be lost: leave "replicate" for "probe". */
+  /** The last message to the peer may be lost. Its progress goes from "replicate" to "probe". */
   reportUnreachable(peer: MemberId): void;
-  /** The process of that member has ended: if it led, there is an election at once. */
+  /**
+   * The peer's process has exited. If it was the leader, an election starts without the usual
+   * timeout.
+   */
   reportEnded(peer: MemberId): void;
-  /** The entry at `index` has no form in which that member could take it: it gets a snapshot at or behind it. */
+  /**
+   * The entry at `index` cannot be encoded for the peer. The peer gets a snapshot that includes it.
+   */
   reportUnsendable(peer: MemberId, index: LogIndex): void;
-  /** Must follow every snapshot message that was sent or dropped: until then nothing else goes to that peer. */
+  /** Call after every snapshot message, sent or dropped. No append goes to the peer until then. */
   reportSnapshot(peer: MemberId, outcome: "received" | "failed"): void;
   /**
-   * Leader: member `id` says that it lost its log and begins anew. `fence` is proposed as an ordinary entry. The answer is for that member
-   * (see `admit`); it must come to it as the answer to a question that it asked in its present life.
+   * Leader: member `id` reports that it lost its log. `fence` is appended as an ordinary entry. The
+   * member passes the result to `admit`. It must accept only the response to a request that it sent
+   * after the loss.
    */
   resetProgress(id: MemberId, fence: Uint8Array): ResetOutcome;
-  /** As `RaftConfig.quarantined`, for a loss that shows while the member runs. */
+  /** Like `RaftConfig.quarantined`, for a loss that is detected while the member runs. */
   enterQuarantine(): void;
   readonly quarantined: boolean;
-  /** The log with the entries that are not durable yet. */
+  /** The log, including entries that are not durable yet. */
   readonly log: LogView;
-  /** In quarantine (`RaftConfig.quarantined`): what `resetProgress` of that leader answered. False when it is out of date. May be called again. */
+  /**
+   * In quarantine: passes in the result of the leader's `resetProgress`. Returns false if it is
+   * outdated. May be called again.
+   */
   admit(leader: MemberId, term: Term, fence: LogIndex): boolean;
-  /** False when `step` would ignore the message because of a quarantine. For messages that cost something before they are stepped. */
+  /**
+   * False when `step` would ignore the message because of the quarantine. Lets the caller skip
+   * receiving a snapshot.
+   */
   hears(message: Message): boolean;
   /** The quarantine may end: make that durable, then call `endQuarantine`. */
   readonly healed: boolean;
@@ -102,14 +139,17 @@ export interface RawNodeFace {
   /** Hands out each piece of work exactly once. */
   ready(): Ready | undefined;
   /**
-   * That append, and every earlier one, is durable, and storage holds it. It may come much later, while newer ones have been handed out;
-   * whatever newer ones have replaced is not counted. Calling it again changes nothing.
+   * This append and all earlier ones are durable and in the storage. Newer appends may have been
+   * handed out since. Entries that they replace do not count as durable. Idempotent.
    */
   appended(ticket: AppendTicket): void;
-  /** Entries up to here are in the state machine, and `applyConfChange` was called for the conf-change entries among them. */
+  /**
+   * Entries up to here are in the state machine, and `applyConfChange` was called for the
+   * conf-change entries among them.
+   */
   applied(index: LogIndex): void;
   status(): RaftStatus;
-  /** Now, also before `ready` has told of it. */
+  /** The current term, even if `ready` has not reported it yet. */
   readonly term: Term;
   confState(): ConfState;
   /** Index of the snapshot that `step` has accepted and that is not installed yet; 0 for none. */
@@ -120,14 +160,14 @@ const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 const NO_READ_STATES: readonly ReadState[] = Object.freeze([]);
 
 /**
- * One member's raft core without any I/O. The driver calls the inputs, then takes work with `ready()` until there is none, does it, and
- * reports back with `appended` and `applied`. Everything runs in the caller's thread; an InvariantError out of any call means that
- * this instance must not be used any more.
+ * One member's Raft core, without I/O. The driver calls the inputs, takes work from `ready()` until
+ * there is none, and reports completion with `appended` and `applied`. Everything runs on the
+ * caller's thread. After any call throws InvariantError, the instance must not be used again.
  */
-export class RawNode implements RawNodeFace {
+export class RawNode implements RaftNode {
   readonly #raft: Raft;
   readonly #committedBytesMax: number;
-  /** What was handed out last. */
+  /** The hard and soft state that was last handed out. */
   #term: Term;
   #vote: MemberId;
   #commit: LogIndex;
@@ -248,7 +288,7 @@ export class RawNode implements RawNodeFace {
     raft.flush();
     return (
       raft.messages.length > 0 ||
-      raft.promises.length > 0 ||
+      raft.messagesAfterAppend.length > 0 ||
       raft.readStates.length > 0 ||
       raft.log.unstable.hasWork ||
       raft.log.hasCommitted(this.#committedBytesMax) ||
@@ -272,7 +312,7 @@ export class RawNode implements RawNodeFace {
     const readStates = raft.readStates.length === 0 ? NO_READ_STATES : raft.readStates;
     if (readStates.length > 0) raft.readStates = [];
     const append = this.#takeAppend();
-    // After the append: promises that turned out to be kept already have become plain messages.
+    // Collect these after the append, which may have moved messages into this queue.
     const messages = raft.messages.length === 0 ? NO_MESSAGES : raft.messages;
     if (messages.length > 0) raft.messages = [];
     const committed = raft.log.handOutCommitted(this.#committedBytesMax);
@@ -313,16 +353,17 @@ export class RawNode implements RawNodeFace {
     const voteChanged = raft.term !== this.#term || raft.vote !== this.#vote;
     const hardStateChanged = voteChanged || raft.log.committed !== this.#commit;
     const hasWork = unstable.hasWork;
-    if (raft.promises.length > 0 && !voteChanged && !hasWork && unstable.appendsUnderWay === 0) {
-      // What they waited for has become durable before they were collected.
-      raft.messages = raft.messages.concat(raft.promises);
-      raft.promises = [];
+    if (raft.messagesAfterAppend.length > 0 && !voteChanged && !hasWork && unstable.appendsInFlight === 0) {
+      // The appends that these messages waited for are already durable.
+      raft.messages = raft.messages.concat(raft.messagesAfterAppend);
+      raft.messagesAfterAppend = [];
     }
-    // Promises alone wait behind the appends under way: an append of nothing, in ticket order.
-    if (!hardStateChanged && !hasWork && raft.promises.length === 0) return undefined;
+    // Messages that only wait for appends in flight get an empty append, which completes in ticket
+    // order.
+    if (!hardStateChanged && !hasWork && raft.messagesAfterAppend.length === 0) return undefined;
     const { term, vote } = raft;
     const commit = raft.log.committed;
-    assert(term >= this.#term && commit >= this.#commit, "hard state does not go back (I1, I2)");
+    assert(term >= this.#term && commit >= this.#commit, "the term or commit index decreased (I1, I2)");
     const { record, entries, snapshot } = unstable.handOut(term, vote);
     let hardState: HardState | undefined;
     if (hardStateChanged) {
@@ -331,8 +372,8 @@ export class RawNode implements RawNodeFace {
       this.#vote = vote;
       this.#commit = commit;
     }
-    const thenSend = raft.promises.length === 0 ? NO_MESSAGES : raft.promises;
-    if (thenSend.length > 0) raft.promises = [];
+    const thenSend = raft.messagesAfterAppend.length === 0 ? NO_MESSAGES : raft.messagesAfterAppend;
+    if (thenSend.length > 0) raft.messagesAfterAppend = [];
     return {
       ticket: { term, sequence: record.sequence, lastIndex: raft.log.last, lastTerm: raft.log.lastTerm },
       hardState,

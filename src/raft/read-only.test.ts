@@ -26,7 +26,7 @@ test("a later round confirms the earlier ones, oldest first", () => {
     reads.start(round, round * 10);
   }
   expect(reads.confirm(2).map((round) => round.index)).toEqual([10, 20]);
-  expect(reads.roundUnderWay).toBe(true);
+  expect(reads.roundInFlight).toBe(true);
 });
 
 test("it is bounded, and clearing says how many go unanswered", () => {

@@ -1,22 +1,25 @@
 import type { LogIndex, MemberId } from "../base/ids.ts";
 
 export interface ReadRequest {
-  /** Who asked: this member or a follower. */
+  /** The member that made the request: the leader itself or a follower. */
   readonly from: MemberId;
   readonly context: bigint;
 }
 
 export interface ReadRound {
   readonly round: number;
-  /** The commit index when the round's heartbeats were sent, hence not below that of any request's arrival. */
+  /**
+   * The commit index when the round's heartbeats were sent, which is after every request arrived.
+   */
   readonly index: LogIndex;
   readonly requests: readonly ReadRequest[];
 }
 
 /**
- * ReadIndex requests on the leader (Raft thesis, 6.4). A request waits for a heartbeat round that starts after its arrival; when a
- * quorum has answered that round or a later one, nobody else can have been leading when it arrived. All requests waiting share the
- * next round, so one broadcast serves any number. Rounds are numbered, never reused within a leadership (docs/CATALOGUE.md: BR15).
+ * ReadIndex requests on the leader (Raft thesis, 6.4). A request waits for a heartbeat round that
+ * starts after it arrives. Once a quorum has responded to that round or a later one, no newer
+ * leader can have existed when the request arrived. All waiting requests share the next round. A
+ * leader never reuses a round number (docs/CATALOGUE.md: BR15).
  */
 export class ReadOnly {
   readonly #max: number;
@@ -30,7 +33,7 @@ export class ReadOnly {
     this.#max = max;
   }
 
-  /** Requests not answered yet. */
+  /** The number of pending requests. */
   get count(): number {
     return this.#count;
   }
@@ -39,8 +42,8 @@ export class ReadOnly {
     return this.#waiting.length > 0;
   }
 
-  /** A round with requests is on its way. */
-  get roundUnderWay(): boolean {
+  /** A round with requests is in flight. */
+  get roundInFlight(): boolean {
     return this.#rounds.length > 0;
   }
 
@@ -52,7 +55,10 @@ export class ReadOnly {
     return true;
   }
 
-  /** Everything waiting joins `round`, about to be sent. Undefined when nothing waited. */
+  /**
+   * Assigns all waiting requests to `round`, which is about to be sent. Returns undefined if none
+   * waits.
+   */
   start(round: number, index: LogIndex): ReadRound | undefined {
     if (this.#waiting.length === 0) return undefined;
     const started = { round, index, requests: this.#waiting };
@@ -61,7 +67,7 @@ export class ReadOnly {
     return started;
   }
 
-  /** A quorum has answered `round`: takes out that round and all before it. */
+  /** A quorum has responded to `round`. Removes and returns that round and all earlier ones. */
   confirm(round: number): readonly ReadRound[] {
     let done = 0;
     for (const started of this.#rounds) {
@@ -72,7 +78,7 @@ export class ReadOnly {
     return done === 0 ? NO_ROUNDS : this.#rounds.splice(0, done);
   }
 
-  /** Forgets everything; answers how many requests will never be answered. */
+  /** Drops all requests and returns their number. */
   clear(): number {
     const dropped = this.#count;
     this.#waiting = [];

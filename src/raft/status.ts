@@ -1,10 +1,16 @@
 import type { LogIndex, MemberId, Term } from "../base/ids.ts";
 
 export type Role = "follower" | "pre-candidate" | "candidate" | "leader";
-/** `ignored`: the message was without effect (stale term, unknown sender, wrong addressee, malformed). */
+/**
+ * `ignored`: the message was without effect (stale term, unknown sender, wrong addressee,
+ * malformed).
+ */
 export type StepOutcome = "ok" | "ignored";
 export type ProposeOutcome = "accepted" | "no-leader" | "transferring" | "over-limit" | "not-member";
-/** `pending`: an earlier change is not applied yet, or no own-term entry is committed. `not-leader`: only the leader checks these; followers forward. */
+/**
+ * `pending`: an earlier change is not applied yet, or no own-term entry is committed. `not-leader`:
+ * only the leader checks these; followers forward.
+ */
 export type ProposeConfChangeOutcome = ProposeOutcome | "pending";
 
 export interface SoftState {
@@ -12,7 +18,10 @@ export interface SoftState {
   readonly role: Role;
 }
 
-/** Answer to `readIndex(context)`: everything at or below `index` was committed when the request was made. */
+/**
+ * The result of `readIndex(context)`. Every entry that was committed when the request was made is
+ * at or below `index`.
+ */
 export interface ReadState {
   readonly context: bigint;
   readonly index: LogIndex;

@@ -5,8 +5,8 @@ import type { Role } from "./status.ts";
 import type { ProgressState } from "./tracker/progress.ts";
 
 /**
- * What the core has to tell beside its work: the core never logs. The driver turns these into log lines and metrics, tests into
- * traces. Events describe what has just happened; the sink must not call back into the core.
+ * Events that the core reports instead of logging. Each describes something that has just happened.
+ * The sink must not call back into the core.
  */
 export type TraceEvent =
   | { readonly type: "role"; readonly role: Role; readonly term: Term; readonly leader: MemberId }
@@ -16,7 +16,7 @@ export type TraceEvent =
   /** Entries from `from` on were replaced by the leader's. */
   | { readonly type: "truncated"; readonly from: LogIndex }
   | { readonly type: "conf-applied"; readonly confState: ConfState }
-  /** A committed change that changes nothing, on every member alike. */
+  /** A committed change was invalid and had no effect on any member. */
   | { readonly type: "conf-refused"; readonly problem: string }
   | { readonly type: "progress"; readonly peer: MemberId; readonly state: ProgressState; readonly match: LogIndex; readonly next: LogIndex }
   | { readonly type: "snapshot-sent"; readonly to: MemberId; readonly index: LogIndex }
@@ -28,11 +28,17 @@ export type TraceEvent =
   | { readonly type: "reads-dropped"; readonly count: number }
   | { readonly type: "read-round"; readonly round: number; readonly index: LogIndex; readonly requests: number }
   | { readonly type: "read-confirmed"; readonly round: number; readonly index: LogIndex; readonly requests: number }
-  /** An append finished after a newer leader had replaced (part of) it; what was replaced counts for nothing. */
+  /**
+   * An append completed after a newer leader had replaced some of its entries. Those do not count
+   * as durable.
+   */
   | { readonly type: "stale-append"; readonly ticketIndex: LogIndex; readonly durable: LogIndex }
-  /** No election although it was time: committed configuration changes are not applied yet. */
+  /** An election was due but did not start. */
   | { readonly type: "campaign-held"; readonly reason: "unapplied-conf-change" | "snapshot-pending" | "not-voter" | "quarantined" }
-  /** The leader has learned that `peer` lost its log; it counts again when the entry at `fence` is committed. */
+  /**
+   * The leader has learned that `peer` lost its log; it counts again when the entry at `fence` is
+   * committed.
+   */
   | { readonly type: "fenced"; readonly peer: MemberId; readonly fence: LogIndex }
   | {
       readonly type: "quarantine";
@@ -41,7 +47,7 @@ export type TraceEvent =
       readonly term: Term;
       readonly fence: LogIndex;
     }
-  /** The leader has not heard of a quorum for an election timeout. */
+  /** The leader has not heard from a quorum for an election timeout. */
   | { readonly type: "quorum-lost"; readonly term: Term };
 
 export type IgnoreReason =
@@ -51,11 +57,14 @@ export type IgnoreReason =
   | "stale-term"
   | "lease"
   | "no-effect"
-  /** This member lost its log and does not hear the sender yet. */
+  /** This member is in quarantine, and the sender has not admitted it. */
   | "quarantined"
   /** The sender has lost its log since it sent this. */
-  | "former-life"
-  /** A second leader in this term: somewhere safety is already broken; this member keeps to the one it knows. */
+  | "before-fence"
+  /**
+   * A second leader appeared in this term, so safety is already broken somewhere. This member keeps
+   * following the first.
+   */
   | "second-leader";
 
 export type DropReason = "no-leader" | "stale-term" | "transferring" | "over-limit" | "pending";

@@ -40,8 +40,8 @@ class Disk {
 }
 
 /**
- * Random appends, replacements, snapshots and completions. What is called durable must be on the disk now and stay there whatever
- * part of the writes under way a crash lets happen.
+ * Random appends, replacements, snapshots and completions. What is called durable must be on the
+ * disk now and stay there whatever part of the writes under way a crash lets happen.
  */
 function run(seed: number, Tried = Unstable): void {
   const random = seededRandom(seed);
@@ -55,7 +55,8 @@ function run(seed: number, Tried = Unstable): void {
     switch (random.below(6)) {
       case 0:
       case 1: {
-        // A leader of this or a new term continues the log somewhere behind the base; it may repeat terms that were there before.
+        // A leader of this or a new term continues the log somewhere behind the base; it may repeat
+        // terms that were there before.
         const from = base + 1 + random.below(log.length - base);
         if (random.chance({ of: 1, outOf: 2 })) term += 1;
         const list = Array.from({ length: 1 + random.below(3) }, (_, i) => entry(from + i, 1 + random.below(term)));
@@ -141,7 +142,7 @@ test("a completion covers all appends before it, and repeating it changes nothin
   expect(unstable.complete(two.sequence)?.record).toMatchObject({ term: 2, vote: 8n, lastIndex: 3 });
   expect(unstable.durable).toBe(3);
   expect(unstable.complete(one.sequence)).toBeUndefined();
-  expect(() => unstable.complete(9)).toThrow("only handed-out appends complete");
+  expect(() => unstable.complete(9)).toThrow("completed that was never handed out");
 });
 
 test("each entry is handed out once, replaced ones again", () => {

@@ -8,7 +8,7 @@ const TRACKER = "src/raft/tracker/tracker.ts";
 /** The core's own check would be the first to notice; here it is to be seen that others do. */
 const UNCHECKED_CHANGES: Edit = {
   file: RAFT,
-  from: 'assert(this.#committedByConfChanges() === 0, "at most one uncommitted configuration change (I11)");',
+  from: 'assert(this.#committedByConfChanges() === 0, "more than one configuration change is uncommitted (I11)");',
   to: "",
 };
 
@@ -128,7 +128,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       { file: RAFT, from: "} else if (!this.tracker.isVoter(this.id)) {", to: "} else if (false) {" },
       {
         file: RAFT,
-        from: `assert(own !== undefined, "a leader is in its configuration (I7)");
+        from: `assert(own !== undefined, "the new leader is not in its configuration (I7)");
     own.acknowledged(this.log.durable);
     own.becomeReplicate();
     own.recentActive = true;`,
@@ -152,7 +152,11 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     if (this.tracker.progress(this.id)?.acknowledged(this.log.last)) this.#maybeCommit();`,
       },
       { file: RAFT, from: "if (own?.acknowledged(this.log.durable) &&", to: "if (own?.acknowledged(this.log.last) &&" },
-      { file: RAFT, from: 'assert((own?.match ?? 0) <= this.log.durable, "the leader counts only its durable entries (I4)");', to: "" },
+      {
+        file: RAFT,
+        from: 'assert((own?.match ?? 0) <= this.log.durable, "the leader counts its own entries that are not durable (I4)");',
+        to: "",
+      },
     ],
   },
   {
@@ -178,7 +182,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     edits: [
       { file: UNSTABLE, from: "for (const record of this.#records) record.lastIndex = 0;", to: "" },
       { file: UNSTABLE, from: "for (const record of this.#records) if (record.lastIndex >= from) record.lastIndex = from - 1;", to: "" },
-      { file: UNSTABLE, from: 'assert(record.lastIndex >= before, "appends under way are in order");', to: "" },
+      { file: UNSTABLE, from: 'assert(record.lastIndex >= before, "appends in flight are out of order");', to: "" },
       { file: LOG, from: "assert(stored !== undefined && stored === this.term(record.lastIndex),", to: "assert(true," },
     ],
   },
@@ -210,8 +214,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: RAFT,
-        from: 'if (!peer.refused(response.index, hint)) return this.#ignore(response, "no-effect");',
-        to: `if (!peer.refused(response.index, hint)) return this.#ignore(response, "no-effect");
+        from: 'if (!peer.rejected(response.index, hint)) return this.#ignore(response, "no-effect");',
+        to: `if (!peer.rejected(response.index, hint)) return this.#ignore(response, "no-effect");
       peer.next = Math.max(1, Math.min(response.index, hint + 1, peer.match));`,
       },
     ],
@@ -291,6 +295,6 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     name: "former-acks-count",
     breaks: "what a member acknowledged before it lost its log does not count any more",
-    edits: [{ file: RAFT, from: 'if (response.index < peer.fence) return this.#ignore(response, "former-life");', to: "" }],
+    edits: [{ file: RAFT, from: 'if (response.index < peer.fence) return this.#ignore(response, "before-fence");', to: "" }],
   },
 ];

@@ -55,7 +55,7 @@ test("a report for an append that storage does not hold is found out", () => {
   hand.node.campaign();
   hand.persist(hand.take());
   const { append } = hand.take();
-  expect(() => append !== undefined && hand.node.appended(append.ticket)).toThrow("storage holds an append before it is reported durable");
+  expect(() => append !== undefined && hand.node.appended(append.ticket)).toThrow("reported durable but is not in the storage");
 });
 
 test("a leader counts all ticks that are handed in, a follower one", () => {
@@ -290,7 +290,7 @@ test("a member that is told of commits it has lost stops with the reason (BR23)"
 test("a commit index that is stored too far, or a state machine ahead of the log, does not start", () => {
   expect(() => makeHand({ terms: [1], commit: 2 })).toThrow("acknowledged are missing");
   expect(() => makeHand({ terms: [1], config: { applied: 2 } })).toThrow("acknowledged are missing");
-  expect(() => makeHand({ terms: [5], term: 4 })).toThrow("the stored term is not behind the log");
+  expect(() => makeHand({ terms: [5], term: 4 })).toThrow("the stored term is lower");
   // The state machine was written in time, the commit index was not (BS10).
   expect(makeHand({ terms: [1, 1, 1], commit: 1, config: { applied: 2 } }).node.status()).toMatchObject({ commit: 2, applied: 2 });
 });

@@ -25,7 +25,10 @@ function changed(before: ConfState, wanted: ConfChange): ConfState {
   return after;
 }
 
-/** What a change is for, without any joint business: who votes and who learns in the end. Undefined when nobody would vote. */
+/**
+ * What a change is for, without any joint business: who votes and who learns in the end. Undefined
+ * when nobody would vote.
+ */
 function naive(before: ConfState, steps: readonly ConfChangeStep[]): ConfState | undefined {
   const role = new Map<MemberId, "voter" | "learner">();
   for (const voter of before.voters) role.set(voter, "voter");

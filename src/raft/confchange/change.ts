@@ -2,14 +2,16 @@ import { compareIds, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { ConfChange, ConfChangeStep, ConfState } from "../entry.ts";
 
 /**
- * Configuration arithmetic, pure: a configuration is a value, a change gives the next value or says in a phrase why there is none.
+ * Configuration arithmetic, pure: a configuration is a value, a change gives the next value or says
+ * in a phrase why there is none.
  *
- * Simple changes move at most one voter, so old and new majorities intersect (Raft thesis, 4.1). Several steps go through a joint
- * configuration, in which both majorities must agree (4.3): `voters` are the incoming half, `votersOutgoing` the old one. A voter
- * that is demoted while the outgoing half still needs it waits in `learnersNext` until the joint configuration is left.
+ * Simple changes move at most one voter, so old and new majorities intersect (Raft thesis, 4.1).
+ * Several steps go through a joint configuration, in which both majorities must agree (4.3):
+ * `voters` are the incoming half, `votersOutgoing` the old one. A voter that is demoted while the
+ * outgoing half still needs it waits in `learnersNext` until the joint configuration is left.
  */
 export type ConfResult = ConfState | ConfProblem;
-/** Why a change cannot be made. The configuration stays as it was, on every member alike. */
+/** Why a change cannot be made. Every member then keeps its configuration. */
 export type ConfProblem =
   | "configuration is already joint"
   | "configuration is joint"
@@ -23,7 +25,10 @@ export function isProblem(result: ConfResult): result is ConfProblem {
   return typeof result === "string";
 }
 
-/** What `change` makes of `config`. Leaving when not joint changes nothing (docs/CATALOGUE.md: BM2: a leave may be proposed twice). */
+/**
+ * Applies `change` to `config`. Leaving when not joint changes nothing, because a leave may be
+ * proposed twice (docs/CATALOGUE.md: BM2).
+ */
 export function changeConf(config: ConfState, change: ConfChange): ConfResult {
   const { steps } = change;
   if (steps.some((step) => step.memberId === NO_MEMBER)) return "member id is zero";
@@ -33,7 +38,10 @@ export function changeConf(config: ConfState, change: ConfChange): ConfResult {
   return simpleChange(config, first);
 }
 
-/** Why `change` would not be made in `config`, or undefined. For the state machine, which must not record what raft refuses. */
+/**
+ * Why `change` cannot be made in `config`, or undefined. The state machine must not record a change
+ * that Raft rejects.
+ */
 export function confChangeProblem(config: ConfState, change: ConfChange): ConfProblem | undefined {
   const result = changeConf(config, change);
   return isProblem(result) ? result : undefined;
@@ -117,8 +125,8 @@ function ascending(ids: ReadonlySet<MemberId>): readonly MemberId[] {
 }
 
 /**
- * Is this a configuration that {@link changeConf} could have produced? For configurations that come from a peer or from disk.
- * `allowEmpty`: a member that has not joined yet has an empty one.
+ * Is this a configuration that {@link changeConf} could have produced? For configurations that come
+ * from a peer or from disk. `allowEmpty`: a member that has not joined yet has an empty one.
  */
 export function isWellFormedConf(config: ConfState, allowEmpty: boolean): boolean {
   const { voters, votersOutgoing, learners, learnersNext } = config;

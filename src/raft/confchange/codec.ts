@@ -8,7 +8,8 @@ import type { ConfChange, ConfChangeKind, ConfChangeStep } from "../entry.ts";
  *
  * ```
  * u8  format, 1
- * u8  flags: bit 0 joint is given, bit 1 its value, bit 2 autoLeave is given, bit 3 its value; a value that is not given is 0
+ * u8  flags: bit 0 joint is given, bit 1 its value, bit 2 autoLeave is given, bit 3 its value;
+ *     a value that is not given is 0
  * u16 number of steps
  *     per step: u8 kind (1 add-voter, 2 add-learner, 3 remove, 4 update), u64 member id
  * u32 length of the context, then the context, then nothing
@@ -23,10 +24,13 @@ const AUTO_LEAVE_GIVEN = 4;
 const AUTO_LEAVE = 8;
 const ID_MAX = 0xffff_ffff_ffff_ffffn;
 const KINDS: readonly ConfChangeKind[] = ["add-voter", "add-learner", "remove", "update"];
-/** Steps of one change. */
+/** The most steps in one change. */
 const CONF_STEPS_MAX = 0xffff;
 
-/** The bytes are not a configuration change. Returned, not thrown: bad bytes in a log must not unwind the apply loop. */
+/**
+ * The bytes are not a configuration change. Returned, not thrown: bad bytes in a log must not
+ * unwind the apply loop.
+ */
 export class ConfChangeDecodeError extends EtcdError {
   constructor(problem: string) {
     super("conf-change-malformed", GrpcCode.Internal, `malformed configuration change: ${problem}`);
@@ -37,7 +41,7 @@ export class ConfChangeDecodeError extends EtcdError {
 /** The data of a `conf-change` entry. `change.context` is copied. */
 export function encodeConfChange(change: ConfChange): Uint8Array {
   const { steps, context } = change;
-  assert(steps.length <= CONF_STEPS_MAX, "a configuration change has a bounded number of steps");
+  assert(steps.length <= CONF_STEPS_MAX, "a configuration change has too many steps");
   const bytes = new Uint8Array(HEADER_BYTES + steps.length * STEP_BYTES + 4 + context.byteLength);
   const view = new DataView(bytes.buffer);
   bytes[0] = FORMAT;
@@ -45,8 +49,8 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
   view.setUint16(2, steps.length);
   let at = HEADER_BYTES;
   for (const step of steps) {
-    // What decoding would refuse must not get into a log.
-    assert(step.memberId > NO_MEMBER && step.memberId <= ID_MAX, "a member id has 64 bits and is not zero");
+    // A change that decoding would reject must not enter a log.
+    assert(step.memberId > NO_MEMBER && step.memberId <= ID_MAX, "a member id is zero or exceeds 64 bits");
     bytes[at] = KINDS.indexOf(step.kind) + 1;
     view.setBigUint64(at + 1, step.memberId);
     at += STEP_BYTES;

@@ -1,7 +1,10 @@
 import type { LogIndex, MemberId } from "../../base/ids.ts";
 import { committedByMajority, type VoteResult, voteByMajority } from "./majority.ts";
 
-/** Decisions of a joint configuration need both majorities (Raft thesis, 4.3). `outgoing` is empty outside a joint configuration. */
+/**
+ * Decisions of a joint configuration need both majorities (Raft thesis, 4.3). `outgoing` is empty
+ * outside a joint configuration.
+ */
 export interface JointVoters {
   readonly incoming: readonly MemberId[];
   readonly outgoing: readonly MemberId[];

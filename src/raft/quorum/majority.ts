@@ -1,6 +1,6 @@
 import type { LogIndex, MemberId } from "../../base/ids.ts";
 
-/** Answer of an empty group: it never holds anything back, so that the other half of a joint configuration decides alone. */
+/** The result for an empty group. It lets the other half of a joint configuration decide alone. */
 export const UNBOUNDED: LogIndex = Number.MAX_SAFE_INTEGER;
 
 export type VoteResult = "won" | "lost" | "pending";
@@ -11,8 +11,8 @@ export function majorityOf(size: number): number {
 }
 
 /**
- * The highest index which a majority of `voters` has acknowledged; {@link UNBOUNDED} when there are no voters.
- * `ackedOf` gives 0 for a voter that has acknowledged nothing.
+ * The highest index which a majority of `voters` has acknowledged; {@link UNBOUNDED} when there are
+ * no voters. `ackedOf` gives 0 for a voter that has acknowledged nothing.
  */
 export function committedByMajority(voters: readonly MemberId[], ackedOf: (id: MemberId) => LogIndex): LogIndex {
   const size = voters.length;
@@ -34,7 +34,7 @@ export function committedByMajority(voters: readonly MemberId[], ackedOf: (id: M
   return ascending[size - majorityOf(size)] as LogIndex;
 }
 
-/** Outcome among `voters`; `voteOf` gives undefined for who has not answered. An empty group is won. */
+/** `voteOf` returns undefined for a voter that has not responded. An empty group counts as won. */
 export function voteByMajority(voters: readonly MemberId[], voteOf: (id: MemberId) => boolean | undefined): VoteResult {
   if (voters.length === 0) return "won";
   const needed = majorityOf(voters.length);

@@ -60,7 +60,7 @@ test("a narrowed window takes one message, and one more with each that is acknow
 test("a full window takes no more", () => {
   const byCount = new Inflights(1, 100);
   byCount.add(1, 0);
-  expect(() => byCount.add(2, 0)).toThrow("takes no more");
+  expect(() => byCount.add(2, 0)).toThrow("full in-flight window");
   const byBytes = new Inflights(10, 100);
   byBytes.add(1, 99);
   byBytes.add(2, 1000);

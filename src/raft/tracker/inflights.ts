@@ -2,16 +2,19 @@ import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../base/ids.ts";
 
 /**
- * The window of append messages sent to one follower and not yet acknowledged: last index and payload bytes of each, oldest first.
- * Full when it holds `max` messages or at least `bytesMax` bytes (the last message may pass the byte limit, so that one always goes).
- * After `narrow` it takes one message, and with each that is acknowledged one more, up to `max`.
+ * Flow control for one follower: the last index and payload bytes of each unacknowledged append,
+ * oldest first.
  *
- * A ring; its arrays grow with use, because most followers never come near `max`.
+ * The window is full at `max` messages or `bytesMax` bytes. The last message may exceed the byte
+ * limit, so that one can always be sent. `narrow` shrinks the window to one message. Each
+ * acknowledgement widens it by one, up to `max`.
+ *
+ * The ring's arrays grow on demand, because most followers never come near `max`.
  */
 export class Inflights {
   readonly #max: number;
   readonly #bytesMax: number;
-  /** Messages that it takes now. */
+  /** The current limit on messages. */
   #width: number;
   #start = 0;
   #count = 0;
@@ -20,7 +23,7 @@ export class Inflights {
   #sizes: number[] = [];
 
   constructor(max: number, bytesMax: number) {
-    assert(max >= 1 && bytesMax >= 1, "in-flight limits are positive", { max, bytesMax });
+    assert(max >= 1 && bytesMax >= 1, "an in-flight limit is not positive", { max, bytesMax });
     this.#max = max;
     this.#width = max;
     this.#bytesMax = bytesMax;
@@ -38,9 +41,12 @@ export class Inflights {
     return this.#count >= this.#width || this.#bytes >= this.#bytesMax;
   }
 
-  /** A message whose last entry is `lastIndex` was sent. Indices increase from call to call; not to be called when full. */
+  /**
+   * A message whose last entry is `lastIndex` was sent. Indices increase from call to call; not to
+   * be called when full.
+   */
   add(lastIndex: LogIndex, bytes: number): void {
-    assert(!this.full(), "a full in-flight window takes no more");
+    assert(!this.full(), "a message was added to a full in-flight window");
     if (this.#count === this.#lastIndexes.length) this.#grow();
     let at = this.#start + this.#count;
     if (at >= this.#lastIndexes.length) at -= this.#lastIndexes.length;
@@ -50,7 +56,7 @@ export class Inflights {
     this.#bytes += bytes;
   }
 
-  /** Everything up to `index` is acknowledged: frees each message that lies wholly at or below it. */
+  /** Frees each message whose last entry is at or below `index`. */
   freeTo(index: LogIndex): void {
     while (this.#count > 0 && (this.#lastIndexes[this.#start] as LogIndex) <= index) {
       this.#bytes -= this.#sizes[this.#start] as number;
@@ -62,7 +68,10 @@ export class Inflights {
     if (this.#count === 0) this.#start = 0;
   }
 
-  /** One message out of order or lost makes the follower refuse all behind it: whoever sends them again does not send as many at once. */
+  /**
+   * After one lost or reordered append, the follower rejects all later ones. The leader therefore
+   * resends slowly at first.
+   */
   narrow(): void {
     this.#width = 1;
   }
@@ -82,13 +91,13 @@ export class Inflights {
     for (let i = 0; i < this.#count; i++) {
       const at = (this.#start + i) % this.#lastIndexes.length;
       const index = this.#lastIndexes[at] as LogIndex;
-      assert(index > before, "in-flight messages are in index order", { before, index });
+      assert(index > before, "in-flight messages are out of order", { before, index });
       before = index;
       bytesBeforeLast = bytes;
       bytes += this.#sizes[at] as number;
     }
-    assert(bytes === this.#bytes, "in-flight bytes equal the recomputed sum", { counted: this.#bytes, recomputed: bytes });
-    assert(this.#count <= this.#max && (this.#count === 0 || bytesBeforeLast < this.#bytesMax), "in-flight window within its limits");
+    assert(bytes === this.#bytes, "in-flight bytes differ from the recomputed sum", { counted: this.#bytes, recomputed: bytes });
+    assert(this.#count <= this.#max && (this.#count === 0 || bytesBeforeLast < this.#bytesMax), "the in-flight window exceeds its limits");
   }
 
   #grow(): void {

@@ -9,20 +9,20 @@ const make = (next: number): Progress => new Progress(2n as MemberId, next, fals
 test("a probe goes back by the hint, but never to the match (BR18)", () => {
   const peer = make(10);
   expect(peer.acknowledged(4)).toBe(true);
-  expect(peer.refused(9, 2)).toBe(true);
+  expect(peer.rejected(9, 2)).toBe(true);
   expect(peer.next).toBe(5);
   peer.check();
 });
 
 test("a probe ignores the refusal of another position", () => {
   const peer = make(10);
-  expect(peer.refused(5, 1)).toBe(false);
+  expect(peer.rejected(5, 1)).toBe(false);
   expect(peer.next).toBe(10);
 });
 
 test("a refusal never moves next beyond the refused position", () => {
   const peer = make(10);
-  expect(peer.refused(9, 50)).toBe(true);
+  expect(peer.rejected(9, 50)).toBe(true);
   expect(peer.next).toBe(9);
 });
 
@@ -32,8 +32,8 @@ test("replicate falls back to a probe right behind the match; a refusal at or be
   peer.becomeReplicate();
   peer.sent(4, 10, 3);
   expect(peer.next).toBe(8);
-  expect(peer.refused(3, 1)).toBe(false);
-  expect(peer.refused(7, 1)).toBe(true);
+  expect(peer.rejected(3, 1)).toBe(false);
+  expect(peer.rejected(7, 1)).toBe(true);
   expect([peer.state, peer.next, peer.inflights.count]).toEqual(["probe", 4, 0]);
 });
 
@@ -74,21 +74,21 @@ test("a snapshot pauses until reported; probing goes on behind it, or behind the
 test("an empty append is worth sending when it tells a commit index that the follower can use", () => {
   const peer = make(1);
   peer.becomeReplicate();
-  expect(peer.canTellCommit(5)).toBe(false);
+  expect(peer.canAdvanceCommit(5)).toBe(false);
   peer.sent(3, 1, 1);
   expect(peer.sentCommit).toBe(1);
-  expect(peer.canTellCommit(1)).toBe(false);
-  expect(peer.canTellCommit(2)).toBe(true);
+  expect(peer.canAdvanceCommit(1)).toBe(false);
+  expect(peer.canAdvanceCommit(2)).toBe(true);
   peer.sent(0, 0, 9);
   expect(peer.sentCommit).toBe(3);
-  expect(peer.canTellCommit(9)).toBe(false);
+  expect(peer.canAdvanceCommit(9)).toBe(false);
 });
 
 test("what was refused in a pipeline is not sent again all at once", () => {
   const peer = make(1);
   peer.becomeReplicate();
   for (let i = 0; i < 3; i++) peer.sent(1, 10, 0);
-  expect([peer.isPaused(), peer.refused(1, 0), peer.acknowledged(1)]).toEqual([true, true, true]);
+  expect([peer.isPaused(), peer.rejected(1, 0), peer.acknowledged(1)]).toEqual([true, true, true]);
   peer.becomeReplicate();
   peer.sent(1, 10, 0);
   expect([peer.isPaused(), peer.inflights.count]).toEqual([true, 1]);
@@ -106,7 +106,7 @@ test("match stays below next under random histories", () => {
             peer.inflights.freeTo(peer.match);
           break;
         case 1:
-          peer.refused(random.below(last), random.below(last));
+          peer.rejected(random.below(last), random.below(last));
           break;
         case 2:
           if (peer.state !== "snapshot") peer.becomeReplicate();

@@ -3,48 +3,70 @@ import type { LogIndex, MemberId } from "../../base/ids.ts";
 import type { Inflights } from "./inflights.ts";
 
 /**
- * - `probe`: the follower's log end is not known; one append at a time, the next after an answer or a heartbeat interval.
- * - `replicate`: appends are pipelined behind the last one sent, bounded by the in-flight window.
- * - `snapshot`: the log no longer reaches back far enough; nothing is sent until the snapshot is reported or acknowledged.
+ * - `probe`: the end of the follower's log is unknown. The leader sends one append, then waits for
+ *   a response or a heartbeat interval.
+ * - `replicate`: the leader pipelines appends, up to the in-flight window.
+ * - `snapshot`: the follower needs compacted entries. No append is sent until the snapshot is
+ *   reported or acknowledged.
  */
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
-/** What a leader knows of one member's log. Followers keep it too, but only who leads gives it meaning. */
+/** The leader's view of one member's log. Followers keep these objects too, but do not use them. */
 export class Progress {
   readonly id: MemberId;
-  /** Highest index known to equal the leader's log and to be durable there. Decreases within a leadership only by `beginAnew`. */
+  /**
+   * The highest index that is known to equal the leader's log and to be durable on the member.
+   * Within a term, only `resetToFence` lowers it.
+   */
   match: LogIndex = 0;
   /**
-   * First index not yet sent. Invariant: match < next (docs/CATALOGUE.md: BR18). In `replicate` everything before it was sent; in
-   * `probe` it is the guess being tried; in `snapshot` it is pendingSnapshot + 1.
+   * First index not yet sent. Invariant: match < next (docs/CATALOGUE.md: BR18). In `replicate`
+   * everything before it was sent; in `probe` it is the guess being tried; in `snapshot` it is
+   * pendingSnapshot + 1.
    */
   next: LogIndex;
   state: ProgressState = "probe";
   /** Index of the snapshot being sent; 0 outside state `snapshot`. */
   pendingSnapshot: LogIndex = 0;
-  /** Gets entries, counts in no quorum. */
+  /** A learner receives entries but counts in no quorum. */
   learner: boolean;
-  /** Heard of since the last check-quorum. True at first, so that a new member is not taken for a dead one. */
+  /**
+   * The member has responded since the last check-quorum. Initially true, so that a new member is
+   * not considered dead.
+   */
   recentActive = true;
-  /** No more appends until an answer or the first heartbeat answer of the next interval. */
+  /**
+   * No appends are sent until a response arrives, or the first heartbeat response of the next
+   * interval.
+   */
   paused = false;
-  /** Send an append at the next opportunity even when it carries nothing: its answer tells where the follower is. */
+  /**
+   * Send an append at the next opportunity, even an empty one. Its response shows where the
+   * follower's log ends.
+   */
   appendDue = false;
-  /** The first heartbeat answer after a tick may un-pause; those of read rounds, which come at any rate, may not. */
+  /**
+   * Only the first heartbeat response after a tick unpauses. Read rounds can be arbitrarily
+   * frequent.
+   */
   heartbeatDue = false;
-  /** Highest commit index told by an append; not above what those appends covered. */
+  /** The highest commit index sent in an append, limited to what those appends covered. */
   sentCommit: LogIndex = 0;
-  /** Highest heartbeat rounds sent and answered in this leadership; 0 for none. */
+  /** The highest heartbeat rounds sent and acknowledged in this term, or 0. */
   sentRound = 0;
   ackedRound = 0;
   /**
-   * Not 0: the member has lost its log and began anew before the leader appended the entry at this index (its fence). It gets a snapshot at
-   * or behind the fence, so whatever it says of lower positions was said in its former life and is not true any more.
+   * If not 0, the member lost its log before the leader appended the entry at this index. It gets a
+   * snapshot that includes this entry. A response about a lower index was therefore sent before the
+   * loss.
    */
   fence: LogIndex = 0;
-  /** The member cannot take the entry at this index one by one, and gets a snapshot at or behind it; 0 for none. */
+  /**
+   * If not 0, the entry at this index cannot be encoded for the member. It gets a snapshot that
+   * includes it.
+   */
   unsendable: LogIndex = 0;
-  /** It counts in no quorum until its fence is committed by others. */
+  /** The member counts in no quorum until the other voters have committed its fence. */
   muted = false;
   readonly inflights: Inflights;
 
@@ -55,7 +77,7 @@ export class Progress {
     this.inflights = inflights;
   }
 
-  /** A new leadership begins, in which `lastIndex` is the end of the leader's log. */
+  /** Called when a term of leadership begins. `lastIndex` is the end of the leader's log. */
   reset(lastIndex: LogIndex): void {
     this.match = 0;
     this.next = lastIndex + 1;
@@ -76,17 +98,17 @@ export class Progress {
     return this.match < this.fence;
   }
 
-  /** A snapshot has to be at or behind this index. */
+  /** The lowest index that a snapshot for this member may have. */
   get snapshotFrom(): LogIndex {
     return Math.max(this.fence, this.unsendable);
   }
 
-  /** The member has an empty log again. `fence` was appended after it said so. */
-  beginAnew(fence: LogIndex): void {
+  /** The member has lost its log. The leader appended `fence` after learning that. */
+  resetToFence(fence: LogIndex): void {
     this.match = 0;
     this.next = 1;
     this.#enter("probe");
-    // It has just asked for this.
+    // The member has just sent the request.
     this.recentActive = true;
     this.appendDue = true;
     this.sentCommit = 0;
@@ -94,7 +116,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // After a snapshot that may have arrived, probing starts right behind it.
+    // The snapshot may have arrived, so probing starts right after it.
     const next = this.state === "snapshot" ? Math.max(this.match, this.pendingSnapshot) + 1 : this.match + 1;
     this.#enter("probe");
     this.next = next;
@@ -108,7 +130,7 @@ export class Progress {
   }
 
   becomeSnapshot(index: LogIndex): void {
-    assert(index > this.match, "a snapshot is sent only beyond the match", { index, match: this.match });
+    assert(index > this.match, "a snapshot is not past the follower's match index", { index, match: this.match });
     this.#enter("snapshot");
     this.pendingSnapshot = index;
     this.next = index + 1;
@@ -120,14 +142,15 @@ export class Progress {
     return this.state === "snapshot" || this.paused;
   }
 
-  /** An append with `count` entries (ending at next - 1 + count) and `bytes` of payload was sent, telling `commit`. */
+  /** Records an append of `count` entries and `bytes` of payload that reported `commit`. */
   sent(count: number, bytes: number, commit: LogIndex): void {
     if (this.state === "replicate") {
       if (count > 0) {
         this.next += count;
         this.inflights.add(this.next - 1, bytes);
       }
-      // Once the window is full one empty message may go per heartbeat interval; it finds out when all the others were lost.
+      // With a full window, one empty append is sent per heartbeat interval. It reveals whether the
+      // others were lost.
       this.paused = this.inflights.full();
       this.sentCommit = Math.min(commit, this.next - 1);
     } else {
@@ -137,12 +160,12 @@ export class Progress {
     this.appendDue = false;
   }
 
-  /** The follower would learn something from an append that carries nothing but `commit`. */
-  canTellCommit(commit: LogIndex): boolean {
+  /** An empty append with `commit` would advance the follower's commit index. */
+  canAdvanceCommit(commit: LogIndex): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** The follower has everything up to `index`. False when that is no news. */
+  /** The follower has everything up to `index`. Returns false if that was known. */
   acknowledged(index: LogIndex): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -152,10 +175,10 @@ export class Progress {
   }
 
   /**
-   * The follower refused an append behind `rejected` and suggests that the logs agree at `hint`. False when the answer is stale,
-   * in which case nothing changes.
+   * The follower rejected an append after index `rejected`, and suggests that the logs agree at
+   * `hint`. Returns false, and changes nothing, if the response is stale.
    */
-  refused(rejected: LogIndex, hint: LogIndex): boolean {
+  rejected(rejected: LogIndex, hint: LogIndex): boolean {
     if (this.state === "snapshot") return false;
     if (this.state === "replicate") {
       if (rejected <= this.match) return false;
@@ -163,7 +186,7 @@ export class Progress {
       this.becomeProbe();
       return true;
     }
-    // A prober sends one append at a time, so a refusal of any other position is an old one.
+    // Only one probe is in flight, so a rejection of any other index is stale.
     if (this.next - 1 !== rejected) return false;
     this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
     this.sentCommit = Math.min(this.sentCommit, this.next - 1);
@@ -172,15 +195,19 @@ export class Progress {
   }
 
   check(): void {
-    assert(this.match < this.next, "match is below next", { id: this.id, match: this.match, next: this.next });
-    assert((this.state === "snapshot") === this.pendingSnapshot > 0, "a pending snapshot only in state snapshot", { id: this.id });
-    if (this.state === "snapshot") assert(this.next === this.pendingSnapshot + 1, "next is behind the pending snapshot");
-    assert(this.state === "replicate" || this.inflights.count === 0, "only replicate has messages in flight", { state: this.state });
-    assert(this.match === 0 || this.match >= this.fence, "nothing below the fence counts as held", {
+    assert(this.match < this.next, "the match index is not below the next index", { id: this.id, match: this.match, next: this.next });
+    assert((this.state === "snapshot") === this.pendingSnapshot > 0, "the pending snapshot does not fit the progress state", {
+      id: this.id,
+    });
+    if (this.state === "snapshot") assert(this.next === this.pendingSnapshot + 1, "the next index does not follow the pending snapshot");
+    assert(this.state === "replicate" || this.inflights.count === 0, "messages are in flight outside the replicate state", {
+      state: this.state,
+    });
+    assert(this.match === 0 || this.match >= this.fence, "the match index is below the fence", {
       match: this.match,
       fence: this.fence,
     });
-    assert(!this.muted || this.fence > 0, "only who began anew is muted", { id: this.id });
+    assert(!this.muted || this.fence > 0, "a member is muted without a fence", { id: this.id });
     this.inflights.check();
   }
 

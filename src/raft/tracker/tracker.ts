@@ -11,7 +11,10 @@ export interface TrackerOptions {
   readonly inflightBytesMax: number;
 }
 
-/** The active configuration, and each member's progress and vote. `peers` (this member included) is ascending by id: iteration order is fixed. */
+/**
+ * The active configuration, and each member's progress and vote. `peers` (this member included) is
+ * ascending by id: iteration order is fixed.
+ */
 export class Tracker {
   readonly #self: MemberId;
   readonly #options: TrackerOptions;
@@ -23,7 +26,7 @@ export class Tracker {
   #round = 0;
   #mutedCount = 0;
 
-  // One closure each for the life of the tracker: quorum questions are asked per acknowledgement.
+  // These closures are created once, because a quorum is computed for every acknowledgement.
   readonly #matchOf = (id: MemberId): LogIndex => this.#counted(id)?.match ?? 0;
   readonly #roundOf = (id: MemberId): number => (id === this.#self ? this.#round : (this.#counted(id)?.ackedRound ?? 0));
   readonly #voteOf = (id: MemberId): boolean | undefined => this.#votes.get(id);
@@ -49,7 +52,7 @@ export class Tracker {
     return this.#byId.get(id);
   }
 
-  /** May campaign and is asked for votes: a voter of either half. */
+  /** A voter of either half of a joint configuration. */
   isVoter(id: MemberId): boolean {
     return this.#config.voters.includes(id) || this.#config.votersOutgoing.includes(id);
   }
@@ -63,7 +66,7 @@ export class Tracker {
     return this.#config.votersOutgoing.length > 0;
   }
 
-  /** Takes over a configuration. Members that stay keep their progress; new ones start as probes behind `lastIndex`. */
+  /** Remaining members keep their progress. New members are probed after `lastIndex`. */
   switchTo(config: ConfState, lastIndex: LogIndex): void {
     this.#config = config;
     this.#voters = { incoming: config.voters, outgoing: config.votersOutgoing };
@@ -85,18 +88,18 @@ export class Tracker {
     this.#mutedCount = this.#countMuted();
   }
 
-  /** A leadership begins. */
+  /** Called when a term of leadership begins. */
   resetProgress(lastIndex: LogIndex): void {
     for (const peer of this.#peers) peer.reset(lastIndex);
     this.#mutedCount = 0;
   }
 
-  /** Without that member, and without all who are muted, there is still a quorum. */
+  /** The voters other than `id` that are not muted are a quorum. */
   hasQuorumWithout(id: MemberId): boolean {
     return committedByJoint(this.#voters, (other) => (other === id || this.#counted(other) === undefined ? 0 : 1)) === 1;
   }
 
-  /** That member and this one are a quorum between them. */
+  /** Member `id` and this member are a quorum. */
   isQuorumWith(id: MemberId): boolean {
     return (
       committedByJoint(this.#voters, (other) => ((other === id || other === this.#self) && this.#counted(other) !== undefined ? 1 : 0)) ===
@@ -104,14 +107,14 @@ export class Tracker {
     );
   }
 
-  /** See {@link Progress.beginAnew}. */
-  beginAnew(peer: Progress, fence: LogIndex): void {
-    peer.beginAnew(fence);
+  /** See {@link Progress.resetToFence}. */
+  resetToFence(peer: Progress, fence: LogIndex): void {
+    peer.resetToFence(fence);
     peer.muted = true;
     this.#mutedCount = this.#countMuted();
   }
 
-  /** Everything up to `committed` is committed. True when somebody counts again because of that. */
+  /** Unmutes the members whose fence is committed. Returns true if there was one. */
   unmute(committed: LogIndex): boolean {
     if (this.#mutedCount === 0) return false;
     for (const peer of this.#peers) if (peer.muted && peer.fence <= committed) peer.muted = false;
@@ -125,13 +128,16 @@ export class Tracker {
     return committedByJoint(this.#voters, this.#matchOf);
   }
 
-  /** Highest heartbeat round that a quorum has answered, this member counting as having answered `round`. */
+  /**
+   * The highest heartbeat round that a quorum has acknowledged. This member counts as having
+   * acknowledged `round`.
+   */
   confirmedRound(round: number): number {
     this.#round = round;
     return committedByJoint(this.#voters, this.#roundOf);
   }
 
-  /** A quorum was heard of since the last {@link clearActive}. */
+  /** A quorum has responded since the last {@link clearActive}. */
   quorumActive(): boolean {
     return voteByJoint(this.#voters, this.#activeOf) === "won";
   }
@@ -144,7 +150,7 @@ export class Tracker {
     this.#votes.clear();
   }
 
-  /** The first answer of a member counts. */
+  /** Only a member's first response counts. */
   recordVote(id: MemberId, granted: boolean): void {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }
@@ -153,14 +159,14 @@ export class Tracker {
     return voteByJoint(this.#voters, this.#voteOf);
   }
 
-  /** Recomputes what is kept incrementally. Costly. */
+  /** Recomputes and checks the state that is maintained incrementally. Expensive. */
   check(lastIndex: LogIndex): void {
     for (const peer of this.#peers) {
       peer.check();
-      assert(peer.match <= lastIndex, "match is within the log", { id: peer.id, match: peer.match, lastIndex });
-      assert(!(peer.learner && this.isVoter(peer.id)), "no member is learner and voter", { id: peer.id });
+      assert(peer.match <= lastIndex, "a match index is past the last log index", { id: peer.id, match: peer.match, lastIndex });
+      assert(!(peer.learner && this.isVoter(peer.id)), "a member is both learner and voter", { id: peer.id });
     }
-    assert(this.#mutedCount === this.#countMuted(), "the number of muted members equals the recomputed one");
+    assert(this.#mutedCount === this.#countMuted(), "the number of muted members differs from the recomputed one");
   }
 
   #counted(id: MemberId): Progress | undefined {

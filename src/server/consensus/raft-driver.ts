@@ -150,7 +150,7 @@ export class RaftDriver {
     return this.#commit;
   }
 
-  /** See `RawNodeFace.readsLocally`. */
+  /** See `RaftNode.readsLocally`. */
   get readsLocally(): boolean {
     return !this.#stopped && this.#raft.readsLocally;
   }
@@ -260,7 +260,7 @@ export class RaftDriver {
     this.#schedulePump();
   }
 
-  /** See `RawNodeFace.resetProgress`. */
+  /** See `RaftNode.resetProgress`. */
   resetProgress(peer: MemberId, fence: Uint8Array): ResetOutcome {
     if (this.#stopped) return "not-leader";
     const outcome = this.#raft.resetProgress(peer, fence);
@@ -274,7 +274,7 @@ export class RaftDriver {
     this.#schedulePump();
   }
 
-  /** See `RawNodeFace.admit`. */
+  /** See `RaftNode.admit`. */
   admit(leader: MemberId, term: Term, fence: LogIndex): boolean {
     if (this.#stopped) return false;
     const admitted = this.#raft.admit(leader, term, fence);
@@ -294,7 +294,7 @@ export class RaftDriver {
     if (!this.#stopped) this.#raft.endQuarantine();
   }
 
-  /** See `RawNodeFace.pendingSnapshot`. */
+  /** See `RaftNode.pendingSnapshot`. */
   get pendingSnapshot(): LogIndex {
     return this.#stopped ? 0 : this.#raft.pendingSnapshot;
   }

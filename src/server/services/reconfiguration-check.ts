@@ -4,8 +4,8 @@
  * With `--strict-reconfig-check` the rules are etcd's: the voters that have started, and those that
  * are healthy, must be a quorum of the new configuration.
  *
- * One rule applies without the flag too: the voters that are not healing must be a quorum of the new
- * configuration. A healing member does not vote, and needs a quorum of the others to finish
+ * One rule applies without the flag too: the voters that are not healing must be a quorum of the
+ * new configuration. A healing member does not vote, and needs a quorum of the others to finish
  * (docs/adr/0004-healing.md). A configuration that depends on it may never elect a leader again.
  */
 import type { MemberRecord } from "../../api/member-change.ts";

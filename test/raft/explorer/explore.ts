@@ -1,4 +1,7 @@
-/** Breadth-first search over all states of a scenario. The first violation found has a shortest trace. */
+/**
+ * Breadth-first search over all states of a scenario. The first violation found has a shortest
+ * trace.
+ */
 import { InvariantError } from "../../../src/base/assert.ts";
 import { Violation } from "../cluster.ts";
 import { describeMessage } from "../describe.ts";

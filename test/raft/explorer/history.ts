@@ -67,7 +67,10 @@ function judge({ leaders, log, reads }: Facts, { next, readStates }: Transition)
   return { leaders: leads ? { ...leaders, [term]: member } : leaders, log: applied.length > log.length ? applied : log, reads };
 }
 
-/** A leader must not append a removal that leaves no quorum without the members that it is healing. @throws Violation */
+/**
+ * A leader must not append a removal that leaves no quorum without the members that it is healing.
+ * @throws Violation
+ */
 export function checkRemoval(leader: MemberState, removed: number, members: readonly MemberState[]): void {
   const remaining = leader.voters.filter((id) => Number(id) !== removed);
   const isHealing = (id: MemberId): boolean => members[Number(id) - 1]?.healing?.term === leader.term;

@@ -1,4 +1,7 @@
-/** `npm run explore`: searches every scenario with the real Raft core, then with each fault that it must find. */
+/**
+ * `npm run explore`: searches every scenario with the real Raft core, then with each fault that it
+ * must find.
+ */
 import { parseArgs } from "node:util";
 import type { Exploration } from "./explore.ts";
 import { loadExplorer } from "./load.ts";

@@ -1,9 +1,9 @@
 /**
  * The states of single members, and the transitions between them, computed by the real `RawNode`.
  *
- * A `RawNode` cannot be copied, but it is deterministic. Each state therefore remembers one sequence
- * of inputs that leads to it. A new transition replays that sequence on a fresh member. The result
- * is cached, so the search over whole clusters mostly looks up numbers.
+ * A `RawNode` cannot be copied, but it is deterministic. Each state therefore remembers one
+ * sequence of inputs that leads to it. A new transition replays that sequence on a fresh member.
+ * The result is cached, so the search over whole clusters mostly looks up numbers.
  */
 import { createHash } from "node:crypto";
 import { EMPTY_BYTES, utf8Bytes } from "../../../src/base/bytes.ts";

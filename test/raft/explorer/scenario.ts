@@ -23,7 +23,9 @@ export interface Scenario {
   readonly readers?: readonly number[];
   /** Only these members crash or lose their disk. Default: all. */
   readonly victims?: readonly number[];
-  /** Messages on one link may overtake each other. Any message may be lost or delayed regardless. */
+  /**
+   * Messages on one link may overtake each other. Any message may be lost or delayed regardless.
+   */
   readonly reorder?: boolean;
   readonly preVote?: boolean;
   /** Deliberate faults (test/mutants) that this search must find. */

@@ -1,4 +1,7 @@
-/** Millions of integer vectors of one length, in the order in which they were added. Compares whole vectors, not hashes. */
+/**
+ * Millions of integer vectors of one length, in the order in which they were added. Compares whole
+ * vectors, not hashes.
+ */
 export class StateSet {
   readonly #width: number;
   /** Each row is a vector followed by the number of the state from which it was reached. */
