@@ -67,7 +67,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       const old = await cluster.leader();
       const asked = cluster.names.find((name) => name !== old) ?? "";
       await ConsolePage.use(browser, `${consoleOf(asked)}#/keys/?key=config/color`, async (page) => {
-        await page.sees(page.page.getByRole("button", { name: "Edit" }));
+        await page.sees(page.page.getByRole("button", { name: "Edit", exact: true }));
         await page.press("e");
         await page.sees("Unlock editing?");
         await page.press("Enter");

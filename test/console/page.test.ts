@@ -73,7 +73,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
 
   /** The lock is closed in every new tab. */
   async function edit(page: ConsolePage): Promise<void> {
-    await page.sees(page.page.getByRole("button", { name: "Edit" }));
+    await page.sees(page.page.getByRole("button", { name: "Edit", exact: true }));
     await page.press("e");
     await page.sees("Unlock editing?");
     await page.press("Enter");
@@ -231,7 +231,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await client.put("registry/deployments/shop/web", Buffer.from(stored.toString("latin1").replace("nginx:1.29", "nginx:1.30"), "latin1"));
     await use("#/keys/?key=registry/deployments/shop/web", async (page) => {
       await page.sees(/kind: Deployment\s+metadata:[\s\S]*image: nginx:1\.30/);
-      expect(await page.page.getByRole("button", { name: "Edit" }).count()).toBe(0);
+      expect(await page.page.getByRole("button", { name: "Edit", exact: true }).count()).toBe(0);
       await page.tabTo(page.page.getByRole("region", { name: "History" }).getByRole("button").nth(1));
       await page.press("Enter");
       await page.sees(/\+ +image: nginx:1\.29/);
@@ -320,7 +320,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await use(`#/keys/past/?key=past/a&at=${then}`, async (page) => {
       await page.sees("first form");
       await page.sees("Read-only");
-      expect(await page.page.getByRole("button", { name: "Edit" }).isDisabled()).toBe(true);
+      expect(await page.page.getByRole("button", { name: "Edit", exact: true }).isDisabled()).toBe(true);
       await page.tabTo(page.page.getByRole("slider"));
       await page.press("ArrowRight");
       await page.sees("second form");
