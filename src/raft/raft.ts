@@ -1032,7 +1032,10 @@ export class Raft {
   #sendProposals(payloads: readonly Payload[], term: Term): void {
     for (let start = 0; start < payloads.length; ) {
       const end = endOfMessage(payloads, start, this.#config.appendBytesMax);
-      this.#send({ type: "propose", from: this.id, to: this.leader, term, entries: payloads.slice(start, end) });
+      const message: Propose = { type: "propose", from: this.id, to: this.leader, term, entries: payloads.slice(start, end) };
+      // Term 0 promises nothing, so it need not wait for a former leader's disk, which may be hung.
+      if (term === 0) this.messages.push(message);
+      else this.#send(message);
       start = end;
     }
   }

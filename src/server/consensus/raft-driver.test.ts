@@ -153,6 +153,17 @@ test("entries reach the others while a change of members waits for the disk, so 
   expect(member.told).toBe(1);
 });
 
+test("a former leader whose disk hangs still passes an etcd member's proposal on to the new leader", () => {
+  const member = new Half();
+  member.lead();
+  member.driver.transferLeader(OTHER);
+  member.hear({ type: "propose", from: OTHER, to: SELF, term: 0, entries: [{ type: "normal", data: utf8Bytes("a") }] });
+  member.sent.length = 0;
+  member.hear({ type: "heartbeat", from: OTHER, to: SELF, term: 2, commit: 1, round: 1 });
+  // The response to the heartbeat waits for the fsync of the new term.
+  expect(member.sent).toMatchObject([{ type: "propose", to: OTHER, term: 0 }]);
+});
+
 test("what clients write does not wait for the commit index", () => {
   const member = new Half();
   member.lead();

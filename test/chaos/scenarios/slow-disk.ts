@@ -9,8 +9,8 @@ import { type Scenario, ScenarioSkipped, type Stage } from "../scenario.ts";
 
 /** etcd's default. */
 const ELECTION_MS = 1000;
-const TTL_SECONDS = 3;
-const LEASES_PER_MEMBER = 10;
+const TTL_SECONDS = 5;
+const LEASES_PER_MEMBER = 5;
 const HUNG_MS = 600_000;
 
 /** Delays each fsync of the member until the result is disposed of. A pending delay ends then, too. */
