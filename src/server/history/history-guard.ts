@@ -7,7 +7,7 @@
  */
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { hexId, type LogIndex, type MemberId } from "../../base/ids.ts";
+import { hexId, type LogIndex, type MemberId, type Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Message, RawNode } from "../../raft/index.ts";
 import { ServerFailedError } from "../server-failed.ts";
@@ -50,6 +50,8 @@ interface Peer {
 
 const PEERS_MAX = 64;
 const REPORT_MS = 10_000;
+/** A leader without a quorum steps down within two election timeouts, so one that leads longer has one. */
+const OTHER_LEADER_MS = 10_000;
 
 export class HistoryGuard {
   readonly #options: HistoryGuardOptions;
@@ -58,6 +60,8 @@ export class HistoryGuard {
   readonly #peers = new Map<MemberId, Peer>();
   #stamps: { history: History | undefined; recent: Fingerprint | undefined; texts: Map<Stamp["published"], string> } | undefined;
   #reportedMs = Number.NEGATIVE_INFINITY;
+  /** The newest leader of another history, and when its first heartbeat came. */
+  #otherLeader: { readonly term: Term; readonly sinceMs: number } | undefined;
 
   constructor(options: HistoryGuardOptions) {
     this.#options = options;
@@ -98,7 +102,10 @@ export class HistoryGuard {
     const { raft } = this.#options;
     const peer = this.#note(message.from, text);
     const relation = this.#relationTo(message.from, peer);
-    if (relation === "other") return undefined;
+    if (relation === "other") {
+      if (message.type === "heartbeat") this.#onOtherLeader(message.term);
+      return undefined;
+    }
     if (relation === "undecided" && !this.#admitsUndecided(message, peer?.stamp?.history)) return undefined;
     if (message.term < raft.term || !raft.hears(message)) return message;
     const conflict = firstConflict(raft.log, message, raft.log.committed);
@@ -199,6 +206,17 @@ export class HistoryGuard {
     this.#rollback.reset(0);
     this.#own.forgetUnlessSettled();
     this.#options.onStateLost(reason);
+  }
+
+  /**
+   * A restored member knows only the founders. If most of them have been replaced, it never finds a
+   * majority against it, but the leader's heartbeats show that its former cluster is running.
+   */
+  #onOtherLeader(term: Term): void {
+    if (!isRestored(this.#own.current)) return;
+    const now = this.#options.clock.monotonicMs();
+    if (this.#otherLeader?.term !== term) this.#otherLeader = { term, sinceMs: now };
+    else if (now - this.#otherLeader.sinceMs > OTHER_LEADER_MS) this.#stop(RESTORED_BESIDE_RUNNING);
   }
 
   #onStrangers(strangers: readonly MemberId[]): void {
