@@ -57,9 +57,7 @@ export function readCertificate(raw: Uint8Array): Certificate {
   const algorithm = outer.content(Tag.sequence);
   bitsOf(outer.content(Tag.bitString));
 
-  const versionField = body.optional(Context.version);
-  const version = versionField === undefined ? 1 : countOf(new DerReader(versionField).content(Tag.integer)) + 1;
-  if (version > 3) throw new DerError("an unknown version");
+  const version = versionOf(body.optional(Context.version));
   const serial = integerBytes(body.content(Tag.integer));
   if ((serial[0] as number) >= 0x80) throw new DerError("a negative serial number");
   if (keyStringOf(body.content(Tag.sequence)) !== keyStringOf(algorithm)) throw new DerError("two signature algorithms");
@@ -90,6 +88,14 @@ export function readCertificate(raw: Uint8Array): Certificate {
     signatureKind: signatureKindOf(algorithm),
     ...readExtensions(extensions),
   };
+}
+
+function versionOf(field: Uint8Array | undefined): number {
+  if (field === undefined) return 1;
+  const reader = new DerReader(field);
+  const version = countOf(reader.content(Tag.integer)) + 1;
+  if (version > 3 || !reader.done) throw new DerError("invalid version");
+  return version;
 }
 
 const COMMON_NAME = "2.5.4.3";
