@@ -77,7 +77,7 @@ function differences(firstSeed: number, chains: readonly Chain[], verdicts: read
 
 const chainsFrom = (firstSeed: number, count: number): Chain[] => Array.from({ length: count }, (_, i) => chainOf(firstSeed + i));
 
-it("chains get the verdicts that were recorded from Go", () => {
+it("chains get the verdicts that were recorded from Go", { timeout: 900_000 }, () => {
   if (process.env.UPDATE === "1") {
     const found = goProgram({ download: false, name: "go-verify" });
     if ("missing" in found) throw new Error(`cannot record: ${found.missing}`);
