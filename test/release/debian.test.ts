@@ -31,7 +31,8 @@ it("is installed, serves, goes on from older data, and asks before it removes an
   const made = process.env.HOLDFAST_DEBIAN_ROOT;
   context.skip(process.getuid?.() !== 0, "only root can make a root");
   context.skip(made === undefined && spawnSync("mmdebstrap", ["--version"]).status !== 0, "there is no mmdebstrap here");
-  if (made === undefined) execFileSync("mmdebstrap", ["--variant=apt", "--include=adduser", "bookworm", root], { stdio: "ignore" });
+  if (made === undefined)
+    execFileSync("mmdebstrap", ["--variant=apt", "--include=adduser,init-system-helpers", "bookworm", root], { stdio: "ignore" });
   else execFileSync("tar", ["-xf", made, "-C", root]);
   expect(spawnSync("unshare", words(["which", "node"])).status).not.toBe(0);
 
@@ -42,6 +43,18 @@ it("is installed, serves, goes on from older data, and asks before it removes an
   expect(inside("holdfast", "--version")).toMatch(/^etcd Version: 3\.7/);
   expect(inside("dpkg", "-V", "holdfast")).toBe("");
 
+  // Enabled with default settings, the service would take the ports of a local etcd.
+  const wanted = "/etc/systemd/system/multi-user.target.wants";
+  const isEnabled = (): boolean => existsSync(join(root, wanted)) && readdirSync(join(root, wanted)).includes("holdfast.service");
+  const enable = (): string =>
+    inside("sh", "-c", `mkdir -p ${wanted} && ln -s /usr/lib/systemd/system/holdfast.service ${wanted}/holdfast.service`);
+  expect(isEnabled()).toBe(false);
+  // Earlier packages enabled it. An upgrade undoes that if it was never used.
+  enable();
+  install("--reinstall");
+  expect(isEnabled()).toBe(false);
+  enable();
+
   // Data of the released commit lie where the service keeps its own, and the package is installed over them.
   const { sample, holds } = sampleOf("lone");
   const data = join(root, "var/lib/holdfast/default");
@@ -49,6 +62,7 @@ it("is installed, serves, goes on from older data, and asks before it removes an
   unpackFiles(sample, data);
   inside("chown", "-R", "holdfast:holdfast", "/var/lib/holdfast");
   install("--reinstall");
+  expect(isEnabled()).toBe(true);
 
   const unit = readFileSync(join(root, "usr/lib/systemd/system/holdfast.service"), "utf8");
   const valuesOf = (key: string): string[] => [...unit.matchAll(new RegExp(`^${key}=(.*)$`, "gm"))].map(([, value = ""]) => value);
@@ -106,6 +120,7 @@ it("is installed, serves, goes on from older data, and asks before it removes an
   inside("DEBIAN_FRONTEND=noninteractive", "dpkg", "--purge", "holdfast");
   expect(existsSync(join(data, "member"))).toBe(true);
   expect(existsSync(join(root, "etc/default/holdfast"))).toBe(false);
+  expect(isEnabled()).toBe(false);
   // Asked, and answered with yes.
   install();
   inside("sh", "-c", "echo holdfast holdfast/remove-data boolean true | debconf-set-selections");
