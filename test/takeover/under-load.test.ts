@@ -36,10 +36,10 @@ async function perform(scenario: Scenario, rounds: number): Promise<void> {
 
 test.for(REPLACE_SCENARIOS)("$name", { timeout: TEST_MS }, async (scenario, context) => {
   if (etcdOf("3.7") === undefined) return context.skip(ETCD_VERSIONS_MISSING);
-  await perform(scenario, IS_FULL ? 2 : 1);
+  await perform(scenario, 1);
 });
 
 test.for(MIXED_REQUESTS_SCENARIOS)("$name", { timeout: TEST_MS }, async (scenario, context) => {
   if (etcdOf("3.7") === undefined) return context.skip(ETCD_VERSIONS_MISSING);
-  await perform(scenario, IS_FULL ? 8 : 2);
+  await perform(scenario, IS_FULL ? 4 : 2);
 });

@@ -163,6 +163,8 @@ describe("the tool for files", () => {
     "is compared with what etcd's tool really says",
     async (context) => {
       if (ORACLE_UTL === undefined) return context.skip(UTL_MISSING);
+      const help = await runProgram(ORACLE_UTL, ["--help"]);
+      context.skip(!`${help.stdout}${help.stderr}`.includes("--timeout"), "this etcdutl was not built from etcd's own main package");
       const answers = await answersOf((words) => runProgram(ORACLE_UTL, words), join(directory, "theirs"));
       if (process.env.UPDATE === "1") writeFileSync(GOLDEN, answers.map((answer) => `${JSON.stringify(answer)}\n`).join(""));
       expect(answers).toEqual(recorded());
