@@ -1,7 +1,7 @@
 /** `npm run release`: makes what operators install, in `release/`, and tests it. The same sources on the same system give the same bytes. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { endLike, runNode } from "./lib/child.mjs";
 import { prepare, ROOT } from "./lib/setup.mjs";
@@ -34,6 +34,7 @@ const licenses = licenseTexts(folders);
 writeFileSync(place("licenses.txt"), licenses);
 makeImage({ executable, version, licenses, output: place(`holdfast-${version}-oci.tar`) });
 writeFileSync(place(`holdfast-${version}.spdx.json`), spdxOf({ release, folders, libraries: [...librariesOf(executable), CERTIFICATES] }));
+copyFileSync(join(ROOT, "deploy/kubeadm/etcd+strategic.yaml"), place("etcd+strategic.yaml"));
 
 const sums = readdirSync(FOLDER)
   .sort()
