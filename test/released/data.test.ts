@@ -85,7 +85,9 @@ describe.each(RELEASES)("a released member's data of %s", (release) => {
       hashRevision: revision,
       compactRevision: compacted,
     });
-    expect(await utl("snapshot", "status", store, "-w", "json")).toMatchObject({ revision, version: "3.7.0" });
+    // The sample ran `downgrade enable 3.6`. Only the first release left the cluster version alone.
+    const version = release === "0bc424f" ? "3.7.0" : "3.6.0";
+    expect(await utl("snapshot", "status", store, "-w", "json")).toMatchObject({ revision, version });
     await utl("migrate", "--data-dir", dataDir, "--target-version", "3.7");
     await utl("defrag", "--data-dir", dataDir);
     await expectWhole("lone", { dataDir }, holds);
