@@ -78,6 +78,11 @@ export async function changeInTheEnd(url: string): Promise<void> {
 /** Keys at every revision that is left, hashes, leases, users and what they may, alarms, members, ids. */
 export async function everythingOf(url: string): Promise<Readonly<Record<string, unknown>>> {
   await using client = connect(url, ROOT_USER);
+  return { ...(await contentsOf(client)), reader: await asReader(url) };
+}
+
+/** The same without the check of the reader's permissions, for any cluster. `ids` are those of the cluster and the member. */
+export async function contentsOf(client: EtcdClient): Promise<Readonly<Record<string, unknown>>> {
   const { maintenance, auth, cluster } = client;
   const { hash, hashRevision, compactRevision, header } = await maintenance.hashKv();
   const revision = header?.revision ?? 0;
@@ -126,7 +131,6 @@ export async function everythingOf(url: string): Promise<Readonly<Record<string,
     alarms: (await maintenance.alarms()).map(({ memberId, alarm }) => [String(memberId), alarm]),
     members: (await cluster.members()).map(({ id, name, peerUrls, isLearner }) => [String(id), name, peerUrls, isLearner]),
     ids: [String(header?.clusterId), String(header?.memberId)],
-    reader: await asReader(url),
   };
 }
 
