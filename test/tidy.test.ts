@@ -183,7 +183,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
  * is no Node, and what it needs for TLS; and the version strings, which `--version` prints without anything else.
  */
 const FACE =
-  /^src\/[^/]+\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|offline|offline-migrate|offline-salvage)\.ts$|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$/;
+  /^src\/[^/]+\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|offline|offline-dry-run|offline-migrate|offline-salvage)\.ts$|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$/;
 
 /** Which part may use which package. */
 const PACKAGES: Readonly<Record<string, RegExp>> = {

@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import { equalBytes, keyStringOf, utf8Text } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";
 import type { Revision } from "../base/ids.ts";
+import { hashOfText, LargeMap } from "../base/large-map.ts";
 import { BoltFile, type BoltSource } from "../bolt/reader.ts";
 import { HistoryHash, parseRevisionKey, type RevisionHash } from "../mvcc/index.ts";
 import { BackupRefusedError, compactionOf, SMALL_BUCKET_BYTES_MAX } from "../server/snapshots/database-contents.ts";
@@ -60,7 +61,7 @@ export async function backupStatus(source: BoltSource): Promise<BackupStatus> {
   let hash = 0;
   let revision = 0;
   let version = "";
-  const alive = new Set<string>();
+  const alive = new LargeMap<string, undefined>(hashOfText);
   for (const name of file.bucketNames) {
     hash = crc32c(Buffer.from(name, "latin1"), hash);
     for await (const { keys, values } of file.leaves(name)) {
@@ -73,7 +74,7 @@ export async function backupStatus(source: BoltSource): Promise<BackupStatus> {
         const change = changeOf(key, value);
         revision = change.main;
         if (change.tombstone) alive.delete(change.key);
-        else alive.add(change.key);
+        else alive.set(change.key, undefined);
       }
     }
   }
@@ -141,8 +142,8 @@ export async function backupHashKv(source: BoltSource, wanted: Revision): Promis
 }
 
 /** The newest change of each key that lives at `upTo`, and the last revision of the whole bucket. */
-async function newestChanges(file: BoltFile, upTo: Revision): Promise<{ changes: Map<string, Change>; last: Revision }> {
-  const changes = new Map<string, Change>();
+async function newestChanges(file: BoltFile, upTo: Revision): Promise<{ changes: LargeMap<string, Change>; last: Revision }> {
+  const changes = new LargeMap<string, Change>(hashOfText);
   let last = 0;
   for await (const { keys, values } of file.leaves("key")) {
     for (let i = 0; i < keys.length; i += 1) {

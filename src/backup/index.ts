@@ -16,5 +16,8 @@ export { type Restored, restoreBackup } from "./restore.ts";
 export type { SalvageReport } from "./salvage/report.ts";
 export { NothingToSalvageError, salvage } from "./salvage/salvage.ts";
 export type { Scratch } from "./salvage/states.ts";
+export { adviceFor } from "./takeover/advice.ts";
+export { type DryRun, dryRun } from "./takeover/dry-run.ts";
 export { TakeoverRefusedError } from "./takeover/refused.ts";
+export { megabytes } from "./takeover/survey.ts";
 export { takeOver } from "./takeover/take-over.ts";

@@ -17,9 +17,10 @@ import type { Logger } from "../base/logger.ts";
 import { BoltFile, type BoltSource } from "../bolt/reader.ts";
 import { type ConfState, type Entry, encodeConfChange } from "../raft/index.ts";
 import type { ServerConfig, ServerPorts } from "../server/config.ts";
+import { readBack } from "../server/snapshots/check-new-store.ts";
 import { type DatabaseContents, readContents, SMALL_BUCKET_BYTES_MAX } from "../server/snapshots/database-contents.ts";
 import { CLUSTER_KEYS } from "../server/snapshots/etcd-records.ts";
-import { readBack, type StoreSeat, writeStore } from "../server/snapshots/new-store.ts";
+import { type StoreSeat, writeStore } from "../server/snapshots/new-store.ts";
 import { advertisedUrlsMismatch } from "../server/start/advertised-urls.ts";
 import { clusterIdOf, memberIdOf } from "../server/start/identity.ts";
 import { EMPTY_CONF_STATE } from "../server/state/state.ts";
@@ -80,16 +81,13 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   const contents = await contentsOf(file, options);
   const clusterVersion = await versionToKeep(file, options.logger);
   const lock = await options.lockDirectories({ data: dataDirectory, log: walDirectory });
-  try {
-    await write(file, contents, { ...founders, clusterVersion }, options);
-  } finally {
-    await lock.close();
-  }
+  const keyCount = await write(file, contents, { ...founders, clusterVersion }, options).finally(() => lock.close());
   const { own, clusterId, members } = founders;
-  return { memberId: own.id, clusterId, members, revision: contents.revision, keyCount: contents.keyCount };
+  return { memberId: own.id, clusterId, members, revision: contents.revision, keyCount };
 }
 
-async function write(file: BoltFile, contents: DatabaseContents, founders: Founders, options: RestoreOptions): Promise<void> {
+/** Returns the number of live keys. */
+async function write(file: BoltFile, contents: DatabaseContents, founders: Founders, options: RestoreOptions): Promise<number> {
   const { disk, dataDirectory, walDirectory } = options;
   // Somebody may have come and gone since they were found empty.
   if ((await disk.exists(snapshotDirectory(options))) || (await Wal.exists(disk, walDirectory))) {
@@ -101,8 +99,9 @@ async function write(file: BoltFile, contents: DatabaseContents, founders: Found
     const seat: StoreSeat = { members, confState, clusterVersion, position: { index: members.length, term: TERM } };
     const store = { ...options, directory: `${snapshotDirectory(options)}/db` };
     await writeStore(file, contents, seat, store);
-    await readBack(contents, seat, store);
+    const keyCount = await readBack(contents, seat, store);
     await writeLog(founders, options);
+    return keyCount;
   } catch (error) {
     // But for the locks there was nothing in them before, so everything is ours.
     await removeContents(disk, walDirectory);

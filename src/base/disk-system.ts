@@ -75,6 +75,17 @@ function isAbsent(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).code === "ENOENT";
 }
 
+/** See `DiskFile.readNow`. */
+export function readNow(fd: number, position: number, into: Uint8Array): number {
+  let done = 0;
+  while (done < into.length) {
+    const bytesRead = fs.readSync(fd, into, done, into.length - done, position + done);
+    if (bytesRead === 0) break;
+    done += bytesRead;
+  }
+  return done;
+}
+
 class SystemFile implements DiskFile {
   readonly #handle: FileHandle;
 
@@ -91,6 +102,10 @@ class SystemFile implements DiskFile {
       done += bytesRead;
     }
     return buffer.subarray(0, done);
+  }
+
+  readNow(position: number, into: Uint8Array): number {
+    return readNow(this.#handle.fd, position, into);
   }
 
   async write(position: number, bytes: Uint8Array): Promise<void> {

@@ -30,6 +30,11 @@ export interface Disk {
 export interface DiskFile {
   /** Bytes at `position`; shorter than asked only at the end of the file. */
   read(position: number, length: number): Promise<Uint8Array>;
+  /**
+   * Fills `into` on the calling thread and returns how many bytes it read: fewer only at the end of
+   * the file. For many small reads from the page cache. Absent where that is not cheaper.
+   */
+  readonly readNow?: ((position: number, into: Uint8Array) => number) | undefined;
   /** Writes everything (short writes are retried inside). The bytes may be reused once the promise has settled. */
   write(position: number, bytes: Uint8Array): Promise<void>;
   /**

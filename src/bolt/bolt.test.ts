@@ -4,7 +4,9 @@ import { amount } from "../../test/support/amounts.ts";
 import { compareBytes, keyStringOf, utf8Bytes } from "../base/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
 import { seededRandom } from "../base/random.ts";
-import { encodeMetaPage, fnv1a64, PAGE_BYTES } from "./format.ts";
+import { BoltCorruptError, decodeMetaPage, encodeMetaPage, fnv1a64, type Meta, PAGE_BYTES } from "./format.ts";
+import { LiveBoltFile } from "./live-file.ts";
+import { PageSource } from "./page-source.ts";
 import { BoltFile, type BoltSource } from "./reader.ts";
 import { BoltWriter } from "./writer.ts";
 
@@ -222,5 +224,65 @@ describe("a bbolt file", () => {
     const elements = bytes.slice();
     new DataView(elements.buffer).setUint16((branch ?? 0) * PAGE_BYTES + 10, 0xffff, true);
     await expect(read(elements)).rejects.toThrow("too many elements");
+  });
+});
+
+describe("reading a bbolt file", () => {
+  const pairs = numbered(3000, 600);
+  const bytes = write([["key", pairs]], ["key"]);
+  const keysOf = async (leaves: ReturnType<BoltFile["leaves"]>): Promise<string[]> => {
+    const found: string[] = [];
+    for await (const { keys } of leaves) found.push(...keys.map(keyStringOf));
+    return found;
+  };
+  const all = pairs.map(([key]) => keyStringOf(key));
+
+  it.each([true, false])("in random order takes at most twice its size (synchronous reads: %s)", async (isSynchronous) => {
+    let readBytes = 0;
+    const part = (at: number, length: number): Uint8Array => {
+      const some = bytes.slice(at, at + length);
+      readBytes += some.length;
+      return some;
+    };
+    const readNow = (at: number, into: Uint8Array): number => {
+      into.set(part(at, into.length));
+      return into.length;
+    };
+    const pages = new PageSource({
+      sizeBytes: bytes.length,
+      read: async (at, length) => part(at, length),
+      readNow: isSynchronous ? readNow : undefined,
+    });
+    const random = seededRandom(1);
+    for (let left = bytes.length / PAGE_BYTES; left > 0; left -= 1) {
+      const at = random.below(bytes.length / PAGE_BYTES) * PAGE_BYTES;
+      expect(compareBytes(await pages.read(at, PAGE_BYTES), bytes.subarray(at, at + PAGE_BYTES))).toBe(0);
+    }
+    expect(readBytes).toBeLessThanOrEqual(2 * bytes.length);
+  });
+
+  it("can continue after any key", async () => {
+    const file = await BoltFile.open(sourceOf(bytes));
+    for (const at of [0, 1, 102, 103, 104, 1500, 2999]) expect(await keysOf(file.leaves("key", pairs[at]?.[0]))).toEqual(all.slice(at + 1));
+  });
+
+  /** Every `period` reads a writer commits, and that read gets a page which the writer has reused. */
+  function written(period: number, isDamaged = false): BoltSource {
+    const file = bytes.slice();
+    const meta = decodeMetaPage(file) as Meta;
+    let reads = 0;
+    const read = async (at: number, length: number): Promise<Uint8Array> => {
+      const isData = length >= PAGE_BYTES;
+      if (isData) reads += 1;
+      if (!isData || reads % period !== 0) return file.slice(at, at + length);
+      if (!isDamaged) file.set(encodeMetaPage(0, { ...meta, transaction: meta.transaction + reads }));
+      return new Uint8Array(length);
+    };
+    return { sizeBytes: file.length, read };
+  }
+
+  it("beside its writer gives every key once, and still finds damage", async () => {
+    expect(await keysOf((await LiveBoltFile.open(written(9), [], 0)).leaves("key"))).toEqual(all);
+    await expect(keysOf((await LiveBoltFile.open(written(4, true), [], 0)).leaves("key"))).rejects.toThrow(BoltCorruptError);
   });
 });

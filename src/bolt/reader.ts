@@ -17,13 +17,9 @@ import {
   PageFlag,
   viewOf,
 } from "./format.ts";
+import { type BoltSource, PageSource } from "./page-source.ts";
 
-/** Where a database is read from. */
-export interface BoltSource {
-  readonly sizeBytes: number;
-  /** Shorter than asked only at the end. Gives memory that it does not use again. */
-  read(position: number, length: number): Promise<Uint8Array>;
-}
+export type { BoltSource };
 
 /** A page with a value of more than this is refused: etcd takes requests of 1.5 MiB, and nobody sets that limit near this one. */
 const PAGE_SPAN_BYTES_MAX = 512 * 1024 * 1024;
@@ -31,8 +27,8 @@ const PAGE_SPAN_BYTES_MAX = 512 * 1024 * 1024;
 const DEPTH_MAX = 40;
 /** Buckets of etcd: about ten. */
 const BUCKETS_MAX = 1000;
-/** What one read of the source fetches at least: neighbours are read one after the other. */
-const WINDOW_BYTES = 256 * 1024;
+/** The most pages that are read on a guess. */
+const GUESSED_SPANS_MAX = 16;
 /** Size of a head with its page header: both heads are looked for at the places that page sizes give. */
 const META_PROBE_BYTES = 80;
 const PAGE_SIZES = [1024, 2048, 4096, 8192, 16_384, 32_768, 65_536];
@@ -50,28 +46,51 @@ interface Bucket {
   readonly inline: Uint8Array | undefined;
 }
 
+/** What readers of a database need. */
+export type BoltBuckets = Pick<BoltFile, "sizeBytes" | "bucketNames" | "pairs"> & {
+  leaves(name: string): AsyncGenerator<BoltLeaf, void, undefined>;
+};
+
 export class BoltFile {
   readonly #source: BoltSource;
+  readonly #pages: PageSource;
   readonly #meta: Meta;
   /** By name, in order. */
-  readonly #buckets: readonly Bucket[];
-  #window: Uint8Array = new Uint8Array(0);
-  #windowAt = 0;
+  #buckets: readonly Bucket[] = [];
+  /** How many pages the last leaf spanned. The next one probably spans as many. */
+  #spans = 1;
 
-  private constructor(source: BoltSource, meta: Meta, buckets: readonly Bucket[]) {
+  private constructor(source: BoltSource, pages: PageSource, meta: Meta) {
     this.#source = source;
+    this.#pages = pages;
     this.#meta = meta;
-    this.#buckets = buckets;
   }
 
   /** Reads heads and the list of buckets. @throws BoltCorruptError, the source's error */
   static async open(source: BoltSource): Promise<BoltFile> {
-    const meta = await readMeta(source);
+    return BoltFile.#at(source, new PageSource(source), await readMeta(source));
+  }
+
+  static async #at(source: BoltSource, pages: PageSource, meta: Meta): Promise<BoltFile> {
     const bytes = meta.pages * meta.pageBytes;
     if (meta.pages < 3 || meta.root < 2 || meta.root >= meta.pages) throw new BoltCorruptError("invalid database");
     if (bytes > source.sizeBytes) throw new BoltCorruptError(`file is too short: ${source.sizeBytes} bytes, the database has ${bytes}`);
-    const buckets = await new BoltFile(source, meta, []).#readBuckets();
-    return new BoltFile(source, meta, buckets);
+    const file = new BoltFile(source, pages, meta);
+    file.#buckets = await file.#readBuckets();
+    return file;
+  }
+
+  /** False once another process has committed a transaction to the file. @throws as `open` */
+  async isNewest(): Promise<boolean> {
+    return (await readMeta(this.#source)).transaction === this.#meta.transaction;
+  }
+
+  /** The file as of its newest transaction. @throws as `open` */
+  async newest(): Promise<BoltFile> {
+    const meta = await readMeta(this.#source);
+    if (meta.transaction === this.#meta.transaction) return this;
+    this.#pages.forget();
+    return BoltFile.#at(this.#source, this.#pages, meta);
   }
 
   /** Size of the database; a file may be longer. */
@@ -84,16 +103,17 @@ export class BoltFile {
     return this.#buckets.map(({ name }) => name);
   }
 
-  /** All pairs of a bucket, leaf by leaf; nothing for a bucket that is not there. @throws BoltCorruptError, the source's error */
-  async *leaves(name: string): AsyncGenerator<BoltLeaf, void, undefined> {
+  /** All pairs of a bucket, or those with keys greater than `after`, leaf by leaf; nothing for a bucket that is not there. @throws BoltCorruptError, the source's error */
+  async *leaves(name: string, after?: Uint8Array): AsyncGenerator<BoltLeaf, void, undefined> {
     const bucket = this.#buckets.find((one) => one.name === name);
     if (bucket === undefined) return;
     let last: Uint8Array | undefined;
-    for await (const { page, where } of bucket.inline === undefined ? this.#leafPages(bucket.root) : [inlinePage(bucket)]) {
+    for await (const { page, where } of bucket.inline === undefined ? this.#leafPages(bucket.root, after) : [inlinePage(bucket)]) {
       const { flags, keys, values } = parseLeaf(page, where);
       if (flags.some((flag) => flag !== 0)) throw new BoltCorruptError(`${where}: a bucket inside bucket ${JSON.stringify(name)}`);
+      const skipped = after === undefined || last !== undefined ? 0 : keys.findLastIndex((key) => compareBytes(key, after) <= 0) + 1;
       last = checkOrder(keys, last, where);
-      yield { keys, values };
+      yield skipped === 0 ? { keys, values } : { keys: keys.slice(skipped), values: values.slice(skipped) };
     }
   }
 
@@ -131,8 +151,8 @@ export class BoltFile {
     return buckets;
   }
 
-  /** Leaf pages below a root, from left to right. */
-  async *#leafPages(root: number): AsyncGenerator<{ page: Uint8Array; where: string }, void, undefined> {
+  /** Leaf pages below a root, from left to right, beginning with the one where `from` belongs. */
+  async *#leafPages(root: number, from?: Uint8Array): AsyncGenerator<{ page: Uint8Array; where: string }, void, undefined> {
     const seen = new Uint8Array(Math.ceil(this.#meta.pages / 8));
     // Pages still to be visited on each level, the next one last.
     const levels: number[][] = [[root]];
@@ -149,7 +169,7 @@ export class BoltFile {
         yield { page, where };
       } else if (flags === PageFlag.branch) {
         if (levels.length >= DEPTH_MAX) throw new BoltCorruptError(`${where}: the tree is too deep`);
-        levels.push(parseBranch(page, where).reverse());
+        levels.push(parseBranch(page, where, from).reverse());
       } else {
         throw new BoltCorruptError(`${where}: unexpected page type: ${flags.toString(16)}`);
       }
@@ -160,7 +180,7 @@ export class BoltFile {
   async #page(id: number, seen: Uint8Array): Promise<Uint8Array> {
     const { pageBytes, pages } = this.#meta;
     if (id < 2 || id >= pages) throw new BoltCorruptError(`page ${id} is outside of the database of ${pages} pages`);
-    const head = await this.#read(id * pageBytes, pageBytes);
+    const head = await this.#pages.read(id * pageBytes, Math.min(this.#spans, pages - id) * pageBytes);
     const view = viewOf(head);
     const self = getUint64(view, 0);
     if (self !== id) throw new BoltCorruptError(`Page expected to be: ${id}, but self identifies as ${self}`);
@@ -172,18 +192,9 @@ export class BoltFile {
       if (((seen[one >>> 3] as number) & bit) !== 0) throw new BoltCorruptError(`page ${one} is used twice`);
       seen[one >>> 3] = (seen[one >>> 3] as number) | bit;
     }
-    return spans === 1 ? head : this.#read(id * pageBytes, spans * pageBytes);
-  }
-
-  async #read(position: number, length: number): Promise<Uint8Array> {
-    const from = position - this.#windowAt;
-    if (from < 0 || from + length > this.#window.byteLength) {
-      this.#window = await this.#source.read(position, Math.max(length, WINDOW_BYTES));
-      this.#windowAt = position;
-      if (this.#window.byteLength < length) throw new BoltCorruptError("the file became shorter");
-      return this.#window.subarray(0, length);
-    }
-    return this.#window.subarray(from, from + length);
+    this.#spans = Math.min(spans, GUESSED_SPANS_MAX);
+    const bytes = spans * pageBytes;
+    return bytes <= head.length ? head.subarray(0, bytes) : this.#pages.read(id * pageBytes, bytes);
   }
 }
 
@@ -233,12 +244,19 @@ function parseLeaf(page: Uint8Array, where: string): { flags: number[]; keys: Ui
   return { flags, keys, values };
 }
 
-function parseBranch(page: Uint8Array, where: string): number[] {
+/** The child pages, without those that hold only keys less than `from`. */
+function parseBranch(page: Uint8Array, where: string, from: Uint8Array | undefined): number[] {
   const view = viewOf(page);
   const count = view.getUint16(10, true);
   if (count === 0) throw new BoltCorruptError(`${where}: a branch without pages`);
   if (PAGE_HEADER_BYTES + count * BRANCH_ELEMENT_BYTES > page.byteLength) throw new BoltCorruptError(`${where}: too many elements`);
-  return Array.from({ length: count }, (_, i) => getUint64(view, PAGE_HEADER_BYTES + i * BRANCH_ELEMENT_BYTES + 8));
+  const elements = Array.from({ length: count }, (_, i) => PAGE_HEADER_BYTES + i * BRANCH_ELEMENT_BYTES);
+  const firstKeyOf = (element: number): Uint8Array => {
+    const keyFrom = element + view.getUint32(element, true);
+    return page.subarray(keyFrom, keyFrom + view.getUint32(element + 4, true));
+  };
+  const first = from === undefined ? 0 : elements.findLastIndex((element) => compareBytes(firstKeyOf(element), from) <= 0);
+  return elements.slice(Math.max(0, first)).map((element) => getUint64(view, element + 8));
 }
 
 /** Returns the last key, for the next leaf. */

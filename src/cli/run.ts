@@ -76,7 +76,10 @@ export interface RunningServer {
 }
 
 export interface RunParts {
-  startEtcd(config: EtcdConfig, options: { readonly lockTimeoutMs: number; readonly privateFiles: boolean }): Promise<RunningServer>;
+  startEtcd(
+    config: EtcdConfig,
+    options: { readonly lockTimeoutMs: number; readonly privateFiles: boolean; onStatus(status: string): void },
+  ): Promise<RunningServer>;
 }
 
 /** A terminal's Ctrl-C reaches the process directly and once more from npm or whoever started it, perhaps as another signal: within this time it is one. */
@@ -223,9 +226,13 @@ async function serve(
   face: ProcessFace,
   parts: RunParts,
 ): Promise<Ending> {
+  const manager = new ServiceManager({ ...face, log, notify: (socket, state) => face.notifySystemd(socket, state) });
   let server: RunningServer;
   try {
-    server = await parts.startEtcd({ ...config, logger: log }, { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true });
+    server = await parts.startEtcd(
+      { ...config, logger: log },
+      { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true, onStatus: (status) => manager.starting(status) },
+    );
   } catch (error) {
     const { discovery } = resolved;
     const inDiscovery = EtcdError.is(error) && error.reason === "discovery";
@@ -236,7 +243,6 @@ async function serve(
     } else log.fatal({ error: startText(error, face) }, inDiscovery ? "discovery failed" : "failed to start");
     return { status: 1 };
   }
-  const manager = new ServiceManager({ ...face, log, notify: (socket, state) => face.notifySystemd(socket, state) });
   // A start that fails later is told by `failed`.
   void server.ready.then(
     () => {

@@ -20,7 +20,7 @@ import {
   type WalInspection,
 } from "../backup/index.ts";
 import { systemClock } from "../base/clock-system.ts";
-import { systemDisk } from "../base/disk-system.ts";
+import { readNow, systemDisk } from "../base/disk-system.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { BoltSource } from "../bolt/index.ts";
@@ -152,7 +152,7 @@ async function withBackup<T>(path: string, patience: Patience, work: (source: Bo
       }
       return bytes.subarray(0, filled);
     };
-    return await work({ sizeBytes: size, read });
+    return await work({ sizeBytes: size, read, readNow: (position, into) => readNow(file.fd, position, into) });
   } finally {
     await file.close();
   }

@@ -64,8 +64,8 @@ import { PeersOnDemand } from "./peers-on-demand.ts";
 import { closeFilesToOthers, makeFilesPrivate, warnOfOpenDirectories } from "./private-files.ts";
 import { readyWithin } from "./ready.ts";
 import { Supervisor } from "./supervisor.ts";
-import { refusingServices, switchingServices } from "./switching-services.ts";
-import { takeOverEtcd } from "./take-over.ts";
+import { refusingServices, switchingHealth, switchingServices } from "./switching-services.ts";
+import { needsTakeover, takeOverEtcd, takeoverHealth } from "./take-over.ts";
 import type { ClientThreads } from "./thread/client-threads.ts";
 import { isSecure, parseUrl } from "./urls.ts";
 
@@ -133,18 +133,20 @@ export interface StartOptions {
   readonly readyTimeoutMs?: number | undefined;
   /** Only the process's user may read what the process writes from now on, as etcd has it. For a process that does nothing else: it is one mask for everything. */
   readonly privateFiles?: boolean | undefined;
+  /** Gets a line of text about once a second while the start takes over a data directory of etcd. Not with `thread`. */
+  readonly onStatus?: ((status: string) => void) | undefined;
 }
 
 /** See `start.ts`, which loads this file with all that it needs. */
 export async function startEtcd(config: EtcdConfig = {}, options: StartOptions = {}): Promise<EtcdServer> {
-  const { signal, lockTimeoutMs = 0, readyTimeoutMs = 0, privateFiles = false } = options;
+  const { signal, lockTimeoutMs = 0, readyTimeoutMs = 0 } = options;
   signal?.throwIfAborted();
   if (config.thread === true) return (await import("./thread/thread-member.ts")).startInThread(config, options);
   const member = new Member(resolveConfig(config), lockTimeoutMs, readyTimeoutMs);
   const onAbort = (): void => member.abortStart();
   addAbortListener(signal, onAbort);
   try {
-    await member.start(privateFiles);
+    await member.start(options);
     signal?.throwIfAborted();
   } catch (error) {
     await member.close();
@@ -187,6 +189,8 @@ class Member implements EtcdServer {
   readonly #peerObserver: PeerObserver = {};
   #clientUrls: readonly string[] = [];
   #peerUrls: readonly string[] = [];
+  /** What a takeover of etcd's data is doing, until the store is open. */
+  #takeoverStatus: string | undefined;
   #closing: Promise<void> | undefined;
   #status: EtcdStatus = "starting";
   #client: EtcdClient | undefined;
@@ -306,7 +310,7 @@ class Member implements EtcdServer {
     this.#abort.abort();
   }
 
-  async start(privateFiles: boolean): Promise<void> {
+  async start(options: StartOptions): Promise<void> {
     for (const notice of this.#config.notices) this.#logger[notice.level](notice.fields, notice.message);
     this.#tokens = await openTokens(this.#config.authTokens, this.#clock);
     if (this.#config.tls.client !== undefined || this.#config.tls.peer !== undefined) {
@@ -320,7 +324,7 @@ class Member implements EtcdServer {
       await transport.bind();
       this.#peerUrls = transport.boundUrls();
     }
-    await this.#takeOver(privateFiles);
+    await this.#takeOver(options);
     await this.#bindClientPorts();
     this.#config = withBoundPorts(this.#config, { peer: this.#peerUrls, client: this.#clientUrls });
     this.#tellSettings();
@@ -328,8 +332,9 @@ class Member implements EtcdServer {
     if (!inMemory)
       await warnOfOpenDirectories([dataDirectory, join(dataDirectory, "member"), join(dataDirectory, "member/snap")], this.#logger);
     // Behind the listeners: who may connect to a socket file is another question.
-    if (privateFiles) makeFilesPrivate();
+    if (options.privateFiles === true) makeFilesPrivate();
     await this.#supervisor.start();
+    this.#takeoverStatus = undefined;
     this.#ready = readyWithin(this.#readyTimeoutMs, {
       ready: this.#supervisor.ready,
       awaited: () => this.#supervisor.outage?.message ?? this.#supervisor.life?.awaited,
@@ -340,13 +345,26 @@ class Member implements EtcdServer {
   }
 
   /** Before clients can connect: it may take minutes, and other members serve them meanwhile. */
-  async #takeOver(privateFiles: boolean): Promise<void> {
-    const allow = privateFiles ? makeFilesPrivate() : undefined;
+  async #takeOver({ privateFiles, onStatus }: StartOptions): Promise<void> {
+    if (!(await needsTakeover(this.#config.server, this.#disk))) return;
+    const report = (status: string): void => {
+      this.#takeoverStatus = status;
+      onStatus?.(status);
+    };
+    report("taking over the data of etcd");
+    // The peer ports are known to be free. While they are open, etcd's leader makes a new TLS
+    // connection for every message that is rejected. The first life binds them again.
+    await this.#boundTransport?.close();
+    this.#boundTransport = undefined;
+    await this.#bindMetricsPorts();
+    await this.#serveMetrics();
+    const allow = privateFiles === true ? makeFilesPrivate() : undefined;
     try {
-      await takeOverEtcd(this.#config.server, this.#serverPorts(), this.#abort.signal);
+      await takeOverEtcd(this.#config.server, this.#serverPorts(), { signal: this.#abort.signal, onStatus: report });
     } finally {
       allow?.();
     }
+    report("took over the data of etcd, opening the store");
   }
 
   #tellSettings(): void {
@@ -538,6 +556,14 @@ class Member implements EtcdServer {
       }
     }
     for (const url of listen.clientHttp) await this.#clientPort([url], connections, { http: true, http2: false }).listen();
+    await this.#bindMetricsPorts();
+    this.#clientUrls = urls;
+  }
+
+  /** Idempotent: a takeover binds them early. */
+  async #bindMetricsPorts(): Promise<void> {
+    const { listen } = this.#config;
+    if (this.#metricsPorts.length > 0) return;
     const forOperators = new ConnectionLimit(METRICS_CONNECTIONS_MAX);
     for (const url of listen.metrics) {
       const port = new ClientPort({
@@ -552,7 +578,20 @@ class Member implements EtcdServer {
       this.#metricsPorts.push(port);
       await port.listen();
     }
-    this.#clientUrls = urls;
+  }
+
+  /** Idempotent. */
+  async #serveMetrics(): Promise<void> {
+    if (this.#metricsPorts.length === 0 || this.#metricsHttp !== undefined) return;
+    const health = switchingHealth(() =>
+      this.#takeoverStatus === undefined ? this.services.health : takeoverHealth(this.#takeoverStatus),
+    );
+    this.#metricsHttp = await buildMetricsApp({ ...this.#httpBasics(), health });
+    for (const port of this.#metricsPorts) port.serve();
+  }
+
+  #httpBasics(): { metrics: ServerMetrics; clock: Clock; logger: Logger; requestTimeoutMs: number } {
+    return { metrics: this.metrics, clock: this.#clock, logger: this.#logger, requestTimeoutMs: 5000 + 2 * this.#config.server.electionMs };
   }
 
   async #startClientThreads(): Promise<readonly string[]> {
@@ -599,12 +638,7 @@ class Member implements EtcdServer {
   async #serve(config: ServerConfig): Promise<void> {
     const { services } = this;
     const onBug = (error: unknown): void => this.server.fail(error);
-    const requestTimeoutMs = 5000 + 2 * config.electionMs;
-    const shared = { metrics: this.metrics, clock: this.#clock, logger: this.#logger, requestTimeoutMs };
-    if (this.#metricsPorts.length > 0) {
-      this.#metricsHttp = await buildMetricsApp({ ...shared, health: services.health });
-      for (const port of this.#metricsPorts) port.serve();
-    }
+    await this.#serveMetrics();
     if (this.#clientPorts.length === 0 && this.#clientThreads === undefined) return;
     const { tracing } = this.#config;
     if (tracing !== undefined) {
@@ -617,7 +651,7 @@ class Member implements EtcdServer {
     const requestLog =
       this.#config.injected.logger === undefined ? undefined : new RequestLog({ ...requests, logger: this.#logger, clock: this.#clock });
     this.#http = await buildHttpApp({
-      ...shared,
+      ...this.#httpBasics(),
       requestLog,
       tracer: this.#tracer,
       services,
@@ -762,6 +796,7 @@ function withoutSync(disk: Disk): Disk {
       const file = await disk.open(path, options);
       return {
         read: (position, length) => file.read(position, length),
+        readNow: file.readNow?.bind(file),
         write: (position, bytes) => file.write(position, bytes),
         writeNow: (position, bytes) => file.writeNow(position, bytes),
         sync: nothing,

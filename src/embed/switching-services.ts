@@ -8,17 +8,18 @@ import { forwardingServices, type Services, servicesFrom } from "../server/index
 
 /** `now` gives the services of the present life, or those of {@link refusingServices}. */
 export function switchingServices(now: () => Services): Services {
+  return { ...forwardingServices(now), health: switchingHealth(() => now().health) };
+}
+
+export function switchingHealth(now: () => Services["health"]): Services["health"] {
   return {
-    ...forwardingServices(now),
-    health: {
-      alarms: () => now().health.alarms(),
-      leader: () => now().health.leader(),
-      isLearner: () => now().health.isLearner(),
-      outage: () => now().health.outage(),
-      defragmenting: () => now().health.defragmenting(),
-      probeRead: (options) => now().health.probeRead(options),
-      versions: () => now().health.versions(),
-    },
+    alarms: () => now().alarms(),
+    leader: () => now().leader(),
+    isLearner: () => now().isLearner(),
+    outage: () => now().outage(),
+    defragmenting: () => now().defragmenting(),
+    probeRead: (options) => now().probeRead(options),
+    versions: () => now().versions(),
   };
 }
 

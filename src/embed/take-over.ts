@@ -1,25 +1,36 @@
-/** The data of an etcd that a member finds where its own is to be: taken over, or refused in one line that says what to do. */
+/** Takes over the etcd data that a member finds in its data directory, or rejects it with advice. */
 import { constants, open } from "node:fs/promises";
+import { SERVER_VERSION } from "../api/versions.ts";
 import { systemFileLocks } from "../backend/index.ts";
-import { shellWord } from "../base/shell-word.ts";
+import type { Disk } from "../base/disk.ts";
+import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { findEtcdFiles } from "../etcd-files/index.ts";
-import { BootstrapError, type ServerConfig, type ServerPorts } from "../server/index.ts";
+import { BootstrapError, type ServerConfig, type ServerPorts, type Services } from "../server/index.ts";
+import { refusingServices } from "./switching-services.ts";
+
+/** True if there are files of etcd, or an unfinished takeover. */
+export async function needsTakeover({ dataDirectory, walDirectory: wal, inMemory }: ServerConfig, disk: Disk): Promise<boolean> {
+  if (inMemory) return false;
+  const found = await findEtcdFiles(disk, { snap: `${dataDirectory}/member/snap`, wal });
+  return found.database || found.log || disk.exists(`${dataDirectory}/member/taking-over`);
+}
+
+export interface TakeoverControl {
+  readonly signal: AbortSignal;
+  readonly onStatus: (status: string) => void;
+}
 
 /** @throws BootstrapError when it cannot be taken over: nothing was changed then; the signal's reason; the disk's error */
-export async function takeOverEtcd(config: ServerConfig, ports: ServerPorts, signal: AbortSignal): Promise<void> {
-  const { dataDirectory, walDirectory: wal, inMemory } = config;
-  const { disk } = ports;
-  if (inMemory) return;
-  const found = await findEtcdFiles(disk, { snap: `${dataDirectory}/member/snap`, wal });
-  if (!found.database && !found.log && !(await disk.exists(`${dataDirectory}/member/taking-over`))) return;
+export async function takeOverEtcd(config: ServerConfig, ports: ServerPorts, control: TakeoverControl): Promise<void> {
   // Loaded for the one start in the life of a member that needs it.
-  const { takeOver, TakeoverRefusedError } = await import("../backup/index.ts");
+  const { adviceFor, takeOver, TakeoverRefusedError } = await import("../backup/index.ts");
   try {
-    await takeOver({ ...config, ...ports, lockLogFile, signal });
+    await takeOver({ ...config, ...ports, ...control, lockLogFile });
   } catch (error) {
     if (!(error instanceof TakeoverRefusedError)) throw error;
-    const refusal = `the data of etcd in ${dataDirectory} was not taken over: ${error.message}. Nothing was changed`;
-    throw new BootstrapError(error.remedy !== undefined ? `${refusal}. ${restoreAdvice(config)}` : refusal, { cause: error });
+    const refusal = `the data of etcd in ${config.dataDirectory} was not taken over: ${error.message}. Nothing was changed`;
+    const advice = adviceFor(error, { ...config, member: config, wallMs: ports.clock.wallMs() });
+    throw new BootstrapError(advice === undefined ? refusal : `${refusal}. ${advice}`, { cause: error });
   }
 }
 
@@ -31,19 +42,9 @@ async function lockLogFile(path: string): Promise<{ close(): Promise<void> } | u
   return undefined;
 }
 
-/** With a command to be pasted into a shell. */
-function restoreAdvice(config: ServerConfig): string {
-  const { dataDirectory, name, initialClusterToken, initialAdvertisePeerUrls } = config;
-  const initialCluster = config.initialCluster.flatMap(({ name, urls }) => urls.map((url) => `${name}=${url}`)).join(",");
-  const flags = [
-    ...["--data-dir", `${dataDirectory}.holdfast`, "--name", name],
-    ...(initialCluster === "" ? [] : ["--initial-cluster", initialCluster]),
-    ...["--initial-cluster-token", initialClusterToken, "--initial-advertise-peer-urls", initialAdvertisePeerUrls.join(",")],
-  ];
-  const database = shellWord(`${dataDirectory}/member/snap/db`);
-  const command = ["holdfastutl snapshot restore", database, "--skip-hash-check", ...flags.map(shellWord)].join(" ");
-  return (
-    `What its database holds can begin a new cluster: while no etcd runs on it, make a data directory of it, and start with that one: ${command}; ` +
-    "the members of a cluster must all be made of one and the same file"
-  );
+/** The health of a member that is taking over: alive, but not ready, with `status` as the reason. */
+export function takeoverHealth(status: string): Services["health"] {
+  const error = new EtcdError("taking-over", GrpcCode.Unavailable, status);
+  const { health } = refusingServices(error, () => ({ server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" }));
+  return { ...health, probeRead: ({ serializable }) => (serializable ? Promise.resolve() : Promise.reject(error)) };
 }

@@ -11,6 +11,7 @@ import type { HardState } from "../raft/entry.ts";
 import { type SegmentName, SegmentReader, sortSegments } from "../wal/segment.ts";
 import { EtcdFileDamagedError } from "./errors.ts";
 import { decodeLength, decodeOwner, decodeRecord, LENGTH_BYTES, type LogOwner, type LogRecord, RecordType } from "./log-record.ts";
+import { isOldWrite } from "./old-request.ts";
 import { decodeEntry, decodeHardState, decodeSnapshotRecord, type EtcdEntry, type SnapshotRecord } from "./raft-messages.ts";
 
 export interface EtcdLog extends LogOwner {
@@ -24,6 +25,8 @@ export interface EtcdLog extends LogOwner {
   readonly snapshots: readonly SnapshotRecord[];
   /** The configuration changes from `firstIndex` up to `after`. */
   readonly appliedChanges: readonly EtcdEntry[];
+  /** The newest entry up to `after` with which a client of the v2 API wrote a key; 0 for none. */
+  readonly lastOldWrite: LogIndex;
   /** From this index on, no entry is missing from the files that were read. */
   readonly firstIndex: LogIndex;
   /** The last index that was ever in the log, or that a snapshot replaced it up to. */
@@ -40,16 +43,19 @@ export interface EtcdLogOptions {
   /** Where to begin looking for configuration changes, if the log reaches back that far. Default: `after`. */
   readonly since?: LogIndex;
   readonly signal?: AbortSignal | undefined;
+  /** Called before each file, with the part of the files that has been read. */
+  readonly onProgress?: (share: number) => void;
 }
 
 const SECTOR_BYTES = 512;
 
 /** @throws EtcdFileDamagedError, the disk's error, the signal's reason */
-export async function readEtcdLog({ disk, directory, after, since = after, signal }: EtcdLogOptions): Promise<EtcdLog> {
+export async function readEtcdLog({ disk, directory, after, since = after, signal, onProgress }: EtcdLogOptions): Promise<EtcdLog> {
   const segments = neededSegments(sortSegments((await disk.list(directory)) ?? []).segments, directory, { after, since });
   const log = new LogBuilder(directory, after);
   let crc: number | undefined;
   for (const [at, { name }] of segments.entries()) {
+    onProgress?.(at / segments.length);
     const isLast = at === segments.length - 1;
     const file = await SegmentReader.open(disk, directory, name);
     try {
@@ -161,6 +167,7 @@ class LogBuilder {
   #appliedChanges: EtcdEntry[] = [];
   #firstIndex: LogIndex | undefined;
   #lastEntry: LogIndex = 0;
+  #lastOldWrite: LogIndex = 0;
   #lastIndex: LogIndex = 0;
 
   constructor(directory: string, after: LogIndex) {
@@ -195,6 +202,7 @@ class LogBuilder {
       entries: this.#entries,
       snapshots: this.#snapshots,
       appliedChanges: this.#appliedChanges,
+      lastOldWrite: this.#lastOldWrite,
       firstIndex: this.#firstIndex ?? this.#lastIndex + 1,
       lastIndex: this.#lastIndex,
       end,
@@ -218,6 +226,7 @@ class LogBuilder {
     if (at >= 0) this.#entries.push({ ...entry, data: copyBytes(entry.data) });
     if (entry.index <= this.#lastEntry) this.#appliedChanges = this.#appliedChanges.filter(({ index }) => index < entry.index);
     if (at < 0 && entry.type === "conf-change") this.#appliedChanges.push({ ...entry, data: copyBytes(entry.data) });
+    if (at < 0 && entry.type === "normal" && isOldWrite(entry.data)) this.#lastOldWrite = entry.index;
     // A snapshot from the leader leaves a gap.
     const isAfterGap = entry.index > this.#lastEntry + 1;
     this.#firstIndex = isAfterGap ? entry.index : Math.min(entry.index, this.#firstIndex ?? entry.index);

@@ -38,6 +38,13 @@ export function decodeOldRequest(data: Uint8Array): OldRequest | undefined {
   return { id, kind: "old-api", method, path };
 }
 
+/** True if a client of the v2 API writes a key with this entry. @throws ProtoDecodeError */
+export function isOldWrite(data: Uint8Array): boolean {
+  // Only the old form begins with field 1, the id. This spares decoding the others.
+  const request = data[0] === 1 * 8 ? decodeOldRequest(data) : undefined;
+  return request?.kind === "old-api" && request.path.startsWith("/1") && (request.method === "PUT" || request.method === "POST");
+}
+
 function parse(json: string): unknown {
   try {
     return JSON.parse(json);

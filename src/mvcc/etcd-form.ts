@@ -4,10 +4,11 @@
  */
 import { RowSpace } from "../backend/row-spaces.ts";
 import { readUint64 } from "../base/big-endian.ts";
+import { ByteArena } from "../base/byte-arena.ts";
 import type { LeaseId, Revision } from "../base/ids.ts";
 import { COMPACT_ASKED_KEY, COMPACT_FINISHED_KEY, decodeMark, encodeMark } from "./compaction.ts";
 import { RowCorruptError } from "./errors.ts";
-import { hashedKey, isRowKey, isTombstoneKey, mainOf, rowKey, SUB_MAX, subOf, tombstoneKey } from "./revision.ts";
+import { hashedKey, isRowKey, isTombstoneKey, mainOf, rowKeyIn, SUB_MAX, subOf, tombstoneKeyIn } from "./revision.ts";
 import { CHECKSUM_BYTES, RowReader, sealRow } from "./row.ts";
 
 /** Where the rows of all revisions lie; fits the backend's `iterate`. */
@@ -52,6 +53,7 @@ export class EtcdRows {
   sub = 0;
   tombstone = false;
   readonly #reader = new RowReader();
+  readonly #arena = new ByteArena();
 
   /** @throws RowCorruptError when the stored row is not as it was written */
   check(key: Uint8Array, value: Uint8Array): void {
@@ -66,15 +68,21 @@ export class EtcdRows {
     return [revisionKey(this.main, this.sub, this.tombstone), value.subarray(CHECKSUM_BYTES)];
   }
 
-  /** etcd's pair as a row of ours. Copies. @throws RowCorruptError when it is not a change as etcd stores it */
-  fromEtcd(key: Uint8Array, value: Uint8Array): readonly [Uint8Array, Uint8Array] {
+  /** Reads etcd's pair into the fields. @throws RowCorruptError when it is not a change as etcd stores it */
+  checkEtcd(key: Uint8Array, value: Uint8Array): void {
     const revision = parseRevisionKey(key);
     if (revision === undefined) throw new RowCorruptError({ main: 0, sub: 0, problem: "has an odd key" });
     const { main, sub, tombstone } = revision;
     this.#place(main, sub, tombstone);
-    const row = sealRow(value, main, sub, tombstone);
-    this.#reader.read(row, main, sub, tombstone);
-    return [tombstone ? tombstoneKey(main, sub) : rowKey(main, sub), row];
+    this.#reader.readMessage(value, 0, value.length, main, sub, tombstone);
+  }
+
+  /** etcd's pair as a row of ours. Copies. @throws as `checkEtcd` */
+  fromEtcd(key: Uint8Array, value: Uint8Array): readonly [Uint8Array, Uint8Array] {
+    this.checkEtcd(key, value);
+    const { main, sub, tombstone } = this;
+    const arena = this.#arena;
+    return [tombstone ? tombstoneKeyIn(arena, main, sub) : rowKeyIn(arena, main, sub), sealRow(arena, value, main, sub, tombstone)];
   }
 
   /** Lease of the row that was handled last; 0n for none. */
@@ -82,7 +90,7 @@ export class EtcdRows {
     return this.#reader.lease as LeaseId;
   }
 
-  /** The key of the row that was handled last, whose value `fromEtcd` returned or `toEtcd` was given. */
+  /** The key of the row that was handled last, from the value that was passed in. */
   keyString(row: Uint8Array): string {
     return this.#reader.keyString(row);
   }

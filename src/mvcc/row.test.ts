@@ -77,7 +77,7 @@ describe("row values", () => {
       const altered = row.slice(0, row.length - random.below(3));
       for (let n = 1 + random.below(3); n > 0; n -= 1) altered[4 + random.below(altered.length - 4)] = random.below(256);
       try {
-        const sealed = sealRow(altered.subarray(4), 5, 1, false);
+        const sealed = sealRow(arena, altered.subarray(4), 5, 1, false);
         reader.read(sealed, 5, 1, false);
         const kv = reader.pair(sealed, 5).toKeyValue();
         expect(kv.key.length + kv.value.length).toBeLessThan(altered.length);

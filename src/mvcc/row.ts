@@ -275,9 +275,9 @@ export function encodePut(
   };
 }
 
-/** The row of a message that somebody else encoded. Copies; the message is not looked at. */
-export function sealRow(wire: Uint8Array, main: number, sub: number, tombstone: boolean): Uint8Array {
-  const row = new Uint8Array(CHECKSUM_BYTES + wire.length);
+/** The row of a message that somebody else encoded. Copies into the arena; the message is not looked at. */
+export function sealRow(arena: ByteArena, wire: Uint8Array, main: number, sub: number, tombstone: boolean): Uint8Array {
+  const row = arena.take(CHECKSUM_BYTES + wire.length);
   row.set(wire, CHECKSUM_BYTES);
   writeChecksum(row, 0, row.length, seedOf(main, sub, tombstone));
   return row;

@@ -91,6 +91,7 @@ export interface Stage {
 export interface StageOptions {
   readonly environment?: Record<string, string>;
   readonly files?: Record<string, string>;
+  readonly whileStarting?: (onStatus: (status: string) => void, clock: Stage["clock"]) => void;
   readonly startFails?: unknown;
   /** What runs instead of the server's command. */
   readonly run?: (words: readonly string[], face: ProcessFace) => Promise<Ending>;
@@ -140,8 +141,9 @@ export function perform(words: readonly string[], options: StageOptions = {}): S
     },
     end: (ending) => void ended.push(ending),
   };
-  const startEtcd = async (config: EtcdConfig): Promise<RunningServer> => {
+  const startEtcd = async (config: EtcdConfig, { onStatus }: { onStatus(status: string): void }): Promise<RunningServer> => {
     started.push(config);
+    options.whileStarting?.(onStatus, clock);
     if (options.startFails !== undefined) throw options.startFails;
     return server;
   };

@@ -23,6 +23,28 @@ it("is told when the server serves, that it lives, and that it stops", async () 
   expect(stage.clock.pending).toBe(0);
 });
 
+it("is asked to wait longer whenever a takeover makes progress", async () => {
+  const stage = perform(ALONE, {
+    environment: { NOTIFY_SOCKET: "@manager" },
+    whileStarting: (onStatus, clock) => {
+      onStatus("begun");
+      clock.advance(10_000);
+      onStatus("nearly done");
+    },
+  });
+  await stage.listening;
+  stage.server.becomeReady();
+  await expect
+    .poll(() => stage.told)
+    .toEqual([
+      "@manager STATUS=begun\nEXTEND_TIMEOUT_USEC=90000000",
+      "@manager STATUS=nearly done\nEXTEND_TIMEOUT_USEC=100000000",
+      "@manager READY=1\nSTATUS=",
+    ]);
+  stage.signal("SIGTERM");
+  await stage.ending;
+});
+
 it("hears of an end that nobody asked for, and of no start after it", async () => {
   const stage = perform(ALONE, { environment: WATCHED });
   await stage.listening;

@@ -1,21 +1,29 @@
 /** A takeover arrives at the members that etcd would have, or rejects the directory. */
-import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { describe, expect, test } from "vitest";
 import type { MemberRecord } from "../../src/api/member-change.ts";
-import { type EtcdMember, readEtcdMember } from "../../src/backup/takeover/etcd-member.ts";
+import { MemoryBackend } from "../../src/backend/index.ts";
+import type { EtcdMember } from "../../src/backup/takeover/etcd-member.ts";
 import { placesOf } from "../../src/backup/takeover/places.ts";
-import { systemDisk } from "../../src/base/disk-system.ts";
-import { learner, madeUp, member, OWN, type Sources } from "./made-up.ts";
+import { withSurvey } from "../../src/backup/takeover/survey.ts";
+import { systemClock } from "../../src/base/clock-system.ts";
+import { readOnlyDisk, systemDisk } from "../../src/base/disk-system.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import { BoltFile } from "../../src/bolt/index.ts";
+import { takeEtcdState } from "../../src/server/snapshots/etcd-state.ts";
+import type { IncomingStore } from "../../src/server/snapshots/incoming-store.ts";
+import { openState } from "../../src/server/state/open-state.ts";
+import { EMPTY_CONF_STATE } from "../../src/server/state/state.ts";
+import { databaseOf, learner, madeUp, member, OWN, SNAPSHOT_INDEX, type Sources, TERM } from "./made-up.ts";
+import { scratch } from "./support.ts";
 
-async function read(dataDir: string): Promise<EtcdMember> {
-  const disk = systemDisk();
-  const file = await disk.open(`${dataDir}/member/snap/db`);
-  try {
-    return await readEtcdMember(placesOf(dataDir, `${dataDir}/member/wal`), file, { disk });
-  } finally {
-    await file.close();
-  }
+const OPTIONS = { logger: silentLogger, defer: setImmediate };
+
+function read(dataDir: string): Promise<EtcdMember> {
+  const options = { ...OPTIONS, disk: readOnlyDisk(), openDatabase: BoltFile.open };
+  return withSurvey(placesOf(dataDir, `${dataDir}/member/wal`), options, async ({ member }) => member);
 }
 
 async function expectMembers(sources: Sources | string, expected: readonly MemberRecord[]): Promise<void> {
@@ -71,6 +79,32 @@ describe.each([{}, { storageVersion: "3.6.0" }, { storageVersion: "3.7.0" }])("w
     rmSync(path);
     await expectMembers(dataDir, THREE);
   });
+});
+
+test("a snapshot from the leader that etcd has not renamed yet counts once the log has committed to it", async () => {
+  const dataDir = await madeUp({ snapshot: THREE, bucket: THREE });
+  const snap = join(dataDir, "member/snap");
+  const received = (index: number): string => join(snap, `${index.toString(16).padStart(16, "0")}.snap.db`);
+  renameSync(join(snap, "db"), received(SNAPSHOT_INDEX));
+  writeFileSync(join(snap, "db"), await databaseOf({ bucket: [member(OWN)] }, SNAPSHOT_INDEX - 5));
+  writeFileSync(received(SNAPSHOT_INDEX + 5), await databaseOf({ bucket: [member(9)] }, SNAPSHOT_INDEX + 5));
+  expect((await read(dataDir)).seat).toMatchObject({ position: { index: SNAPSHOT_INDEX }, members: THREE });
+});
+
+test("the members in a snapshot from an etcd leader are those of its message", async () => {
+  const confState = { ...EMPTY_CONF_STATE, voters: THREE.map(({ id }) => id) };
+  const receive = async (bucket: readonly MemberRecord[]): Promise<readonly MemberRecord[]> => {
+    const backend = new MemoryBackend();
+    const store = { backend, remove: () => backend.close() } as unknown as IncomingStore;
+    const options = { ...OPTIONS, disk: systemDisk(), directory: scratch(), clock: systemClock(), signal: new AbortController().signal };
+    const chunks = Readable.from([await databaseOf({ bucket }, SNAPSHOT_INDEX)]);
+    await takeEtcdState(chunks, { index: SNAPSHOT_INDEX, term: TERM, confState }, { ...options, openStore: async () => store });
+    const state = await openState(options, backend);
+    await state.close();
+    return state.membership.list();
+  };
+  expect(await receive([member(1), member(2), learner(3), member(9)])).toEqual(THREE);
+  await expect(receive([member(1), member(2)])).rejects.toThrow("no record of member 3");
 });
 
 describe("a bucket of members that is out of date", () => {

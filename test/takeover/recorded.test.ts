@@ -4,12 +4,16 @@ import { mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { systemDisk } from "../../src/base/disk-system.ts";
 import { silentLogger } from "../../src/base/logger.ts";
+import { runTool } from "../../src/cli/cobra/command.ts";
+import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startEtcd } from "../../src/embed/start-etcd.ts";
+import { recordingFace } from "../ctl/support.ts";
 import { someOf } from "../support/amounts.ts";
 import { everythingOf, writeAgain } from "../support/etcd-contents.ts";
 import { freePorts } from "../support/free-ports.ts";
-import { etcdData, recorded, start, VERSIONS } from "./support.ts";
+import { etcdData, recorded, start, stateOf, VERSIONS } from "./support.ts";
 
 test.each(someOf(VERSIONS))("a directory of etcd %s is taken over whole, and is holdfast's from then on", async (version) => {
   const { dataDir, seen } = etcdData(version);
@@ -61,4 +65,47 @@ test("who wants to connect while that goes on is refused, and can ask another me
   expect(new Set(await Promise.all(knocks))).toEqual(new Set([expect.stringContaining("ECONNREFUSED")]));
   await server.ready;
   expect(server.clientUrls).toEqual([url]);
+});
+
+test("probes find the member alive and not ready during the takeover, and get its progress", async () => {
+  const { dataDir } = etcdData(VERSIONS[0] as string);
+  const url = `http://127.0.0.1:${await freePorts(1)}`;
+  const probe = (): Promise<string[]> =>
+    Promise.all(
+      ["/livez", "/readyz", "/health", "/metrics"].map((path) =>
+        fetch(url + path).then(async (answer) => `${answer.status} ${await answer.text()}`),
+      ),
+    );
+  const disk = systemDisk();
+  let during: string[] | undefined;
+  const link = async (from: string, to: string): Promise<void> => {
+    during ??= await probe();
+    await disk.link?.(from, to);
+  };
+  const statuses: string[] = [];
+  const config = { name: "alone", dataDir, listenClientUrls: [], listenPeerUrls: [], listenMetricsUrls: [url], disk: { ...disk, link } };
+  await using server = await startEtcd(config, { onStatus: (status) => statuses.push(status) });
+  const busy = expect.stringMatching(/^503 .*taking over the data of etcd, step 4 of 4/s);
+  expect(during).toEqual(["200 ok\n", busy, busy, expect.stringMatching(/^200 /)]);
+  expect(statuses.join("\n")).toMatch(/step 1 of 4, reading etcd's log: 0%.*step 2 .*step 4 .*opening the store$/s);
+  await server.ready;
+  expect((await probe())[1]).toBe("200 ok\n");
+});
+
+test("a dry run reports what the takeover needs, or why it would be rejected, and changes nothing", async () => {
+  const check = async (...flags: readonly string[]): Promise<string> => {
+    const { face, stdout } = recordingFace();
+    return `${await runTool(utlTool, ["check-migration", ...flags], face, face)} ${stdout()}`;
+  };
+  const { dataDir, seen } = etcdData(VERSIONS[0] as string);
+  const before = stateOf(dataDir);
+  const report = await check("--data-dir", dataDir);
+  expect(report).toContain(`0 ${dataDir} can be taken over`);
+  expect(report).toContain(`member:     ${BigInt((seen.ids as string[])[1] ?? 0).toString(16)} of cluster`);
+  expect(report).toMatch(/disk space: 129 MB needed in \S+, \d+ MB free\ntime: +about \d+ s/);
+  expect(await check("--data-dir", dataDir, "--wal-dir", `${dataDir}/none`)).toMatch(/^1 .* cannot be taken over: there is no log in/);
+  expect(await check("--data-dir", `${dataDir}/member`)).toMatch(/^1 .* holds no data of etcd/);
+  expect(stateOf(dataDir)).toEqual(before);
+  await (await start(dataDir)).close();
+  expect(await check("--data-dir", dataDir)).toContain("it is a data directory of holdfast already");
 });

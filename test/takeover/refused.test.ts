@@ -53,9 +53,8 @@ test("of a member that was removed: names the way that there is", async () => {
     renameSync(removed, dataDir);
   });
   expect(message).toContain("this member was removed from its cluster");
-  expect(message).toMatch(
-    /holdfastutl snapshot restore \S+\/member\/snap\/db --skip-hash-check --data-dir \S+\.holdfast --name n1 --initial-cluster n1=/,
-  );
+  expect(message).toContain("holdfastctl member add n1 --peer-urls http://localhost:2380");
+  expect(message).not.toContain("restore");
 });
 
 test("of a later etcd, and of one before 3.5", async () => {
@@ -64,7 +63,7 @@ test("of a later etcd, and of one before 3.5", async () => {
       if (bucket === "meta") change(pairs);
     });
   expect(await refusalOf(meta((pairs) => pairs.set("storageVersion", "3.8.0")))).toContain("it is of version 3.8.0, later than 3.7.0");
-  expect(await refusalOf(meta((pairs) => pairs.delete("term")))).toContain("Start etcd 3.5 on it once, stop that, and start again");
+  expect(await refusalOf(meta((pairs) => pairs.delete("term")))).toContain("Upgrade all members to etcd 3.5 first");
 });
 
 test("that is damaged", async () => {
@@ -84,24 +83,34 @@ test("that is damaged", async () => {
   ).toContain("the log has lost entries");
 });
 
+test("of one of several members: never advises a restore, although --initial-cluster names only this one", async () => {
+  const members = [member(1), member(2)];
+  const damaged = await madeUp({ snapshot: members, bucket: members });
+  const message = await refusalOf((dataDir) => {
+    rmSync(dataDir, { recursive: true });
+    renameSync(damaged, dataDir);
+    writeFileSync(join(dataDir, SEGMENT), readFileSync(join(dataDir, SEGMENT)).subarray(0, 40));
+  });
+  expect(message).toContain("holdfastctl member remove ID");
+  expect(message).not.toContain("snapshot restore");
+});
+
 test("of which a part is missing", async () => {
   const noLog = await refusalOf((dataDir) => rmSync(join(dataDir, "member/wal"), { recursive: true }));
-  expect(noLog).toContain("name that with --wal-dir");
+  expect(noLog).toContain("pass the same --wal-dir");
   const noDatabase = await refusalOf((dataDir) => rmSync(join(dataDir, DATABASE)));
-  expect(noDatabase).toContain("it is of etcd 2, or the database is missing");
-  const received = await refusalOf((dataDir) => writeFileSync(join(dataDir, "member/snap/00000000ffffffff.snap.db"), ""));
-  expect(received).toContain("Start that etcd once, stop it, and start again");
+  expect(noDatabase).toContain("restore your latest backup");
 });
 
 test("for which there is no room", async () => {
   expect(await refusalOf(() => undefined, { disk: { ...systemDisk(), freeBytes: async () => 1_000_000 } })).toMatch(
-    /needs about \d+ MB beside etcd's files, and 1 MB are free\. Make room/,
+    /needs about \d+ MB in \S+, and 1 MB are free\. Free some disk space/,
   );
   // The estimate was right, but somebody else fills the disk meanwhile.
   const full = Object.assign(new Error("ENOSPC: no space left on device, write"), { code: "ENOSPC", syscall: "write" });
   const disk = systemDisk();
   const link = (): Promise<never> => Promise.reject(full);
-  expect(await refusalOf(() => undefined, { disk: { ...disk, link } })).toContain("there is not enough space beside etcd's files");
+  expect(await refusalOf(() => undefined, { disk: { ...disk, link } })).toContain("the disk is full");
 });
 
 test("beside a log directory that holds the log of an etcd, while the data directory is new", async () => {

@@ -7,6 +7,7 @@ import { readUint32, readUint64 } from "../../base/big-endian.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../../base/ids.ts";
+import { hashOfId, hashOfText, LargeMap } from "../../base/large-map.ts";
 import { decodeLeaseRow, encodeLeaseRow, LEASE_ROWS, LEASE_TTL_SECONDS_MAX, leaseRowKey } from "../../lease/index.ts";
 import { compactionMarks, EtcdRows, REVISION_ROWS, RowList } from "../../mvcc/index.ts";
 import { type Digests, putFirstLink } from "../../server/state/backend-writer.ts";
@@ -120,7 +121,7 @@ async function missingRevisions(
   newest: Revision,
   damaged: ReadonlySet<Revision>,
 ): Promise<{ revisions: number; first: Revision; last: Revision }> {
-  const leaseOf = new Map<string, LeaseId>();
+  const leaseOf = new LargeMap<string, LeaseId>(hashOfText);
   let first = Number.POSITIVE_INFINITY;
   let last = 0;
   for (const revision of damaged) {
@@ -146,10 +147,12 @@ async function missingRevisions(
     }
   }
   reach(newest + 1);
-  const known = new Set<LeaseId>();
-  for await (const rows of slicesOf(writer.target, LEASE_ROWS)) for (const [key, value] of rows) known.add(decodeLeaseRow(key, value).id);
-  for (const id of new Set(leaseOf.values())) {
+  const known = new LargeMap<LeaseId, undefined>(hashOfId);
+  for await (const rows of slicesOf(writer.target, LEASE_ROWS))
+    for (const [key, value] of rows) known.set(decodeLeaseRow(key, value).id, undefined);
+  for (const id of leaseOf.values()) {
     if (!known.has(id)) {
+      known.set(id, undefined);
       await writer.put(leaseRowKey(id), encodeLeaseRow({ id, ttlSeconds: LEASE_TTL_SECONDS_MAX, remainingTtlSeconds: 0 }));
     }
   }

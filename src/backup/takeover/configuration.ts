@@ -39,13 +39,15 @@ export interface ConfigurationSources {
 
 /** `stored` with the members that etcd would have. @throws TakeoverRefusedError */
 export function configured(sources: ConfigurationSources): StoreSeat {
-  const { stored, storageVersion = "3.5" } = sources;
+  const { stored } = sources;
+  // A cluster that began before 3.5 may never get a storage version.
+  const storageVersion = sources.storageVersion ?? stored.clusterVersion ?? "3.5";
   if (stored.position.index === 0) return withMembers(stored, []);
   const logged = membershipInLog(sources);
   if (logged === undefined) {
     if (compareMinor(storageVersion, "3.7") >= 0) return stored;
     throw new TakeoverRefusedError("its members cannot be determined: the log was purged, and no snapshot file covers the purged part", {
-      remedy: "replace",
+      remedy: "log-unusable",
     });
   }
   const members = logged.list();
@@ -68,7 +70,7 @@ export function configured(sources: ConfigurationSources): StoreSeat {
   if (describe(listed) !== describe(members)) {
     throw new TakeoverRefusedError(
       `its log and its database disagree on the members: the log has ${describe(members)}, the database has ${describe(listed)}`,
-      { remedy: "compare-members" },
+      { remedy: "members-disagree" },
     );
   }
   return withMembers(stored, listed);

@@ -7,6 +7,7 @@
  */
 import { utf8Bytes } from "../../base/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
+import { shellWord } from "../../base/shell-word.ts";
 import { isOwnSegment, segmentsIn } from "../../etcd-files/index.ts";
 import { hasOwnLogDirectory, type Places } from "./places.ts";
 
@@ -153,11 +154,15 @@ function noteText(work: string, kept: KeptFiles): string {
 }
 
 function readme({ dataDirectory, walDirectory }: KeptFiles): string {
-  const apart = walDirectory === undefined ? "" : ` --wal-dir ${walDirectory}`;
+  const apart = walDirectory === undefined ? "" : ` --wal-dir ${shellWord(walDirectory)}`;
   return (
-    "The files of etcd, as they were when holdfast took over this data directory. holdfast does not need them: remove them when nobody wants to go back to that time.\n" +
-    `etcd --data-dir ${dataDirectory}${apart} starts with the data of that time. What was written since then is in holdfast only;\n` +
-    "holdfastutl migrate makes a data directory for etcd that has all of it.\n"
+    "These are etcd's files as they were when holdfast took over this data directory.\n" +
+    "holdfast does not need them. Delete this folder to free the disk space.\n\n" +
+    "To roll back to etcd, use holdfastutl migrate. It keeps everything that was written since.\n\n" +
+    "Never start etcd on these files if the cluster has other members: this member would forget\n" +
+    "writes and votes that it has acknowledged. For a single-node cluster, stop holdfast first.\n" +
+    "This command then starts with the data as of the takeover:\n\n" +
+    `etcd --data-dir ${shellWord(dataDirectory)}${apart}\n`
   );
 }
 

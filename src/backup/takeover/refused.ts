@@ -1,17 +1,13 @@
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
-/**
- * What the operator can do, where that depends on the member's settings.
- *
- * - `replace`: the member's data is unusable.
- * - `compare-members`: the member's records of the membership contradict each other.
- * - `rejoin`: the cluster has removed the member.
- */
-export type Remedy = "replace" | "compare-members" | "rejoin";
+/** The kinds of refusal whose advice depends on the member's cluster and settings (advice.ts). */
+export type Remedy = "log-unusable" | "database-unusable" | "members-disagree" | "removed";
 
-/** etcd's data cannot be taken over, and nothing was changed. The message is only the reason. */
+/** etcd's data cannot be taken over, and nothing was changed. Without a remedy the message says what to do. */
 export class TakeoverRefusedError extends EtcdError {
   readonly remedy: Remedy | undefined;
+  /** How many members etcd's database lists, if it could be read. */
+  memberCount: number | undefined;
 
   constructor(message: string, options: { cause?: unknown; remedy?: Remedy } = {}) {
     super("takeover-refused", GrpcCode.FailedPrecondition, message, options);

@@ -4,27 +4,25 @@
  */
 import type { Backend } from "../../backend/index.ts";
 import { equalBytes, hexText } from "../../base/bytes.ts";
-import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
 import { makeDurableDirectories } from "../../base/durable-directory.ts";
-import { EtcdError } from "../../base/errors.ts";
 import { hexId } from "../../base/ids.ts";
-import type { Logger } from "../../base/logger.ts";
+import { BoltFile, type BoltSource } from "../../bolt/index.ts";
 import { findEtcdFiles, lastSegmentIn } from "../../etcd-files/index.ts";
 import type { ServerConfig, ServerPorts } from "../../server/config.ts";
-import { type DatabaseContents, readContents } from "../../server/snapshots/database-contents.ts";
-import { type NewStoreOptions, readBack, writeStore } from "../../server/snapshots/new-store.ts";
-import { shortageIn } from "../../server/storage-failure.ts";
+import { readBack } from "../../server/snapshots/check-new-store.ts";
+import type { DatabaseContents } from "../../server/snapshots/database-contents.ts";
+import { type NewStoreOptions, writeStore } from "../../server/snapshots/new-store.ts";
 import { Wal } from "../../wal/index.ts";
-import { type EtcdMember, readEtcdMember, refuseIncomplete } from "./etcd-member.ts";
+import { type EtcdMember, refuseIncomplete } from "./etcd-member.ts";
 import { complete, decide, finish, isDecided, type KeptFiles, logOf, removeAttempt, storeOf } from "./exchange.ts";
 import { type Places, placesOf } from "./places.ts";
+import { type OnProgress, type ProgressOptions, reportProgress } from "./progress.ts";
 import { TakeoverRefusedError } from "./refused.ts";
+import { withSurvey } from "./survey.ts";
 
-export interface TakeoverOptions extends Pick<ServerConfig, "dataDirectory" | "walDirectory" | "limits"> {
+export interface TakeoverOptions extends Pick<ServerConfig, "dataDirectory" | "walDirectory" | "limits">, ProgressOptions {
   readonly disk: Disk;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly defer: (fn: () => void) => void;
   readonly signal: AbortSignal;
   readonly openBackend: (directory: string) => Promise<Backend>;
@@ -32,10 +30,6 @@ export interface TakeoverOptions extends Pick<ServerConfig, "dataDirectory" | "w
   /** The lock that etcd holds on the last file of its log while it runs: undefined when somebody else has it. Makes nothing. */
   readonly lockLogFile: (path: string) => Promise<{ close(): Promise<void> } | undefined>;
 }
-
-const PROGRESS_MS = 5000;
-/** Of the log: its first file, and the next one, which a member prepares. */
-const LOG_BYTES = 2 * 64_000_000;
 
 /**
  * Nothing happens when the directories hold no data of etcd.
@@ -69,44 +63,51 @@ export async function takeOver(options: TakeoverOptions): Promise<void> {
 
 async function exchange(options: TakeoverOptions, places: Places): Promise<void> {
   const { disk, logger, dataDirectory, walDirectory, signal } = options;
-  const file = await disk.open(`${places.snap}/db`);
-  try {
-    const head = await file.read(0, HEAD_BYTES);
-    const member = await readEtcdMember(places, file, { disk, signal });
-    const { log, seat, entries, version, databaseBytes } = member;
+  const head = await headOf(disk, places);
+  const onProgress = reportProgress(options);
+  const onMember = ({ log, seat, entries, version, database }: EtcdMember): void => {
     const facts = {
       "cluster-id": hexId(log.clusterId),
       "local-member-id": hexId(log.memberId),
       "cluster-version": version,
-      "database-bytes": databaseBytes,
+      voters: seat.confState.voters.map(hexId),
+      "database-bytes": database.sizeBytes,
       "applied-index": seat.position.index,
       "entries-behind-it": entries.length,
     };
     logger.info({ "data-dir": dataDirectory, ...facts }, "taking over the data of etcd");
-    const contents = await readContents(member.database, options);
-    await refuseFullDisk(disk, places, contents);
-    const tail = await tailOf(disk, places, member);
-    await prepare(options, places, member, contents);
-    signal.throwIfAborted();
-    // Not every file system has locks that others see.
-    if (!equalBytes(head, await file.read(0, HEAD_BYTES)) || (await tailOf(disk, places, member)) !== tail) {
-      throw new TakeoverRefusedError("it changed while it was read, so an etcd runs on it. Stop that, and start again");
-    }
-    const lock = await options.lockDirectories({ data: dataDirectory, log: walDirectory });
+  };
+  const surveying = { ...options, onProgress, onMember, openDatabase: (source: BoltSource) => BoltFile.open(source) };
+  // After the decision an error is no refusal any more: the next start finishes the takeover.
+  const failure = await withSurvey(places, surveying, async ({ member, contents }): Promise<{ error: unknown } | undefined> => {
     try {
-      await decide(disk, places);
-      tell(options, await finish(disk, places));
-    } finally {
-      await lock.close();
+      const tail = await tailOf(disk, places, member);
+      await prepare({ ...options, onProgress }, places, member, contents);
+      signal.throwIfAborted();
+      // Not every file system has locks that others see.
+      if (!equalBytes(head, await headOf(disk, places)) || (await tailOf(disk, places, member)) !== tail) {
+        throw new TakeoverRefusedError("it changed while it was read, so an etcd runs on it. Stop that, and start again");
+      }
+      const lock = await options.lockDirectories({ data: dataDirectory, log: walDirectory });
+      try {
+        await decide(disk, places);
+        tell(options, await finish(disk, places));
+      } finally {
+        await lock.close();
+      }
+      return undefined;
+    } catch (error) {
+      if (await isDecided(disk, places)) return { error };
+      await removeAttempt(disk, places);
+      throw error;
     }
-  } catch (error) {
-    // The next start finishes it.
-    if (await isDecided(disk, places)) throw error;
-    await removeAttempt(disk, places);
-    throw refusalOf(error);
-  } finally {
-    await file.close();
-  }
+  });
+  if (failure !== undefined) throw failure.error;
+}
+
+async function headOf(disk: Disk, { snap }: Places): Promise<Uint8Array> {
+  const file = await disk.open(`${snap}/db`);
+  return file.read(0, HEAD_BYTES).finally(() => file.close());
 }
 
 /** In front of each record of etcd's log; 0 where it ends. */
@@ -115,23 +116,23 @@ const LENGTH_BYTES = 8;
 const HEAD_BYTES = 2 * 65_536;
 
 /** Everything of ours, and second names of etcd's files. Durable when it resolves. */
-async function prepare(options: TakeoverOptions, places: Places, member: EtcdMember, contents: DatabaseContents): Promise<void> {
-  const { disk, clock, logger, signal } = options;
+async function prepare(
+  options: TakeoverOptions & { readonly onProgress: OnProgress },
+  places: Places,
+  member: EtcdMember,
+  contents: DatabaseContents,
+): Promise<void> {
+  const { disk, signal, onProgress } = options;
   const { seat, database } = member;
   await removeAttempt(disk, places);
   await makeDurableDirectories(disk, [places.workPart, places.logWorkPart]);
-  let toldMs = clock.monotonicMs();
-  const store: NewStoreOptions = {
+  const store = (step: Parameters<OnProgress>[0]): NewStoreOptions => ({
     ...options,
     directory: storeOf(places),
-    onRows: (rows) => {
-      if (clock.monotonicMs() - toldMs < PROGRESS_MS) return;
-      toldMs = clock.monotonicMs();
-      logger.info({ written: rows, of: contents.rows }, "taking over the data of etcd");
-    },
-  };
-  await writeStore(database, contents, seat, store);
-  await readBack(contents, seat, store);
+    onRows: (rows) => onProgress(step, rows / contents.rows),
+  });
+  await writeStore(database, contents, seat, store("writing the store"));
+  await readBack(contents, seat, { ...store("verifying the store"), skipIndex: true });
   signal.throwIfAborted();
   await syncFiles(disk, storeOf(places));
   await writeLog(options, places, member);
@@ -182,49 +183,10 @@ async function tailOf(disk: Disk, { wal }: Places, { log }: EtcdMember): Promise
   }
 }
 
-/** The store takes about as much as its rows, and as much again for a moment when it is put in order. */
-async function refuseFullDisk(disk: Disk, places: Places, { rowBytes }: DatabaseContents): Promise<void> {
-  const needed = Math.ceil(rowBytes * 1.5) + LOG_BYTES;
-  const free = await disk.freeBytes?.(places.member);
-  if (free === undefined || free >= needed) return;
-  throw new TakeoverRefusedError(
-    `taking it over needs about ${megabytes(needed)} beside etcd's files, and ${megabytes(free)} are free. Make room, or copy the directory to a larger disk and ` +
-      "start there",
-  );
-}
-
-function megabytes(bytes: number): string {
-  return `${Math.ceil(bytes / 1_000_000)} MB`;
-}
-
-function refusalOf(error: unknown): unknown {
-  if (shortageIn(error) === "space") {
-    return new TakeoverRefusedError(
-      "there is not enough space beside etcd's files. Make room, or copy the directory to a larger disk and start there",
-      {
-        cause: error,
-      },
-    );
-  }
-  if (!EtcdError.is(error) || error instanceof TakeoverRefusedError || !DAMAGE.has(error.reason)) return error;
-  return new TakeoverRefusedError(error.message, { cause: error, remedy: "replace" });
-}
-
-/** What reading files that are not as they were written ends with. */
-const DAMAGE: ReadonlySet<string> = new Set([
-  "etcd-file-damaged",
-  "bolt-corrupt",
-  "backup-refused",
-  "row-corrupt",
-  "invalid-wire-format",
-  "invalid-utf8",
-  "corrupt-auth-row",
-]);
-
 function tell({ logger, dataDirectory }: TakeoverOptions, kept: KeptFiles): void {
   const { dataDirectory: data, walDirectory: wal } = kept;
   logger.info(
     { "data-dir": dataDirectory, "etcd-data-dir": data, ...(wal === undefined ? {} : { "etcd-wal-dir": wal }) },
-    "took over the data of etcd, whose files are kept where etcd-data-dir says; remove them when nobody wants to go back to them",
+    "took over the data of etcd, whose files are kept where etcd-data-dir says; holdfast does not need them, and a rollback does not use them",
   );
 }

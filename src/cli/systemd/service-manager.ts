@@ -11,12 +11,16 @@ export interface ServiceManagerParts {
   notify(socket: string, state: string): Promise<void>;
 }
 
+/** systemd's default for a whole start. */
+const EXTENSION_MS = 90_000;
+
 export class ServiceManager {
   readonly #parts: ServiceManagerParts;
   /** Undefined: nobody wants to know. */
   readonly #socket: string | undefined;
   readonly #signOfLifeMs: number | undefined;
   #timer: Timer | undefined;
+  #startingSinceMs: number | undefined;
   #stopping = false;
 
   constructor(parts: ServiceManagerParts) {
@@ -29,12 +33,26 @@ export class ServiceManager {
     if (meant && watchdogMs > 0 && Number.isFinite(watchdogMs)) this.#signOfLifeMs = watchdogMs / 2;
   }
 
+  /**
+   * The start has made progress. systemd shows `status` and waits longer. The extension grows with
+   * the time spent so far, because the steps that report nothing also grow with the data.
+   */
+  starting(status: string): void {
+    if (this.#socket === undefined) return;
+    const { clock, log } = this.#parts;
+    this.#startingSinceMs ??= clock.monotonicMs();
+    const extensionMs = Math.ceil(EXTENSION_MS + clock.monotonicMs() - this.#startingSinceMs);
+    this.#tell(`STATUS=${status}\nEXTEND_TIMEOUT_USEC=${extensionMs * 1000}`).catch((error: Error) =>
+      log.debug({ error: error.message }, "failed to report the progress of the start to systemd"),
+    );
+  }
+
   async ready(): Promise<void> {
     const { log } = this.#parts;
     if (this.#socket === undefined || this.#stopping) return;
     log.info({}, "notifying init daemon");
     try {
-      await this.#tell("READY=1");
+      await this.#tell(this.#startingSinceMs === undefined ? "READY=1" : "READY=1\nSTATUS=");
     } catch (error) {
       log.error({ error: (error as Error).message }, "failed to notify systemd for readiness");
       return;

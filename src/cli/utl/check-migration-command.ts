@@ -1,39 +1,58 @@
-/** check-migration: looks at a running etcd cluster, without changing anything. */
+/** check-migration: checks a running etcd cluster, or the data directory of one member. Changes nothing. */
 import * as api from "../../api/index.ts";
+import { dryRunTakeover } from "../../embed/offline-dry-run.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolFace } from "../cobra/face.ts";
 import { GLOBAL_FLAGS as CLIENT_FLAGS, type Ctl, withCtl } from "../ctl/context.ts";
-import { exactly, Status } from "./context.ts";
+import { type Call, exactly, orFail, Status } from "./context.ts";
+import { dryRunLines } from "./dry-run-lines.ts";
 import { findingLines, judge, type SeenMember } from "./migration-findings.ts";
 
 export const checkMigration: Command<ToolFace> = {
   use: "check-migration",
-  short: "Tells whether the members of a running etcd cluster can be replaced by holdfast, and how",
+  short: "Checks whether the members of an etcd cluster can be replaced by holdfast",
   long: [
-    "Asks the members of a running etcd cluster what they are, and tells what stands in the way of replacing them in place, one after the other, or the steps. Nothing is changed.",
-    "The exit status is 1 if something stands in the way.",
+    "Without --data-dir, this queries the members of a running etcd cluster and prints the order in which to replace them.",
+    "With --data-dir, this is a dry run of one member's takeover: it reads and checks all of etcd's files, also while etcd runs,",
+    "and prints the disk space and time needed. It contacts no endpoint.",
+    "Nothing is changed. The exit status is 1 if the check finds a problem.",
   ].join("\n"),
-  flags: CLIENT_FLAGS.filter(({ name }) => name !== "write-out"),
+  flags: [
+    ...CLIENT_FLAGS.filter(({ name }) => name !== "write-out"),
+    { name: "data-dir", kind: "string", default: "", help: "etcd's data directory, for a dry run of its takeover" },
+    { name: "wal-dir", kind: "string", default: "", help: "etcd's --wal-dir, if it has one" },
+  ],
   checkArgs: exactly(0),
-  run: (call) =>
-    withCtl(call, async (ctl) => {
-      const client = await ctl.connect();
-      const { members } = await client.call(api.ClusterService.memberList, api.MemberListRequest.create({ linearizable: true }), {
-        timeoutMs: ctl.timeoutMs,
-      });
-      const request = api.AlarmRequest.create({ action: api.AlarmAction.GET });
-      const { alarms } = await client.call(api.MaintenanceService.alarm, request, { timeoutMs: ctl.timeoutMs });
-      const all: SeenMember[] = [];
-      // One after the other: with a connection that fails all are closed.
-      for (const member of members) all.push(await seen(ctl, member));
-      const findings = judge({
-        members: all,
-        alarms: alarms.map(({ alarm }) => (alarm === api.AlarmType.CORRUPT ? "CORRUPT" : "NOSPACE")),
-      });
-      call.context.stdout(findingLines(findings));
-      if (findings.some(({ kind }) => kind === "stop")) throw new ExitError(Status.error);
-    }),
+  run: (call) => (call.flags.string("data-dir") === "" ? checkCluster(call) : checkDirectory(call)),
 };
+
+async function checkDirectory({ flags, context }: Call): Promise<void> {
+  const dataDir = flags.string("data-dir");
+  const result = await orFail("open", () => dryRunTakeover(dataDir, flags.string("wal-dir") || undefined));
+  context.stdout(dryRunLines(dataDir, result));
+  if (typeof result === "string") throw new ExitError(Status.error);
+}
+
+function checkCluster(call: Call): Promise<void> {
+  if (call.flags.string("wal-dir") !== "") throw new ExitError(Status.badArguments, "--wal-dir needs --data-dir");
+  return withCtl(call, async (ctl) => {
+    const client = await ctl.connect();
+    const { members } = await client.call(api.ClusterService.memberList, api.MemberListRequest.create({ linearizable: true }), {
+      timeoutMs: ctl.timeoutMs,
+    });
+    const request = api.AlarmRequest.create({ action: api.AlarmAction.GET });
+    const { alarms } = await client.call(api.MaintenanceService.alarm, request, { timeoutMs: ctl.timeoutMs });
+    const all: SeenMember[] = [];
+    // One after the other: with a connection that fails all are closed.
+    for (const member of members) all.push(await seen(ctl, member));
+    const findings = judge({
+      members: all,
+      alarms: alarms.map(({ alarm }) => (alarm === api.AlarmType.CORRUPT ? "CORRUPT" : "NOSPACE")),
+    });
+    call.context.stdout(findingLines(findings));
+    if (findings.some(({ kind }) => kind === "stop")) throw new ExitError(Status.error);
+  });
+}
 
 async function seen(ctl: Ctl, { id, name, clientUrls, isLearner }: api.Member): Promise<SeenMember> {
   const member = { id: id.toString(16), name, isLearner };

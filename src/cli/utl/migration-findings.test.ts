@@ -13,7 +13,9 @@ function inTheWay(cluster: Partial<SeenCluster>): readonly string[] {
 
 test("names the steps, the leader last", () => {
   const text = findingLines(judge({ members: [member("n1", { isLeader: true }), member("n2"), member("n3")], alarms: ["NOSPACE"] }));
-  expect(text).toMatch(/^note: alarms are raised, and stay so: NOSPACE\nnothing stands in the way/);
+  expect(text).toMatch(
+    /^note: alarms are raised, and stay so: NOSPACE\nnote: this check cannot see .*--data-dir.*\nthe endpoints show no problem/,
+  );
   expect(text).toMatch(/1\. n2: stop etcd, .*278 MB.*\n2\. n3: .*\n3\. n1: .*\n4\. after each: compare the hashes/);
 });
 

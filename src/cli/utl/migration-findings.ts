@@ -70,7 +70,11 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
       `${name}: stop etcd, start holdfast with the same flags on the same data directory (${room} MB must be free there), and wait until it serves`,
     );
   }
-  if (members.length > 1) add("do", "after each: compare the hashes of all members (holdfastctl endpoint hashkv --cluster)");
+  if (members.length > 1)
+    add(
+      "do",
+      "after each: compare the hashes of all members at one recent revision (holdfastctl endpoint hashkv --cluster --rev REVISION)",
+    );
   return findings;
 }
 
@@ -79,10 +83,18 @@ function inOrder(members: readonly SeenMember[]): readonly SeenMember[] {
   return [...members].sort((a, b) => Number(a.status?.isLeader === true) - Number(b.status?.isLeader === true));
 }
 
+const NOT_CHECKED =
+  "note: this check cannot see the members' files, free disk space or flags. " +
+  "Run `holdfastutl check-migration --data-dir DIR` on each member's host before you stop it.";
+
 export function findingLines(findings: readonly Finding[]): string {
   const steps = findings.filter(({ kind }) => kind === "do");
   const lines = findings.filter(({ kind }) => kind !== "do").map(({ kind, text }) => `${kind === "stop" ? "in the way" : "note"}: ${text}`);
   if (steps.length > 0)
-    lines.push("nothing stands in the way. One member after the other:", ...steps.map(({ text }, at) => `${at + 1}. ${text}`));
+    lines.push(
+      NOT_CHECKED,
+      "the endpoints show no problem. Replace one member after the other:",
+      ...steps.map(({ text }, at) => `${at + 1}. ${text}`),
+    );
   return lines.map((line) => `${line}\n`).join("");
 }

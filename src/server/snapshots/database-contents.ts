@@ -4,8 +4,9 @@ import type { AuthImage } from "../../auth/index.ts";
 import { equalBytes, utf8Text } from "../../base/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type LeaseId, NO_LEASE, type Revision } from "../../base/ids.ts";
+import { hashOfId, hashOfText, LargeMap } from "../../base/large-map.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { BoltFile } from "../../bolt/reader.ts";
+import type { BoltBuckets, BoltLeaf } from "../../bolt/reader.ts";
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "../../lease/index.ts";
 import { EtcdRows, NO_BUMP, parseRevisionKey } from "../../mvcc/index.ts";
 import { BUCKETS, type BucketName, decodeLease, META_KEYS, type Pair, readAuthBuckets } from "./etcd-records.ts";
@@ -35,18 +36,45 @@ export interface DatabaseContents {
   /** Changes of keys, and the bytes of their records. */
   readonly rows: number;
   readonly rowBytes: number;
-  /** Living keys. */
-  readonly keyCount: number;
 }
 
 export interface ReadingOptions {
   readonly logger: Logger;
   readonly defer: (fn: () => void) => void;
   readonly signal?: AbortSignal | undefined;
+  /** How many bytes of keys and values have been read. */
+  readonly onBytes?: (bytes: number) => void;
+}
+
+/** Work on this much takes about a millisecond. */
+const SLICE_ROWS = 512;
+const SLICE_BYTES = 256 * 1024;
+
+/** The pairs of a bucket in slices, with a pause for the event loop after each. @throws as `leaves`; the signal's reason */
+export async function* slicesOf(
+  file: BoltBuckets,
+  name: BucketName,
+  { defer, signal }: Pick<ReadingOptions, "defer" | "signal">,
+): AsyncGenerator<BoltLeaf, void, undefined> {
+  let slice = { keys: [] as Uint8Array[], values: [] as Uint8Array[], bytes: 0 };
+  for await (const { keys, values } of file.leaves(name)) {
+    for (const key of keys) slice.keys.push(key);
+    for (const value of values) {
+      slice.values.push(value);
+      slice.bytes += value.length;
+    }
+    if (slice.keys.length < SLICE_ROWS && slice.bytes < SLICE_BYTES) continue;
+    yield slice;
+    slice = { keys: [], values: [], bytes: 0 };
+    await new Promise<void>(defer);
+    signal?.throwIfAborted();
+  }
+  yield slice;
 }
 
 /** @throws BackupRefusedError, BoltCorruptError and its like for a file that is none, or damaged; the signal's reason */
-export async function readContents(file: BoltFile, { logger, defer, signal }: ReadingOptions): Promise<DatabaseContents> {
+export async function readContents(file: BoltBuckets, options: ReadingOptions): Promise<DatabaseContents> {
+  const { logger, onBytes } = options;
   if (!file.bucketNames.includes("key") || !file.bucketNames.includes("meta"))
     throw new BackupRefusedError("the file is a database, but not etcd's");
   const unknown = file.bucketNames.filter((name) => !(BUCKETS as readonly string[]).includes(name));
@@ -58,24 +86,22 @@ export async function readContents(file: BoltFile, { logger, defer, signal }: Re
 
   const auth = await authOf(file);
   const alarms = (await file.pairs("alarm", SMALL_BUCKET_BYTES_MAX)).map(([key]) => AlarmMember.decode(key.slice()));
-  const leases = new Map<LeaseId, LeaseRow>();
-  for await (const { keys, values } of file.leaves("lease")) {
+  const leases = new LargeMap<LeaseId, LeaseRow>(hashOfId);
+  for await (const { keys, values } of slicesOf(file, "lease", options)) {
     for (let i = 0; i < keys.length; i += 1) {
       const row = decodeLease(keys[i] as Uint8Array, values[i] as Uint8Array);
       leases.set(row.id, row);
     }
-    await new Promise<void>(defer);
   }
 
   const etcdRows = new EtcdRows();
-  /** Living keys and what they hang on. */
-  const alive = new Map<string, LeaseId>();
+  /** Live keys whose lease does not exist. Other keys are not kept, because there may be any number of them. */
+  const orphans = new LargeMap<string, LeaseId>(hashOfText);
   let newest = 1;
   let bump = NO_BUMP;
   let rows = 0;
   let rowBytes = 0;
-  for await (const { keys, values } of file.leaves("key")) {
-    signal?.throwIfAborted();
+  for await (const { keys, values } of slicesOf(file, "key", options)) {
     for (let i = 0; i < keys.length; i += 1) {
       const value = values[i] as Uint8Array;
       if (isBumpRecord(value)) {
@@ -84,24 +110,24 @@ export async function readContents(file: BoltFile, { logger, defer, signal }: Re
         bump = main;
         continue;
       }
-      const [, row] = etcdRows.fromEtcd(keys[i] as Uint8Array, value);
-      const key = etcdRows.keyString(row);
-      if (etcdRows.tombstone) alive.delete(key);
-      else alive.set(key, etcdRows.lease);
+      etcdRows.checkEtcd(keys[i] as Uint8Array, value);
+      const { lease } = etcdRows;
+      if (lease !== NO_LEASE && !leases.has(lease)) orphans.set(etcdRows.keyString(value), lease);
+      else if (orphans.size > 0) orphans.delete(etcdRows.keyString(value));
       newest = etcdRows.main;
       rows += 1;
-      rowBytes += row.length;
+      rowBytes += value.length;
     }
-    await new Promise<void>(defer);
+    onBytes?.(rowBytes);
   }
-  for (const lease of alive.values()) {
-    if (lease === NO_LEASE || leases.has(lease)) continue;
+  for (const lease of orphans.values()) {
+    if (leases.has(lease)) continue;
     // In etcd such a key simply stays. Here a key's lease must exist, so it gets one that never ends.
     logger.warn({ "lease-id": hexId(lease) }, "keys are attached to a lease that does not exist; it is created with the longest TTL");
     leases.set(lease, { id: lease, ttlSeconds: LEASE_TTL_SECONDS_MAX, remainingTtlSeconds: 0 });
   }
   return {
-    leases: [...leases.values()],
+    leases: leases.allValues(),
     alarms,
     auth,
     revision: Math.max(newest, asked),
@@ -110,7 +136,6 @@ export async function readContents(file: BoltFile, { logger, defer, signal }: Re
     bump,
     rows,
     rowBytes,
-    keyCount: alive.size,
   };
 }
 
@@ -119,7 +144,7 @@ export function isBumpRecord(value: Uint8Array): boolean {
   return value.byteLength === 0;
 }
 
-async function authOf(file: BoltFile): Promise<AuthImage> {
+async function authOf(file: BoltBuckets): Promise<AuthImage> {
   const pairs = (name: BucketName): Promise<readonly Pair[]> => file.pairs(name, SMALL_BUCKET_BYTES_MAX);
   return readAuthBuckets(await pairs("auth"), await pairs("authUsers"), await pairs("authRoles"));
 }

@@ -2,18 +2,21 @@
 import type { MemberRecord } from "../../api/member-change.ts";
 import { equalBytes, utf8Text } from "../../base/bytes.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
-import type { BoltFile } from "../../bolt/reader.ts";
+import type { BoltBuckets } from "../../bolt/reader.ts";
 import { EMPTY_CONF_STATE } from "../state/state.ts";
 import { SMALL_BUCKET_BYTES_MAX } from "./database-contents.ts";
 import { CLUSTER_KEYS, META_KEYS, type Pair, readCounter, readDowngrade, readHexId, readMember } from "./etcd-records.ts";
 import type { StoreSeat } from "./new-store.ts";
 
+/** The buckets that `readSeat` reads. */
+export const SEAT_BUCKETS = ["meta", "cluster", "members", "members_removed"] as const;
+
 /**
  * The members are those of the bucket `members`, which may be stale before etcd 3.7: check them
  * against Raft's configuration. Before 3.5 etcd stored no term, so it is 0. @throws BoltCorruptError
  */
-export async function readSeat(database: BoltFile): Promise<{ readonly seat: StoreSeat; readonly storageVersion: string | undefined }> {
-  const pairs = (name: string): Promise<readonly Pair[]> => database.pairs(name, SMALL_BUCKET_BYTES_MAX);
+export async function readSeat(database: BoltBuckets): Promise<{ readonly seat: StoreSeat; readonly storageVersion: string | undefined }> {
+  const pairs = (name: (typeof SEAT_BUCKETS)[number]): Promise<readonly Pair[]> => database.pairs(name, SMALL_BUCKET_BYTES_MAX);
   const meta = await pairs("meta");
   const cluster = await pairs("cluster");
   const index = readCounter(recordOf(meta, META_KEYS.consistentIndex), "the consistent index") ?? 0;

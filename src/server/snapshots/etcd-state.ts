@@ -4,7 +4,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
 import { hexId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import { BoltFile } from "../../bolt/reader.ts";
+import { BoltFile, sourceOf } from "../../bolt/index.ts";
 import type { ConfState, SnapshotMetadata } from "../../raft/index.ts";
 import { readContents } from "./database-contents.ts";
 import { SnapshotCorruptError } from "./errors.ts";
@@ -42,7 +42,7 @@ export async function takeEtcdState(
       await file.write(sizeBytes, chunk);
       sizeBytes += chunk.length;
     }
-    const database = await BoltFile.open({ sizeBytes, read: (position, length) => file.read(position, length) });
+    const database = await BoltFile.open(sourceOf(file, sizeBytes));
     const { seat } = await readSeat(database);
     const { index, term } = seat.position;
     if (index !== expected.index || term !== expected.term)

@@ -3,11 +3,10 @@
 import type { MemberRecord } from "../../api/member-change.ts";
 import { authImageRows } from "../../auth/index.ts";
 import { type Backend, createBatch } from "../../backend/index.ts";
-import { assert } from "../../base/assert.ts";
-import { equalBytes, utf8Bytes } from "../../base/bytes.ts";
+import { utf8Bytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
-import type { BoltFile } from "../../bolt/reader.ts";
+import type { BoltBuckets } from "../../bolt/reader.ts";
 import { encodeLeaseRow, leaseRowKey } from "../../lease/index.ts";
 import { bumpMark, compactionMarks, EtcdRows, NO_BUMP } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";
@@ -16,9 +15,8 @@ import { putFirstLink } from "../state/backend-writer.ts";
 import { sealRow } from "../state/checked-row.ts";
 import { Membership } from "../state/membership.ts";
 import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY } from "../state/meta-rows.ts";
-import { openState } from "../state/open-state.ts";
 import { type DowngradeInfo, ETCD_RULES_ROW, encodeConfState } from "../state/state.ts";
-import { BackupRefusedError, type DatabaseContents, isBumpRecord } from "./database-contents.ts";
+import { BackupRefusedError, type DatabaseContents, isBumpRecord, slicesOf } from "./database-contents.ts";
 
 /** Everything in a store that is not its clients'. */
 export interface StoreSeat {
@@ -40,7 +38,7 @@ export interface NewStoreOptions {
   readonly clock: Clock;
   readonly defer: (fn: () => void) => void;
   readonly signal?: AbortSignal | undefined;
-  /** How many changes of keys are written. */
+  /** How many changes of keys have been written, or read back. */
   readonly onRows?: (rows: number) => void;
 }
 
@@ -48,7 +46,7 @@ const BATCH_BYTES = 1024 * 1024;
 const BATCH_ROWS = 4096;
 
 /** `contents` is what was read of `file`. Durable when it resolves, but for the names of its files. @throws the backend's error, the signal's reason */
-export async function writeStore(file: BoltFile, contents: DatabaseContents, seat: StoreSeat, options: NewStoreOptions): Promise<void> {
+export async function writeStore(file: BoltBuckets, contents: DatabaseContents, seat: StoreSeat, options: NewStoreOptions): Promise<void> {
   const backend = await options.openBackend(options.directory);
   try {
     await fillStore(backend, { file, contents, seat }, options);
@@ -61,18 +59,22 @@ export async function writeStore(file: BoltFile, contents: DatabaseContents, sea
 /** The same in an empty store that is open. Nothing is synced. */
 export async function fillStore(
   backend: Backend,
-  { file, contents, seat }: { readonly file: BoltFile; readonly contents: DatabaseContents; readonly seat: StoreSeat },
+  { file, contents, seat }: { readonly file: BoltBuckets; readonly contents: DatabaseContents; readonly seat: StoreSeat },
   { defer, signal, onRows }: Pick<NewStoreOptions, "defer" | "signal" | "onRows">,
 ): Promise<void> {
   let batch = createBatch();
+  // The next batch is made while the backend writes this one.
+  let writing = Promise.resolve();
   const write = async (): Promise<void> => {
-    await backend.write(batch);
+    await writing;
+    writing = backend.write(batch);
+    // A failure is reported by the next wait.
+    writing.catch(() => undefined);
     batch = createBatch();
   };
   const etcdRows = new EtcdRows();
   let rows = 0;
-  for await (const { keys, values } of file.leaves("key")) {
-    signal?.throwIfAborted();
+  for await (const { keys, values } of slicesOf(file, "key", { defer, signal })) {
     for (let i = 0; i < keys.length; i += 1) {
       const value = values[i] as Uint8Array;
       if (isBumpRecord(value)) continue;
@@ -83,7 +85,6 @@ export async function fillStore(
       await write();
       onRows?.(rows);
     }
-    await new Promise<void>(defer);
   }
   if (rows !== contents.rows) throw new BackupRefusedError("the file changed while it was read");
 
@@ -108,31 +109,7 @@ export async function fillStore(
   if (seat.etcdRules === true) batch.put(...ETCD_RULES_ROW);
   putFirstLink(batch, seat.position.index, seat.position.term);
   await write();
+  await writing;
 }
 
 const NOBODY: Omit<MemberRecord, "id"> = { name: "", peerUrls: [], clientUrls: [], isLearner: false };
-
-/** Opens the store as a starting member does and compares. @throws InvariantError, errors of damage, the backend's */
-export async function readBack(contents: DatabaseContents, seat: StoreSeat, options: NewStoreOptions): Promise<void> {
-  let rows = 0;
-  const onProgress = (count: number): void => {
-    rows = count;
-  };
-  const state = await openState({ ...options, onProgress }, await options.openBackend(options.directory));
-  try {
-    const { store, lessor, membership, alarms, auth, appliedIndex, confState } = state;
-    assert(rows === contents.rows, "all changes are there", { found: rows, expected: contents.rows });
-    assert(store.keyCount === contents.keyCount, "all keys are there", { found: store.keyCount, expected: contents.keyCount });
-    assert(store.revision === contents.revision, "the revision is there", { found: store.revision, expected: contents.revision });
-    assert(store.compactRevision === contents.compactAsked, "the compacted revision is there");
-    assert(lessor.size === contents.leases.length, "all leases are there");
-    assert(alarms.list().length === contents.alarms.length, "all alarms are there");
-    assert(auth.enabled === contents.auth.enabled && auth.revision === contents.auth.revision, "the auth switch is there");
-    assert(auth.userNames().length === contents.auth.users.length, "all users are there");
-    assert(auth.roleNames().length === contents.auth.roles.length, "all roles are there");
-    assert(membership.size === seat.members.length && appliedIndex === seat.position.index, "all members are there");
-    assert(equalBytes(encodeConfState(confState), encodeConfState(seat.confState)), "the configuration is there");
-  } finally {
-    await state.close();
-  }
-}

@@ -71,6 +71,7 @@ function heldDisk(disk: Disk, lock: Hold): Disk {
 function heldFile(file: DiskFile, lock: Hold): DiskFile {
   return {
     read: (position, length) => file.read(position, length),
+    readNow: file.readNow?.bind(file),
     write: async (position, bytes) => {
       lock.confirmLately();
       await file.write(position, bytes);

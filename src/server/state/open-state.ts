@@ -6,12 +6,10 @@ import { State } from "./state.ts";
 export interface OpenStateOptions {
   readonly clock: Clock;
   readonly defer: (fn: () => void) => void;
-  /** How many changes of keys have been read. */
-  readonly onProgress?: (rows: number) => void;
 }
 
 /** Closes the store when it cannot be read. @throws errors of damage, the backend's error */
-export async function openState({ clock, defer, onProgress }: OpenStateOptions, backend: Backend): Promise<State> {
+export async function openState({ clock, defer }: OpenStateOptions, backend: Backend): Promise<State> {
   try {
     return await State.open({
       backend,
@@ -20,7 +18,6 @@ export async function openState({ clock, defer, onProgress }: OpenStateOptions, 
       yieldNow: () => new Promise<void>(defer),
       nowMs: () => clock.monotonicMs(),
       onBackendFailed: () => undefined,
-      ...(onProgress === undefined ? {} : { onProgress }),
     });
   } catch (error) {
     await backend.close();

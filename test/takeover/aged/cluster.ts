@@ -14,6 +14,7 @@ export const SLOTS = 6;
 export const PORTS = 2 * SLOTS;
 /** etcd can drop a request silently during an election. */
 const REQUEST_MS = 5000;
+const PATIENCE_MS = 120_000;
 
 export interface Member {
   readonly name: string;
@@ -168,15 +169,20 @@ export class AgedCluster {
 
   /** Repeats `work` until it succeeds and returns anything but false. It must be safe to repeat. */
   async retry<T>(what: string, work: (client: EtcdClient) => Promise<T | false>, member?: Member): Promise<T> {
-    const { result } = await eventually(what, async () => {
-      const ended = this.members.find(({ process }) => process?.ending !== undefined);
-      if (ended !== undefined) return { result: new EndedError(`${what}: ${ended.name} ended:\n${ended.process?.output().slice(-1500)}`) };
-      // The client would back off for a long time from a closed port.
-      await knock(this.clientUrl(member ?? this.#runningVoter()));
-      await using client = this.connect(member);
-      const value = await work(client);
-      return value !== false && { result: value };
-    });
+    const { result } = await eventually(
+      what,
+      async () => {
+        const ended = this.members.find(({ process }) => process?.ending !== undefined);
+        if (ended !== undefined)
+          return { result: new EndedError(`${what}: ${ended.name} ended:\n${ended.process?.output().slice(-1500)}`) };
+        // The client would back off for a long time from a closed port.
+        await knock(this.clientUrl(member ?? this.#runningVoter()));
+        await using client = this.connect(member);
+        const value = await work(client);
+        return value !== false && { result: value };
+      },
+      PATIENCE_MS,
+    );
     if (result instanceof EndedError) throw result;
     return result as T;
   }

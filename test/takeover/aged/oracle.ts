@@ -8,6 +8,7 @@ import { cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type { Random } from "../../../src/base/random.ts";
+import { dryRunTakeover } from "../../../src/embed/offline-dry-run.ts";
 import { migrateMember } from "../../../src/embed/offline-migrate.ts";
 import { contentsOf } from "../../support/etcd-contents.ts";
 import type { ServerKind } from "../../support/server-process.ts";
@@ -30,6 +31,8 @@ export async function checkTakeover(trial: Trial): Promise<void> {
   const isWhole = replaced.length === cluster.members.length;
   const how = pick(random, ["stop", "kill", "kill under load"] as const);
   note(`${how} ${replaced.map(({ name }) => name).join(" ")} and take over`);
+  const [first] = replaced as [Member];
+  await checkDryRun(cluster, first);
   const loadEnded = how === "kill under load" ? await beginLoad(trial) : undefined;
   await cluster.stop(replaced, how === "stop" ? "stop" : "kill");
   await loadEnded?.();
@@ -44,7 +47,6 @@ export async function checkTakeover(trial: Trial): Promise<void> {
   await agreedContents(cluster);
 
   note("write and compact");
-  const [first] = replaced as [Member];
   const revision = await cluster.retry(
     "write through holdfast",
     async (client) => {
@@ -65,6 +67,20 @@ export async function checkTakeover(trial: Trial): Promise<void> {
   deepStrictEqual(await agreedContents(cluster), last);
   await write(cluster, random);
   await agreedContents(cluster);
+}
+
+/** Beside the running etcd, which commits to its database after every deletion. */
+async function checkDryRun(cluster: AgedCluster, { dataDir, walDir }: Member): Promise<void> {
+  await using client = cluster.connect();
+  let isDone = false;
+  const load = (async () => {
+    while (!isDone) await client.put("churn", "").then(() => client.delete("churn"));
+  })().catch(() => undefined);
+  const result = await dryRunTakeover(dataDir, walDir).finally(() => {
+    isDone = true;
+  });
+  await load;
+  if (typeof result === "string") throw new Error(`the dry run failed: ${result}`);
 }
 
 /** Resolves when some writes are done and others are under way. Returns the wait for their end. */

@@ -1,0 +1,77 @@
+/**
+ * What an operator should do after a rejected takeover.
+ *
+ * Invariant: no advice creates a second writable cluster with the id of the live one. A restore
+ * with the member's own flags would, because `--initial-cluster` names only the first member on the
+ * node where a cluster was founded. So a restore is advised only if the cluster may have no other
+ * member, and always with a new token.
+ */
+import { shellWord } from "../../base/shell-word.ts";
+import type { ServerConfig } from "../../server/config.ts";
+import { hasOwnLogDirectory, placesOf } from "./places.ts";
+import type { TakeoverRefusedError } from "./refused.ts";
+
+export interface AdviceOptions extends Pick<ServerConfig, "dataDirectory" | "walDirectory"> {
+  /** A dry run does not know the member's flags. */
+  readonly member?: Pick<ServerConfig, "name" | "initialAdvertisePeerUrls">;
+  readonly wallMs: number;
+}
+
+/** Clients may have seen revisions that the restored data lacks. */
+const BUMP = "--bump-revision 1000000000 --mark-compacted";
+
+/** Sentences without the last full stop. Undefined if the refusal itself says what to do. */
+export function adviceFor({ remedy, memberCount }: TakeoverRefusedError, options: AdviceOptions): string | undefined {
+  if (remedy === undefined) return undefined;
+  const rejoin = rejoinSteps(options);
+  const replace = `run \`holdfastctl member remove ID\` against another member, ${rejoin}`;
+  if (remedy === "removed") return `To join the cluster again as a new member, ${rejoin}`;
+  if (remedy === "members-disagree") {
+    return (
+      "Run `etcdctl member list` against every member while etcd still runs on them, and remove each listed member that " +
+      `no longer exists with \`etcdctl member remove ID\`. If only this member's list is wrong, replace it: ${replace}`
+    );
+  }
+  if (memberCount !== undefined && memberCount > 1) {
+    return `The cluster has other members, so replace this one: ${replace}. Do not restore this member alone, which would create a second cluster`;
+  }
+  return (
+    `If the cluster has other members, replace this one: ${replace}. ` +
+    `Only if it has no other member, ${restoreSteps(remedy === "log-unusable", options)}`
+  );
+}
+
+function rejoinSteps({ dataDirectory, walDirectory, member }: AdviceOptions): string {
+  const places = placesOf(dataDirectory, walDirectory);
+  const files = hasOwnLogDirectory(places) ? `${places.member} and the contents of ${walDirectory}` : places.member;
+  const peer =
+    member === undefined
+      ? "NAME --peer-urls URL"
+      : `${shellWord(member.name)} --peer-urls ${shellWord(member.initialAdvertisePeerUrls.join(","))}`;
+  return (
+    `move ${files} away, run \`holdfastctl member add ${peer}\`, and start holdfast with the ` +
+    "--initial-cluster that this prints and --initial-cluster-state existing"
+  );
+}
+
+/** Stays inside the data directory, which may be a mount point. */
+function restoreSteps(isDatabaseUsable: boolean, { dataDirectory, walDirectory, member, wallMs }: AdviceOptions): string {
+  const places = placesOf(dataDirectory, walDirectory);
+  const what = isDatabaseUsable ? "restore its database, which may lack the last writes" : "restore your latest backup";
+  if (member === undefined) return `${what}, with \`holdfastutl snapshot restore\` and a new --initial-cluster-token`;
+  const { name, initialAdvertisePeerUrls: urls } = member;
+  const token = `restored-${Math.floor(wallMs / 1000)}`;
+  const restored = `${dataDirectory}/${token}`;
+  const flags = [
+    ...["--data-dir", restored, "--name", name, "--initial-cluster", urls.map((url) => `${name}=${url}`).join(",")],
+    ...["--initial-advertise-peer-urls", urls.join(","), "--initial-cluster-token", token],
+  ];
+  const source = isDatabaseUsable ? `${shellWord(`${places.snap}/db`)} --skip-hash-check` : "BACKUP";
+  const commands = [
+    `holdfastutl snapshot restore ${source} ${BUMP} ${flags.map(shellWord).join(" ")}`,
+    `mv ${shellWord(places.member)} ${shellWord(`${restored}/member.etcd`)}`,
+    `mv ${shellWord(`${restored}/member`)} ${shellWord(places.member)}`,
+  ];
+  const start = hasOwnLogDirectory(places) ? "start holdfast without --wal-dir" : "start holdfast again";
+  return `${what}: run \`${commands.join(" && ")}\` as the user that runs the server, and ${start}`;
+}
