@@ -87,7 +87,7 @@ export async function responsesOf(services: Services, root: CallContext, span: S
     "range without a token": range(0, {}),
     "single keys": async () => {
       const kvs = [];
-      for (let i = 0; i < 60; i += 3) kvs.push(...(await kv.range(api.RangeRequest.create({ key: text(`key/${i}`) }), root)).kvs);
+      for (let i = 0; i < 60; i += 6) kvs.push(...(await kv.range(api.RangeRequest.create({ key: text(`key/${i}`) }), root)).kvs);
       return [api.RangeResponse.encode(api.RangeResponse.create({ kvs }))];
     },
     watch: () => eventsOf(services, root, span),

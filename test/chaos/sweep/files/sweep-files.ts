@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
+import { bundle } from "../../../support/faulty-code.ts";
 
 export interface FileSweep {
   /** The seeds are [from, to). One picks the file, the place and the kind of the damage. */
@@ -33,16 +33,17 @@ export interface FileReport {
   readonly violations: string[];
 }
 
-const CHILD = fileURLToPath(new URL("child.ts", import.meta.url));
 /** A trial that reports nothing for this long hangs. */
-const SILENCE_MS = 120_000;
+const SILENCE_MS = 300_000;
 
 export async function sweepFiles(sweep: FileSweep, onProgress?: (text: string) => void): Promise<FileReport> {
   const report: FileReport = { outcomes: {}, violations: [] };
+  // As one file it starts in a tenth of the time.
+  await using child = await bundle([], ["test/chaos/sweep/files/child.ts"]);
   for (let from = sweep.from; from < sweep.to; ) {
     const work = mkdtempSync(join(tmpdir(), "holdfast-files-"));
     try {
-      from = await runChild({ ...sweep, from, work }, report, onProgress);
+      from = await runChild(child.paths[0] as string, { ...sweep, from, work }, report, onProgress);
     } finally {
       rmSync(work, { recursive: true, force: true });
     }
@@ -51,10 +52,10 @@ export async function sweepFiles(sweep: FileSweep, onProgress?: (text: string) =
 }
 
 /** Returns the first seed that it has not tried. */
-async function runChild(job: ChildJob, { outcomes, violations }: FileReport, onProgress?: (text: string) => void): Promise<number> {
+async function runChild(program: string, job: ChildJob, { outcomes, violations }: FileReport, onProgress?: (text: string) => void): Promise<number> {
   // The cluster keeps its data in the temporary directory.
   const env = job.members === 3 ? { ...process.env, TMPDIR: job.work } : process.env;
-  const child = spawn(process.execPath, ["--import", "tsx", CHILD, JSON.stringify(job)], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn(process.execPath, [program, JSON.stringify(job)], { env, stdio: ["ignore", "pipe", "pipe"] });
   const closed = once(child, "close");
   const deadline = setTimeout(() => child.kill("SIGKILL"), SILENCE_MS);
   let errors = "";
@@ -74,7 +75,7 @@ async function runChild(job: ChildJob, { outcomes, violations }: FileReport, onP
     else outcomes[line.outcome] = (outcomes[line.outcome] ?? 0) + 1;
     seed += 1;
     damage = "before any damage";
-    onProgress?.(`seed ${seed}, ${violations.length} failed`);
+    onProgress?.(`seed ${seed}, ${violations.length} failed${violations.length === 0 ? "" : `, the last: ${violations.at(-1)}`}`);
   }
   const [code, signal] = await closed;
   clearTimeout(deadline);

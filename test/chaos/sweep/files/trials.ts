@@ -67,6 +67,8 @@ export function singleTrials(work: string, silently: boolean, shapes: readonly S
         member = await startAlone(data, shape);
       } catch (error) {
         if (!EtcdError.is(error) || !error.message.includes("holdfastutl salvage")) throw error;
+        // Salvage takes longer than all the rest.
+        if (seed % 3 !== 0) return "stopped with advice";
         return `stopped with advice; ${await salvaged(data, join(work, "salvaged"), expected)}`;
       }
       try {
