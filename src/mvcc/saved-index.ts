@@ -164,7 +164,7 @@ async function findLeases({ changed, leases }: Block, rows: Rows): Promise<void>
 
 // -- and back ------------------------------------------------------------------------------------------------------------------------------------
 
-/** Adds the position of every change to `list`. @throws SavedIndexError, and what the blocks throw */
+/** Adds all positions to `list`. @throws SavedIndexError, and what the blocks throw */
 export async function restoreIndex(
   blocks: AsyncIterable<Uint8Array>,
   list: RowList,

@@ -85,6 +85,7 @@ export class MvccStore {
   /** While a long request is being executed: the index is ahead of the revision, and what it counts is not what everybody sees. */
   #halfWay: { readonly keyCount: number } | undefined;
   #unreadUpTo: Revision | undefined;
+  readonly #compactedAtOpen: Revision;
   /**
    * Somebody watches with the previous pairs: what is written now will be asked for when it is replaced, when the range cache has it no more. Without them it would lie in memory
    * twice.
@@ -103,6 +104,7 @@ export class MvccStore {
     this.#compactRevision = opened.compactRevision;
     this.#bytesInUse = opened.bytesInUse;
     this.#unreadUpTo = opened.unreadUpTo;
+    this.#compactedAtOpen = opened.compactRevision;
     this.#nowMs = options.nowMs;
     this.#yieldNow = options.yieldNow;
     this.#answerBytesMax = options.answerBytesMax;
@@ -533,7 +535,8 @@ export class MvccStore {
     const upTo = this.#unreadUpTo;
     if (upTo === undefined) return;
     const slicer = new Slicer({ nowMs: this.#nowMs, yieldNow: options.turn, signal: options.signal });
-    await readUnread(this.#history, upTo, { compactRevision: () => this.#compactRevision, bytesInUse: this.#bytesInUse }, slicer);
+    const isCompactedSince = (): boolean => this.#compactRevision !== this.#compactedAtOpen;
+    await readUnread(this.#history, upTo, { isCompactedSince, bytesInUse: this.#bytesInUse }, slicer);
     this.#unreadUpTo = undefined;
   }
 
@@ -544,7 +547,7 @@ export class MvccStore {
     return this.#rows.list.digest;
   }
 
-  /** Reads and verifies all rows, as slowly as the caller takes the sizes of the slices. @throws RowCorruptError */
+  /** Verifies all rows, a slice at a time, and yields its size. @throws RowCorruptError */
   checkRows(): AsyncIterable<number> {
     return checkRows(this.#history);
   }

@@ -15,7 +15,8 @@ const READ_BYTES = 1 << 20;
 const SLICE_ROWS = 128;
 
 export interface UnreadContext {
-  readonly compactRevision: () => Revision;
+  /** A compaction was requested since the store was opened. */
+  readonly isCompactedSince: () => boolean;
   readonly bytesInUse: number;
 }
 
@@ -23,7 +24,6 @@ export interface UnreadContext {
 export async function readUnread(parts: HistoryParts, upTo: Revision, context: UnreadContext, slicer: Slicer): Promise<void> {
   const { index, rows } = parts;
   const { reader, wire } = rows;
-  const compacted = context.compactRevision();
   // Where not all have room the newest ones do, as after a start that reads everything.
   const cacheFrom = upTo * Math.max(0, 1 - wire.bytesMax / context.bytesInUse);
   const walk = walkChanges(rows, { gte: rowKeyFrom(0), lt: rowKeyFrom(upTo + 1) });
@@ -40,7 +40,7 @@ export async function readUnread(parts: HistoryParts, upTo: Revision, context: U
         const name = reader.keyString(value);
         const isNewest = index.seek(name, main, sub);
         // The rows that a compaction removes leave the index first.
-        if (!isNewest && !index.isEarlier(name, main, sub) && context.compactRevision() === compacted)
+        if (!isNewest && !index.isEarlier(name, main, sub) && !context.isCompactedSince())
           throw new RowCorruptError({ main, sub, problem: "was removed, but is there" });
         if (isNewest && !tombstone && main >= cacheFrom && wire.hasRoom && !index.isPlaced(wire.floor))
           index.placed(wire.add(value.subarray(CHECKSUM_BYTES), main));
@@ -53,7 +53,7 @@ export async function readUnread(parts: HistoryParts, upTo: Revision, context: U
   }
 }
 
-/** Compares all written rows with their checksums; yields the bytes of each slice. @throws RowCorruptError */
+/** Verifies all written rows; yields the bytes of each slice. @throws RowCorruptError */
 export async function* checkRows({ rows }: HistoryParts): AsyncGenerator<number, void, undefined> {
   const walk = walkChanges(rows, { gte: rowKeyFrom(0), lt: rowKeyFrom(rows.recent.writtenUpTo + 1) });
   try {

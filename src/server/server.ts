@@ -788,6 +788,7 @@ export class Server {
     this.#timers.cancel();
     this.#autoCompactor.stop();
     this.#corruption.stop();
+    this.#scrubber.stop();
     this.#compaction.stop();
     this.#leases.stop();
     this.#proposals.stop(error);

@@ -115,7 +115,10 @@ export class ChainReader {
   /** Number of the link from which on none is missing. */
   #unbrokenFrom = 1;
 
-  /** `first` are the links of a batch up to which the store is known to be whole; those after them are to come. @throws BackendBrokenError */
+  /**
+   * `first` are the links of a batch up to which the store is known to be whole. Later ones follow.
+   * @throws BackendBrokenError
+   */
   constructor(first: readonly BackendRow[] = []) {
     for (const link of first) this.add(...link);
     this.#unbrokenFrom = 1;

@@ -67,7 +67,7 @@ export class SmallRowHashes {
   }
 }
 
-/** FNV-1a; part of the stored format. Not a CRC: the value ends with one, which would cancel out. */
+/** FNV-1a; part of the stored format. A CRC would cancel out the one that ends the value. */
 function hashOf(key: Uint8Array, value: Uint8Array): number {
   let hash = 0x811c9dc5 ^ key.length;
   for (let i = 0; i < key.length; i += 1) hash = Math.imul(hash ^ (key[i] as number), 0x01000193);

@@ -38,8 +38,13 @@ export class Scrubber {
     if (this.#options.state().backend.checkFiles !== undefined) this.#running = this.#run(this.#abort.signal);
   }
 
-  async close(): Promise<void> {
+  stop(): void {
     this.#abort.abort();
+  }
+
+  /** Resolves when it reads nothing any more. */
+  async close(): Promise<void> {
+    this.stop();
     await this.#running;
   }
 

@@ -52,7 +52,12 @@ export async function sweepFiles(sweep: FileSweep, onProgress?: (text: string) =
 }
 
 /** Returns the first seed that it has not tried. */
-async function runChild(program: string, job: ChildJob, { outcomes, violations }: FileReport, onProgress?: (text: string) => void): Promise<number> {
+async function runChild(
+  program: string,
+  job: ChildJob,
+  { outcomes, violations }: FileReport,
+  onProgress?: (text: string) => void,
+): Promise<number> {
   // The cluster keeps its data in the temporary directory.
   const env = job.members === 3 ? { ...process.env, TMPDIR: job.work } : process.env;
   const child = spawn(process.execPath, [program, JSON.stringify(job)], { env, stdio: ["ignore", "pipe", "pipe"] });
