@@ -26,7 +26,7 @@ interface Sample {
   othersDone: boolean;
 }
 
-/** With group commit, an entry can wait for two fsyncs here and for one on an equal disk elsewhere. */
+/** With group commit, an entry can wait for two fsyncs here and for one on an equal disk. */
 const SLOWER_BY = 3;
 const SAMPLES_MAX = 256;
 
@@ -83,7 +83,7 @@ export class DiskLag {
     else if (this.#quietTicks >= this.#electionTicks) this.#lagging = false;
   }
 
-  /** Compares with the slowest recent work of the others, so that one lucky fsync there is not enough. */
+  /** Compares with the others' slowest recent work, so that one lucky fsync is not enough. */
   #isBehind({ ticks, othersDone }: Sample): boolean {
     if (!othersDone || ticks < this.#slowTicks) return false;
     // Their last tick may have been almost unused: even the quickest fsync can straddle a tick.

@@ -28,7 +28,7 @@ export interface DiskWatchdogOptions {
   readonly electionTicks: number;
   voterCount(): number;
   appliedIndex(): LogIndex;
-  /** The apply loop is executing a request that is slow because it is large, not because of the disk. */
+  /** The apply loop is busy with one large request, which says nothing about the disk. */
   appliesLongRequest(): boolean;
   onSlowDisk(slow: boolean): void;
   onTransfer(): void;

@@ -1,6 +1,6 @@
 /**
- * The leader's work on leases: keep-alives, expiry through the log, and checkpoints of the remaining
- * times. The rules and their reasons are in docs/adr/0007-leases-and-slow-disks.md.
+ * The leader's work on leases: keep-alives, expiry through the log, and checkpoints of the
+ * remaining times. The rules and their reasons are in docs/adr/0007-leases-and-slow-disks.md.
  */
 
 import * as api from "../../api/index.ts";
@@ -138,7 +138,7 @@ export class LeaseKeeper {
    */
   async renew(id: LeaseId, signal: Ending | undefined): Promise<number> {
     const options = this.#options;
-    // A keep-alive counts when it arrives. Extending a lease is always safe; only the response waits.
+    // A keep-alive counts on arrival. Extending a lease is always safe; only the response waits.
     options.lessor().renew(id, this.nowMs());
     const current = this.awaitCurrent(id, signal);
     if (current !== undefined) await current;
@@ -171,9 +171,9 @@ export class LeaseKeeper {
    * Resolves when the lessor reflects every grant and revocation of `id` that any member had
    * acknowledged when this was called. Returns undefined if it already does.
    *
-   * 1. A quorum confirms the leadership after the call began, so there was no newer leader, and every
-   *    acknowledged entry is in this member's log. No clock can replace this step, because all clocks
-   *    stop in a suspended machine (docs/CATALOGUE.md: BL1).
+   * 1. A quorum confirms the leadership after the call began, so there was no newer leader, and
+   *    every acknowledged entry is in this member's log. No clock can replace this step, because
+   *    all clocks stop in a suspended machine (docs/CATALOGUE.md: BL1).
    * 2. The lessor is primary, so the entries of earlier terms are applied.
    * 3. The entries of this term that grant or revoke `id` are applied.
    *
@@ -185,7 +185,7 @@ export class LeaseKeeper {
     return options.leadsAlone() ? this.#awaitChanges(id, signal) : this.#confirm(signal).then(() => this.#awaitChanges(id, signal));
   }
 
-  /** Ends with the leadership: a former leader whose disk hangs cannot send Raft messages in a new term. */
+  /** Ends with the leadership: with a hung disk, a former leader cannot send in a new term. */
   async #confirm(signal: Ending | undefined): Promise<void> {
     const bound = new LeaderBound(signal, this.#options.tenure());
     try {
@@ -204,8 +204,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * A keep-alive stream is answered in order, so a request that waits here also holds up the requests
-   * for other leases after it. Lease time stops if that takes long.
+   * A keep-alive stream is answered in order, so a request that waits here also holds up the
+   * requests for other leases after it. Lease time stops if that takes long.
    */
   async #waitForLog(signal: Ending | undefined, wait: (ending: LeaderBound) => Promise<unknown>): Promise<void> {
     const { clock, requestTimeoutMs } = this.#options;
@@ -299,13 +299,13 @@ export class LeaseKeeper {
   }
 
   /**
-   * Needs no confirmation by a quorum: the request takes effect only in this leader's term, so it is
-   * applied before any later leader starts to count, or never (docs/CATALOGUE.md: BL1).
+   * Needs no confirmation by a quorum: the request takes effect only in this leader's term, so it
+   * is applied before any later leader starts to count, or never (docs/CATALOGUE.md: BL1).
    */
   async #revoke(id: LeaseId): Promise<void> {
     const options = this.#options;
     const term = options.term();
-    // The id may belong to a new lease by now, also in entries that only the followers have applied.
+    // The id may belong to a new lease by now, also in entries that only followers have applied.
     const index = this.#unapplied.lastChange(id);
     if (index > options.appliedIndex()) await options.waitApplied(index, options.tenure());
     const remaining = options.lessor().remainingMs(id, this.nowMs());

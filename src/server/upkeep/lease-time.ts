@@ -62,7 +62,7 @@ export class LeaseTime {
     return clockMs - this.#stalledMs;
   }
 
-  /** Reports whether a wait is under way, and whether it has made progress since the last report. */
+  /** Reports whether a wait is under way, and whether it has progressed since the last report. */
   report(wait: Wait, { waiting, progressed }: { waiting: boolean; progressed: boolean }): void {
     this.nowMs();
     if (!waiting) this.#waitingSinceMs.delete(wait);

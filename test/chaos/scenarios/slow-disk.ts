@@ -13,7 +13,7 @@ const TTL_SECONDS = 5;
 const LEASES_PER_MEMBER = 5;
 const HUNG_MS = 600_000;
 
-/** Delays each fsync of the member until the result is disposed of. A pending delay ends then, too. */
+/** Delays each fsync of the member. Disposing of the result also ends a pending delay. */
 async function delayFsyncs(member: Member, ms: number): Promise<AsyncDisposable> {
   const calls = "fsync,fdatasync";
   const pid = String(member.process?.pid);
