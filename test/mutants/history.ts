@@ -15,6 +15,11 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
     edits: NO_COMPARISON,
   },
   {
+    name: "join-reuses-cluster-id",
+    breaks: "a cluster that join founds a second time has another id than the first",
+    edits: [{ file: "src/embed/joining/place.ts", from: "random.bits64().toString(16)", to: '"same"' }],
+  },
+  {
     name: "restore-not-noticed",
     breaks: "a member that was restored alone takes no entries from the running cluster",
     edits: [

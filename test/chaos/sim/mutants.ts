@@ -116,6 +116,7 @@ const HUNTS: readonly Hunt[] = [
   },
   { name: "late-proposal-passed-on", plan: { ...leased, faults: [] } },
   { name: "histories-not-compared", plan: { ...three, etcd: 0, durationMs: 3000, faults: [], trial: "majority-wiped" } },
+  { name: "join-reuses-cluster-id", plan: { ...tried, join: true, trial: "majority-wiped" } },
   { name: "restore-not-noticed", plan: { ...three, etcd: 0, faults: ["restore"] } },
   { name: "started-only-with-client-urls", plan: { ...three, etcd: 0, faults: ["wipe"], noClientUrls: true } },
   { name: "rollback-not-noticed", plan: { ...three, etcd: 0, faults: ["roll-back"] } },
