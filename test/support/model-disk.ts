@@ -357,7 +357,10 @@ export class ModelDisk implements Disk {
     return copy;
   }
 
-  /** Replaces all contents with those of an earlier `clone`. Call `crash` first: open handles are not closed. */
+  /**
+   * Replaces all contents with those of an earlier `clone`. Call `crash` first: open handles are
+   * not closed.
+   */
   revertTo(image: ModelDisk): void {
     this.#root = image.clone().#root;
   }

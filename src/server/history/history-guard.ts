@@ -50,7 +50,10 @@ interface Peer {
 
 const PEERS_MAX = 64;
 const REPORT_MS = 10_000;
-/** A leader without a quorum steps down within two election timeouts, so one that leads longer has one. */
+/**
+ * A leader without a quorum steps down within two election timeouts, so one that leads longer has
+ * one.
+ */
 const OTHER_LEADER_MS = 10_000;
 
 export class HistoryGuard {

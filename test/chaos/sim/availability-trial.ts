@@ -24,10 +24,16 @@ const STALLS: readonly Kind[] = ["hung-disk", "slow-disk", "slow-apply"];
 // All in election timeouts.
 /** The longest outage if the leader can transfer leadership. */
 const TRANSFER_BOUND = 2;
-/** The longest outage if the others must elect a leader. Split votes make long elections rare, not impossible. */
+/**
+ * The longest outage if the others must elect a leader. Split votes make long elections rare, not
+ * impossible.
+ */
 const ELECTION_BOUND = 20;
 const PROBE_INTERVAL = 0.5;
-/** A leader that cannot receive takes up to two timeouts to step down, and must not expire leases before. */
+/**
+ * A leader that cannot receive takes up to two timeouts to step down, and must not expire leases
+ * before.
+ */
 const LEASE_TTL = 4;
 
 export async function runAvailabilityTrial(

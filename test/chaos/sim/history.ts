@@ -99,7 +99,10 @@ export interface History {
   readonly ops: Op[];
   readonly log: readonly LogEntry[];
   readonly observed: ObservedLeader[];
-  /** The last period without faults and with one leader. It ends with the run, or with the loss of the quorum. */
+  /**
+   * The last period without faults and with one leader. It ends with the run, or with the loss of
+   * the quorum.
+   */
   readonly steadyFrom: number;
   readonly steadyUntil: number;
   readonly now: number;

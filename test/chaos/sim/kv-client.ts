@@ -53,7 +53,10 @@ export async function perform<Kind extends OpKind>(
   return op;
 }
 
-/** A write that changes nothing, and so succeeds even when the space quota is used up. `count` makes it unique. */
+/**
+ * A write that changes nothing, and so succeeds even when the space quota is used up. `count` makes
+ * it unique.
+ */
 export function writeNothing(world: World, dice: Dice, at: Parameters<typeof perform>[2], count: number): Promise<OpFor<"delete">> {
   const nonce = `${at.client}.${count};`;
   const request = api.DeleteRangeRequest.create({ key: bytesOf("nothing"), rangeEnd: bytesOf(`nothing\0${nonce}`) });

@@ -354,7 +354,8 @@ export class Liveness {
       if (leader === before && leader?.server?.term === term) continue;
       // It has found what was done to its disk, or its removal was under way when the calm began.
       if (before !== undefined && (before.damaged || !this.#isMember(before))) return this.#waitForLeader();
-      // A learner outside the core was promoted, and the leader missed it before it joined the core.
+      // A learner outside the core was promoted, and the leader missed it before it joined the
+      // core.
       const changedAt = world.log[(world.oracle.confs.at(-1)?.index ?? 0) - 1]?.at ?? 0;
       if (world.now - changedAt < 4 * this.#electionMs) return this.#waitForLeader();
       world.violate(

@@ -115,7 +115,10 @@ export class Machine {
   initialCluster: readonly { readonly name: string; readonly urls: readonly string[] }[] = [];
   initialState: "new" | "existing" = "new";
   token = CLUSTER_TOKEN;
-  /** Its data was damaged or lost, and it has not been healed: it may refuse to start, or stop at any time. */
+  /**
+   * Its data was damaged or lost, and it has not been healed: it may refuse to start, or stop at
+   * any time.
+   */
   damaged = false;
   /** A bit was flipped while it was damaged already. Healing may not have removed that one. */
   damagedAgain = false;
@@ -306,7 +309,10 @@ export class Machine {
     this.stores.revertTo(image.stores);
   }
 
-  /** Another machine with the same flags and a copy of the disk. It is not among the world's machines. */
+  /**
+   * Another machine with the same flags and a copy of the disk. It is not among the world's
+   * machines.
+   */
   clone(): Machine {
     const clone = new Machine(this.#options);
     clone.url = this.url;
@@ -317,7 +323,10 @@ export class Machine {
     return clone;
   }
 
-  /** Runs the real restore on a wiped machine, with the member's own flags. It takes no simulated time. */
+  /**
+   * Runs the real restore on a wiped machine, with the member's own flags. It takes no simulated
+   * time.
+   */
   async restore(backup: Uint8Array): Promise<void> {
     const { scheduler, settings } = this.#options;
     const tool = new Life(this.index, 0, scheduler.now, this.#random);

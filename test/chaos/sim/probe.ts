@@ -1,4 +1,7 @@
-/** A client that stays with one member during a trial. It writes, reads and renews a lease at a fixed rate. */
+/**
+ * A client that stays with one member during a trial. It writes, reads and renews a lease at a
+ * fixed rate.
+ */
 import * as api from "../../../src/api/index.ts";
 import type { Dice } from "./dice.ts";
 import type { Op } from "./history.ts";
