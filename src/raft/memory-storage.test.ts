@@ -28,8 +28,8 @@ test("compaction keeps the term of its point, and nothing before", () => {
   expect(storage.firstIndex()).toBe(3);
   expect(() => storage.compact(9)).toThrow("outside the log");
   expect(() => storage.append([entry(2, 3)])).toThrow("overwrites compacted");
-  expect(() => storage.entries(2, 3, 10)).toThrow("log read within");
-  expect(() => storage.entries(3, 5, 10)).toThrow("log read within");
+  expect(() => storage.entries(2, 3, 10)).toThrow("a read is outside the log");
+  expect(() => storage.entries(3, 5, 10)).toThrow("a read is outside the log");
 });
 
 test("entries are cut by bytes, one at least", () => {
