@@ -271,15 +271,22 @@ inFull(
     const old = await all.leader();
     const own = old.server.memberId;
     const rest = [...all.members.values()].filter((member) => member !== old);
-    all.network.partition([rest.map((member) => member.server.memberId), [own]]);
-    // It still believes that it leads; what it changes must never come to be.
+    // The leader is cut off just as it appends a removal, which must never take effect.
+    let isAppended = false;
+    all.network.setRoute((parcel) => {
+      const entries = parcel.type === "message" && parcel.message.type === "append-request" ? parcel.message.entries : [];
+      isAppended ||= entries.some(({ type }) => type === "conf-change");
+      return isAppended && parcel.from === own ? [] : [0];
+    });
     const victim = rest[0] as EtcdServer;
-    const signal = AbortSignal.timeout(1500);
-    const isolated = old.services.cluster.memberRemove(api.MemberRemoveRequest.create({ id: victim.server.memberId }), { signal });
+    const isolated = old.services.cluster.memberRemove(api.MemberRemoveRequest.create({ id: victim.server.memberId }), {});
     const outcome = isolated.then(
       () => "done",
       () => "refused",
     );
+    await eventually("the removal is appended", () => isAppended);
+    all.network.partition([rest.map((member) => member.server.memberId), [own]]);
+    all.network.setRoute(() => [0]);
     const leader = await eventually("another leader", () => rest.find((member) => member.isLeader));
     await leader.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: ["http://d.test:2380"] }), {});
     all.network.partition([]);
