@@ -7,6 +7,7 @@ import { type SalvageReport, StoreUnusableError, salvage } from "../backup/index
 import { systemClock } from "../base/clock-system.ts";
 import { readOnlyDisk, systemDisk } from "../base/disk-system.ts";
 import type { Logger } from "../base/logger.ts";
+import { shellWord } from "../base/shell-word.ts";
 import { type Patience, withLock } from "./offline.ts";
 
 export interface SalvageSettings {
@@ -29,7 +30,9 @@ export async function salvageMember(output: string, settings: SalvageSettings, p
   await refuseOutput(path, [data, log]);
   const store = `${data}/member/snap/db`;
   if ((await statIfThere(store))?.isFile() === true) {
-    throw new StoreUnusableError(`${store} is a database of etcd: restore it with holdfastutl snapshot restore --skip-hash-check`);
+    throw new StoreUnusableError(
+      `${store} is a database of etcd, which salvage does not read. For advice, run holdfastutl check-migration --data-dir ${shellWord(data)}`,
+    );
   }
   const work = (): Promise<SalvageReport> => salvageInto(path, data, log, settings.logger);
   // Without such locks the only ones are LevelDB's, which cannot be had by reading.

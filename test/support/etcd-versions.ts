@@ -3,10 +3,10 @@ import { join } from "node:path";
 import { etcdKind, type ServerKind } from "./server-process.ts";
 
 export const ETCD_VERSIONS = ["3.5", "3.6", "3.7"];
-const BINARIES: string | undefined = process.env.HOLDFAST_ETCD_VERSIONS;
+export const ETCD_BINARIES: string | undefined = process.env.HOLDFAST_ETCD_VERSIONS;
 export const ETCD_VERSIONS_MISSING = "HOLDFAST_ETCD_VERSIONS does not name a directory with the versions of etcd";
 
 /** Undefined where there is none. */
 export function etcdOf(version: string): ServerKind | undefined {
-  return BINARIES === undefined ? undefined : etcdKind(join(BINARIES, version, "etcd"));
+  return ETCD_BINARIES === undefined ? undefined : etcdKind(join(ETCD_BINARIES, version, "etcd"));
 }

@@ -26,18 +26,15 @@ export function adviceFor({ remedy, memberCount }: TakeoverRefusedError, options
   const rejoin = rejoinSteps(options);
   const replace = `run \`holdfastctl member remove ID\` against another member, ${rejoin}`;
   if (remedy === "removed") return `To join the cluster again as a new member, ${rejoin}`;
-  if (remedy === "members-disagree") {
-    return (
-      "Run `etcdctl member list` against every member while etcd still runs on them, and remove each listed member that " +
-      `no longer exists with \`etcdctl member remove ID\`. If only this member's list is wrong, replace it: ${replace}`
-    );
-  }
-  if (memberCount !== undefined && memberCount > 1) {
+  // A database that disagrees with the log may list members that do not exist.
+  const isListTrusted = remedy !== "members-disagree";
+  if (isListTrusted && memberCount !== undefined && memberCount > 1) {
     return `The cluster has other members, so replace this one: ${replace}. Do not restore this member alone, which would create a second cluster`;
   }
+  const warning = isListTrusted ? "" : "Do not remove a member that only the database lists, because etcd 3.6 crashes on that. ";
   return (
-    `If the cluster has other members, replace this one: ${replace}. ` +
-    `Only if it has no other member, ${restoreSteps(remedy === "log-unusable", options)}`
+    `${warning}If the cluster has other members, replace this one: ${replace}. ` +
+    `Only if it has no other member, ${restoreSteps(remedy !== "database-unusable", options)}`
   );
 }
 

@@ -1,6 +1,6 @@
 /** `npm run histories`: ages etcd clusters by seed and checks their takeover. The last line is `N passed, N failed`. */
 import { parseArgs } from "node:util";
-import { ETCD_VERSIONS_MISSING } from "../../support/etcd-versions.ts";
+import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../../support/etcd-versions.ts";
 import { holdfastKind } from "../../support/server-process.ts";
 import { PORTS } from "./cluster.ts";
 import { runHistory } from "./history.ts";
@@ -17,13 +17,12 @@ const text = (value: string) => ({ type: "string", default: value }) as const;
 const { values } = parseArgs({
   options: { seed: text("1"), count: text("12"), jobs: text("2"), "port-base": text("26400"), server: text(""), help: { type: "boolean" } },
 });
-const binaries = process.env.HOLDFAST_ETCD_VERSIONS;
-if (values.help === true || binaries === undefined) {
+if (values.help === true || ETCD_BINARIES === undefined) {
   console.log(values.help === true ? USAGE : ETCD_VERSIONS_MISSING);
   process.exit(values.help === true ? 0 : 2);
 }
 
-const programs = new Programs(binaries);
+const programs = new Programs(ETCD_BINARIES);
 if (!programs.has("3.4")) console.log(`there is no ${programs.server("3.4")}: histories begin with etcd 3.5 instead`);
 const seeds = Array.from({ length: Number(values.count) }, (_, at) => Number(values.seed) + at);
 const counts = { passed: 0, failed: 0, unfinished: 0 };

@@ -230,13 +230,19 @@ const fallBehind: Step = async (cluster, random) => {
   return `${member.name} falls behind`;
 };
 
-const restore: Step = async (cluster, random) => {
+/** Returns the path of the file. */
+export async function saveBackup(cluster: AgedCluster): Promise<string> {
   const backup = cluster.newPath("backup");
-  // etcd's backup holds only what it has committed to its database, which these requests force.
+  // etcd's backup holds only what it has committed to its database, and defragmenting forces a commit.
   await cluster.retry("save a backup", async (client) => {
     await client.maintenance.defragment();
     await writeFile(backup, client.maintenance.snapshot());
   });
+  return backup;
+}
+
+const restore: Step = async (cluster, random) => {
+  const backup = await saveBackup(cluster);
   const old = cluster.members;
   await cluster.stop(old, "kill");
   const size = pick(random, [1, 1, 2, 3, 3]);
