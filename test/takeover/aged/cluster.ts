@@ -14,6 +14,8 @@ export const SLOTS = 6;
 export const PORTS = 2 * SLOTS;
 /** etcd can drop a request silently during an election. */
 const REQUEST_MS = 5000;
+/** With one thread and fewer collections, etcd takes less CPU time. */
+const ENVIRONMENT = { ...process.env, GOMAXPROCS: "1", GOGC: "400" };
 const PATIENCE_MS = 120_000;
 
 export interface Member {
@@ -131,7 +133,7 @@ export class AgedCluster {
       ...(kind === undefined ? ["--unsafe-no-fsync"] : []),
       ...more,
     ];
-    member.process = new ServerProcess(kind ?? etcdKind(programs.server(this.version)), flags, join(directory, `${name}.log`));
+    member.process = new ServerProcess(kind ?? etcdKind(programs.server(this.version)), flags, join(directory, `${name}.log`), ENVIRONMENT);
     this.#started.push(member.process);
   }
 

@@ -75,7 +75,7 @@ export async function runHistory({ seed, programs, holdfast, portBase }: History
 
 function planOf(random: Random, upgrades: number): Step[] {
   const plan = Array.from({ length: 4 + random.below(6) }, () => pick(random, STEPS));
-  const fills = pick(random, [0, 0, 0, 0, 0, 1, 1, 2]);
+  const fills = pick(random, [0, 0, 0, 0, 0, 0, 1, 2]);
   for (const step of [...Array<Step>(upgrades).fill(upgrade), ...Array<Step>(fills).fill(fillLog)])
     plan.splice(random.below(plan.length + 1), 0, step);
   return [write, ...plan];
