@@ -39,7 +39,7 @@ const SILENCE_MS = 300_000;
 export async function sweepFiles(sweep: FileSweep, onProgress?: (text: string) => void): Promise<FileReport> {
   const report: FileReport = { outcomes: {}, violations: [] };
   // As one file it starts in a tenth of the time.
-  await using child = await bundle([], ["test/chaos/sweep/files/child.ts"]);
+  await using child = await bundle([], ["test/chaos/sweep/files/trials-child.ts"]);
   for (let from = sweep.from; from < sweep.to; ) {
     const work = mkdtempSync(join(tmpdir(), "holdfast-files-"));
     try {
