@@ -1,5 +1,5 @@
 /**
- * `npm run console:pictures`: takes the pictures of docs/guide/console.md anew, from a cluster of three that has had something to do. It needs Chromium and the ports of
+ * `npm run console:pictures`: takes the pictures of docs/guides/console.md anew, from a cluster of three that has had something to do. It needs Chromium and the ports of
  * cluster.config.json, and takes two minutes: the members note their figures every five seconds.
  */
 import { spawn } from "node:child_process";
@@ -11,7 +11,7 @@ import { pathToFileURL } from "node:url";
 import { tell } from "./lib/picture-story.mjs";
 import { prepare, ROOT, SERVER } from "./lib/setup.mjs";
 
-const TARGET = join(ROOT, "docs/guide/console");
+const TARGET = join(ROOT, "docs/guides/console");
 const ENDPOINT = "http://127.0.0.1:2379";
 const PAGE = `${ENDPOINT}/console/`;
 const BEGIN = Date.parse("2026-03-16T09:12:00Z");

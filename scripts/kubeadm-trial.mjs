@@ -1,4 +1,4 @@
-/** `npm run kubeadm-trial [-- options]`: follows docs/guide/replacing-etcd.md. See docs/TESTING.md. */
+/** `npm run kubeadm-trial [-- options]`: follows docs/guides/replacing-etcd.md. See docs/internals/testing.md. */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { prepareModules, ROOT } from "./lib/setup.mjs";

@@ -1,11 +1,11 @@
-/** docs/CATALOGUE.md against the files: every row is there, with a test or a reason, and every test that it names exists. */
+/** docs/internals/failure-catalogue.md against the files: every row is there, with a test or a reason, and every test that it names exists. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
-const table = readFileSync(join(ROOT, "docs/CATALOGUE.md"), "utf8");
+const table = readFileSync(join(ROOT, "docs/internals/failure-catalogue.md"), "utf8");
 
 /** How many rows each part has; they are numbered from 1. */
 const COUNTS = {

@@ -1,4 +1,4 @@
-/** Every program in docs/guide is compiled and run, and prints what the guide says. See test/guide/snippets.ts for what the fences mean. */
+/** Every program in docs/guides is compiled and run, and prints what the guide says. See test/guide/snippets.ts for what the fences mean. */
 import { type ChildProcess, type ExecFileException, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -14,7 +14,7 @@ import { prepareBuild, programOf, ROOT } from "./support/built.ts";
 import { freePorts } from "./support/free-ports.ts";
 import { checkedOnce, filesIn, PACKAGE_TYPES } from "./support/known-good.ts";
 
-const GUIDE = join(ROOT, "docs/guide");
+const GUIDE = join(ROOT, "docs/guides");
 /** Inside of the package, so that packages resolve as they do for a program beside it. */
 const BUILD = join(ROOT, `.build/guide-${process.pid}`);
 
@@ -150,7 +150,7 @@ describe("the guide", () => {
     const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
     const read = [
       ...PACKAGE_TYPES,
-      ...filesIn("docs/guide").filter((path) => path.endsWith(".md")),
+      ...filesIn("docs/guides").filter((path) => path.endsWith(".md")),
       ...filesIn("test/guide"),
       "test/guide.test.ts",
     ];

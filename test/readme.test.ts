@@ -7,7 +7,7 @@ import { type EtcdServer, startEtcd } from "../src/index.ts";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 const readme = readFileSync(new URL("../README.md", import.meta.url), "utf8");
-const page = readFileSync(new URL("../docs/guide/tour.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../docs/guides/getting-started.md", import.meta.url), "utf8");
 
 interface Curl {
   readonly path: string;

@@ -364,7 +364,7 @@ describe("texts", () => {
   });
 
   it("of the architecture name every root, and files that are there", () => {
-    const page = textOf("docs/ARCHITECTURE.md");
+    const page = textOf("docs/internals/architecture.md");
     const rows = page.split("\n").filter((line) => line.startsWith("| `src/"));
     const roots = rows.flatMap((row) => [...(row.split(" | ")[0] ?? "").matchAll(/`src\/([a-z-]+)`/g)].map(([, root]) => root));
     expect(roots.sort()).toEqual(readdirSync(join(ROOT, "src")).filter((name) => !name.endsWith(".ts")));

@@ -1,5 +1,5 @@
 # Runs holdfast in kubeadm's etcd pod. Use it with `kubeadm --patches DIRECTORY`, which needs this
-# file name, or with `kubectl patch --local`. The steps are in docs/guide/replacing-etcd.md.
+# file name, or with `kubectl patch --local`. The steps are in docs/guides/replacing-etcd.md.
 spec:
   containers:
     - name: etcd

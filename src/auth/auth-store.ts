@@ -1,5 +1,5 @@
 /**
- * Users, roles, their permissions and the switch: replicated state, changed by applied entries only and equal on every member. Rules: docs/SEMANTICS.md, "Users
+ * Users, roles, their permissions and the switch: replicated state, changed by applied entries only and equal on every member. Rules: docs/reference/semantics.md, "Users
  * and rights". Tokens are not in here: they are each member's own (simple-tokens.ts, jwt-tokens.ts).
  */
 import {

@@ -1,5 +1,5 @@
 /**
- * Which rights a request needs (docs/SEMANTICS.md): every key it names or discloses, in both branches of transactions and at any depth, whether
+ * Which rights a request needs (docs/reference/semantics.md): every key it names or discloses, in both branches of transactions and at any depth, whether
  * taken or not. Each function returns or throws what the rights' checks throw; those that look at the keys of leases, which may be very many, do it in steps.
  */
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../api/index.ts";

@@ -49,7 +49,7 @@ async function openEmpty(directory: string): Promise<LevelBackend> {
     return await LevelBackend.open({ directory });
   } catch (error) {
     if (!(error instanceof BackendCorruptError)) throw error;
-    // A power loss may leave any of its files empty (docs/CATALOGUE.md: BW18), and none of them is worth anything.
+    // A power loss may leave any of its files empty (docs/internals/failure-catalogue.md: BW18), and none of them is worth anything.
     for (const name of await readdir(directory)) {
       if (name !== LOCK_FILE) await rm(join(directory, name), { recursive: true, force: true });
     }

@@ -420,7 +420,7 @@ class LevelBackendIterator implements BackendIterator {
   }
 }
 
-/** The directory was made before, so what is not there is one of the store's own files: damage (docs/CATALOGUE.md: BW18), in contrast to a disk that fails. */
+/** The directory was made before, so what is not there is one of the store's own files: damage (docs/internals/failure-catalogue.md: BW18), in contrast to a disk that fails. */
 function lacksFile(error: unknown): boolean {
   return error instanceof Error && error.cause instanceof Error && /No such file or directory/.test(error.cause.message);
 }

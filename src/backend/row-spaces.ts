@@ -1,6 +1,6 @@
 /**
  * The first byte of every row's key says which part of the state it belongs to. One place, so that no two parts collide and so that a
- * snapshot can be cut out of the store by ranges. Layout of the rest: docs/FORMATS.md.
+ * snapshot can be cut out of the store by ranges. Layout of the rest: docs/internals/formats.md.
  *
  * The order matters. LevelDB merges a new table with all older ones that its keys span, and writes both again. New revisions are the largest of
  * theirs, so tables of nothing but them lie side by side and are never merged, if no other row gets in the way: what is rarely written lies before the

@@ -111,7 +111,7 @@ function changeOf(revisionKey: Uint8Array, message: Uint8Array): Change {
 }
 
 /**
- * HashKV of the file (docs/SEMANTICS.md) as of a revision, 0 for the newest; what a server that runs on it would answer.
+ * HashKV of the file (docs/reference/semantics.md) as of a revision, 0 for the newest; what a server that runs on it would answer.
  * @throws BoltCorruptError; BackupRefusedError for a revision that is compacted or not reached, or a malformed file
  */
 export async function backupHashKv(source: BoltSource, wanted: Revision): Promise<RevisionHash> {

@@ -35,7 +35,7 @@ export interface RestoreOptions
   readonly source: BoltSource;
   /** Also take a file without a digest, or with a wrong one: a database copied out of etcd's data directory has none. */
   readonly skipHashCheck: boolean;
-  /** Added to the newest revision, so that no revision that clients may have seen comes again with other content (docs/CATALOGUE.md: BS8). */
+  /** Added to the newest revision, so that no revision that clients may have seen comes again with other content (docs/internals/failure-catalogue.md: BS8). */
   readonly bumpRevision: number;
   /** Marks everything up to the (bumped) newest revision as compacted, so that watchers of older revisions notice. */
   readonly markCompacted: boolean;

@@ -4,7 +4,7 @@
  * Paths are absolute or relative to the process; separators are `/`.
  *
  * Errors are the platform's (`code` such as ENOSPC, EIO, ENOENT). A failed `sync` must never be retried by the caller: the kernel
- * may have dropped the dirty pages, so a second call that succeeds proves nothing (docs/CATALOGUE.md: BW19).
+ * may have dropped the dirty pages, so a second call that succeeds proves nothing (docs/internals/failure-catalogue.md: BW19).
  */
 export interface Disk {
   /** Creates the directory and its parents with mode 0700; a no-op when it exists. Durable only after `syncDirectory` of the parent. */

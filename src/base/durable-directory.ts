@@ -5,7 +5,7 @@ const NOT_OURS: ReadonlySet<string> = new Set(["EACCES", "EPERM", "EROFS", "EINV
 
 /**
  * Makes directories and their parents, and their names durable, all the way up: a parent that exists may have been made by a start that died before it could
- * sync it, and everything below would vanish with it in a power loss (docs/CATALOGUE.md: BW5). Rejects with the disk's error.
+ * sync it, and everything below would vanish with it in a power loss (docs/internals/failure-catalogue.md: BW5). Rejects with the disk's error.
  */
 export async function makeDurableDirectories(disk: Disk, paths: readonly string[]): Promise<void> {
   const parents = new Set<string>();

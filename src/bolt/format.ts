@@ -1,5 +1,5 @@
 /**
- * The file format of bbolt, the store below etcd, as far as backups need it (docs/FORMATS.md, "Backup"): pages of 4096 bytes, two of them
+ * The file format of bbolt, the store below etcd, as far as backups need it (docs/internals/formats.md, "Backup"): pages of 4096 bytes, two of them
  * heads ("meta"), the others B+ trees: one that holds the buckets by name, and one for each bucket. All numbers are little-endian.
  */
 import { EtcdError, GrpcCode } from "../base/errors.ts";

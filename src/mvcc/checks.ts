@@ -1,5 +1,5 @@
 /**
- * Validation of requests by their fields alone, before anything is replicated (docs/SEMANTICS.md: "Checks before a request is replicated").
+ * Validation of requests by their fields alone, before anything is replicated (docs/reference/semantics.md: "Checks before a request is replicated").
  * Quota, sizes and permissions are checked elsewhere.
  */
 import {

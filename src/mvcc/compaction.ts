@@ -1,5 +1,5 @@
 /**
- * Compaction (docs/SEMANTICS.md). The logical part, in `MvccStore.compact`, takes effect at once: reads below fail. The physical part here
+ * Compaction (docs/reference/semantics.md). The logical part, in `MvccStore.compact`, takes effect at once: reads below fail. The physical part here
  * removes rows and index entries that no read can see any more, in slices, in order of revisions, and hashes all rows on the way, as the
  * reference does. It may lag behind, stop and go on after a restart; nothing that can be observed depends on it but the size.
  *

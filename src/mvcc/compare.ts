@@ -1,4 +1,4 @@
-/** Compares of transactions (docs/SEMANTICS.md). All are evaluated on one state, before anything of the request is executed. */
+/** Compares of transactions (docs/reference/semantics.md). All are evaluated on one state, before anything of the request is executed. */
 import { type Compare, CompareResult, CompareTarget, type TxnRequest } from "../api/index.ts";
 import { compareBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes.ts";
 import { NO_LEASE } from "../base/ids.ts";

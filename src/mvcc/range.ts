@@ -1,5 +1,5 @@
 /**
- * Range reads (docs/SEMANTICS.md): one algorithm in steps, driven at once for small and transactional reads, and in slices for
+ * Range reads (docs/reference/semantics.md): one algorithm in steps, driven at once for small and transactional reads, and in slices for
  * everything else. The order of the steps is etcd's: read, filter by revisions, sort, cut to the limit, strip values. What the steps
  * need is mostly in the index, so values are loaded last and only for the answer; a sort by value is the exception.
  */

@@ -1,5 +1,5 @@
 /**
- * Keys of the rows (layout: docs/FORMATS.md, "MVCC rows"):
+ * Keys of the rows (layout: docs/internals/formats.md, "MVCC rows"):
  *
  *     "k", main revision (8 bytes, big endian), sub revision (4 bytes, big endian)            a put
  *     the same, "t"                                                                           a deletion

@@ -1,6 +1,6 @@
 /**
  * The positions of all rows that the backend must have. A row's checksum shows that it is altered,
- * but not that it is missing; this list does (docs/adr/0008-store-integrity.md).
+ * but not that it is missing; this list does (docs/internals/adr/0008-store-integrity.md).
  *
  * Invariant: a position is added in the same step that puts its row into a batch, and removed in
  * the same step that puts its deletion into one. So a read of written revisions finds every

@@ -3,7 +3,7 @@
  * numbers, zero fields left out; of a deletion only the key), so that it can be copied into answers and HashKV is the same.
  *
  * The checksum is CRC-32 over the message, seeded with the position of the row, so that a row that came back from another place does
- * not pass either (docs/CATALOGUE.md: BW16, BW21).
+ * not pass either (docs/internals/failure-catalogue.md: BW16, BW21).
  */
 import type { KeyValue } from "../api/index.ts";
 import { readUint32, writeUint32 } from "../base/big-endian.ts";

@@ -1,6 +1,6 @@
 /**
  * The index of a store as blocks of bytes, so that opening it need not read every row: in the order of the keys, each block with what a leaf of the tree holds, in the
- * form in which it holds it. Layout: docs/FORMATS.md, "Saved index". Whoever keeps the blocks vouches that they come back whole and in order.
+ * form in which it holds it. Layout: docs/internals/formats.md, "Saved index". Whoever keeps the blocks vouches that they come back whole and in order.
  */
 
 import { allocateBytes, type KeyString, keyStringIn, latin1Bytes } from "../base/bytes.ts";

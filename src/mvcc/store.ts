@@ -1,6 +1,6 @@
 /**
  * The multi-version store: every change of every key, at its revision. The index of all keys is in memory, the pairs are rows of the
- * backend with a bounded cache of recent ones in front (layout of the rows: docs/FORMATS.md, "MVCC rows").
+ * backend with a bounded cache of recent ones in front (layout of the rows: docs/internals/formats.md, "MVCC rows").
  *
  * Writes are synchronous and come from the applier alone, in the order of the log: they return the answer, the events for watchers, and
  * put rows into the batch that the applier writes with everything else of its round. Until `written(batch)` those rows are served from

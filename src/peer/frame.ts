@@ -1,5 +1,5 @@
 /**
- * Frames on a connection between members: length, CRC-32 and a body that starts with its kind. Layout: docs/FORMATS.md, "Peer frames".
+ * Frames on a connection between members: length, CRC-32 and a body that starts with its kind. Layout: docs/internals/formats.md, "Peer frames".
  *
  *   | 4 bytes: length of the body, big-endian | 4 bytes: CRC-32 of the body, big-endian | 1 byte: kind | content |
  *

@@ -100,7 +100,7 @@ export class InboundStream {
     if (this.#handlers.isRemoved(this.from)) throw new Error("the sender was removed");
     const self = this.#context.identity.memberId;
     for (const message of messages) {
-      // The peer's URL may belong to a replaced member now, or somebody forges (docs/CATALOGUE.md: BM10, I14).
+      // The peer's URL may belong to a replaced member now, or somebody forges (docs/internals/failure-catalogue.md: BM10, I14).
       if (message.from !== this.from || message.to !== self) {
         this.#context.observer.receiveFailed?.(this.from);
         continue;

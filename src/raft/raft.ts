@@ -4,7 +4,7 @@
  *
  * "The paper" is "In Search of an Understandable Consensus Algorithm". "The thesis" is "Consensus:
  * Bridging Theory and Practice". Where both leave a choice, we follow etcd/raft. ADRs 4 and 9 to 12
- * list the departures. References such as BR7 or I3 are rows of docs/CATALOGUE.md.
+ * list the departures. References such as BR7 or I3 are rows of docs/internals/failure-catalogue.md.
  *
  * This class is synchronous and deterministic. Its inputs are ticks, messages, proposals and two
  * notifications: entries are durable, and entries are applied. Its outputs accumulate until
@@ -159,7 +159,7 @@ export class Raft {
   /**
    * Set while this member has lost acknowledged state (its log, term or vote) and must not vote. It
    * ignores all messages until a leader admits it. After that it accepts only that leader's
-   * messages of that term. See docs/adr/0004-healing.md.
+   * messages of that term. See docs/internals/adr/0004-healing.md.
    */
   #quarantine: { readonly leader: MemberId; readonly term: Term; readonly fence: LogIndex } | undefined;
 
@@ -410,7 +410,7 @@ export class Raft {
    * Leader: member `id` has lost its log. The leader discards everything that the member has
    * acknowledged and appends an entry, the fence, whose data is `fence`. The member counts in no
    * quorum until the other voters have committed the fence. From then on, no candidate can win with
-   * a vote that the member granted before the loss (docs/adr/0004-healing.md). The member gets a
+   * a vote that the member granted before the loss (docs/internals/adr/0004-healing.md). The member gets a
    * snapshot that includes the fence.
    */
   resetProgress(id: MemberId, fence: Uint8Array): ResetOutcome {
@@ -1326,7 +1326,7 @@ export class Raft {
   /**
    * Leader: whether a ReadIndex request that `peer` sent in `term` needs no heartbeat round. After
    * the read began, neither member was in a later term. If the two are a quorum, no later leader
-   * can have been elected by then (docs/adr/0009-linearizable-reads.md).
+   * can have been elected by then (docs/internals/adr/0009-linearizable-reads.md).
    */
   isConfirmedBy(peer: MemberId, term: Term): boolean {
     return this.role === "leader" && term === this.term && !this.#resigning && this.#ownTermCommitted && this.tracker.isQuorumWith(peer);

@@ -595,7 +595,7 @@ export class Server {
     return this.#healer === undefined ? undefined : new HealingError().message;
   }
 
-  /** Undefined while it is unknown (docs/adr/0006-history-identity.md). */
+  /** Undefined while it is unknown (docs/internals/adr/0006-history-identity.md). */
   get history(): History | undefined {
     return this.#guard.history;
   }

@@ -34,7 +34,7 @@ const CAUSES_MAX = 10;
 
 /**
  * What was short when the first cause of the error is that something could not be written, or opened, for want of it. Not when a sync said so: then pages that were
- * written before may be lost, and the kernel does not tell which (docs/CATALOGUE.md: BW19).
+ * written before may be lost, and the kernel does not tell which (docs/internals/failure-catalogue.md: BW19).
  */
 export function shortageIn(error: unknown): Shortage | undefined {
   let at = error;

@@ -2,7 +2,7 @@
  * Damage that is found while the member runs. The member stops and restarts in process; the start
  * then rebuilds the store from the log, has it healed by the other members, or says what to do.
  * A marker file carries the finding to that start, and to all later ones
- * (docs/adr/0008-store-integrity.md).
+ * (docs/internals/adr/0008-store-integrity.md).
  */
 import { utf8Bytes, utf8Text } from "../base/bytes.ts";
 import type { Disk } from "../base/disk.ts";

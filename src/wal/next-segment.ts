@@ -128,7 +128,7 @@ export class NextSegment {
       await made.file.sync();
       made.filledBytes += bytes;
     } catch (error) {
-      // A file with a failed write or sync is not used (docs/CATALOGUE.md: BW19).
+      // A file with a failed write or sync is not used (docs/internals/failure-catalogue.md: BW19).
       logger.warn({ error }, "could not fill the next log segment");
       await this.#remove(made);
       this.#made = undefined;

@@ -1,11 +1,11 @@
 /**
- * The bytes of one record. The layout is documented byte by byte in docs/FORMATS.md; keep the two in step.
+ * The bytes of one record. The layout is documented byte by byte in docs/internals/formats.md; keep the two in step.
  *
  * A record is a 64-byte header, a payload, and 1 to 8 bytes of padding whose last byte is not zero. The header describes itself: it names
  * its own place (segment and offset), the checksum of the record before it (the chain), and the place up to which everything was
  * on disk when it was written (the claim, see repair.ts). So it can be judged on its own, also behind a damaged one.
  *
- * Why not a general serializer: docs/adr/0003-wal-layout.md.
+ * Why not a general serializer: docs/internals/adr/0003-wal-layout.md.
  */
 import { crc32, crc32In } from "../base/bytes.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../base/ids.ts";
@@ -90,7 +90,7 @@ export function recordBytes(payloadBytes: number): number {
   return payloadBytes === 0 ? HEADER_BYTES : HEADER_BYTES + Math.ceil((payloadBytes + 1) / 8) * 8;
 }
 
-/** Every checksum of a log starts from this, so that another member's record never passes (docs/CATALOGUE.md: BW21). */
+/** Every checksum of a log starts from this, so that another member's record never passes (docs/internals/failure-catalogue.md: BW21). */
 export function logSeed(clusterId: ClusterId, memberId: MemberId): number {
   const bytes = new Uint8Array(16);
   const view = new DataView(bytes.buffer);
@@ -352,7 +352,7 @@ export function decodeHead(payload: Uint8Array): SegmentHead {
 
 /**
  * Hands each item of a group's payload to `visitor`, in order. Entries' data are views of `payload`. Allocates no more than the payload's
- * own size, whatever the bytes say (docs/CATALOGUE.md: BW10). Throws {@link MalformedError}.
+ * own size, whatever the bytes say (docs/internals/failure-catalogue.md: BW10). Throws {@link MalformedError}.
  */
 export function decodeItems(header: RecordHeader, payload: Uint8Array, visitor: ItemVisitor): void {
   let at = 0;

@@ -1,5 +1,5 @@
 /**
- * Telling a torn tail, which is dropped, from damage, which must never be: the heart of the log's promise (docs/CATALOGUE.md: BW3, BW4,
+ * Telling a torn tail, which is dropped, from damage, which must never be: the heart of the log's promise (docs/internals/failure-catalogue.md: BW3, BW4,
  * BW20).
  *
  * What a crash can do. The log is written in groups; a group is one record, and the next group is not written before the sync of the

@@ -3,7 +3,7 @@
  *
  * Appends are collected in groups: everything queued while one sync runs becomes one record, one write and one sync (group commit by
  * load, no timer). Groups are all or nothing after a crash, and no group is written before the sync of the one before it returned;
- * repair.ts builds on that and explains what is and is not detected. Bytes: docs/FORMATS.md.
+ * repair.ts builds on that and explains what is and is not detected. Bytes: docs/internals/formats.md.
  *
  * A segment is made of zeros that are on disk before it is used, and given its name only then: the next one is prepared beside the
  * current one under a temporary name (next-segment.ts).

@@ -55,7 +55,7 @@ export interface WatchHubFace {
 }
 
 /**
- * Responses have a header with only `revision` (0 where docs/SEMANTICS.md says so). The service puts another header with ids and term in its place
+ * Responses have a header with only `revision` (0 where docs/reference/semantics.md says so). The service puts another header with ids and term in its place
  * before they leave; headers, event lists and events are shared between responses and must not be changed.
  */
 export interface WatchStreamFace {

@@ -1,4 +1,4 @@
-/** Negative controls (docs/CATALOGUE.md: E7): a good history passes, and each kind of lie is flagged by the rule that is meant for it. */
+/** Negative controls (docs/internals/failure-catalogue.md: E7): a good history passes, and each kind of lie is flagged by the rule that is meant for it. */
 import { describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { seededRandom } from "../../src/base/random.ts";

@@ -1,4 +1,4 @@
-/** Every flag that etcd's `--help` names: taken as etcd takes it, or told in docs/DIVERGENCE.md. */
+/** Every flag that etcd's `--help` names: taken as etcd takes it, or told in docs/reference/differences-from-etcd.md. */
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { parseConfigFile } from "../../src/embed/index.ts";
@@ -13,7 +13,7 @@ const GONE = ["discovery", "discovery-proxy"];
 it("is a setting, and one without effect is told", () => {
   expect(FLAGS.length).toBeGreaterThan(100);
   expect(FLAGS.filter((name) => !isSettingName(name))).toEqual(GONE);
-  const told = read("docs/DIVERGENCE.md");
+  const told = read("docs/reference/differences-from-etcd.md");
   const idle = SETTING_NAMES.filter((name) => settingSpec(name).noEffect !== undefined);
   expect(idle.length).toBeGreaterThan(5);
   expect(idle.filter((name) => !told.includes(`\`--${name}\``))).toEqual([]);

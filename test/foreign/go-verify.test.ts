@@ -56,7 +56,7 @@ function openSslReads(raw: Buffer): boolean {
   }
 }
 
-/** See "Certificates" in docs/DIVERGENCE.md. */
+/** See "Certificates" in docs/reference/differences-from-etcd.md. */
 function isDocumented(chain: Chain, ours: Verdict): boolean {
   if (ours.error.includes('IP address "::ffff:')) return true;
   return ours.error !== "" && ![...chain.shown, ...chain.roots].every(openSslReads);

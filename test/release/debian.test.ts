@@ -131,7 +131,7 @@ it("is installed, serves, goes on from older data, and asks before it removes an
   // Where the package is gone, the archive, by the words of the guide. systemd itself, which the rest of that command talks to, cannot run here.
   const archive = readdirSync(folder).find((file) => file.endsWith("-linux-x64.tar.gz")) as string;
   cpSync(join(folder, archive), join(root, "srv", archive));
-  const [, unpack = ""] = /^sudo (tar -xzf .*) &&$/m.exec(readFileSync(join(ROOT, "docs/guide/installing.md"), "utf8")) ?? [];
+  const [, unpack = ""] = /^sudo (tar -xzf .*) &&$/m.exec(readFileSync(join(ROOT, "docs/operations/install.md"), "utf8")) ?? [];
   expect(unpack).toContain(archive);
   inside("sh", "-c", `cd /srv && ${unpack}`);
   const [started = ""] =

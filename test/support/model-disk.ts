@@ -559,7 +559,7 @@ export class ModelDisk implements Disk {
     const sync = (event: DiskEvent, begun: SyncUnderWay): void => {
       file.syncs = file.syncs.filter((other) => other !== begun);
       if (this.#failsSync(event.path)) {
-        // The kernel marks the pages clean although they never reached the disk (docs/CATALOGUE.md: BW19): `durable` keeps the old ones.
+        // The kernel marks the pages clean although they never reached the disk (docs/internals/failure-catalogue.md: BW19): `durable` keeps the old ones.
         throw new DiskError("EIO", event.path);
       }
       if (this.#isFaulty(event.path) && this.faults.syncLies === true) {

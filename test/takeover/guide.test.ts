@@ -1,4 +1,4 @@
-/** Runs commands of docs/guide/replacing-etcd.md. The whole guide runs in kubeadm/main.ts. */
+/** Runs commands of docs/guides/replacing-etcd.md. The whole guide runs in kubeadm/main.ts. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ test.for([
   const root = scratch();
   writeFileSync(join(root, "unit"), `[Service]\nExecStartPre=/bin/true\n${lines}\nRestart=always\n`);
   writeFileSync(join(root, "holdfast"), "", { mode: 0o755 });
-  const [block] = shellBlocks("replacing-etcd", "Replacing a member under systemd");
+  const [block] = shellBlocks("guides/replacing-etcd", "Replacing a member under systemd");
   const script = `PATH=${root}:$PATH; systemctl() { cat ${root}/unit; }\n${block.replaceAll("/etc/systemd/system", root)}`;
   execFileSync("sh", ["-ec", script]);
   const written = readFileSync(join(root, "etcd.service.d/zz-holdfast.conf"), "utf8");
@@ -55,7 +55,7 @@ test.for([
     holdfastutl() { ${process.execPath} ${join(ROOT, "dist/cli/etcdutl.js")} "$@"; }
     mount --bind "$DATA" "$DATA"
     mount --bind "$WAL" "$WAL"
-    ${shellBlocks("replacing-etcd", "Convert the data directory")[block]}`;
+    ${shellBlocks("guides/replacing-etcd", "Convert the data directory")[block]}`;
   execFileSync("unshare", ["--mount", "sh", "-ec", script], { env: { ...process.env, DATA: dataDir, WAL: wal } });
   first.kind = etcd;
   await cluster.start(first);

@@ -1,4 +1,4 @@
-/** A fixed dozen of the generated histories (docs/TESTING.md). `npm run histories` runs any number. */
+/** A fixed dozen of the generated histories (docs/internals/testing.md). `npm run histories` runs any number. */
 import { beforeAll, describe, expect, test } from "vitest";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { ETCD_BINARIES } from "../support/etcd-versions.ts";

@@ -1,4 +1,4 @@
-/** Negative controls (docs/CATALOGUE.md: E7): the checker must object to each fault with exactly the rule that it breaks. */
+/** Negative controls (docs/internals/failure-catalogue.md: E7): the checker must object to each fault with exactly the rule that it breaks. */
 import { describe, expect, it } from "vitest";
 import { Event, KeyValue, WatchResponse } from "../../src/api/index.ts";
 import { utf8Bytes } from "../../src/base/bytes.ts";

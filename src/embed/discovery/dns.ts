@@ -1,4 +1,4 @@
-/** The founders as SRV records name them (docs/SEMANTICS.md, "How a member starts"). Both kinds of records are asked for, and count together. */
+/** The founders as SRV records name them (docs/reference/semantics.md, "How a member starts"). Both kinds of records are asked for, and count together. */
 // The whole module: `setServers` puts new functions into it, and a program may call that later.
 import dns from "node:dns/promises";
 import { resolveSrv } from "../../base/srv-records-system.ts";

@@ -1,5 +1,5 @@
 /**
- * The registry of etcd's v3 discovery (docs/SEMANTICS.md, "How a member starts"): `_config/size` says how many members found the cluster, and each enters itself as
+ * The registry of etcd's v3 discovery (docs/reference/semantics.md, "How a member starts"): `_config/size` says how many members found the cluster, and each enters itself as
  * `members/<id>`, with what belongs into `--initial-cluster`. Who came first counts; holdfast and etcd read the same keys.
  */
 

@@ -1,5 +1,5 @@
 /**
- * What etcd members ask over plain HTTP (docs/FORMATS.md, "Peers that run etcd"). Checks, their order and their texts are etcd's, but for one: 403 and 410 make an etcd member
+ * What etcd members ask over plain HTTP (docs/internals/formats.md, "Peers that run etcd"). Checks, their order and their texts are etcd's, but for one: 403 and 410 make an etcd member
  * end itself for good, so that nobody gets them but who was removed.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";

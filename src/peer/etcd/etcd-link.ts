@@ -1,5 +1,5 @@
 /**
- * The way to a member that runs etcd, as it expects it (docs/FORMATS.md, "Peers that run etcd"): whoever wants to hear dials. So this member dials two streams and hears on
+ * The way to a member that runs etcd, as it expects it (docs/internals/formats.md, "Peers that run etcd"): whoever wants to hear dials. So this member dials two streams and hears on
  * them, and writes what it has to say into two streams that the other one dials; until those are there it posts.
  */
 import type { ServerResponse } from "node:http";

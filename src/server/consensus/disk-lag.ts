@@ -3,7 +3,7 @@
  * members does. Pure: time is counted in heartbeat ticks, so a blocked event loop counts only once.
  *
  * The comparison is relative on purpose. When all disks are equally slow no member lags, and
- * leadership stays where it is. See docs/adr/0007-leases-and-slow-disks.md.
+ * leadership stays where it is. See docs/internals/adr/0007-leases-and-slow-disks.md.
  */
 
 /** Positions in one sequence of work, such as log indexes. */

@@ -1,7 +1,7 @@
 /**
  * Watches this member's disk. A member whose disk lags reports itself not ready, and a leader also
  * transfers leadership to a member that keeps up. Raft does not notice such a leader by itself,
- * because heartbeats do not touch the disk. See docs/adr/0007-leases-and-slow-disks.md.
+ * because heartbeats do not touch the disk. See docs/internals/adr/0007-leases-and-slow-disks.md.
  *
  * Safety never depends on this file: a leadership transfer is always allowed.
  */

@@ -170,7 +170,7 @@ export interface ProposalsOptions {
 const RETRY_MS = 100;
 /** Entries committed but not applied beyond which new requests are refused; etcd's bound. */
 const APPLY_LAG_MAX = 5000;
-/** The same for the end of leases: they must not wait for as long as clients write more than can be applied (docs/CATALOGUE.md: BL8). */
+/** The same for the end of leases: they must not wait for as long as clients write more than can be applied (docs/internals/failure-catalogue.md: BL8). */
 const URGENT_APPLY_LAG_MAX = 10_000;
 
 export class Proposals {

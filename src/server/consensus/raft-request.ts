@@ -54,7 +54,7 @@ export interface RaftRequestOf<Kind extends RaftRequestKind> {
   authRevision: number;
   /**
    * Set on what a leader decides by its own clock (lease expiry): the term it leads in. An entry of another term is dropped when applied, so that a deposed
-   * leader's proposal, forwarded or late, cannot end a lease that the new leader has just extended (docs/CATALOGUE.md: BL1). 0 otherwise. Among etcd members, who do not
+   * leader's proposal, forwarded or late, cannot end a lease that the new leader has just extended (docs/internals/failure-catalogue.md: BL1). 0 otherwise. Among etcd members, who do not
    * know it, such a request is only proposed by the leader itself, and the term does not travel.
    */
   readonly leaderTerm: Term;

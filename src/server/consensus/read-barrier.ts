@@ -1,5 +1,5 @@
 /**
- * Linearizable reads, and proofs that this member leads: all who wait share one round, whose context is never used twice (docs/CATALOGUE.md: BR15). A reader that arrives while a round
+ * Linearizable reads, and proofs that this member leads: all who wait share one round, whose context is never used twice (docs/internals/failure-catalogue.md: BR15). A reader that arrives while a round
  * is under way joins the next one, because the running round may have been confirmed before it asked.
  */
 

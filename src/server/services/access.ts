@@ -1,5 +1,5 @@
 /**
- * Who calls, and whether they may: the part of the checks that comes before replication and around reads (docs/SEMANTICS.md, "Users and rights"). What changes
+ * Who calls, and whether they may: the part of the checks that comes before replication and around reads (docs/reference/semantics.md, "Users and rights"). What changes
  * keys is checked again, and decided, when it is applied. With authentication off everything here passes and no token is looked at.
  */
 

@@ -44,7 +44,7 @@ const PROMOTE_SHARE = 0.9;
 const PROMOTED_THERE_MS = 1000;
 const PROMOTED_THERE_POLL_MS = 10;
 
-/** The Cluster service (docs/SEMANTICS.md, "Members"). Its headers carry no revision. */
+/** The Cluster service (docs/reference/semantics.md, "Members"). Its headers carry no revision. */
 export function createClusterService(core: ClusterCore): ClusterService {
   async function memberAdd(request: api.MemberAddRequest, context: CallContext): Promise<api.MemberAddResponse> {
     core.admit(context);

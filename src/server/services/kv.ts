@@ -35,7 +35,7 @@ export type KvCore = Pick<
 const PUT_COST_BYTES = 256;
 const STREAM_FIRST_KEYS = 10;
 
-/** The KV service. Its rules: docs/SEMANTICS.md. */
+/** The KV service. Its rules: docs/reference/semantics.md. */
 export function createKvService(core: KvCore): KvService {
   const { config } = core;
 
@@ -265,7 +265,7 @@ async function rangeLater(core: KvCore, request: api.RangeRequest, context: Call
   return context.isEncoded === true ? response : await inSlices(plainRange(response), core.state.slicer());
 }
 
-/** Chunks at one pinned revision: the key limit follows the encoded size of the chunk before (docs/SEMANTICS.md, "Ranges"). */
+/** Chunks at one pinned revision: the key limit follows the encoded size of the chunk before (docs/reference/semantics.md, "Ranges"). */
 async function* streamRange(
   core: KvCore,
   request: api.RangeRequest,

@@ -37,7 +37,7 @@ export type LeaseCore = Pick<
 
 const GRANT_COST_BYTES = 64;
 
-/** The Lease service (docs/SEMANTICS.md, "Leases"). */
+/** The Lease service (docs/reference/semantics.md, "Leases"). */
 export function createLeaseService(core: LeaseCore): LeaseService {
   const { electionMs, heartbeatMs } = core.config;
   /** Raised before it is replicated: other members may have other timings, and all must grant the same. */
@@ -105,7 +105,7 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     if (request.keys) await inSlices(checkLeaseRead(rights, id, core.state.lessor), core.state.slicer(context.signal));
     const response = await onLeader(core, LEASE_TIME_TO_LIVE, request, context);
     if (core.access.enabled && core.access.revision !== revision) throw rpcError("auth-old-revision");
-    // The leader may know of more keys than this member did (docs/CATALOGUE.md: BA7).
+    // The leader may know of more keys than this member did (docs/internals/failure-catalogue.md: BA7).
     if (request.keys && !rights.unlimited) await inSlices(checkKeys(rights, response.keys), core.state.slicer(context.signal));
     response.header = core.header(core.state.store.revision);
     return response;
@@ -186,7 +186,7 @@ export const LEASE_TIME_TO_LIVE: LeaderCall<api.LeaseTimeToLiveRequest, api.Leas
     const grantedTtl = lessor.grantedTtl(id);
     if (grantedTtl === undefined) return api.LeaseTimeToLiveResponse.create({ id, ttl: -1 });
     const ttl = lessor.remainingTtl(id, core.leases.nowMs());
-    // Demoted between the check and here: a follower knows no remaining time (docs/CATALOGUE.md: BL4).
+    // Demoted between the check and here: a follower knows no remaining time (docs/internals/failure-catalogue.md: BL4).
     if (ttl === undefined) throw rpcError("leader-changed");
     if (!request.keys) return api.LeaseTimeToLiveResponse.create({ id, ttl, grantedTtl });
     const slicer = core.state.slicer(signal);

@@ -49,7 +49,7 @@ export interface MaintenancePorts extends DowngradePorts {
   onDefragment(running: boolean): void;
 }
 
-/** The Maintenance service (docs/SEMANTICS.md: "HashKV", "Alarms and the quota"). */
+/** The Maintenance service (docs/reference/semantics.md: "HashKV", "Alarms and the quota"). */
 export function createMaintenanceService(core: MaintenanceCore, ports: MaintenancePorts): MaintenanceService {
   let defragmenting: Promise<void> | undefined;
 

@@ -20,7 +20,7 @@ const HELD_MAX = 1024;
 /** The first key: a watcher without one starts here. */
 const FIRST_KEY = new Uint8Array(1);
 
-/** The Watch service: sessions over the hub. Rules: docs/SEMANTICS.md, "Watches". */
+/** The Watch service: sessions over the hub. Rules: docs/reference/semantics.md, "Watches". */
 export function createWatchService(core: WatchCore, progressJitter: () => number): WatchService & { stop(error: EtcdError): void } {
   const sessions = new Set<Session>();
   return {

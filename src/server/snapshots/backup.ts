@@ -1,6 +1,6 @@
 /**
  * The store as a file, for `Maintenance.Snapshot`: a bbolt database with etcd's buckets, so that etcd's tools can check and restore it, as of one
- * position of the log, and then its SHA-256. It is made while it is sent and stands nowhere as a whole. Formats: docs/FORMATS.md, "Backup".
+ * position of the log, and then its SHA-256. It is made while it is sent and stands nowhere as a whole. Formats: docs/internals/formats.md, "Backup".
  */
 import { createHash } from "node:crypto";
 import { abortError } from "../../api/rpc-errors.ts";

@@ -1,6 +1,6 @@
 /**
  * Takes in the states of other members, each straight into a store of its own. One at a time: a second one is refused until the first has been installed or given up
- * (docs/CATALOGUE.md: BS1). Every block is checked before its rows are stored, and the whole at its end, so a broken stream can be continued where it ended, and what
+ * (docs/internals/failure-catalogue.md: BS1). Every block is checked before its rows are stored, and the whole at its end, so a broken stream can be continued where it ended, and what
  * is received is never in doubt.
  *
  *   receive ──► ReceivedState ──► release (it is the live store now) or discard

@@ -1,6 +1,6 @@
 /**
  * Snapshots of one member: checkpoints that let the log be cut, states streamed to members that are too far behind for the log, states received from the
- * leader, and backups. Formats and the swap of the store have files of their own; this is the life cycle (docs/ARCHITECTURE.md).
+ * leader, and backups. Formats and the swap of the store have files of their own; this is the life cycle (docs/internals/architecture.md).
  */
 
 import { rpcError } from "../../api/rpc-errors.ts";

@@ -1,6 +1,6 @@
 /**
  * Replaces the store of a member by a received one so that a crash at any point leaves either the old store or the new one, and the next start
- * knows which (docs/CATALOGUE.md: BS4, BS5). In `<data>/member/snap`:
+ * knows which (docs/internals/failure-catalogue.md: BS4, BS5). In `<data>/member/snap`:
  *
  *   db                    the store
  *   db.incoming-<index>   the new one while it is built; nothing but a left-over without the decision

@@ -1,5 +1,5 @@
 /**
- * Which cluster does this process belong to, and from where does its log go on: the table in docs/SEMANTICS.md, "How a member starts". Nothing is written before the
+ * Which cluster does this process belong to, and from where does its log go on: the table in docs/reference/semantics.md, "How a member starts". Nothing is written before the
  * configuration is known to be right.
  */
 
@@ -74,7 +74,7 @@ interface Begun {
   readonly fresh: boolean;
   /** To be told of changes of the members; undefined for a member in memory. */
   readonly identity: IdentityFile | undefined;
-  /** Undefined when it is unknown (docs/adr/0006-history-identity.md). */
+  /** Undefined when it is unknown (docs/internals/adr/0006-history-identity.md). */
   readonly history: History | undefined;
   /** Why this member must be healed by the others before it votes; undefined when it need not. */
   readonly healing: string | undefined;
@@ -704,7 +704,7 @@ function runningCluster(options: BootstrapOptions, otherUrls: readonly string[])
 }
 
 /**
- * The cluster knows this member as started, but it has no data (docs/CATALOGUE.md: BM11). That is
+ * The cluster knows this member as started, but it has no data (docs/internals/failure-catalogue.md: BM11). That is
  * normal for a member in memory, which heals. An empty directory is more often the wrong one.
  */
 async function returnEmpty(options: BootstrapOptions, memberId: MemberId, { clusterId, members }: RemoteMembers): Promise<Begun> {

@@ -1,6 +1,6 @@
 /**
  * What `--force-new-cluster` puts into the log: behind everything committed, the configuration changes after which this member is the only one. As ordinary
- * entries they pass through the applier like any others, so there is no second way in which members leave (docs/CATALOGUE.md: BM6, BM8).
+ * entries they pass through the applier like any others, so there is no second way in which members leave (docs/internals/failure-catalogue.md: BM6, BM8).
  */
 
 import { decodeMemberChange, encodeMemberChange, type MemberChange, type MemberRecord } from "../../api/member-change.ts";

@@ -1,6 +1,6 @@
 /**
  * The note that this member has lost part of what it had promised to keep, and is being healed by the others: `member/healing`. As long as it is there the
- * member starts in quarantine (docs/adr/0004-healing.md). It is written before anything is moved and removed when the member is healed.
+ * member starts in quarantine (docs/internals/adr/0004-healing.md). It is written before anything is moved and removed when the member is healed.
  */
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Disk } from "../../base/disk.ts";

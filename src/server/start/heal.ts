@@ -1,7 +1,7 @@
 /**
  * What becomes of damaged data at the start of a member of a larger cluster: it is set aside, never deleted, and the member begins anew with the same ids, an empty
  * log and an empty store, in quarantine. Which of these steps a crash interrupted is told by the marker (heal-marker.ts). The whole story and why it is safe:
- * docs/adr/0004-healing.md.
+ * docs/internals/adr/0004-healing.md.
  */
 
 import type { MemberRecord } from "../../api/member-change.ts";

@@ -1,6 +1,6 @@
 /**
  * Brings a member out of quarantine: it asks whoever leads to forget what this member said in its former life, hands the answer to raft, waits until raft has
- * everything up to the leader's fence, and ends the quarantine (docs/adr/0004-healing.md). Until then the member does nothing else.
+ * everything up to the leader's fence, and ends the quarantine (docs/internals/adr/0004-healing.md). Until then the member does nothing else.
  */
 import type { Clock, Timer } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";

@@ -1,4 +1,4 @@
-/** Where ids come from (docs/SEMANTICS.md, "Members"). The same URLs and token give the same ids as in etcd, whatever the order of starting. */
+/** Where ids come from (docs/reference/semantics.md, "Members"). The same URLs and token give the same ids as in etcd, whatever the order of starting. */
 import { createHash } from "node:crypto";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 

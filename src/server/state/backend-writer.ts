@@ -1,7 +1,7 @@
 /**
  * The one place that writes to the backend. Effects of applied entries and of compaction collect in an open batch for some milliseconds, or until somebody waits
  * for them: a write wakes a thread of the pool, which costs a lone caller more than the rows do. Every batch ends with a link: the applied index it reaches, chained to the link
- * before it. LevelDB can lose a batch in the middle silently (docs/CATALOGUE.md: BW13), and a missing link shows it at the next open.
+ * before it. LevelDB can lose a batch in the middle silently (docs/internals/failure-catalogue.md: BW13), and a missing link shows it at the next open.
  *
  * Durability does not depend on these writes: the WAL is the truth, and it is cut only behind a checkpoint.
  */

@@ -1,5 +1,5 @@
 /**
- * Rows whose value carries a checksum: LevelDB gives back whatever the disk gives it (docs/CATALOGUE.md: BW16), and an altered voter or URL would be believed.
+ * Rows whose value carries a checksum: LevelDB gives back whatever the disk gives it (docs/internals/failure-catalogue.md: BW16), and an altered voter or URL would be believed.
  * Layout: content, then CRC-32 (u32, big-endian) of the content, seeded with the CRC-32 of the key, so that a row in another one's place does not pass either.
  */
 import { concatBytes, crc32 } from "../../base/bytes.ts";

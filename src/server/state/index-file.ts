@@ -1,5 +1,5 @@
 /**
- * The index of the keys in a file beside the rows of its store, so that a start reads it and the newest rows instead of all (layout: docs/FORMATS.md, "Saved index").
+ * The index of the keys in a file beside the rows of its store, so that a start reads it and the newest rows instead of all (layout: docs/internals/formats.md, "Saved index").
  * Everything in it is in the rows, too: a file that is missing, old, torn or of another store costs time, and nothing else. It names a batch by its link, and belongs to
  * a store that has that very link; what was written behind that batch is read as always.
  */

@@ -1,5 +1,5 @@
 /**
- * Who belongs to the cluster: the one store of membership (docs/CATALOGUE.md: BM5, BM6), changed only by applied entries and written in the same batch as
+ * Who belongs to the cluster: the one store of membership (docs/internals/failure-catalogue.md: BM5, BM6), changed only by applied entries and written in the same batch as
  * everything else. Removed ids are kept for good, so that they can never come back.
  */
 import { decodeMember, encodeMember, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
@@ -109,7 +109,7 @@ export class Membership {
     }
   }
 
-  /** Applies a checked change. Changes only the fields that the action names (docs/CATALOGUE.md: BM7). */
+  /** Applies a checked change. Changes only the fields that the action names (docs/internals/failure-catalogue.md: BM7). */
   apply(change: MemberChange, batch: BackendBatch): void {
     const { id } = change.member;
     const known = this.#members.get(id);

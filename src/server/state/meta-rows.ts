@@ -1,4 +1,4 @@
-/** Keys of the server's own rows. The store's are in src/mvcc. Layout: docs/FORMATS.md. */
+/** Keys of the server's own rows. The store's are in src/mvcc. Layout: docs/internals/formats.md. */
 import { RowSpace } from "../../backend/row-spaces.ts";
 import { concatBytes, utf8Bytes } from "../../base/bytes.ts";
 

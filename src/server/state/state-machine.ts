@@ -347,7 +347,7 @@ export class StateMachine {
     }
   }
 
-  /** A corrupt cluster refuses everything that changes the store; a full one everything that makes it grow (docs/SEMANTICS.md, "Alarms and the quota"). */
+  /** A corrupt cluster refuses everything that changes the store; a full one everything that makes it grow (docs/reference/semantics.md, "Alarms and the quota"). */
   #checkAlarms(state: State, request: RaftRequest): void {
     switch (request.kind) {
       case "put":
@@ -534,7 +534,7 @@ function* checkPermissions(state: State, request: RaftRequest): Steps<void> {
       if (isNobodys(request)) throw rpcError("user-empty");
       return;
     case "lease-revoke":
-      // The leader ends leases by its own authority (docs/CATALOGUE.md: BA10).
+      // The leader ends leases by its own authority (docs/internals/failure-catalogue.md: BA10).
       if (request.leaderTerm !== 0 && !request.etcdRules) return;
       if (isNobodys(request)) throw rpcError("user-empty");
       yield* checkLeaseWrite(auth.leaseRightsOf(username, authRevision), request.body.id as LeaseId, lessor);

@@ -212,7 +212,7 @@ export class State {
 
   /**
    * Logical bytes allocated: like etcd's file it only grows, until a defragmentation. This, not the size on disk, is what the quota looks at, so
-   * that a local compaction of the storage engine never changes an answer (docs/CATALOGUE.md: BV6).
+   * that a local compaction of the storage engine never changes an answer (docs/internals/failure-catalogue.md: BV6).
    */
   get sizeAllocated(): number {
     const inUse = this.sizeInUse;
@@ -299,7 +299,7 @@ async function readStore(options: StateOptions, isSpent: MvccOptions["isSpent"],
   return { store, attachments, end, savedIndex: found?.saved };
 }
 
-/** Read at once, so that no request is served before users and roles are known (docs/CATALOGUE.md: BA3). */
+/** Read at once, so that no request is served before users and roles are known (docs/internals/failure-catalogue.md: BA3). */
 function openAuth(rows: readonly BackendRow[]): AuthStore {
   try {
     return AuthStore.open(rows);

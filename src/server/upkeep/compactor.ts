@@ -1,4 +1,4 @@
-/** Physical compaction in the background, and the automatic compaction of the leader (docs/SEMANTICS.md, "Compaction"). */
+/** Physical compaction in the background, and the automatic compaction of the leader (docs/reference/semantics.md, "Compaction"). */
 
 import * as api from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";

@@ -1,5 +1,5 @@
 /**
- * Members compare their data (docs/SEMANTICS.md, "Alarms and the quota"): a member before it serves, the leader from time to time, and the leader after compactions. What is
+ * Members compare their data (docs/reference/semantics.md, "Alarms and the quota"): a member before it serves, the leader from time to time, and the leader after compactions. What is
  * found raises the CORRUPT alarm for the member in question, and nobody takes writes until an operator has looked.
  *
  * A difference has to be found twice. In a store without any key the hash of a revision changes when that revision is compacted, which etcd's does, too, and members

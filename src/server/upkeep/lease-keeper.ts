@@ -1,6 +1,6 @@
 /**
  * The leader's work on leases: keep-alives, expiry through the log, and checkpoints of the
- * remaining times. The rules and their reasons are in docs/adr/0007-leases-and-slow-disks.md.
+ * remaining times. The rules and their reasons are in docs/internals/adr/0007-leases-and-slow-disks.md.
  */
 
 import * as api from "../../api/index.ts";
@@ -148,7 +148,7 @@ export class LeaseKeeper {
         case "renewed":
           if (renewal.checkpointed) {
             await this.#waitForLog(signal, (ending) => this.#clearCheckpoint(id, ending));
-            // Revoked while the checkpoint was being cleared: the renewal came too late (docs/CATALOGUE.md: BL2).
+            // Revoked while the checkpoint was being cleared: the renewal came too late (docs/internals/failure-catalogue.md: BL2).
             if (!options.lessor().exists(id)) return 0;
           }
           options.onRenewed?.();
@@ -173,7 +173,7 @@ export class LeaseKeeper {
    *
    * 1. A quorum confirms the leadership after the call began, so there was no newer leader, and
    *    every acknowledged entry is in this member's log. No clock can replace this step, because
-   *    all clocks stop in a suspended machine (docs/CATALOGUE.md: BL1).
+   *    all clocks stop in a suspended machine (docs/internals/failure-catalogue.md: BL1).
    * 2. The lessor is primary, so the entries of earlier terms are applied.
    * 3. The entries of this term that grant or revoke `id` are applied.
    *
@@ -300,7 +300,7 @@ export class LeaseKeeper {
 
   /**
    * Needs no confirmation by a quorum: the request takes effect only in this leader's term, so it
-   * is applied before any later leader starts to count, or never (docs/CATALOGUE.md: BL1).
+   * is applied before any later leader starts to count, or never (docs/internals/failure-catalogue.md: BL1).
    */
   async #revoke(id: LeaseId): Promise<void> {
     const options = this.#options;

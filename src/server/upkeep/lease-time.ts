@@ -5,7 +5,7 @@
  * Invariant: lease time never decreases and never runs faster than the clock, so a lease can only
  * expire later than its TTL says, never earlier. It advances after every sign of progress, so
  * abandoned leases also expire on a member that is permanently slow.
- * See docs/adr/0007-leases-and-slow-disks.md.
+ * See docs/internals/adr/0007-leases-and-slow-disks.md.
  */
 import type { Clock } from "../../base/clock.ts";
 

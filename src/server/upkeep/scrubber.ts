@@ -1,6 +1,6 @@
 /**
  * Reads the whole store in the background, at a bounded rate, so that damage is found before a
- * client or a compaction of LevelDB needs the data (docs/adr/0008-store-integrity.md).
+ * client or a compaction of LevelDB needs the data (docs/internals/adr/0008-store-integrity.md).
  */
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";

@@ -54,7 +54,7 @@ export interface DamageCount {
   readonly refused: number;
   /** Came up, or was read, with everything. */
   readonly whole: number;
-  /** Came up without the newest operations, where docs/FORMATS.md says that nothing could tell. */
+  /** Came up without the newest operations, where docs/internals/formats.md says that nothing could tell. */
   readonly hidden: number;
 }
 
@@ -200,7 +200,7 @@ class Damage {
     }
   }
 
-  /** A segment in the place of another, a sector in the place of another (docs/CATALOGUE.md: BW21). */
+  /** A segment in the place of another, a sector in the place of another (docs/internals/failure-catalogue.md: BW21). */
   async #mixUps(how: string, image: Image): Promise<void> {
     const paths = logFiles(image);
     for (const path of paths) {
@@ -244,7 +244,7 @@ class Damage {
     }
   }
 
-  /** The store gives back something else than was written: nothing below it checks that (docs/CATALOGUE.md: BW16). */
+  /** The store gives back something else than was written: nothing below it checks that (docs/internals/failure-catalogue.md: BW16). */
   async #store(image: Image): Promise<void> {
     const rows = image.clone().stores.rows();
     for (const [key, value] of rows) {

@@ -1,4 +1,4 @@
-/** Whether the logs of the samples hold every kind of record, item and request: read from the bytes as docs/FORMATS.md describes them. */
+/** Whether the logs of the samples hold every kind of record, item and request: read from the bytes as docs/internals/formats.md describes them. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { LogHolds } from "../samples.ts";

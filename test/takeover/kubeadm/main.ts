@@ -1,6 +1,6 @@
 /**
  * Replaces the etcd of a kubeadm control plane with the release, and rolls it back, by running the
- * commands of docs/guide/replacing-etcd.md. docs/TESTING.md describes the trial.
+ * commands of docs/guides/replacing-etcd.md. docs/internals/testing.md describes the trial.
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -31,7 +31,7 @@ assert(values.kubernetes !== undefined, "--kubernetes must name a directory with
 assert(versions !== undefined && etcdutl !== undefined, "set HOLDFAST_ETCD_VERSIONS and HOLDFAST_ORACLE_ETCDUTL");
 const [tools, release, etcd] = [resolve(values.kubernetes), resolve(values.release), resolve(versions, "3.6")];
 
-const guide = (heading: string) => shellBlocks("replacing-etcd", heading);
+const guide = (heading: string) => shellBlocks("guides/replacing-etcd", heading);
 const log = (text: string): void => console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
 
 /** Runs a block of the guide in a shell that is set up as the guide says. */
@@ -104,7 +104,7 @@ for (const host of hosts) {
   for (const name of readdirSync(release)) symlinkSync(join(release, name), join(host.directory, "home", name));
   host.installScript("ctr", CTR);
   host.installScript("sudo", 'exec "$@"');
-  await host.run(shellBlocks("installing", "One file")[0]);
+  await host.run(shellBlocks("operations/install", "One file")[0]);
   console.log(await follow(host, "Dry run"));
 }
 await follow(first, "Take a backup");

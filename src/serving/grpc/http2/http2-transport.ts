@@ -1,4 +1,4 @@
-/** The transport that is served: HTTP/2 of our own on whatever carries bytes. docs/adr/0005-http2-for-grpc.md says why. */
+/** The transport that is served: HTTP/2 of our own on whatever carries bytes. docs/internals/adr/0005-http2-for-grpc.md says why. */
 
 import type { Timer } from "../../../base/clock.ts";
 import { settlesWithin } from "../../../base/waiting.ts";
