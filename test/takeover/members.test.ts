@@ -98,12 +98,16 @@ test("the members in a snapshot from an etcd leader are those of its message", a
     const store = { backend, remove: () => backend.close() } as unknown as IncomingStore;
     const options = { ...OPTIONS, disk: systemDisk(), directory: scratch(), clock: systemClock(), signal: new AbortController().signal };
     const chunks = Readable.from([await databaseOf({ bucket }, SNAPSHOT_INDEX)]);
-    await takeEtcdState(chunks, { index: SNAPSHOT_INDEX, term: TERM, confState }, { ...options, openStore: async () => store });
+    await takeEtcdState(
+      chunks,
+      { index: SNAPSHOT_INDEX, term: TERM, confState },
+      { ...options, knownMembers: [member(2)], openStore: async () => store },
+    );
     const state = await openState(options, backend);
     await state.close();
     return state.membership.list();
   };
-  expect(await receive([member(1), member(2), learner(3), member(9)])).toEqual(THREE);
+  expect(await receive([member(1), learner(3), member(9)])).toEqual(THREE);
   await expect(receive([member(1), member(2)])).rejects.toThrow("no record of member 3");
 });
 

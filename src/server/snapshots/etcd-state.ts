@@ -20,6 +20,8 @@ export interface EtcdStateOptions {
   readonly logger: Logger;
   readonly defer: (fn: () => void) => void;
   readonly signal: AbortSignal;
+  /** The members that the receiver knows, for records that the database lacks. */
+  readonly knownMembers: readonly MemberRecord[];
   readonly openStore: (index: number, sizeBytes: number) => Promise<IncomingStore>;
 }
 
@@ -49,7 +51,7 @@ export async function takeEtcdState(
       throw new SnapshotCorruptError(
         `it is of entry ${index} of term ${term}, but entry ${expected.index} of term ${expected.term} was announced`,
       );
-    const members = membersOf(expected.confState, seat.members);
+    const members = membersOf(expected.confState, [...seat.members, ...options.knownMembers]);
     const contents = await readContents(database, options);
     const store = await openStore(index, contents.rowBytes);
     try {

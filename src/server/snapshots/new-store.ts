@@ -2,7 +2,7 @@
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import { authImageRows } from "../../auth/index.ts";
-import { type Backend, createBatch } from "../../backend/index.ts";
+import { type Backend, type BackendBatch, createBatch } from "../../backend/index.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
@@ -42,6 +42,14 @@ export interface NewStoreOptions {
   readonly onRows?: (rows: number) => void;
 }
 
+type FillOptions = Pick<NewStoreOptions, "defer" | "signal" | "onRows">;
+
+interface StoreSource {
+  readonly file: BoltBuckets;
+  readonly contents: DatabaseContents;
+  readonly seat: StoreSeat;
+}
+
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_ROWS = 4096;
 
@@ -57,21 +65,28 @@ export async function writeStore(file: BoltBuckets, contents: DatabaseContents, 
 }
 
 /** The same in an empty store that is open. Nothing is synced. */
-export async function fillStore(
-  backend: Backend,
-  { file, contents, seat }: { readonly file: BoltBuckets; readonly contents: DatabaseContents; readonly seat: StoreSeat },
-  { defer, signal, onRows }: Pick<NewStoreOptions, "defer" | "signal" | "onRows">,
-): Promise<void> {
-  let batch = createBatch();
+export async function fillStore(backend: Backend, source: StoreSource, options: FillOptions): Promise<void> {
   // The next batch is made while the backend writes this one.
   let writing = Promise.resolve();
-  const write = async (): Promise<void> => {
+  try {
+    for await (const batch of batchesOf(source, options)) {
+      await writing;
+      writing = backend.write(batch);
+      // The next wait reports a failure.
+      writing.catch(() => undefined);
+    }
     await writing;
-    writing = backend.write(batch);
-    // A failure is reported by the next wait.
-    writing.catch(() => undefined);
-    batch = createBatch();
-  };
+  } finally {
+    // The caller may close the backend.
+    await Promise.allSettled([writing]);
+  }
+}
+
+async function* batchesOf(
+  { file, contents, seat }: StoreSource,
+  { defer, signal, onRows }: FillOptions,
+): AsyncGenerator<BackendBatch, void, undefined> {
+  let batch = createBatch();
   const etcdRows = new EtcdRows();
   let rows = 0;
   for await (const { keys, values } of slicesOf(file, "key", { defer, signal })) {
@@ -82,7 +97,8 @@ export async function fillStore(
       rows += 1;
     }
     if (batch.bytes >= BATCH_BYTES || batch.operations.length >= BATCH_ROWS) {
-      await write();
+      yield batch;
+      batch = createBatch();
       onRows?.(rows);
     }
   }
@@ -90,7 +106,9 @@ export async function fillStore(
 
   for (const lease of contents.leases) {
     batch.put(leaseRowKey(lease.id), encodeLeaseRow(lease));
-    if (batch.operations.length >= BATCH_ROWS) await write();
+    if (batch.operations.length < BATCH_ROWS) continue;
+    yield batch;
+    batch = createBatch();
   }
   const alarms = new Alarms();
   for (const alarm of contents.alarms) alarms.activate(alarm, batch);
@@ -108,8 +126,7 @@ export async function fillStore(
   if (seat.downgrade !== undefined) text(DOWNGRADE_KEY, JSON.stringify(seat.downgrade));
   if (seat.etcdRules === true) batch.put(...ETCD_RULES_ROW);
   putFirstLink(batch, seat.position.index, seat.position.term);
-  await write();
-  await writing;
+  yield batch;
 }
 
 const NOBODY: Omit<MemberRecord, "id"> = { name: "", peerUrls: [], clientUrls: [], isLearner: false };

@@ -367,7 +367,8 @@ export class Snapshots {
     const { config, ports } = this.#options;
     if (config.inMemory) return Promise.reject(new SnapshotCorruptError("a member in memory takes no state of etcd"));
     const options = { ...ports, directory: snapshotDirectory(config), signal: this.#abort.signal, openStore: this.#openStore };
-    return this.#receiver.receiveOther(() => takeEtcdState(chunks, metadata, options));
+    const knownMembers = this.#options.state().membership.list();
+    return this.#receiver.receiveOther(() => takeEtcdState(chunks, metadata, { ...options, knownMembers }));
   }
 
   async #handToRaft(message: SnapshotRequest, received: ReceivedState): Promise<void> {

@@ -13,7 +13,7 @@ import { migrateMember } from "../../../src/embed/offline-migrate.ts";
 import { contentsOf } from "../../support/etcd-contents.ts";
 import type { ServerKind } from "../../support/server-process.ts";
 import type { AgedCluster, Member } from "./cluster.ts";
-import { disarm, oneIn, pick, promote, randomWrite, write } from "./steps.ts";
+import { announce, disarm, oneIn, pick, promote, randomWrite, restoreStopped, write } from "./steps.ts";
 
 type Contents = Readonly<Record<string, unknown>>;
 
@@ -27,17 +27,11 @@ export interface Trial {
 /** Rejects with the first difference. */
 export async function checkTakeover(trial: Trial): Promise<void> {
   const { cluster, random, holdfast, note } = trial;
-  const replaced = oneIn(random, 5) ? cluster.members : [pick(random, cluster.members)];
-  const isWhole = replaced.length === cluster.members.length;
-  const how = pick(random, ["stop", "kill", "kill under load"] as const);
-  note(`${how} ${replaced.map(({ name }) => name).join(" ")} and take over`);
+  const replaced = await stopSome(trial);
   const [first] = replaced as [Member];
-  await checkDryRun(cluster, first);
-  const loadEnded = how === "kill under load" ? await beginLoad(trial) : undefined;
-  await cluster.stop(replaced, how === "stop" ? "stop" : "kill");
-  await loadEnded?.();
-  const expected = isWhole ? await contentsOfCopies(cluster) : undefined;
-  if (!isWhole && oneIn(random, 2) && (cluster.voters.length > 2 || replaced[0]?.isLearner === true))
+  const isAllStopped = cluster.members.every(({ process }) => process === undefined);
+  const expected = isAllStopped ? await contentsOfCopies(cluster) : undefined;
+  if (!isAllStopped && oneIn(random, 2) && (cluster.voters.length > 2 || first.isLearner))
     note(`meanwhile ${await write(cluster, random)}`);
 
   for (const member of replaced) member.kind = holdfast;
@@ -67,6 +61,25 @@ export async function checkTakeover(trial: Trial): Promise<void> {
   deepStrictEqual(await agreedContents(cluster), last);
   await write(cluster, random);
   await agreedContents(cluster);
+}
+
+/** Ends the history. Returns the members to replace, which are stopped. */
+async function stopSome(trial: Trial): Promise<readonly Member[]> {
+  const { cluster, random, note } = trial;
+  const how = pick(random, ["stop", "stop", "kill", "kill", "kill under load", "kill under load", "never start"] as const);
+  if (how === "never start") note(await restoreStopped(cluster, random));
+  else if (oneIn(random, 8) && cluster.voters.length === cluster.members.length) {
+    await announce(cluster, pick(random, cluster.freeSlots()));
+    note("add a learner that never starts");
+  }
+  const replaced = oneIn(random, 6) ? cluster.members : [pick(random, cluster.members)];
+  note(`${how} ${replaced.map(({ name }) => name).join(" ")} and take over`);
+  if (how === "never start") return replaced;
+  await checkDryRun(cluster, replaced[0] as Member);
+  const loadEnded = how === "kill under load" ? await beginLoad(trial) : undefined;
+  await cluster.stop(replaced, how === "stop" ? "stop" : "kill");
+  await loadEnded?.();
+  return replaced;
 }
 
 /** Beside the running etcd, which commits to its database after every deletion. */

@@ -131,14 +131,19 @@ export async function promote(cluster: AgedCluster, member: Member): Promise<voi
   await cluster.untilServing(member);
 }
 
-/** Adds the member with an empty data directory, and starts it. */
-export async function join(cluster: AgedCluster, slot: number, kind?: Member["kind"]): Promise<Member> {
+/** Adds a learner to the cluster, and does not start it. */
+export async function announce(cluster: AgedCluster, slot: number): Promise<void> {
   // As a voter it would stop a cluster of one until it runs, and a lost response could not be checked.
   await cluster.retry("add a member", async (client) => {
     const peerUrls = [cluster.peerUrl({ slot })];
     if ((await cluster.idOf(client, { slot })) === undefined) await client.cluster.addMember({ peerUrls, isLearner: true });
   });
-  return startJoined(cluster, slot, { isLearner: true, kind });
+}
+
+/** Adds a learner with an empty data directory, and starts it. */
+export async function join(cluster: AgedCluster, slot: number): Promise<Member> {
+  await announce(cluster, slot);
+  return startJoined(cluster, slot, { isLearner: true });
 }
 
 async function startJoined(cluster: AgedCluster, slot: number, more: Partial<Member>): Promise<Member> {
@@ -242,6 +247,14 @@ export async function saveBackup(cluster: AgedCluster): Promise<string> {
 }
 
 const restore: Step = async (cluster, random) => {
+  const done = await restoreStopped(cluster, random);
+  await cluster.startAll();
+  await untilVersion(cluster);
+  return done;
+};
+
+/** Replaces the members with restored ones, and does not start them. */
+export async function restoreStopped(cluster: AgedCluster, random: Random): Promise<string> {
   const backup = await saveBackup(cluster);
   const old = cluster.members;
   await cluster.stop(old, "kill");
@@ -266,10 +279,8 @@ const restore: Step = async (cluster, random) => {
   }
   discard(old);
   rmSync(backup);
-  await cluster.startAll();
-  await untilVersion(cluster);
   return `restore in slots ${slots.join(" ")} with token ${cluster.token}${bump === 0 ? "" : `, bump ${bump}`}`;
-};
+}
 
 const forceNewCluster: Step = async (cluster, random) => {
   const survivor = pick(random, cluster.voters);
