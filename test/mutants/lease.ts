@@ -48,7 +48,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
         file: LESSOR,
         from: "this.#clocks = undefined;",
         to: `const clocks = this.#clocks;
-    for (const lease of this.#leases.values()) lease.formerEndMs = clocks?.has(lease) ? clocks.expiryMs(lease.slot) : undefined;
+    for (const lease of this.#leases.values()) if (clocks?.has(lease)) lease.formerEndMs = clocks.expiryMs(lease.slot);
     this.#clocks = undefined;`,
       },
     ],
@@ -56,7 +56,15 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: "renew-without-recheck",
     breaks: "a lease whose time is over is not renewed any more",
-    edits: [{ file: LESSOR, from: "if (clocks.expiryMs(slot) <= now) return EXPIRED;", to: "" }],
+    edits: [
+      { file: LESSOR, from: "if (clocks.expiryMs(slot) <= now) return EXPIRED;", to: "" },
+      // The wait for an unapplied expiry would hide the fault.
+      {
+        file: KEEPER,
+        from: "this.#unapplied.appended(entries);",
+        to: "this.#unapplied.appended(entries.filter(({ context }) => !context?.request?.leaderTerm));",
+      },
+    ],
   },
   {
     name: "checkpoint-race-unseen",

@@ -84,7 +84,7 @@ const HUNTS: readonly Hunt[] = [
   },
   { name: "expire-leases-on-follower", plan: { ...leased, operator: "none", faults: [] } },
   { name: "keep-old-leaders-expiry", plan: { ...leased, faults: [] } },
-  { name: "renew-without-recheck", plan: { ...three, faults: ["slow-disk", "partition"] } },
+  { name: "renew-without-recheck", plan: { ...stalling, faults: ["slow-disk", "hung-disk"] } },
   { name: "renew-unapplied-revoke", plan: stalling },
   { name: "overlook-unapplied-grant", plan: stalling },
   { name: "stalled-leader-expires-leases", plan: { ...tried, trial: "hung-disk" } },
