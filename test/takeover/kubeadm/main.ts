@@ -17,7 +17,9 @@ import { Host, makeNetwork } from "./host.ts";
 import { CTR, StaticPod } from "./static-pod.ts";
 
 const START_MS = 600_000;
-const RELIST = /watch chan error|unexpected ListAndWatch error|Terminating all watchers|too old resource version/;
+// A watch that resumes during an election gets "no leader". The API server retries it without a list.
+const RELIST =
+  /watch chan error: (?!etcdserver: no leader)|unexpected ListAndWatch error|Terminating all watchers|too old resource version/;
 
 const { values } = parseArgs({
   options: {
@@ -153,6 +155,7 @@ assert.deepEqual(
   { watchEnded: undefined, missed: [], duplicates: 0, relists: 0, logged: undefined },
 );
 log(`one watch saw all ${watched.size} writes, and none of ${before.initializations} watch caches relisted`);
+log(`the API server retried ${apiServer.log().split("watch chan error").length - 1} watches after "no leader"`);
 
 const member = "--name restored --initial-cluster restored=http://127.0.0.1:2480 --initial-advertise-peer-urls http://127.0.0.1:2480";
 const restored = `--data-dir ${join(directory, "restored")} ${member}`;
