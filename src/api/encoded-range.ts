@@ -1,4 +1,4 @@
-/** An answer to Range whose pairs are encoded already: a million of them without an object for each. */
+/** A Range response with pre-encoded key-values, so that a million of them need no object each. */
 import { assert } from "../base/assert.ts";
 import { copyBytes } from "../base/bytes.ts";
 import type { KeyValue } from "./gen/kv.ts";
@@ -8,14 +8,17 @@ export class EncodedRange implements RangeResponse {
   header: ResponseHeader | undefined;
   readonly more: boolean;
   readonly count: number;
-  /** How many pairs it has. */
+  /** The number of key-values. */
   readonly length: number;
-  /** Each is a number of whole `kvs` fields. Undefined when they have been given back. */
+  /** Each buffer holds complete `kvs` fields. Undefined after they have been released. */
   #pairs: readonly Uint8Array[] | undefined;
   #giveBack: (() => void) | undefined;
   #kvs: KeyValue[] | undefined;
 
-  /** With `giveBack` the memory of the pairs is lent: it is called once, and then they may change. */
+  /**
+   * With `giveBack`, the buffers are borrowed. It is called once, and they may be reused after
+   * that.
+   */
   constructor(
     header: ResponseHeader,
     pairs: readonly Uint8Array[],
@@ -32,23 +35,26 @@ export class EncodedRange implements RangeResponse {
     this.#giveBack = giveBack;
   }
 
-  /** Decoded when first asked for, all at once: for small answers. */
+  /** Decodes all key-values on first use. Meant for small responses. */
   get kvs(): KeyValue[] {
     this.#kvs ??= this.#kept().flatMap((bytes) => RangeResponse.decode(bytes).kvs);
     return this.#kvs;
   }
 
-  /** The wire form, one piece behind the other, for whoever keeps it as long as he likes. */
+  /** The encoded response as consecutive buffers, which the caller may keep indefinitely. */
   get pieces(): Uint8Array[] {
     return this.#around(this.#kept());
   }
 
-  /** The same without a copy of what is lent: good until {@link release}. */
+  /** Like `pieces`, without copying borrowed buffers. Valid until {@link release}. */
   get lentPieces(): Uint8Array[] {
     return this.#around(this.#present());
   }
 
-  /** Nobody looks at the pairs any more. An answer that is forgotten without this costs the lender memory, but stays as it is. */
+  /**
+   * Returns the borrowed buffers. Without this call the response stays valid, but the lender cannot
+   * reuse them.
+   */
   release(): void {
     const giveBack = this.#giveBack;
     if (giveBack === undefined) return;
@@ -58,7 +64,7 @@ export class EncodedRange implements RangeResponse {
   }
 
   #present(): readonly Uint8Array[] {
-    assert(this.#pairs !== undefined, "an answer is sent before its memory is given back");
+    assert(this.#pairs !== undefined, "a range response was used after its memory was released");
     return this.#pairs;
   }
 

@@ -1,4 +1,6 @@
-/** The v3 API: messages with their wire form, services, errors and the JSON mapping. No behaviour. */
+/**
+ * The v3 API: messages with their wire form, services, errors and the JSON mapping. No behaviour.
+ */
 export { EncodedRange } from "./encoded-range.ts";
 export * from "./gen/index.ts";
 export * from "./json.ts";

@@ -1,8 +1,9 @@
 /**
- * JSON to messages, by the rules and with the texts of Go's protojson behind Go's encoding/json: the combination that etcd's gateway runs.
+ * Parses JSON into messages with the rules and error texts of etcd's gateway, which runs Go's
+ * encoding/json and then protojson.
  *
- * One pass over the text does it as long as everything is in order. Whatever is not, is looked at a second time in the order in which the
- * gateway would: first the whole value as plain JSON, then as a message.
+ * Valid input takes one pass. Invalid input is parsed again in the gateway's order, to get the same
+ * error: first the whole value as plain JSON, then as a message.
  */
 import { latin1Bytes, latin1Text, utf8Bytes, utf8TextStrict } from "../base/bytes.ts";
 import { type FieldPlan, type MessagePlan, planOf, subPlan } from "./json-plan.ts";
@@ -24,12 +25,14 @@ import type { MessageType } from "./wire/message-type.ts";
 import { MESSAGE_DEPTH_MAX } from "./wire/reader.ts";
 
 /**
- * Reads one JSON value as a message. What follows the value is ignored, an empty body is an empty message. Bytes fields may be views
- * into pooled memory. `valuesMax` is for what strangers send: eight megabytes can hold millions of values, which take long to read.
- * @throws JsonError, request-too-large for more values (names of unknown members included)
+ * Parses one JSON value as a message. Text after the value is ignored, and an empty body is an
+ * empty message. Bytes fields may be views of pooled memory. Set `valuesMax` for untrusted input,
+ * because 8 MB can hold millions of values, which are slow to parse.
+ * @throws JsonError, or request-too-large for more than `valuesMax` values (including the names of
+ * unknown members)
  */
 export function parseJson<T extends object>(type: MessageType<T>, input: Uint8Array | string, valuesMax = Number.POSITIVE_INFINITY): T {
-  // One char per byte: positions in error texts and what counts as a character are matters of bytes.
+  // Use one char per byte, because Go's error positions and characters are based on bytes.
   const text = latin1Text(typeof input === "string" ? utf8Bytes(input) : input);
   try {
     return new Parser(text, valuesMax).whole(type);
@@ -44,16 +47,17 @@ export function parseJson<T extends object>(type: MessageType<T>, input: Uint8Ar
   }
   let start = 0;
   while (isSpace(text.charCodeAt(start))) start += 1;
-  // Lines and columns count from the value on, not from the beginning of the body.
+  // Lines and columns count from the start of the value, not of the body.
   try {
     return new Parser(text.slice(start, end), valuesMax).whole(type);
   } catch (error) {
-    // Both passes know the same grammar, so this cannot be; but what comes from outside must never end in an untyped error.
+    // Both passes use the same grammar, so this should not happen. But untrusted input must never
+    // cause an untyped error.
     throw error instanceof Trouble ? unexpectedEof() : error;
   }
 }
 
-/** Not JSON, or deeper than the first pass wants to go: the second pass knows what to say. */
+/** The input is not JSON, or is too deep for the first pass. The second pass produces the error. */
 class Trouble extends Error {}
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
@@ -65,10 +69,10 @@ const OPEN_ARRAY = 0x5b;
 const CLOSE_ARRAY = 0x5d;
 const MINUS = 0x2d;
 
-/** Anything in a string that needs a closer look. */
+/** Matches any character that needs the slow path for strings. */
 const NOT_PLAIN = /[^\x20-\x7f]|["\\]/;
 
-/** From so much white space on the platform finds its end faster. */
+/** From this much whitespace on, a regular expression finds its end faster. */
 const LONG_SPACE = 64;
 const NOT_SPACE = /[^ \n\r\t]/g;
 const LONE_SURROGATE = /\p{Surrogate}/u;
@@ -195,7 +199,9 @@ class Parser {
 
   // ---- scalars ----
 
-  /** Undefined means: leave the field as it is. `first` is the char at the current place. */
+  /**
+   * Returns undefined to leave the field unchanged. `first` is the char at the current position.
+   */
   #scalar(plan: FieldPlan, first: number): unknown {
     const from = this.#at;
     const field = plan.field;
@@ -240,7 +246,10 @@ class Parser {
     return plain === undefined ? integerWithin(plan, this.#number()) : withinNumber(plan, plain);
   }
 
-  /** An integer without frills from `from` up to the char `end`; undefined, and nothing read, for any other. */
+  /**
+   * Parses a plain decimal integer from `from` up to the char `end`. Otherwise returns undefined
+   * without consuming input.
+   */
   #plainInteger(from: number, end: number): number | undefined {
     const text = this.#text;
     let at = from;
@@ -330,7 +339,10 @@ class Parser {
     return this.#plainlyEscapedString() ?? this.#oddString();
   }
 
-  /** By the platform, which is ten times as fast; undefined, and nothing read, where it knows other rules or a closer look is needed. */
+  /**
+   * Unescapes with JSON.parse, which is ten times faster. Returns undefined without consuming input
+   * if its rules differ or the string needs the slow path.
+   */
   #plainlyEscapedString(): string | undefined {
     const text = this.#text;
     const from = this.#at;
@@ -406,9 +418,9 @@ class Parser {
     parts.push(decoded);
   }
 
-  // ---- values nobody asked for ----
+  // ---- skipped values ----
 
-  /** Without recursion: this is where a hostile body would dig. */
+  /** Iterative, so that a deeply nested body cannot overflow the stack. */
   #skipValue(): void {
     const open: number[] = [];
     for (;;) {
@@ -466,7 +478,7 @@ class Parser {
     this.#at += 1;
   }
 
-  // ---- places and errors ----
+  // ---- positions and errors ----
 
   #count(): void {
     this.#valuesLeft -= 1;
@@ -496,7 +508,7 @@ class Parser {
     return c;
   }
 
-  /** The token at the current place as it stands there. */
+  /** The raw token at the current position. */
   #token(): string {
     const from = this.#at;
     const c = this.#text.charCodeAt(from);
@@ -527,7 +539,7 @@ class Parser {
     return new JsonError(`proto: (${this.#place(at)}): ${what}`);
   }
 
-  /** Both from 1; the column counts code points. */
+  /** The line and column, both 1-based. The column counts code points. */
   #place(at: number): string {
     let line = 1;
     let column = 1;

@@ -5,13 +5,13 @@ export interface FieldPlan {
   readonly field: FieldDescriptor;
   /** Bit of this field among those already seen. */
   readonly bit: number;
-  /** Which of the words that bit is in. */
+  /** The index of the word that holds `bit`. */
   readonly word: number;
   /** Bit of its oneof, 0 if it is in none. */
   readonly oneofBit: number;
   readonly minimum: bigint;
   readonly maximum: bigint;
-  /** The same, close enough for numbers that are safe integers. */
+  /** The limits as numbers, precise enough to compare safe integers. */
   readonly minimumNumber: number;
   readonly maximumNumber: number;
   /** Plan of the sub-message, made when first needed: messages may contain themselves. */

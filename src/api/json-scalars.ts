@@ -1,4 +1,4 @@
-/** Integers and bytes as Go's protojson reads them out of JSON. Texts are as they stand in the body, or unescaped. */
+/** Parses integers and bytes from JSON like Go's protojson. Inputs are raw or unescaped text. */
 import { base64BytesLenient, EMPTY_BYTES } from "../base/bytes.ts";
 import type { FieldPlan } from "./json-plan.ts";
 import type { FieldDescriptor } from "./wire/message-type.ts";
@@ -21,7 +21,7 @@ export function numberAt(text: string, at: number): string | undefined {
   return NUMBER.exec(text)?.[0];
 }
 
-/** The number in a string: Go takes the first token of it and does not look behind that. */
+/** The number in a quoted string. Go parses the first token and ignores the rest. */
 export function quotedNumber(text: string): string | undefined {
   if (text === "" || SPACE_AT_END.test(text)) return undefined;
   const number = numberAt(text, 0);
@@ -46,12 +46,12 @@ export function integerWithin(plan: FieldPlan, number: string): bigint | undefin
 
 /** Go's largest exponent here, that of a 32-bit integer. */
 const EXPONENT_MAX = 2147483647;
-/** A uint64 has no more. */
+/** The most digits that a uint64 can have. */
 const DIGITS_MAX = 20;
 
 /**
- * The digits of a JSON number that is an integer in spite of a fraction or exponent; undefined if it is none. Follows protojson, also in
- * what it refuses although it is an integer (`0.<22 zeros>1e23`: too many digits).
+ * The digits of a JSON number whose value is an integer despite a fraction or exponent, or else
+ * undefined. Like protojson, it rejects some integers with too many digits (`0.<22 zeros>1e23`).
  */
 function normalizedInteger(number: string): string | undefined {
   const parts = /^(-?)([0-9]+)(?:\.([0-9]+))?(?:[eE]([+-]?[0-9]+))?$/.exec(number);
@@ -92,14 +92,14 @@ export function integerOf(field: FieldDescriptor, value: number | bigint): numbe
 
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
-/** Go's base64 as protojson uses it; undefined if that refuses the text. */
+/** Decodes base64 like protojson. Returns undefined for text that Go rejects. */
 export function base64Bytes(text: string): Uint8Array | undefined {
-  // The platform would look at the low byte of each char only.
+  // Node would use only the low byte of each char.
   if (NOT_ASCII.test(text)) return undefined;
   return base64PlainBytes(text) ?? base64WithLineEnds(text);
 }
 
-/** The same for a text that has nothing but base64 in it. */
+/** Like `base64Bytes`, for text without line breaks. */
 export function base64PlainBytes(text: string): Uint8Array | undefined {
   if (text === "") return EMPTY_BYTES;
   const url = text.includes("-") || text.includes("_");
@@ -110,13 +110,16 @@ export function base64PlainBytes(text: string): Uint8Array | undefined {
   }
   if (digits % 4 !== 1) {
     const bytes = base64BytesLenient(text);
-    // The platform skips what is not base64, so the right length says that there was nothing else.
+    // Node skips invalid characters, so the expected length proves that there were none.
     if (bytes.length === Math.floor((digits * 3) / 4)) return bytes;
   }
   return undefined;
 }
 
-/** Line ends may stand anywhere, but count in the length that decides whether padding is due. */
+/**
+ * Line breaks may appear anywhere, but count toward the length that decides whether padding is
+ * required.
+ */
 function base64WithLineEnds(text: string): Uint8Array | undefined {
   const padded = text.length % 4 === 0;
   let digits = text.replace(/[\r\n]/g, "");

@@ -2,7 +2,10 @@ import { latin1Bytes, utf8TextStrict } from "../base/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { rpcError } from "./rpc-errors.ts";
 
-/** A request body that is not JSON, or JSON that is not the wanted message. The text is the one etcd's gateway answers with. */
+/**
+ * A request body that is not JSON or does not match the message type. The text is that of etcd's
+ * gateway.
+ */
 export class JsonError extends EtcdError {
   declare readonly reason: "invalid-json";
 
@@ -41,13 +44,14 @@ const IN_ARRAY = 3;
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
-/** What ends a string, and what has to be looked at in it. */
+/** Matches the closing quote, escapes and control characters. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: those are what is looked for
 const ODD_IN_STRING = /["\\\x00-\x1f]/g;
 
 /**
- * Finds the end of one JSON value, byte by byte, with the grammar and the error texts of Go's encoding/json (whose decoder the gateway
- * puts in front of the protobuf mapping). Text is latin1: one char per byte. Keeps its place between pieces of a stream.
+ * Finds the end of one JSON value, with the grammar and error texts of Go's encoding/json, which
+ * the gateway runs before the protobuf mapping. Text is latin1, one char per byte. It keeps its
+ * state between the chunks of a stream.
  */
 export class JsonScanner {
   #state = BEGIN_VALUE;
@@ -59,7 +63,7 @@ export class JsonScanner {
   readonly #valuesMax: number;
   #values = 0;
 
-  /** Of a value with more than `valuesMax` in it the end is not looked for. */
+  /** Scanning fails for a value that contains more than `valuesMax` values. */
   constructor(valuesMax = Number.POSITIVE_INFINITY) {
     this.#valuesMax = valuesMax;
   }
@@ -77,19 +81,19 @@ export class JsonScanner {
     return this.#begun;
   }
 
-  /** Whether the value would be complete if nothing came any more: true for a number at the top. */
+  /** Whether the value would be complete if the input ended here. True for a top-level number. */
   get completeAtEnd(): boolean {
     return this.#enclosing.length === 0 && this.#numberMayEnd();
   }
 
   /**
-   * Reads from `from` on. Returns the index just behind the value, or -1 if `text` ended first.
+   * Scans from `from`. Returns the index just after the value, or -1 if `text` ends first.
    * @throws JsonError, request-too-large
    */
   scan(text: string, from: number): number {
     for (let at = from; at < text.length; at += 1) {
       if (this.#state === STRING) {
-        // Most of what is long is one.
+        // Long inputs are mostly strings, so skip ahead with a regular expression.
         ODD_IN_STRING.lastIndex = at;
         if (!ODD_IN_STRING.test(text)) return -1;
         at = ODD_IN_STRING.lastIndex - 1;
@@ -143,7 +147,7 @@ export class JsonScanner {
           if (this.#afterValue(c)) return at + 1;
           break;
         default:
-          // Numbers end with the byte behind them, which then counts on its own.
+          // A number ends at the first byte after it, which must then be processed too.
           if (this.#number(c)) break;
           if (this.#endValue()) return at;
           if (!isSpace(c) && this.#afterValue(c)) return at + 1;
@@ -341,7 +345,10 @@ function quoteChar(char: string): string {
   return code < 0x10000 ? `\\u${code.toString(16).padStart(4, "0")}` : `\\U${code.toString(16).padStart(8, "0")}`;
 }
 
-/** A byte in single quotes, as encoding/json quotes the offender; bytes above 0x7f show as the char with that number. */
+/**
+ * A byte in single quotes, as encoding/json quotes the offender; bytes above 0x7f show as the char
+ * with that number.
+ */
 function quoteByte(c: number): string {
   return c === 0x27 ? "'\\''" : `'${quoteChar(String.fromCharCode(c))}'`;
 }

@@ -1,4 +1,7 @@
-/** The v3 JSON mapping as etcd's gateway does it: one value to a message, several values of a stream, messages and errors to text. */
+/**
+ * The v3 JSON mapping as etcd's gateway does it: one value to a message, several values of a
+ * stream, messages and errors to text.
+ */
 import { latin1Bytes, latin1Text } from "../base/bytes.ts";
 import type { EtcdError } from "../base/errors.ts";
 import { isSpace, JsonScanner, unexpectedEof } from "./json-scanner.ts";
@@ -10,14 +13,14 @@ export { parseJson } from "./json-parse.ts";
 export { JSON_DEPTH_MAX, JsonError } from "./json-scanner.ts";
 
 /**
- * The message as JSON: names of the .proto file, 64-bit integers as strings, bytes in base64, enums by name, fields with their default left
- * out, no white space.
+ * The message as JSON: names of the .proto file, 64-bit integers as strings, bytes in base64, enums
+ * by name, fields with their default left out, no white space.
  */
 export function printJson<T extends object>(type: MessageType<T>, message: T): string {
   return type.printJson(message);
 }
 
-/** One line of a stream's answer, without the line end: `{"result":…}`. */
+/** One line of a streaming response, without the newline: `{"result":…}`. */
 export function printStreamResult<T extends object>(type: MessageType<T>, message: T): string {
   return `{"result":${escapeHtml(type.printJson(message))}}`;
 }
@@ -30,29 +33,30 @@ export function printError(error: Pick<EtcdError, "grpcCode" | "message">): stri
   return `{${parts.join(",")}}`;
 }
 
-/** The line, without its end, with which a stream fails: `{"error":{"code":…,"message":…}}`. */
+/** The last line of a failed stream, without the newline: `{"error":{"code":…,"message":…}}`. */
 export function printStreamError(error: Pick<EtcdError, "grpcCode" | "message">): string {
   return `{"error":${escapeHtml(printError(error))}}`;
 }
 
 const HTML = /[<>&\u2028\u2029]/;
 
-/** What Go's encoding/json escapes in the stream wrapper, so that the text can stand inside HTML. */
+/** Applies the HTML-safe escaping that Go's encoding/json uses in the stream wrapper. */
 function escapeHtml(json: string): string {
   if (!HTML.test(json)) return json;
   return json.replace(/[<>&\u2028\u2029]/g, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 /**
- * Cuts a request body into its JSON values, which may follow each other with white space or nothing between them. Fed piece by piece,
- * returns each value as soon as it is complete; a number at the top is complete only when something follows.
+ * Splits a request body into JSON values, which may be separated by whitespace or by nothing. It
+ * takes chunks and returns each value as soon as it is complete. A top-level number is complete
+ * only when something follows it.
  *
- * Once a method has thrown, the body is broken and the splitter must not be used on.
+ * Do not use the splitter after a method has thrown.
  */
 export class JsonSplitter {
   readonly #valueBytesMax: number;
   readonly #scanner: JsonScanner;
-  /** What there is of the value that has begun. */
+  /** The chunks of the incomplete value. */
   #pieces: string[] = [];
   #pendingBytes = 0;
 
@@ -71,8 +75,9 @@ export class JsonSplitter {
   }
 
   /**
-   * Hands out, in order, each value which this piece completes, before it looks at the next one.
-   * @throws JsonError for what is not JSON, TransportError for a value that is too long, request-too-large for one with too much in it.
+   * Passes each value that this chunk completes to `each`, before scanning the next.
+   * @throws JsonError for invalid JSON, TransportError for a value that is too long,
+   * request-too-large for one with too many nested values.
    */
   push(piece: Uint8Array, each: (value: Uint8Array) => void): void {
     const text = latin1Text(piece);

@@ -1,4 +1,4 @@
-/** Changes of the members as they travel through the log, inside of raft's configuration changes, and members as stores keep them. */
+/** The encoding of membership changes inside Raft configuration changes, and of stored members. */
 import { concatBytes } from "../base/bytes.ts";
 import type { MemberId } from "../base/ids.ts";
 import { Member } from "./gen/index.ts";
@@ -37,7 +37,10 @@ export function decodeMember(bytes: Uint8Array): MemberRecord {
   };
 }
 
-/** As etcd writes it, in its store, its log and its answers. Ids are JSON numbers of 64 bits, which JSON.stringify cannot write. */
+/**
+ * A member in the JSON that etcd uses in its store, log and responses. The id is a 64-bit JSON
+ * number, which JSON.stringify cannot write.
+ */
 export function memberJson({ id, peerUrls, isLearner, name, clientUrls }: MemberRecord): string {
   const rest = JSON.stringify({
     peerURLs: peerUrls,
@@ -51,13 +54,16 @@ export function memberJson({ id, peerUrls, isLearner, name, clientUrls }: Member
 /** What a conf-change entry carries beside raft's own steps. */
 export interface MemberChange {
   readonly action: "add" | "promote" | "update" | "remove";
-  /** The new record of an add; for the others only the named fields count (id; peer URLs of an update). */
+  /**
+   * For an add, the whole record. Other actions use only the id, and an update also the peer URLs.
+   */
   readonly member: MemberRecord;
-  /** Id of the request, for its waiter; 0n when nobody waits (bootstrap). */
+  /** The id of the waiting request, or 0n if there is none (bootstrap). */
   readonly requestId: bigint;
   /**
-   * How many learners there may be, by the settings of the member that asks. It travels with the change, because all members must decide the same, and their settings
-   * can differ: in a rolling restart, for one. Without it each goes by its own.
+   * The learner limit of the proposing member. It is part of the change because all members must
+   * reach the same decision, and their settings can differ, for example during a rolling restart.
+   * If it is absent, each member uses its own setting.
    */
   readonly learnersMax?: number | undefined;
 }
@@ -67,7 +73,10 @@ const ACTIONS = ["add", "promote", "update", "remove"] as const;
 const WITH_LIMIT = 0x80;
 const HEAD_BYTES = 9;
 
-/** Byte 0: the action's number, and whether there is a limit; bytes 1-8: request id; then 4 bytes with the limit, if there is one; the rest: a Member message. */
+/**
+ * Byte 0: the action's number, and whether there is a limit; bytes 1-8: request id; then 4 bytes
+ * with the limit, if there is one; the rest: a Member message.
+ */
 export function encodeMemberChange(change: MemberChange): Uint8Array {
   const { learnersMax } = change;
   const head = new Uint8Array(learnersMax === undefined ? HEAD_BYTES : HEAD_BYTES + 4);
@@ -81,7 +90,7 @@ export function encodeMemberChange(change: MemberChange): Uint8Array {
   return concatBytes([head, encodeMember(change.member)]);
 }
 
-/** Undefined for bytes that are none. */
+/** Returns undefined for invalid bytes. */
 export function decodeMemberChange(bytes: Uint8Array): MemberChange | undefined {
   const first = bytes[0] ?? 0xff;
   const action = ACTIONS[first & ~WITH_LIMIT];

@@ -1,6 +1,6 @@
 /**
- * Large answers in pieces. A list of a million pairs takes a second to encode, and if that is done in one go everybody else waits for it. The pieces put together are
- * what `encode` and `printJson` give.
+ * Encodes large responses in pieces. A million key-values take a second to encode, which would
+ * block the event loop. The concatenated pieces equal the output of `encode` or `printJson`.
  */
 import { PutResponse, RangeResponse, TxnResponse } from "./gen/rpc.ts";
 import { type FieldWeights, PIECE_BYTES, weigh, weighField, weightsOf } from "./weights.ts";
@@ -8,7 +8,7 @@ import type { FieldDescriptor, MessageType } from "./wire/message-type.ts";
 import { Writer } from "./wire/writer.ts";
 
 type Message = Record<string, unknown>;
-/** Lets others run. */
+/** Yields to the event loop. */
 type Pause = () => Promise<void>;
 
 /** True if encoding the message takes long enough to be done in pieces. Cheap for small ones. */
@@ -16,7 +16,10 @@ export function isLarge(type: MessageType<object>, message: object): boolean {
   return weigh(type, message, PIECE_BYTES) > PIECE_BYTES;
 }
 
-/** The same for the wire form of an answer. The most frequent ones have one pair at most, which is one copy however long it is: to weigh them takes longer. */
+/**
+ * Like `isLarge`, for the protobuf encoding of a response. The most common responses have at most
+ * one key-value. Encoding that is a single copy at any size, so estimating it would cost more.
+ */
 export function isSlowToEncode(type: MessageType<object>, response: object): boolean {
   if (type === PutResponse || (type === RangeResponse && (response as RangeResponse).kvs.length <= 1)) return false;
   if (type === TxnResponse && isOnePut(response as TxnResponse)) return false;
@@ -27,7 +30,7 @@ function isOnePut({ responses }: TxnResponse): boolean {
   return responses.length === 1 && responses[0]?.responsePut !== undefined;
 }
 
-/** Fields that are small together, in order; or one that is not. */
+/** A run of fields that are small together, or one large field. */
 type Part = { readonly small: Message } | { readonly large: FieldWeights; readonly value: unknown };
 
 /** In the order of `fields`, which are all of the type. */
@@ -52,7 +55,7 @@ function* partsOf(
   yield { small };
 }
 
-/** Elements that are small together; or one that is large, and can be cut itself. */
+/** A run of elements that are small together, or one large element that can itself be split. */
 type Elements = { readonly some: unknown[] } | { readonly one: Message; readonly type: MessageType<object> };
 
 function* elementsOf(field: FieldWeights, list: readonly unknown[], max: number): Generator<Elements, void, undefined> {
@@ -77,7 +80,7 @@ function* elementsOf(field: FieldWeights, list: readonly unknown[], max: number)
   if (some.length > 0) yield { some };
 }
 
-/** The wire form. `pause` is called behind each piece. */
+/** Encodes to protobuf, calling `pause` after each piece. */
 export async function encodePieces(
   type: MessageType<object>,
   message: object,
@@ -124,7 +127,7 @@ export async function encodePieces(
   return { bytes: await encodeAll(type, message as Message), pieces };
 }
 
-/** The JSON. `pause` is called behind each piece. */
+/** Encodes to JSON, calling `pause` after each piece. */
 export async function printPieces(
   type: MessageType<object>,
   message: object,

@@ -1,7 +1,7 @@
-/** What a client, or a proxy, may ask again of another server when one fails. */
+/** The calls that a client or proxy may retry on another server. */
 import { AuthService, ClusterService, ElectionService, KvService, LeaseService, MaintenanceService } from "./gen/index.ts";
 
-/** Paths of the unary methods that change nothing, or the same when they are called twice. */
+/** The paths of the unary methods that are read-only or idempotent. */
 export const REPEATABLE: ReadonlySet<string> = new Set(
   [
     KvService.range,

@@ -1,6 +1,7 @@
 /**
- * The one place with the exact texts of the API's errors. Clients recognise errors by code and text, so both are part of the contract.
- * Codes are the ones that really go out: where etcd declares one code and sends another (marked below), the sent one is here.
+ * The exact texts of the API's errors. Clients recognize errors by code and text, so both are part
+ * of the contract. Where etcd declares one code and sends another (marked below), this table has
+ * the one that is sent.
  */
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 
@@ -21,7 +22,10 @@ const {
   Unauthenticated,
 } = GrpcCode;
 
-/** Reason to code and text. The order is the one of the reference: KV and watch, lease, cluster, auth, server state, downgrade, others. */
+/**
+ * Reason to code and text. The order is the one of the reference: KV and watch, lease, cluster,
+ * auth, server state, downgrade, others.
+ */
 export const RPC_ERRORS = {
   "key-not-provided": [InvalidArgument, "etcdserver: key is not provided"],
   "key-not-found": [InvalidArgument, "etcdserver: key not found"],
@@ -132,7 +136,7 @@ export const RPC_ERRORS = {
   "http-method-not-allowed": [Unimplemented, "Method Not Allowed"],
 } as const satisfies Readonly<Record<string, readonly [GrpcCode, string]>>;
 
-/** What programs branch on. */
+/** The stable identifier that programs should branch on. */
 export type RpcErrorReason = keyof typeof RPC_ERRORS;
 
 /** An error of the table. */
@@ -157,8 +161,8 @@ export function isRpcError(value: unknown, reason: RpcErrorReason): value is Rpc
 }
 
 /**
- * The same reason and text with code Unknown: how the lock and election services pass on what went wrong below them. An error that already
- * has that code is returned as it is.
+ * Returns the error with code Unknown, which is how the lock and election services report
+ * underlying errors. An error that already has that code is returned unchanged.
  */
 export function withUnknownCode(error: EtcdError): EtcdError {
   return error.grpcCode === Unknown ? error : new EtcdError(error.reason, Unknown, error.message, { cause: error });
@@ -233,7 +237,7 @@ export class RequestTooLargeError extends RpcError {
   }
 }
 
-/** Errors whose text names what was wrong; made by the transports. */
+/** Reasons for the transports' errors, whose texts include details. */
 export type TransportErrorReason =
   | "message-too-large"
   | "undecodable-request"
@@ -292,17 +296,17 @@ export function decompressedTooLarge(limit: number): TransportError {
   return new TransportError("message-too-large", ResourceExhausted, text);
 }
 
-/** A message that began as a compressed one and did not go on as one. */
+/** A compressed message with a valid header and corrupt data. */
 export function decompressionBroken(cause: Error): TransportError {
   return new TransportError("decompression-failed", Internal, `grpc: failed to read decompressed data: ${cause.message}`, { cause });
 }
 
-/** HTTP status 400. A `grpc-timeout` that cannot be read; `detail` in the words of gRPC's library. */
+/** An unparsable `grpc-timeout` (HTTP status 400). `detail` uses the texts of gRPC's Go library. */
 export function malformedTimeout(detail: string): TransportError {
   return new TransportError("malformed-timeout", Internal, `malformed grpc-timeout: ${detail}`);
 }
 
-/** An answer that does not fit into a message. */
+/** A response that exceeds the message size limit. */
 export function answerTooLarge(size: number, limit: number): TransportError {
   return new TransportError("answer-too-large", ResourceExhausted, `grpc: trying to send message larger than max (${size} vs. ${limit})`);
 }
@@ -341,12 +345,18 @@ export function invalidGrpcTimeout(value: string): TransportError {
 /** Indexed by gRPC code. */
 const HTTP_STATUS: readonly number[] = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
 
-/** HTTP status with which the JSON gateway answers a gRPC code. Unauthenticated also wants a header `Www-Authenticate: <message>`. */
+/**
+ * The JSON gateway's HTTP status for a gRPC code. Unauthenticated also needs the header
+ * `Www-Authenticate: <message>`.
+ */
 export function httpStatusOf(code: GrpcCode): number {
   return HTTP_STATUS[code] ?? 500;
 }
 
-/** The EtcdError an aborted call ends with: the signal's own reason when it is one, else "context canceled". */
+/**
+ * The error for an aborted call: the signal's reason if it is an EtcdError, or else "context
+ * canceled".
+ */
 export function abortError(signal: { readonly reason?: unknown }): EtcdError {
   const reason: unknown = signal.reason;
   return EtcdError.is(reason) ? reason : rpcError("canceled");

@@ -10,7 +10,10 @@ import {
 } from "./gen/services.ts";
 import type { MethodDescriptor } from "./wire/message-type.ts";
 
-/** All services that clients call, with their methods, each under the name by which a member offers it. Whoever serves, forwards or calls them takes them from here. */
+/**
+ * All client-facing services and their methods, keyed by the name under which a member offers them.
+ * Servers, proxies and clients all use this table.
+ */
 export const SERVICE_METHODS = {
   kv: KvService,
   watch: WatchService,
@@ -22,7 +25,10 @@ export const SERVICE_METHODS = {
   election: ElectionService,
 } as const;
 
-/** How a method is served. Renewals of leases are a stream on the wire, and calls of their own for the service. */
+/**
+ * How a method is served. Lease keep-alives are a stream on the wire, but separate calls to the
+ * service.
+ */
 export type MethodKind = "unary" | "server-stream" | "watch" | "keepalive";
 
 export function methodKind({ clientStreaming, serverStreaming, path }: MethodDescriptor<object, object>): MethodKind {

@@ -1,9 +1,9 @@
-/** About how long a message is, found out without encoding it. */
+/** Estimates the size of a message without encoding it. */
 import type { FieldDescriptor, MessageType } from "./wire/message-type.ts";
 
-/** About so many bytes are encoded in one go: a millisecond. */
+/** The approximate size of a piece, which takes about a millisecond to encode. */
 export const PIECE_BYTES = 256 * 1024;
-/** What a field or message takes beside its bytes. */
+/** The assumed overhead of a field or message. */
 const OVERHEAD_BYTES = 24;
 
 /** A field that can be long. */
@@ -11,13 +11,13 @@ export interface FieldWeights {
   readonly field: FieldDescriptor;
   /** The type of its messages, if there are lists in them. */
   readonly cuttable: MessageType<object> | undefined;
-  /** Of one value; not exact above `max`. */
+  /** Estimates one value. May stop counting above `max`. */
   weigh(value: unknown, max: number): number;
 }
 
 const known = new Map<MessageType<object>, readonly FieldWeights[]>();
 
-/** Those of its fields that can be long. */
+/** The fields of the type that can be large. */
 export function weightsOf(type: MessageType<object>): readonly FieldWeights[] {
   let weights = known.get(type);
   if (weights === undefined) {
@@ -55,12 +55,12 @@ function weighScalar(value: unknown): number {
   return OVERHEAD_BYTES + (typeof value === "string" || value instanceof Uint8Array ? value.length : 0);
 }
 
-/** What has its wire form at hand. */
+/** A message that is already encoded. */
 interface Encoded {
   readonly wireLength?: number;
 }
 
-/** Not exact above `max`. */
+/** Estimates the message's size. May stop counting above `max`. */
 export function weigh(type: MessageType<object>, message: object, max: number): number {
   const { wireLength } = message as Encoded;
   if (wireLength !== undefined) return OVERHEAD_BYTES + wireLength;
@@ -76,7 +76,7 @@ export function weigh(type: MessageType<object>, message: object, max: number): 
   return bytes;
 }
 
-/** All values of a list together; not exact above `max`. */
+/** Estimates a field, including all values of a list. May stop counting above `max`. */
 export function weighField(weights: FieldWeights, value: unknown, max: number): number {
   if (!weights.field.repeated) return weights.weigh(value, max);
   let bytes = 0;

@@ -1,9 +1,12 @@
 /**
- * How users, roles and the switch are stored: rows written in the batch of the entry that changed them.
+ * The storage format of users, roles and the auth switch (enabled or disabled). Rows are written in
+ * the batch of the entry that changed them.
  *
- * key    RowSpace.auth, then `s` for the switch, `u` and a user's name, or `r` and a role's name (UTF-8)
- * value  the switch: 1 byte (on or off) and the auth revision (8 bytes, big-endian); a user: authpb.User; a role: authpb.Role (etcd's own forms); behind
- *        either the CRC-32 of the key and the bytes before it (4 bytes, big-endian)
+ * - Key: RowSpace.auth, then `s` for the switch, `u` and a user name, or `r` and a role name
+ *   (UTF-8).
+ * - Value: for the switch, 1 byte (on or off) and the auth revision (8 bytes, big-endian). For a
+ *   user or role, etcd's authpb.User or authpb.Role. Every value ends with the CRC-32 of the key
+ *   and the preceding bytes (4 bytes, big-endian).
  */
 import { type MessageType, Role, User } from "../api/index.ts";
 import type { BackendRow } from "../backend/backend.ts";
@@ -13,13 +16,13 @@ import { copyBytes, crc32, utf8Bytes, utf8TextStrict } from "../base/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
 
-/** Where all rows of this root lie; fits the backend's `iterate`. */
+/** The key range of all auth rows, in the form that the backend's `iterate` takes. */
 export const AUTH_ROWS: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {
   gte: Uint8Array.of(RowSpace.auth),
   lt: Uint8Array.of(RowSpace.auth + 1),
 };
 
-/** A stored row whose bytes are not what was written: the backend must be rebuilt. */
+/** A stored auth row is corrupt, so the backend must be rebuilt. */
 export class CorruptAuthRowError extends EtcdError {
   constructor(what: string) {
     super("corrupt-auth-row", GrpcCode.DataLoss, `stored users and roles are damaged: ${what}`);
@@ -32,13 +35,13 @@ export interface AuthSwitch {
   readonly revision: Revision;
 }
 
-/** All that is stored. */
+/** The complete stored auth state. */
 export interface AuthImage extends AuthSwitch {
   readonly users: readonly User[];
   readonly roles: readonly Role[];
 }
 
-/** Revision of a store in which nothing was ever changed. */
+/** The auth revision before any change. */
 export const FIRST_AUTH_REVISION = 1;
 
 const SWITCH = 0x73;
@@ -84,7 +87,7 @@ function opened([key, value]: BackendRow): Uint8Array {
 }
 
 export function switchRow({ enabled, revision }: AuthSwitch): BackendRow {
-  assert(Number.isSafeInteger(revision) && revision >= FIRST_AUTH_REVISION, "the auth revision is a counter", { revision });
+  assert(Number.isSafeInteger(revision) && revision >= FIRST_AUTH_REVISION, "the auth revision is not a positive safe integer", { revision });
   const content = new Uint8Array(SWITCH_BYTES);
   const view = new DataView(content.buffer);
   content[0] = enabled ? 1 : 0;
@@ -116,10 +119,10 @@ export function readAuthRows(rows: Iterable<BackendRow>): AuthImage {
     const [key] = row;
     const content = opened(row);
     const name = utf8TextStrict(key.subarray(PREFIX_BYTES));
-    if (key[0] !== RowSpace.auth || name === undefined) throw new CorruptAuthRowError("a key is none");
+    if (key[0] !== RowSpace.auth || name === undefined) throw new CorruptAuthRowError("a row has an invalid key");
     switch (key[1]) {
       case SWITCH: {
-        if (content.length !== SWITCH_BYTES || name !== "") throw new CorruptAuthRowError("the switch");
+        if (content.length !== SWITCH_BYTES || name !== "") throw new CorruptAuthRowError("the row that enables authentication is malformed");
         const view = new DataView(content.buffer, content.byteOffset, content.byteLength);
         enabled = content[0] === 1;
         revision = view.getUint32(1) * TWO_32 + view.getUint32(5);
@@ -141,7 +144,7 @@ export function readAuthRows(rows: Iterable<BackendRow>): AuthImage {
 function decoded<Message extends { name: Uint8Array }>(type: MessageType<Message>, content: Uint8Array, key: Uint8Array): Message {
   let message: Message;
   try {
-    // The message keeps views of what it is read from.
+    // The decoded message holds views of its input, so decode a copy.
     message = type.decode(copyBytes(content));
   } catch (error) {
     if (!EtcdError.is(error)) throw error;
@@ -149,6 +152,6 @@ function decoded<Message extends { name: Uint8Array }>(type: MessageType<Message
   }
   const { name } = message;
   if (name.length !== key.length - PREFIX_BYTES || name.some((byte, at) => byte !== key[at + PREFIX_BYTES]))
-    throw new CorruptAuthRowError("a row lies at another's key");
+    throw new CorruptAuthRowError("a row's name does not match its key");
   return message;
 }

@@ -305,7 +305,8 @@ describe("rows", () => {
     expect(again.enabled).toBe(true);
     expect(again.revision).toBe(store.revision);
     expect(refusal(() => again.rightsOf("ü", again.revision).requireWrite(latin1Bytes("b"), new Uint8Array(0)))).toBe("none");
-    // The rows of an image are the rows that were written, in the form in which etcd keeps users and roles.
+    // The rows of an image are the rows that were written, in the form in which etcd keeps users
+    // and roles.
     expect(sorted(authImageRows(store.image()))).toEqual(sorted(rows.all()));
     const stored = store.image().users.find((user) => user.name.length === 2 && user.name[0] === 0xc3);
     expect(stored?.options).toEqual({ noPassword: false });

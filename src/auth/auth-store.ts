@@ -1,6 +1,7 @@
 /**
- * Users, roles, their permissions and the switch: replicated state, changed by applied entries only and equal on every member. Rules: docs/reference/semantics.md, "Users
- * and rights". Tokens are not in here: they are each member's own (simple-tokens.ts, jwt-tokens.ts).
+ * The RBAC state: users, roles, their permissions, and whether authentication is enabled. It is
+ * replicated: only applied entries change it, and it is equal on every member. docs/reference/semantics.md
+ * has the rules. Tokens are local to each member (simple-tokens.ts, jwt-tokens.ts).
  */
 import {
   type AuthRoleGrantPermissionRequest,
@@ -23,32 +24,37 @@ import { type KeyInterval, pointInterval } from "./key-intervals.ts";
 import { byBytes, NameList } from "./name-list.ts";
 import { Rights } from "./rights.ts";
 
-/** The user without whom authentication cannot be on, and the role that may do everything. */
+/**
+ * The name of the user that must exist to enable authentication, and of the role with all
+ * permissions.
+ */
 export const ROOT = "root";
 
-/** Who asks, and the auth revision at which that was established. */
+/** The caller, and the auth revision at which it was authenticated. */
 export interface Identity {
   readonly username: string;
-  /** 0 stands for nobody, also with a name. */
+  /** 0 means anonymous, even if there is a name. */
   readonly revision: Revision;
 }
 
-/** What is known about how a user logs in. */
+/** A user's login settings. */
 export interface PasswordRecord {
-  /** bcrypt's text; empty when no password fits. */
+  /** The bcrypt hash. If empty, no password matches. */
   readonly hash: string;
-  /** The user can only come with a certificate. */
+  /** The user can authenticate only with a client certificate. */
   readonly noPassword: boolean;
 }
 
 interface UserEntry {
   readonly name: string;
-  /** bcrypt's text as bytes. */
+  /** The bcrypt hash as bytes. */
   password: Uint8Array;
   readonly noPassword: boolean;
-  /** In byte order; roles that were deleted are gone from here, but `root` need not exist as a role. */
+  /**
+   * In byte order. Deleted roles are removed, but `root` may be listed without existing as a role.
+   */
   roles: readonly string[];
-  /** Made when first asked for; good for one revision. */
+  /** Computed on first use, and valid for one auth revision. */
   rights: { readonly revision: Revision; readonly rights: Rights } | undefined;
 }
 
@@ -73,7 +79,7 @@ export class AuthStore {
   readonly #userNames = new NameList();
   readonly #roleNames = new NameList();
 
-  /** Takes over what was stored. @throws CorruptAuthRowError */
+  /** Loads the stored rows. @throws CorruptAuthRowError */
   static open(rows: Iterable<BackendRow>): AuthStore {
     const store = new AuthStore();
     const image = readAuthRows(rows);
@@ -98,7 +104,9 @@ export class AuthStore {
     return this.#enabled;
   }
 
-  /** Counts changes; 1 when there were none. Turning authentication on is none. */
+  /**
+   * Starts at 1 and increases with each change. Enabling authentication does not count as a change.
+   */
   get revision(): Revision {
     return this.#revision;
   }
@@ -107,11 +115,11 @@ export class AuthStore {
     return this.#users.size;
   }
 
-  // -- who may do what -------------------------------------------------------------------------------------------------------------------
+  // -- authorization --
 
   /**
-   * What the named user may do with keys, if their identity was established at `revision`. Never throws: the result's checks do, so that a request that
-   * touches no key needs no identity.
+   * The key permissions of a user who was authenticated at `revision`. This never throws. The
+   * checks of the result do, so a request that touches no key needs no identity.
    */
   rightsOf(username: string, revision: Revision): Rights {
     if (!this.#enabled) return Rights.everything;
@@ -124,8 +132,8 @@ export class AuthStore {
   }
 
   /**
-   * The same for calls about leases: there root is known by the name alone, so an outdated token will do. (In etcd the check for root comes first there, and does
-   * not look at the revision.)
+   * Like `rightsOf`, for lease calls. Here root is recognized by name alone, so an outdated token
+   * is accepted. (etcd checks for root first, without looking at the revision.)
    */
   leaseRightsOf(username: string, revision: Revision): Rights {
     return this.adminRefusal(username) === undefined ? Rights.everything : this.rightsOf(username, revision);
@@ -147,7 +155,10 @@ export class AuthStore {
     return Rights.of(read, write);
   }
 
-  /** Why this user may not administer: user-empty, user-not-found, permission-denied; undefined when they may, or when authentication is off. */
+  /**
+   * Why the user is not an administrator: user-empty, user-not-found or permission-denied.
+   * Undefined if the user is one, or if authentication is disabled.
+   */
   adminRefusal(username: string): RpcError | undefined {
     if (!this.#enabled) return undefined;
     if (username === "") return rpcError("user-empty");
@@ -156,19 +167,22 @@ export class AuthStore {
     return user.roles.includes(ROOT) ? undefined : rpcError("permission-denied");
   }
 
-  /** @throws RpcError as {@link adminRefusal} gives it. */
+  /** @throws RpcError from {@link adminRefusal} */
   requireAdmin(username: string): void {
     const refusal = this.adminRefusal(username);
     if (refusal !== undefined) throw refusal;
   }
 
-  /** How the user logs in; undefined when there is no such user. */
+  /** The user's login settings, or undefined if there is no such user. */
   passwordOf(username: string): PasswordRecord | undefined {
     const user = this.#users.get(username);
     return user === undefined ? undefined : { hash: utf8Text(user.password), noPassword: user.noPassword };
   }
 
-  /** @throws auth-not-enabled, auth-failed, no-password-user: why the user cannot get a token now, whatever the password. */
+  /**
+   * Checks that the user can get a token, apart from the password. @throws auth-not-enabled,
+   * auth-failed, no-password-user
+   */
   requireLogin(username: string): void {
     if (!this.#enabled) throw rpcError("auth-not-enabled");
     const user = this.#users.get(username);
@@ -180,7 +194,7 @@ export class AuthStore {
     return this.#users.get(username)?.roles.includes(role) === true;
   }
 
-  // -- the switch ------------------------------------------------------------------------------------------------------------------------
+  // -- enabling and disabling --
 
   /** Does nothing when it is on. @throws root-user-not-exist, root-role-not-exist */
   enable(batch: BackendBatch): void {
@@ -200,9 +214,12 @@ export class AuthStore {
     return true;
   }
 
-  // -- users -----------------------------------------------------------------------------------------------------------------------------
+  // -- users --
 
-  /** The password comes hashed; one in clear is never looked at. @throws user-empty, user-already-exists, no-password-user for an unreadable hash */
+  /**
+   * Uses only the hashed password and ignores a plaintext one. @throws user-empty,
+   * user-already-exists, no-password-user for an unreadable hash
+   */
   addUser(request: AuthUserAddRequest, batch: BackendBatch): void {
     const { name } = request;
     if (name === "") throw rpcError("user-empty");
@@ -223,7 +240,10 @@ export class AuthStore {
     this.#changed(batch);
   }
 
-  /** Without effect for users without password, but it counts as a change. @throws user-not-found, no-password-user for an unreadable hash */
+  /**
+   * For a no-password user, this only increments the auth revision. @throws user-not-found,
+   * no-password-user for an unreadable hash
+   */
   changePassword(name: string, hashedPassword: string, batch: BackendBatch): void {
     const user = this.#user(name);
     if (!user.noPassword) user.password = hashBytes(hashedPassword);
@@ -234,7 +254,7 @@ export class AuthStore {
   /** Granting again changes nothing. @throws user-not-found, role-not-found */
   grantRole(name: string, role: string, batch: BackendBatch): void {
     const user = this.#user(name);
-    // The role root means something without existing.
+    // The root role can be granted even if it was never created.
     if (role !== ROOT && !this.#roles.has(role)) throw rpcError("role-not-found");
     if (user.roles.includes(role)) return;
     user.roles = [...user.roles, role].sort(byBytes);
@@ -262,7 +282,7 @@ export class AuthStore {
     return this.#userNames.all();
   }
 
-  // -- roles -----------------------------------------------------------------------------------------------------------------------------
+  // -- roles --
 
   /** @throws role-empty, role-already-exists */
   addRole(name: string, batch: BackendBatch): void {
@@ -272,7 +292,7 @@ export class AuthStore {
     this.#changed(batch);
   }
 
-  /** Takes it from all users, too. @throws invalid-auth-management, role-not-found */
+  /** Also revokes the role from all users. @throws invalid-auth-management, role-not-found */
   deleteRole(name: string, batch: BackendBatch): void {
     if (this.#enabled && name === ROOT) throw rpcError("invalid-auth-management");
     this.#role(name);
@@ -295,7 +315,8 @@ export class AuthStore {
     const role = this.#role(request.name);
     const granted = ownPermission(perm);
     const { permissions } = role;
-    // Only the first of several with the same key is compared: etcd does the same, and what is stored has to be equal.
+    // Like etcd, compare only the first permission with this key, so that the stored state is
+    // identical.
     const at = permissions.findIndex(({ key }) => compareBytes(key, granted.key) >= 0);
     const found = permissions[at];
     if (found !== undefined && equalBytes(found.key, granted.key) && equalBytes(found.rangeEnd, granted.rangeEnd)) {
@@ -328,9 +349,9 @@ export class AuthStore {
     return this.#roleNames.all();
   }
 
-  // -- inside ----------------------------------------------------------------------------------------------------------------------------
+  // -- internals --
 
-  /** All that is stored, in byte order of the names; for comparing members and for backups. */
+  /** The complete state, in byte order of the names. Used for comparing members and for backups. */
   image(): AuthImage {
     const users = this.userNames().map((name) => userMessage(this.#user(name)));
     const roles = this.roleNames().map((name) => roleMessage(this.#role(name)));
@@ -361,7 +382,7 @@ export class AuthStore {
     put(batch, roleRow(roleMessage(role)));
   }
 
-  /** Every change ends with this: it counts, and nothing that was worked out before is valid. */
+  /** Called after every change. The new revision invalidates all cached permissions. */
   #changed(batch: BackendBatch): void {
     this.#revision += 1;
     put(batch, switchRow(this));
@@ -380,7 +401,7 @@ function roleMessage({ name, permissions }: RoleEntry): Role {
   return Role.create({ name: utf8Bytes(name), keyPermission: [...permissions] });
 }
 
-/** Requests are views of buffers that are used again. */
+/** Copies the permission, because a request holds views of reused buffers. */
 function ownPermission({ permType, key, rangeEnd }: Permission): Permission {
   return Permission.create({ permType, key: copyBytes(key), rangeEnd: copyBytes(rangeEnd) });
 }
@@ -392,7 +413,9 @@ function isGrantable({ key, rangeEnd }: Permission): boolean {
 
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 
-/** The replicated form is base64 of bcrypt's text. Line breaks are skipped, as Go's decoder does. */
+/**
+ * The replicated form is the base64 of the bcrypt hash. Like Go's decoder, this skips line breaks.
+ */
 function hashBytes(hashedPassword: string): Uint8Array {
   const text = hashedPassword.replace(/[\r\n]/g, "");
   if (!BASE64.test(text)) throw rpcError("no-password-user");

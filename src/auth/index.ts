@@ -1,4 +1,6 @@
-/** Users, roles and permissions, tokens and passwords. The server root drives them. */
+/**
+ * Authentication and RBAC: users, roles, permissions, tokens and passwords. src/server drives them.
+ */
 export { AUTH_ROWS, type AuthImage, authImageRows, CorruptAuthRowError, FIRST_AUTH_REVISION, readAuthRows } from "./auth-rows.ts";
 export { AuthStore, type Identity, type PasswordRecord, ROOT } from "./auth-store.ts";
 export { JWT_METHODS, JwtKeyError, type JwtMethod, JwtTokens, type JwtTokensOptions } from "./jwt-tokens.ts";

@@ -1,6 +1,7 @@
 /**
- * Tokens that are signed statements: kept nowhere, so every member with the key knows them, also after a restart. They name the auth revision of their issue and
- * are outdated with the next change of users or roles.
+ * JWT tokens. They are signed and not stored, so every member with the key accepts them, even after
+ * a restart. A token holds the auth revision at which it was issued, and the next change to users
+ * or roles outdates it.
  */
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import type * as Jose from "jose";
@@ -18,17 +19,28 @@ export type JwtMethod = (typeof JWT_METHODS)[number];
 
 export interface JwtTokensOptions {
   readonly method: JwtMethod;
-  /** PEM: a public key or a certificate. Without it the private key's other half. Not for HS. */
+  /**
+   * A public key or certificate in PEM. Derived from the private key by default. Not used for HS
+   * methods.
+   */
   readonly publicKey?: Uint8Array | undefined;
-  /** PEM; for HS the secret itself. Without it tokens are verified and none is issued. */
+  /**
+   * A private key in PEM, or the secret for HS methods. Without it, tokens can only be verified.
+   */
   readonly privateKey?: Uint8Array | undefined;
   /** How long a token lives. */
   readonly ttlMs: number;
-  /** Since the Unix epoch: the time in tokens is the calendar's, and others may issue them. */
+  /**
+   * Milliseconds since the Unix epoch. Tokens use wall-clock time because other systems may issue
+   * them.
+   */
   readonly wallMs: () => number;
 }
 
-/** The keys cannot be used. The member must not start: nobody could log in, or anybody. */
+/**
+ * The JWT keys are unusable. The member must not start, because it would reject or accept every
+ * login.
+ */
 export class JwtKeyError extends EtcdError {
   constructor(message: string, options?: { cause?: unknown }) {
     super("jwt-key", GrpcCode.InvalidArgument, message, options);
@@ -39,7 +51,9 @@ export class JwtKeyError extends EtcdError {
 const TOKEN_CHARS_MAX = 65_536;
 /** Stricter than the decoder below, which forgives padding. */
 const TOKEN_FORM = /^[\w-]+\.[\w-]+\.[\w-]+$/;
-/** Verified tokens that are remembered, so that a caller's next request need not wait for a verification. */
+/**
+ * The size of the cache of verified tokens, which saves a verification on a caller's next request.
+ */
 const VERIFIED_MAX = 4096;
 
 type Key = KeyObject | Uint8Array;
@@ -48,7 +62,7 @@ type Library = typeof Jose;
 interface Claims {
   readonly username: string;
   readonly revision: number;
-  /** Milliseconds since the epoch; infinite when the token has no end. */
+  /** Milliseconds since the epoch, or infinity if the token does not expire. */
   readonly endMs: number;
   readonly startMs: number;
 }
@@ -72,10 +86,13 @@ export class JwtTokens implements TokenProvider {
     this.#wallMs = options.wallMs;
   }
 
-  /** Tries the keys once. @throws JwtKeyError when they are missing, cannot be read, or do not fit the method or each other */
+  /**
+   * Tests the keys. @throws JwtKeyError if they are missing, unreadable, or do not match the method
+   * or each other
+   */
   static async create(options: JwtTokensOptions): Promise<JwtTokens> {
     const { verifyKey, signKey } = keysOf(options);
-    // Most members never need it, and loading it takes a while.
+    // Loaded lazily, because it is slow to load and most members never need it.
     const jose = await import("jose");
     const tokens = new JwtTokens(jose, options, verifyKey, signKey);
     try {
@@ -163,7 +180,10 @@ function pem(bytes: Uint8Array): string {
   return utf8TextStrict(bytes) ?? "";
 }
 
-/** A key that fits the method finds the signature wrong; one that does not fails otherwise. */
+/**
+ * Verifies a bogus token. A key that suits the method reports a bad signature, and any other key
+ * fails differently.
+ */
 async function refusesForeign(jose: Library, key: Key, method: JwtMethod): Promise<void> {
   const part = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64url");
   try {
@@ -175,7 +195,10 @@ async function refusesForeign(jose: Library, key: Key, method: JwtMethod): Promi
   }
 }
 
-/** Undefined unless they name a user and a revision. The rules are those of the library that etcd uses: an absent end is no end. */
+/**
+ * Returns undefined unless the claims have a user name and a revision. As in etcd's JWT library, a
+ * token without `exp` never expires.
+ */
 function claimsOf(payload: Uint8Array): Claims | undefined {
   let parsed: unknown;
   try {
@@ -191,7 +214,7 @@ function claimsOf(payload: Uint8Array): Claims | undefined {
   const whole = Math.trunc(revision);
   return {
     username,
-    // Nonsense must not pass for a later revision, nor for nobody's.
+    // An invalid revision must not be taken for a later revision or for 0 (anonymous).
     revision: Number.isSafeInteger(whole) && whole >= 0 ? whole : -1,
     endMs: exp === undefined ? Number.POSITIVE_INFINITY : exp * 1000,
     startMs: nbf === undefined ? Number.NEGATIVE_INFINITY : nbf * 1000,

@@ -53,7 +53,8 @@ describe("KeyIntervals", () => {
       );
       const keys = new KeyIntervals(granted);
       const holds = (one: KeyString): boolean => granted.some(({ start, end }) => start <= one && one < end);
-      // Between two neighbours of the alphabet there is a key that tells them apart: one zero byte behind the smaller.
+      // Between two neighbours of the alphabet there is a key that tells them apart: one zero byte
+      // behind the smaller.
       const witnesses = [...alphabet, ...alphabet.map((one) => key(`${one}\0`)), ...alphabet.map((one) => key(`${one}\0\0`)), key("i")];
       expect(witnesses.filter((one) => keys.has(one))).toEqual(witnesses.filter(holds));
       const start = pick();

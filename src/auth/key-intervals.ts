@@ -1,6 +1,6 @@
 import type { KeyString } from "../base/bytes.ts";
 
-/** Keys from `start` on, below `end`. */
+/** The keys in [start, end). */
 export interface KeyInterval {
   readonly start: KeyString;
   readonly end: KeyString;
@@ -12,15 +12,15 @@ export function pointInterval(key: KeyString): KeyInterval {
 }
 
 /**
- * A set of keys as intervals, merged: those that overlap or touch are one. Immutable, and quick to ask. Example: [a, c), [c, e) and the key "e" make
- * [a, e\0).
+ * An immutable set of keys with fast lookups, stored as intervals. Overlapping or adjacent
+ * intervals are merged. Example: [a, c), [c, e) and the key "e" make [a, e\0).
  */
 export class KeyIntervals {
   /** Ascending. Invariant: #starts[i] < #ends[i] < #starts[i + 1]. */
   readonly #starts: KeyString[] = [];
   readonly #ends: KeyString[] = [];
 
-  /** In any order; empty and inverted ones hold nothing. */
+  /** The intervals may be in any order. Empty and inverted ones are ignored. */
   constructor(intervals: readonly KeyInterval[]) {
     const sorted = intervals.filter(({ start, end }) => start < end).sort((a, b) => (a.start < b.start ? -1 : a.start > b.start ? 1 : 0));
     for (const { start, end } of sorted) {
@@ -41,8 +41,8 @@ export class KeyIntervals {
   }
 
   /**
-   * True when all of [start, end) is in the set. An empty or inverted interval selects nothing wherever it is asked for; it counts as the key it starts
-   * with. (etcd's answer for those depends on the shape of its tree.)
+   * True when all of [start, end) is in the set. An empty or inverted interval selects no keys, and
+   * is checked as its start key. (etcd's result for those depends on the shape of its tree.)
    */
   covers(start: KeyString, end: KeyString): boolean {
     const at = this.#lastFrom(start);

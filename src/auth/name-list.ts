@@ -1,8 +1,11 @@
-/** Names in the order of their UTF-8 bytes, kept so: sorting a hundred thousand for each list would hold up everybody. */
+/**
+ * Names kept sorted by their UTF-8 bytes. Sorting 100,000 names for each request would block the
+ * event loop.
+ */
 export class NameList {
   readonly #names: string[] = [];
 
-  /** It must not be in here. */
+  /** The name must not be in the list yet. */
   add(name: string): void {
     this.#names.splice(this.#placeOf(name), 0, name);
   }

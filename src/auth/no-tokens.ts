@@ -1,7 +1,10 @@
 import { rpcError } from "../api/index.ts";
 import type { TokenProvider } from "./tokens.ts";
 
-/** `--auth-token ""`: nobody can log in by password, no token is valid. What remains are client certificates. */
+/**
+ * The provider for `--auth-token ""`. Password logins fail and no token is valid, so only client
+ * certificates work.
+ */
 export const noTokens: TokenProvider = {
   identify() {
     throw rpcError("invalid-auth-token");

@@ -2,7 +2,10 @@ import type * as Bcrypt from "bcryptjs";
 import { requirePackage } from "../base/require-system.ts";
 import type { PasswordHasher } from "./passwords.ts";
 
-/** Hashes on the calling thread, which it blocks: for simulations, where everything happens in one thread and in one order. Use it with the lowest cost. */
+/**
+ * Hashes synchronously, for single-threaded, deterministic simulations. Use it with the lowest
+ * cost.
+ */
 export function inThreadHasher(): PasswordHasher {
   const { compareSync, hashSync } = requirePackage("bcryptjs") as typeof Bcrypt;
   return {
@@ -13,7 +16,7 @@ export function inThreadHasher(): PasswordHasher {
       try {
         return compareSync(password, hash);
       } catch (error) {
-        // What is no hash fits no password.
+        // An invalid hash matches no password.
         if (error instanceof Error) return false;
         throw error;
       }

@@ -6,12 +6,15 @@ import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { requireText } from "../base/require-system.ts";
 import type { PasswordHasher } from "./passwords.ts";
 
-/** At the default cost about six seconds of work; by then callers have given up. */
+/**
+ * The queue limit. At the default cost this is about six seconds of work, after which callers have
+ * given up.
+ */
 const WAITING_MAX = 100;
 
 /**
- * Runs in the worker: plain JavaScript, as text, because a file of its own would have to be found from sources and from the built package alike. Anything
- * that is no hash fits no password.
+ * The worker's code. It is inline JavaScript, because a separate file would have to be found both
+ * from the sources and from the built package. An invalid hash matches no password.
  */
 const workerText = (): string => `
 const { parentPort } = require("node:worker_threads");
@@ -35,7 +38,10 @@ interface Job {
   readonly onAbort: () => void;
 }
 
-/** One worker thread, started by the first job, one job at a time. It does not keep the process running. */
+/**
+ * One worker thread, started by the first job, one job at a time. It does not keep the process
+ * running.
+ */
 export function passwordWorker(): PasswordHasher {
   return new WorkerHasher();
 }
@@ -94,7 +100,7 @@ class WorkerHasher implements PasswordHasher {
     const worker = new (lateBuiltin<typeof import("node:worker_threads")>("node:worker_threads").Worker)(workerText(), {
       eval: true,
       name: "passwords",
-      // Nothing of what the process was started with concerns it.
+      // The worker needs none of the process's environment or arguments.
       env: {},
       argv: [],
       execArgv: [],
@@ -122,7 +128,10 @@ class WorkerHasher implements PasswordHasher {
     return worker;
   }
 
-  /** The caller is gone. What nobody waits for must not hold up the others: a hash can be of a cost that takes hours. */
+  /**
+   * Drops a job whose caller is gone. It must not delay other jobs, because a high-cost hash can
+   * take hours.
+   */
   #abort(job: Job): void {
     if (job === this.#running) {
       this.#running = undefined;

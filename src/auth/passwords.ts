@@ -1,18 +1,26 @@
-/** Passwords become bcrypt hashes, in the text form that etcd stores, so that backups carry them from one to the other. */
+/**
+ * Passwords are stored as bcrypt hashes in etcd's text format, so backups work in both directions.
+ */
 import { rpcError } from "../api/index.ts";
 import { utf8Bytes } from "../base/bytes.ts";
 import type { Random } from "../base/random.ts";
 
-/** Where hashing happens: it takes long (tens of milliseconds and more, by the cost), so never on the thread that serves. */
+/**
+ * Hashes passwords off the serving thread, because a hash takes tens of milliseconds or more,
+ * depending on the cost.
+ */
 export interface PasswordHasher {
-  /** bcrypt's text for the password; `salt` has the form of {@link newSalt}. Rejects with an EtcdError, also when the signal ends it. */
+  /**
+   * Returns the bcrypt hash. `salt` comes from {@link newSalt}. Rejects with an EtcdError, also
+   * when aborted.
+   */
   hash(password: string, salt: string, signal?: AbortSignal): Promise<string>;
-  /** False for every hash that is none. */
+  /** Returns false for an invalid hash. */
   verify(password: string, hash: string, signal?: AbortSignal): Promise<boolean>;
   close(): Promise<void>;
 }
 
-/** What lies behind is not looked at by bcrypt, so longer passwords are refused. */
+/** bcrypt ignores bytes past this length, so longer passwords are rejected. */
 const PASSWORD_BYTES_MAX = 72;
 const SALT_BYTES = 16;
 const ALPHABET = "./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
@@ -29,7 +37,10 @@ export function newSalt(random: Random, cost: number): string {
   return `$2a$${String(cost).padStart(2, "0")}$${bcryptBase64(bytes)}`;
 }
 
-/** A hash that no password has, for those who are not there: failing takes as long as with a wrong password. */
+/**
+ * A hash that matches no password. Used for unknown users, so that they take as long to fail as a
+ * wrong password.
+ */
 export function impossibleHash(cost: number): string {
   return `$2a$${String(cost).padStart(2, "0")}$${".".repeat(53)}`;
 }

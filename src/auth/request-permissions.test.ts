@@ -1,4 +1,7 @@
-/** Random requests and grants against a checker that knows nothing of intervals: it goes through all keys of a small world one by one. */
+/**
+ * Random requests and grants against a checker that knows nothing of intervals: it goes through all
+ * keys of a small world one by one.
+ */
 import { describe, expect, it } from "vitest";
 import { seeds } from "../../test/support/amounts.ts";
 import * as api from "../api/index.ts";
@@ -25,7 +28,10 @@ const EMPTY = EMPTY_BYTES;
 const batch: BackendBatch = { put() {}, delete() {}, operations: [], bytes: 0 };
 const ZERO = Uint8Array.of(0);
 
-/** Every key that can matter: what requests and grants name, and a neighbour behind each. "\xff\xff\xff" stands for all that is far away. */
+/**
+ * Every key that can matter: what requests and grants name, and a neighbour behind each.
+ * "\xff\xff\xff" stands for all that is far away.
+ */
 const NAMES = ["\0", "a", "a\0", "ab", "b", "c", "ca", "d", "x"];
 const WORLD = [...new Set([...NAMES, ...NAMES.flatMap((name) => [`${name}\0`, `${name}\0\0`]), "\xff\xff\xff"])].sort();
 

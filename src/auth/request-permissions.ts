@@ -1,6 +1,8 @@
 /**
- * Which rights a request needs (docs/reference/semantics.md): every key it names or discloses, in both branches of transactions and at any depth, whether
- * taken or not. Each function returns or throws what the rights' checks throw; those that look at the keys of leases, which may be very many, do it in steps.
+ * Checks the permissions that a request needs (docs/reference/semantics.md): those for every key that it
+ * names or discloses. In a transaction this covers both branches at any depth, whether or not they
+ * run. Each function throws if a check fails. Those that check a lease's keys are generators,
+ * because there may be very many keys.
  */
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../api/index.ts";
 import { EMPTY_BYTES, type KeyString } from "../base/bytes.ts";
@@ -8,15 +10,18 @@ import { type LeaseId, NO_LEASE } from "../base/ids.ts";
 import { STEP_ITEMS, type Steps } from "../base/steps.ts";
 import type { Rights } from "./rights.ts";
 
-/** What has to be known about leases. */
+/** The lease information that the checks need. */
 export interface AttachedKeys {
   /** Keys attached to the lease, in no order; none when it does not exist. */
   attachedKeys(id: LeaseId): Iterable<KeyString>;
-  /** Who is known to be allowed to write all of them, where there are many. */
+  /**
+   * For a lease with many keys, a cache of the permissions that are known to allow writing all of
+   * them.
+   */
   approvalsOf(id: LeaseId): Approvals | undefined;
 }
 
-/** As the lessor's. */
+/** Matches the lessor's type. */
 interface Approvals {
   has(rights: Rights): boolean;
   begin(rights: Rights): { isOver: boolean };
@@ -26,7 +31,10 @@ export function requireRange(rights: Rights, request: { readonly key: Uint8Array
   rights.requireRead(request.key, request.rangeEnd);
 }
 
-/** Attaching a key to a lease gives whoever ends that lease power over it, and the other way round: all its keys must be writable. */
+/**
+ * Attaching a key ties it to the lease's other keys, since revoking the lease deletes them all. The
+ * caller must therefore be allowed to write all of them.
+ */
 export function* checkPut(rights: Rights, request: PutRequest, leases: AttachedKeys): Steps<void> {
   if (rights.unlimited) return;
   rights.requireWrite(request.key, EMPTY_BYTES);
@@ -47,7 +55,7 @@ export function* checkTxn(rights: Rights, request: TxnRequest, leases: AttachedK
 }
 
 function* checkOp(rights: Rights, op: RequestOp, leases: AttachedKeys): Steps<void> {
-  // Not "else if": an operation is one of them, but nothing may slip through if it were two.
+  // Not "else if": an operation should have only one field set, but none may escape the check.
   if (op.requestRange !== undefined) requireRange(rights, op.requestRange);
   if (op.requestPut !== undefined) yield* checkPut(rights, op.requestPut, leases);
   if (op.requestDeleteRange !== undefined) requireDeleteRange(rights, op.requestDeleteRange);

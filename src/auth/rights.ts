@@ -4,11 +4,12 @@ import { endOf } from "../base/range-end.ts";
 import { type KeyInterval, KeyIntervals } from "./key-intervals.ts";
 
 /**
- * What one caller may do with keys at one auth revision: two sets of keys, or everything, or nothing for a reason. Every check either returns or throws that
- * reason. (key, rangeEnd) as everywhere in the API: an empty end means the one key, a single zero byte every key from `key` on.
+ * One caller's key permissions at one auth revision: a readable and a writable key set, or
+ * everything, or nothing with a reason. A failed check throws that reason. As everywhere in the
+ * API, an empty `rangeEnd` means the single key, and a zero byte means all keys from `key` on.
  */
 export class Rights {
-  /** True when no check can fail, so that walking a request can be spared. */
+  /** True when no check can fail, so the request need not be traversed. */
   readonly unlimited: boolean;
   readonly #refusal: RpcErrorReason;
   readonly #read: KeyIntervals;

@@ -7,9 +7,12 @@ import type { CancelSignal, TokenGrant, TokenProvider, TokenSecret } from "./tok
 
 const LETTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 const SECRET_LETTERS = 16;
-/** Ours are much shorter. */
+/** Tokens issued here are much shorter. */
 const TOKEN_CHARS_MAX = 256;
-/** The tokens used longest ago go first. A login costs a password hash, so only many users within one lifetime come here. */
+/**
+ * Above this, the least recently used tokens are evicted. Each login costs a password hash, so only
+ * very many logins within one TTL reach it.
+ */
 const TOKENS_MAX = 200_000;
 
 export interface SimpleTokensOptions<Signal extends CancelSignal> {
@@ -18,15 +21,18 @@ export interface SimpleTokensOptions<Signal extends CancelSignal> {
   readonly random: Random;
   /** How long a token lives after its last use on this member. */
   readonly ttlMs: number;
-  /** The current auth revision: a simple token is as good as a login of now. */
+  /** The current auth revision. A simple token always counts as issued at this revision. */
   readonly revision: () => Revision;
   readonly appliedIndex: () => LogIndex;
-  /** Resolves when that index is applied here. Rejects with an EtcdError; bounded in time and number by the owner. */
+  /**
+   * Resolves when the index is applied locally. Rejects with an EtcdError. The owner limits the
+   * duration and number of waits.
+   */
   readonly waitApplied: (index: LogIndex, signal: Signal | undefined) => Promise<void>;
   readonly tokensMax?: number;
 }
 
-/** What a token stands for. */
+/** The state of one token. */
 interface Holder {
   readonly key: string;
   readonly username: string;
@@ -36,15 +42,19 @@ interface Holder {
 }
 
 /**
- * Tokens as random text, known to every member because the login went through the log, and forgotten with the process. The number behind the dot is the
- * login's index in the log: a member that has not got so far waits before it calls the token unknown. In the log stands a digest of the random part, so that
- * whoever reads the log or a copy of it cannot pass for anybody. (In etcd it is the random part itself, and so it is among etcd members.)
+ * Simple tokens are random strings held in memory. Every member learns of one because the login
+ * goes through the Raft log. The number after the dot is the login's log index, so a lagging member
+ * waits for that index before rejecting the token.
+ *
+ * The log holds only a digest of the random part, so reading the log or a copy of it does not allow
+ * impersonation. (etcd logs the random part itself, and so does holdfast in a cluster with etcd
+ * members.)
  */
 export class SimpleTokens<Signal extends CancelSignal> implements TokenProvider<Signal> {
   readonly #options: SimpleTokensOptions<Signal>;
   /** By digest and index, in the order of last use, which is the order of the deadlines. */
   readonly #holders = new Map<string, Holder>();
-  /** Those used here, by the token, to spare the digest. */
+  /** The tokens used on this member, by token, to avoid recomputing the digest. */
   readonly #byToken = new Map<string, Holder>();
 
   constructor(options: SimpleTokensOptions<Signal>) {
@@ -97,7 +107,7 @@ export class SimpleTokens<Signal extends CancelSignal> implements TokenProvider<
   }
 
   remember({ username, replicated, isPlain, index }: TokenGrant): void {
-    // Logged in through a member that is configured for other tokens.
+    // The login went through a member that is configured for another token type.
     if (replicated === "") return;
     const now = this.#options.nowMs();
     this.#dropOld(now);

@@ -1,7 +1,7 @@
 import type { Revision } from "../base/ids.ts";
 import type { Identity } from "./auth-store.ts";
 
-/** What this root needs of an AbortSignal; any AbortSignal fits. */
+/** The part of AbortSignal that src/auth needs. */
 export interface CancelSignal {
   readonly aborted: boolean;
   readonly reason: unknown;
@@ -12,37 +12,46 @@ export interface TokenGrant {
   readonly username: string;
   /** What the entry carried: {@link TokenSecret.replicated}. */
   readonly replicated: string;
-  /** It carried the secret itself, as etcd members want it. */
+  /** The entry carried the secret itself, as etcd members require. */
   readonly isPlain?: boolean;
-  /** The entry's. */
+  /** The entry's log index. */
   readonly index: number;
   /** The auth revision when the entry was applied. */
   readonly revision: Revision;
 }
 
-/** The random part of a token in the making. */
+/** The random part of a token that is being issued. */
 export interface TokenSecret {
-  /** For the caller alone. */
+  /** Returned only to the caller. */
   readonly secret: string;
-  /** What goes through the log: enough to recognise the secret, but not to guess it. Empty when tokens need no memory. */
+  /**
+   * The value written to the log. It identifies the secret without revealing it. Empty for
+   * stateless tokens.
+   */
   readonly replicated: string;
 }
 
-/** How one member knows callers by their tokens. */
+/** Issues and validates tokens on one member. */
 export interface TokenProvider<Signal extends CancelSignal = CancelSignal> {
   /**
-   * Whose token this is. Throws or rejects with invalid-auth-token. A promise is only given when something has to be waited for.
-   * The signal ends the waiting; the promise then rejects with its reason.
+   * Returns the token's identity. Throws or rejects with invalid-auth-token. Returns a promise only
+   * if it has to wait. If the signal is aborted, that promise rejects with the signal's reason.
    */
   identify(token: string, signal: Signal | undefined): Identity | Promise<Identity>;
-  /** Before an Authenticate is proposed. @throws auth-failed when nobody can get a token */
+  /**
+   * Called before an Authenticate is proposed. @throws auth-failed if this provider issues no
+   * tokens
+   */
   prepare(): TokenSecret;
   /** An Authenticate was applied, on this or another member. */
   remember(grant: TokenGrant): void;
-  /** The token itself, for the caller, once the Authenticate with this secret is applied. @throws verify-only-key */
+  /**
+   * The token itself, for the caller, once the Authenticate with this secret is applied. @throws
+   * verify-only-key
+   */
   issue(grant: TokenGrant, secret: string): string | Promise<string>;
-  /** The user's tokens are void from now on. */
+  /** Invalidates the user's tokens. */
   forgetUser(username: string): void;
-  /** All tokens are void from now on. */
+  /** Invalidates all tokens. */
   forgetAll(): void;
 }

@@ -1,9 +1,10 @@
 /**
- * Listeners of abort signals, of which there may be any number: a program may give one signal to all its calls, and all that is done for one call listens to its signal.
- * Node takes more than ten listeners for a leak and says so in the program's log, so a signal gets one, which calls the others.
+ * Allows any number of listeners on an AbortSignal. A program may pass one signal to all its calls,
+ * and Node logs a leak warning above ten listeners. So each signal gets one real listener, which
+ * calls the others.
  */
 
-/** What ends work: an AbortSignal, or for these functions something that does the same and costs next to nothing to make. */
+/** An AbortSignal, or a lightweight equivalent that is nearly free to create. */
 export type Ending = AbortSignal | LightEnding;
 
 export interface LightEnding {
@@ -14,7 +15,7 @@ export interface LightEnding {
   unlisten(fn: () => void): void;
 }
 
-/** What ends a call, the light one if it has both. */
+/** The call's abort signal, preferring the lightweight one. */
 export function endingOf(call: {
   readonly ending?: LightEnding | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -33,20 +34,23 @@ class Fanout {
     signal.addEventListener("abort", this.#call, { once: true });
   }
 
-  /** Without listeners a signal can be forgotten, and with it what it was made of. */
+  /** Detaches from the signal, so that it can be garbage collected. */
   close(): void {
     listeners.delete(this.#signal);
     this.#signal.removeEventListener("abort", this.#call);
   }
 
   readonly #call = (): void => {
-    // Whoever is removed meanwhile is not called.
+    // A listener that is removed during this loop is not called.
     for (const fn of this.functions) fn();
     listeners.delete(this.#signal);
   };
 }
 
-/** Calls `fn` when the signal is aborted; not if it is already. A function that is added twice is called once. */
+/**
+ * Calls `fn` when the signal is aborted; not if it is already. A function that is added twice is
+ * called once.
+ */
 export function addAbortListener(signal: Ending | undefined, fn: () => void): void {
   if (signal === undefined || signal.aborted) return;
   if ("listen" in signal) {
@@ -61,7 +65,7 @@ export function addAbortListener(signal: Ending | undefined, fn: () => void): vo
   fanout.functions.add(fn);
 }
 
-/** A no-op when it was not added, or called. */
+/** Does nothing if `fn` was never added or has already been called. */
 export function removeAbortListener(signal: Ending | undefined, fn: () => void): void {
   if (signal === undefined) return;
   if ("listen" in signal) {

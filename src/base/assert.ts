@@ -1,6 +1,6 @@
 /**
- * Assertions that stay on in production. A failed one means that this instance's state can no longer be trusted:
- * the owner of the instance stops it (no more sends, pending calls rejected) and never guesses on.
+ * Assertions that stay enabled in production. A failure means that the instance's state can no
+ * longer be trusted. Its owner stops it: nothing more is sent, and pending calls are rejected.
  */
 export class InvariantError extends Error {
   readonly facts: Readonly<Record<string, unknown>>;
@@ -32,7 +32,10 @@ export function unreachable(value: never, what: string): never {
 
 let verifying = false;
 
-/** Turns the costly checks behind {@link verify} on or off for the whole process; every test and the simulator turn them on. */
+/**
+ * Turns the costly checks behind {@link verify} on or off for the whole process; every test and the
+ * simulator turn them on.
+ */
 export function setVerify(on: boolean): void {
   verifying = on;
 }

@@ -1,4 +1,4 @@
-/** Numbers in bytes, most significant first, without a DataView: the buffer that one needs costs more than all the rest. */
+/** Big-endian integers without a DataView, whose buffer would cost more than the access itself. */
 
 const TWO_32 = 2 ** 32;
 
@@ -24,6 +24,7 @@ export function readUint32(bytes: Uint8Array, at: number): number {
 export function readUint64(bytes: Uint8Array, at: number): number {
   const high = readUint32(bytes, at);
   const low = readUint32(bytes, at + 4);
-  // A product would be a double, however small, and make one of every field that it is put into.
+  // V8 would store the product as a double even when it is small, and so would every field that
+  // receives it.
   return high === 0 ? low : high * TWO_32 + low;
 }

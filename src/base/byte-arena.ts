@@ -1,6 +1,7 @@
 /**
- * Memory for many small pieces, cut from slabs: an allocation of its own costs more than everything else that writing a small row or log entry takes, and the
- * garbage collector has to look after each. A slab lives as long as any piece of it, so whoever keeps pieces long and few must copy them.
+ * A slab allocator for small buffers. A separate allocation would cost more than the rest of
+ * writing a small row or log entry, and would add garbage collection work. A slab lives as long as
+ * any of its pieces, so copy a piece that is kept for long.
  */
 import { allocateBytes, EMPTY_BYTES } from "./bytes.ts";
 
@@ -9,10 +10,10 @@ const SLAB_BYTES = 65_536;
 export const SLAB_PIECE_MAX = 8192;
 
 export class ByteArena {
-  /** What the last `reserve` gave: a buffer and an offset. */
+  /** The buffer and offset from the last `reserve`. */
   bytes: Uint8Array = EMPTY_BYTES;
   offset = 0;
-  /** What `bytes` is all of. To ask an array for its memory takes as long as making a view. */
+  /** The buffer of `bytes`, cached because reading `.buffer` is as slow as creating a view. */
   #memory = EMPTY_BYTES.buffer;
   readonly #slabBytes: number;
   #slab: Uint8Array = EMPTY_BYTES;
@@ -23,7 +24,9 @@ export class ByteArena {
     this.#slabBytes = slabBytes;
   }
 
-  /** Room for `size` bytes at `offset` of `bytes`, not initialised: the caller fills all of it. */
+  /**
+   * Reserves `size` uninitialized bytes at `offset` of `bytes`. The caller must fill all of them.
+   */
   reserve(size: number): void {
     if (size > SLAB_PIECE_MAX) {
       this.#use(allocateBytes(size));
@@ -39,7 +42,7 @@ export class ByteArena {
     this.#used += size;
   }
 
-  /** The same as an array. */
+  /** Like `reserve`, but returns a view. */
   take(size: number): Uint8Array {
     this.reserve(size);
     return this.view(this.offset, this.offset + size);

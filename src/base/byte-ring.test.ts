@@ -1,4 +1,7 @@
-/** Both sides of a ring in every order in which two threads can get on, step by step. Real threads under load are in `test/embed/thread-link.test.ts`. */
+/**
+ * Both sides of a ring in every order in which two threads can get on, step by step. Real threads
+ * under load are in `test/embed/thread-link.test.ts`.
+ */
 import { describe, expect, it, vi } from "vitest";
 import { IS_FULL } from "../../test/support/amounts.ts";
 import { RingReader, RingWriter, ringMemory } from "./byte-ring.ts";
@@ -12,8 +15,10 @@ type Script = (side: { wake: () => void; asleep: () => void; memory: SharedArray
 const STOP = new Error("not yet");
 
 /**
- * Runs two scripts in every order of their atomic steps, by real code. JavaScript cannot be stopped in the middle, so a side goes on by being run again from its beginning: it gets the results that it
- * got before, and takes one new step. Returns how the scripts can end: "done", or "stuck" when neither can go on.
+ * Runs two scripts in every order of their atomic steps, by real code. JavaScript cannot be stopped
+ * in the middle, so a side goes on by being run again from its beginning: it gets the results that
+ * it got before, and takes one new step. Returns how the scripts can end: "done", or "stuck" when
+ * neither can go on.
  */
 function everyOrder(memoryBytes: number, scripts: readonly [Script, Script]): Set<string> {
   interface State {

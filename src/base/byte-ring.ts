@@ -1,12 +1,13 @@
 /**
- * Bytes from one thread to another through shared memory: one writer, one reader, no locks. What the bytes mean is no matter of this file.
+ * A lock-free, single-producer, single-consumer byte ring in shared memory.
  *
- * Neither side waits here. One that has nothing to do says so, and is then woken by the other, by whatever means the two have; as long as it is awake it costs the other nothing. A side first
- * announces that it sleeps and then looks once more, the other first changes what there is and then looks for the announcement. So at least one of them sees what the other did, in whatever
- * order that happens: `Atomics` gives all threads one order.
+ * Neither side blocks here. An idle side sets a flag, and the other side then wakes it through a
+ * callback. A side that is awake costs the other nothing. No wake-up is lost: the idle side sets
+ * its flag and then checks the ring again, while the other side updates the ring and then checks
+ * the flag. `Atomics` are sequentially consistent, so at least one side sees the other's write.
  */
 
-/** Words of the head, each in a line of the processor's cache of its own: two threads write to them. */
+/** The header words, each in its own CPU cache line because two threads write to them. */
 const WRITTEN = 0;
 const READ = 16;
 const READER_SLEEPS = 32;
@@ -16,12 +17,12 @@ const HEAD_BYTES = 256;
 /** Memory for a ring that holds `capacity` bytes, a power of two. */
 export function ringMemory(capacity: number): SharedArrayBuffer {
   if (capacity < 4 || capacity > 2 ** 30 || (capacity & (capacity - 1)) !== 0) {
-    throw new RangeError("the capacity of a ring is a power of two, from 4 to 2^30");
+    throw new RangeError("the capacity of a ring must be a power of two, from 4 to 2^30");
   }
   return new SharedArrayBuffer(HEAD_BYTES + capacity);
 }
 
-/** What both sides know. Positions count all bytes that ever passed, modulo 2^32. */
+/** The state that both sides share. Positions count all bytes ever written or read, modulo 2^32. */
 class Ring {
   protected readonly head: Int32Array;
   protected readonly bytes: Uint8Array;
@@ -34,7 +35,7 @@ class Ring {
     this.wake = wake;
   }
 
-  /** Wakes the other side if it has announced that it sleeps; only one of several calls does. */
+  /** Wakes the other side if its flag is set. Only the first of several calls does so. */
   protected wakeIf(announced: number): void {
     if (Atomics.load(this.head, announced) === 1 && Atomics.exchange(this.head, announced, 0) === 1) this.wake();
   }
@@ -44,7 +45,8 @@ export class RingWriter extends Ring {
   #written = Atomics.load(this.head, WRITTEN);
 
   /**
-   * Writes as much of `bytes` as there is room for and returns how many that were. If not all, this side is woken when there is room again.
+   * Writes as much of `bytes` as fits and returns the count. After a partial write, the writer is
+   * woken when there is space.
    */
   write(bytes: Uint8Array): number {
     let room = this.#room();
@@ -74,7 +76,7 @@ export class RingReader extends Ring {
   #read = Atomics.load(this.head, READ);
   #sleeps = false;
 
-  /** All that is there, in memory of its own; undefined when there is nothing. */
+  /** Returns a copy of all available bytes, or undefined if there are none. */
   read(): Uint8Array<ArrayBuffer> | undefined {
     const length = (Atomics.load(this.head, WRITTEN) - this.#read) >>> 0;
     if (length === 0) return undefined;
@@ -90,7 +92,9 @@ export class RingReader extends Ring {
     return taken;
   }
 
-  /** Announces that this side sleeps until it is woken. False, and nothing announced, when there is something to read after all. */
+  /**
+   * Sets the reader's sleep flag. Returns false, with the flag cleared, if there is data to read.
+   */
   sleep(): boolean {
     Atomics.store(this.head, READER_SLEEPS, 1);
     this.#sleeps = true;
@@ -99,7 +103,10 @@ export class RingReader extends Ring {
     return false;
   }
 
-  /** Takes the announcement back: something else has woken this side, or it looks again by itself. It may have been woken already. */
+  /**
+   * Clears the sleep flag, because the reader woke for another reason. A wake-up may already be on
+   * its way.
+   */
   awake(): void {
     if (!this.#sleeps) return;
     this.#sleeps = false;

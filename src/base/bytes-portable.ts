@@ -1,15 +1,18 @@
 /**
- * The functions of `bytes.ts` where there is no Node: browsers, edge runtimes. Only what every JavaScript runtime has is used, so the client runs there too;
- * in Node these serve as the plain twin that the fast ones are compared with.
+ * Portable versions of the functions in `bytes.ts`, so that the client also runs in browsers and
+ * edge runtimes. In Node, tests compare the fast versions against them.
  */
 
 import { crc, crcTable } from "./crc.ts";
 
-/** The parts of the platform that are the same everywhere; the pure roots are checked without any platform's types. */
+/**
+ * Globals that every runtime has. They are declared here because the pure modules are type-checked
+ * without platform types.
+ */
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 declare const TextDecoder: new (label: string, options: { fatal: boolean; ignoreBOM: boolean }) => { decode(bytes: Uint8Array): string };
 
-/** Arguments of one call are limited; long texts are put together from pieces. */
+/** The number of arguments per call is limited, so long strings are built in pieces. */
 const PIECE = 0x2000;
 
 const encoder = new TextEncoder();

@@ -1,14 +1,16 @@
 /**
- * Bytes at the border between the platform and everything else. This file and the `-system` files are the only ones under `base` that touch the platform; the
- * pure roots get these functions and never see `Buffer`. Where there is no Node (the client also runs in browsers and on the edge) the portable twins of
- * `bytes-portable.ts` take their place, chosen once, when this file is loaded.
+ * Byte utilities. In `base`, only this file and the `-system` files use platform APIs, so the pure
+ * modules never see `Buffer`. Outside Node (the client also runs in browsers and edge runtimes),
+ * the versions in `bytes-portable.ts` are selected when this file loads.
  */
 import type { Buffer as NodeBuffer } from "node:buffer";
 import { builtin } from "./builtin-system.ts";
 import * as portable from "./bytes-portable.ts";
 
 declare const keyBrand: unique symbol;
-/** A key as a latin1 string, one char per byte: same order as the bytes, native compare and hash. */
+/**
+ * A key as a latin1 string, one char per byte: same order as the bytes, native compare and hash.
+ */
 export type KeyString = string & { readonly [keyBrand]: true };
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
@@ -20,7 +22,10 @@ const zlib = builtin<typeof import("node:zlib")>("node:zlib");
 const native = node?.Buffer === undefined ? undefined : nativeBytes(node.Buffer, node.isUtf8);
 
 function nativeBytes(Buffer: typeof NodeBuffer, isUtf8: (bytes: Uint8Array) => boolean) {
-  /** Works on any Uint8Array and spares the intermediate Buffer, which costs as much as the conversion. */
+  /**
+   * These work on any Uint8Array and avoid an intermediate Buffer, which costs as much as the
+   * conversion.
+   */
   const { latin1Slice, base64Slice } = Buffer.prototype as unknown as Record<
     "latin1Slice" | "base64Slice",
     (this: Uint8Array, from: number, to: number) => string
@@ -52,7 +57,7 @@ export function keyStringOf(bytes: Uint8Array): KeyString {
 export const keyStringIn = latin1TextIn as (bytes: Uint8Array, from: number, to: number) => KeyString;
 
 const longLatin1Bytes = native?.latin1Bytes ?? portable.latin1Bytes;
-/** Up to here a loop takes half the time of the call into the platform. */
+/** Up to this length, a loop takes half the time of the native call. */
 const OWN_LATIN1_CHARS_MAX = 24;
 
 /** The inverse of {@link latin1Text}; every char must be below 0x100. */
@@ -80,7 +85,10 @@ export function latin1Text(bytes: Uint8Array): string {
   return latin1TextIn(bytes, 0, bytes.length);
 }
 
-/** Decodes base64 of either alphabet and skips over what is not base64: the caller checks the length of the result. May be pooled memory. */
+/**
+ * Decodes base64 of either alphabet and skips over what is not base64: the caller checks the length
+ * of the result. May be pooled memory.
+ */
 export const base64BytesLenient: (text: string) => Uint8Array = native?.base64BytesLenient ?? portable.base64BytesLenient;
 
 /** Standard alphabet, padded. */
@@ -89,7 +97,7 @@ export const base64Text: (bytes: Uint8Array) => string = native?.base64Text ?? p
 /** Unsigned byte order, shorter first on a tie: negative, zero or positive. */
 export const compareBytes: (a: Uint8Array, b: Uint8Array) => number = native?.compareBytes ?? portable.compareBytes;
 
-/** Up to here a loop is done before the call into the platform has begun. */
+/** Up to this length, a loop is faster than the native call. */
 const OWN_COMPARE_BYTES_MAX = 32;
 
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
@@ -111,7 +119,10 @@ export function copyBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes);
 }
 
-/** The same bytes, but no Buffer: views of those take longer to make, and code that meets both kinds is slower for either. */
+/**
+ * A plain Uint8Array view of the bytes. Buffer views are slower to create, and code that sees both
+ * types is slower for each.
+ */
 export function plainBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }
@@ -121,8 +132,8 @@ export const allocateBytes: (length: number) => Uint8Array = native?.allocate ??
 
 const nativeCrc32 = zlib?.crc32 ?? portable.crc32;
 /**
- * Up to here our own loop is done before the call into the platform has returned (140 ns for 56 bytes, and hardly more for 200). Never 0: for an empty array Node's zlib
- * can forget the seed.
+ * Up to this length, our loop is faster than the native call (140 ns for 56 bytes, and hardly more
+ * for 200). It must not be 0, because Node's zlib can lose the seed for an empty array.
  */
 const OWN_CRC_BYTES_MAX = 192;
 
@@ -131,7 +142,7 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
   return bytes.length <= OWN_CRC_BYTES_MAX ? portable.crc32(bytes, seed) : nativeCrc32(bytes, seed);
 }
 
-/** The same of `bytes[from, to)`. */
+/** Like `crc32`, for `bytes[from, to)`. */
 export function crc32In(bytes: Uint8Array, from: number, to: number, seed = 0): number {
   return to - from <= OWN_CRC_BYTES_MAX ? portable.crc32(bytes, seed, from, to) : nativeCrc32(bytes.subarray(from, to), seed);
 }

@@ -9,10 +9,19 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The only source of time. Implementations: `clock-system.ts` and the simulator's. */
 export interface Clock {
-  /** Milliseconds (fractional) from an arbitrary start; never goes backward, goes on during SIGSTOP and stalls. */
+  /**
+   * Fractional milliseconds from an arbitrary start. It never decreases, and keeps running during
+   * SIGSTOP and stalls.
+   */
   monotonicMs(): number;
-  /** Milliseconds since the Unix epoch; may jump. Only for ids, logs and metrics, never for deadlines. */
+  /**
+   * Milliseconds since the Unix epoch; may jump. Only for ids, logs and metrics, never for
+   * deadlines.
+   */
   wallMs(): number;
-  /** Calls `fn` once, `ms` from now or later. `ms` up to 2^31-1; longer waits are cut to that, so re-check on wake-up. */
+  /**
+   * Calls `fn` once, `ms` from now or later. `ms` up to 2^31-1; longer waits are cut to that, so
+   * re-check on wake-up.
+   */
   timer(ms: number, fn: () => void): Timer;
 }

@@ -1,6 +1,9 @@
 /** Checksums by table, eight bytes per step ("slicing by 8"), for either polynomial. */
 
-/** Eight tables of 256 entries in one: entry `k * 256 + b` is the sum of byte `b` followed by `k` zero bytes. `polynomial` is the reflected one. */
+/**
+ * Eight tables of 256 entries in one: entry `k * 256 + b` is the sum of byte `b` followed by `k`
+ * zero bytes. `polynomial` is the reflected one.
+ */
 export function crcTable(polynomial: number): Int32Array {
   const table = new Int32Array(8 * 256);
   for (let byte = 0; byte < 256; byte += 1) {
@@ -15,7 +18,10 @@ export function crcTable(polynomial: number): Int32Array {
   return table;
 }
 
-/** The sum of `bytes[from, to)` as an unsigned 32-bit number. `seed` is the sum of what came before, 0 at the start. */
+/**
+ * The sum of `bytes[from, to)` as an unsigned 32-bit number. `seed` is the sum of what came before,
+ * 0 at the start.
+ */
 export function crc(table: Int32Array, bytes: Uint8Array, seed: number, from: number, to: number): number {
   let sum = ~seed;
   let at = from;

@@ -2,14 +2,17 @@
 import { readFileSync, statSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 
-/** How many the process may have open; infinite where the system has no such limit. Node has raised the soft limit to the hard one when it started. */
+/**
+ * How many the process may have open; infinite where the system has no such limit. Node has raised
+ * the soft limit to the hard one when it started.
+ */
 export function descriptorLimit(): number {
   if (process.platform === "win32") return Number.POSITIVE_INFINITY;
   const soft = process.platform === "linux" ? softLimitIn(limitsOfProcess()) : reportedLimit();
   return soft === undefined || soft === "unlimited" ? Number.POSITIVE_INFINITY : Number(soft);
 }
 
-/** How many are open; undefined where the system does not tell. */
+/** The number of open descriptors, or undefined if the platform does not report it. */
 export async function openDescriptors(): Promise<number | undefined> {
   if (process.platform === "win32") return undefined;
   const directory = process.platform === "linux" ? "/proc/self/fd" : "/dev/fd";
@@ -37,7 +40,7 @@ function softLimitIn(limits: string): string | undefined {
 function reportedLimit(): string | undefined {
   const report = process.report as typeof process.report & { excludeNetwork?: boolean };
   const before = report.excludeNetwork;
-  // It would look up the names of all who are connected.
+  // Otherwise the report does a reverse DNS lookup for every connection.
   report.excludeNetwork = true;
   const { userLimits } = report.getReport() as { userLimits?: { open_files?: { soft: string | number } } };
   if (before !== undefined) report.excludeNetwork = before;

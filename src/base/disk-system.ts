@@ -2,9 +2,12 @@ import * as fs from "node:fs";
 import { type FileHandle, link, mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import type { Disk, DiskFile } from "./disk.ts";
 
-/** The real file system, in which nothing can be changed: files are opened for reading, also on a medium or as a user that could not write them. */
+/**
+ * A read-only view of the real file system. It also works on read-only media and without write
+ * permission.
+ */
 export function readOnlyDisk(): Disk {
-  const refuse = (): Promise<never> => Promise.reject(new Error("this disk is only read"));
+  const refuse = (): Promise<never> => Promise.reject(new Error("this disk is read-only"));
   return {
     ...systemDisk(),
     open: async (path) => new SystemFile(await open(path, fs.constants.O_RDONLY)),

@@ -1,11 +1,14 @@
 import type { Disk } from "./disk.ts";
 
-/** Codes of a directory that is not ours to open: whoever made it has to vouch for it. */
+/**
+ * Error codes for a directory that we cannot open. Its creator is responsible for its durability.
+ */
 const NOT_OURS: ReadonlySet<string> = new Set(["EACCES", "EPERM", "EROFS", "EINVAL"]);
 
 /**
- * Makes directories and their parents, and their names durable, all the way up: a parent that exists may have been made by a start that died before it could
- * sync it, and everything below would vanish with it in a power loss (docs/internals/failure-catalogue.md: BW5). Rejects with the disk's error.
+ * Creates the directories and fsyncs all their ancestors. An existing parent may have been created
+ * by a process that crashed before fsyncing it, and a power loss would then remove everything below
+ * it (docs/internals/failure-catalogue.md: BW5). Rejects with a disk error.
  */
 export async function makeDurableDirectories(disk: Disk, paths: readonly string[]): Promise<void> {
   const parents = new Set<string>();
@@ -13,7 +16,7 @@ export async function makeDurableDirectories(disk: Disk, paths: readonly string[
     await disk.makeDirectory(path);
     for (let at = parentOf(path); at !== undefined; at = parentOf(at)) parents.add(at);
   }
-  // All at once: a start waits for them.
+  // Run them concurrently, because startup waits for them.
   await Promise.all([...parents].map((parent) => syncIfOurs(disk, parent)));
 }
 

@@ -23,8 +23,9 @@ export type GrpcCode = (typeof GrpcCode)[keyof typeof GrpcCode];
 const MARK = Symbol.for("holdfast.EtcdError");
 
 /**
- * Base of every expected error. `reason` is what programs branch on, `message` is the exact text that goes over the wire,
- * `grpcCode` the code beside it. Recognise with {@link EtcdError.is}, not `instanceof`: a program may hold two copies of the package.
+ * Base of every expected error. `reason` is what programs branch on, `message` is the exact text
+ * that goes over the wire, `grpcCode` the code beside it. Recognise with {@link EtcdError.is}, not
+ * `instanceof`: a program may hold two copies of the package.
  */
 export class EtcdError extends Error {
   readonly grpcCode: GrpcCode;

@@ -1,6 +1,7 @@
 /**
- * Durations as operators type them for etcd: Go's notation ("300ms", "1h30m", "1.5s"). Inside holdfast a duration is a number of milliseconds; nanoseconds
- * appear only here and in configuration files.
+ * Durations as operators type them for etcd: Go's notation ("300ms", "1h30m", "1.5s"). Inside
+ * holdfast a duration is a number of milliseconds; nanoseconds appear only here and in
+ * configuration files.
  */
 
 const NANOSECONDS_PER: Readonly<Record<string, bigint>> = {
@@ -18,11 +19,12 @@ const INT64_MAX = 2n ** 63n - 1n;
 const TERM = /^(\d*)(\.(\d*))?/;
 const UNIT = /^[^\d.]+/;
 
-/** Why a text is no duration; the message is Go's. */
+/** The text is not a valid duration. The message is Go's. */
 export class DurationError extends Error {}
 
 /**
- * Nanoseconds of a duration in Go's notation. Throws {@link DurationError} with Go's text for anything else ("5" has no unit, so it is refused; "0" is not).
+ * Parses a Go duration into nanoseconds. Throws {@link DurationError} with Go's text for invalid
+ * input. "5" is rejected because it has no unit, but "0" is valid.
  */
 export function parseDurationNs(text: string): bigint {
   const invalid = (): DurationError => new DurationError(`time: invalid duration ${JSON.stringify(text)}`);
@@ -50,7 +52,10 @@ export function parseDurationNs(text: string): bigint {
   return negative ? -total : total;
 }
 
-/** Milliseconds (fractional below 1 ms) of a duration in Go's notation. Throws {@link DurationError}. */
+/**
+ * Milliseconds (fractional below 1 ms) of a duration in Go's notation. Throws
+ * {@link DurationError}.
+ */
 export function parseDurationMs(text: string): number {
   return Number(parseDurationNs(text)) / 1e6;
 }

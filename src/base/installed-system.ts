@@ -1,10 +1,13 @@
-/** Files that are part of an installation, beside the code. */
+/** Reads files that are installed with the package. */
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { HERE } from "./require-system.ts";
 
-/** By its path in the package, `dist/console/index.html` for instance; undefined if there is no such file. */
+/**
+ * By its path in the package, `dist/console/index.html` for instance; undefined if there is no such
+ * file.
+ */
 export function installedFile(path: string): Uint8Array | undefined {
   try {
     return readFileSync(join(packageFolder(), path));
@@ -15,7 +18,7 @@ export function installedFile(path: string): Uint8Array | undefined {
   }
 }
 
-/** The build puts this file into others, so that it does not know how deep it lies. */
+/** Searches upwards, because the build bundles this file at an unknown depth. */
 function packageFolder(): string {
   let folder = dirname(fileURLToPath(HERE));
   while (!existsSync(join(folder, "package.json")) && dirname(folder) !== folder) folder = dirname(folder);

@@ -1,6 +1,9 @@
-/** Addresses of IPv4 and IPv6 by what they mean, however they are written. */
+/** Parses and formats IPv4 and IPv6 addresses. */
 
-/** Sixteen bytes, for IPv4, too (`::ffff:a.b.c.d`), so that both ways to write it are one. Undefined for what is no address; there are no zones. */
+/**
+ * Parses an address into 16 bytes. IPv4 is mapped to `::ffff:a.b.c.d`, so both notations are equal.
+ * Returns undefined for invalid input. Zones are not supported.
+ */
 export function ipBytes(text: string): Uint8Array | undefined {
   const ipv4 = ipv4Bytes(text);
   if (ipv4 !== undefined) return Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, ...ipv4);
@@ -22,7 +25,7 @@ function ipv4Bytes(text: string): readonly number[] | undefined {
   return bytes.every((byte) => byte < 256) ? bytes : undefined;
 }
 
-/** Of groups with colons between them. An IPv4 address may be the last of all. */
+/** Parses colon-separated groups. The address's last group may be an IPv4 address. */
 function groupBytes(text: string, isLast: boolean): readonly number[] | undefined {
   if (text === "") return [];
   const groups = text.split(":");
@@ -40,7 +43,7 @@ function groupBytes(text: string, isLast: boolean): readonly number[] | undefine
   return bytes;
 }
 
-/** Of four or sixteen bytes; IPv6 in its shortest form. */
+/** Formats 4 or 16 bytes. IPv6 uses its shortest form. */
 export function ipText(address: Uint8Array): string {
   if (address.length === 4) return address.join(".");
   const groups = Array.from({ length: 8 }, (_, i) => ((address[2 * i] as number) << 8) | (address[2 * i + 1] as number));

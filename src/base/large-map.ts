@@ -1,6 +1,7 @@
 /**
- * A map for up to tens of millions of entries. The platform's copies everything when it grows, which holds up the event loop for a tenth of a second at a million
- * entries, and ends at 2^24. This one is a single such map until it is large, then many that grow each by itself.
+ * A map for tens of millions of entries. A built-in Map copies all entries when it grows, which
+ * blocks the event loop for 100 ms at a million entries, and is limited to 2^24. This one starts as
+ * a single Map and splits into shards that grow independently.
  */
 const SHARDS = 256;
 const SPLIT_AT = 32_768;
@@ -10,7 +11,7 @@ export class LargeMap<Key, Value> {
   #maps: Map<Key, Value>[] = [new Map()];
   #size = 0;
 
-  /** `hash`: any number, spread in its last eight bits. */
+  /** `hash` must be well distributed in its low eight bits. */
   constructor(hash: (key: Key) => number) {
     this.#hash = hash;
   }
@@ -83,7 +84,7 @@ export class LargeMap<Key, Value> {
   }
 }
 
-/** Of a long text not every character counts. */
+/** Longer strings are hashed from a sample of their characters. */
 const HASHED_CHARACTERS = 1024;
 
 export function hashOfText(text: string): number {

@@ -1,6 +1,9 @@
 import type { LightEnding } from "./abort-listeners.ts";
 
-/** An AbortController for every call: it costs next to nothing until somebody asks for its signal. */
+/**
+ * An AbortController that is cheap enough for every call. It creates the real signal only on
+ * demand.
+ */
 export class LightAbort implements LightEnding {
   aborted = false;
   reason: unknown;
@@ -13,7 +16,7 @@ export class LightAbort implements LightEnding {
     return this;
   }
 
-  /** Made when first asked for: it costs as much as a call. */
+  /** Created lazily, because it costs as much as a whole call. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController();

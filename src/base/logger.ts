@@ -1,6 +1,9 @@
 export type LogFields = Readonly<Record<string, unknown>>;
 
-/** Injected logger. `message` is a constant phrase; everything that varies is in `fields`. Never put keys' values, passwords or tokens into fields. */
+/**
+ * Injected logger. `message` is a constant phrase; everything that varies is in `fields`. Never put
+ * keys' values, passwords or tokens into fields.
+ */
 export interface Logger {
   debug(fields: LogFields, message: string): void;
   info(fields: LogFields, message: string): void;

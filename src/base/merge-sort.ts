@@ -1,6 +1,6 @@
 /**
- * A stable sort that can stop and go on, because the platform's sort of a million entries blocks the event loop for a second.
- * Bottom-up merging of runs over two arrays of indexes.
+ * A stable sort that can be paused, because the built-in sort of a million entries blocks the event
+ * loop for a second. It is a bottom-up merge sort over two arrays of indexes.
  */
 export class MergeSort {
   readonly #before: (a: number, b: number) => number;
@@ -9,13 +9,16 @@ export class MergeSort {
   #to: Uint32Array;
   /** Length of the sorted runs in `#from`. */
   #width = 1;
-  /** Where the merge of the current pair of runs stands. */
+  /** The state of the merge of the current two runs. */
   #low = 0;
   #left = 0;
   #right = 0;
   #out = 0;
 
-  /** Sorts the indexes in `order`, in place once `run` has returned true. `compare` gets two of them. */
+  /**
+   * Sorts the indexes in `order`, in place once `run` has returned true. `compare` gets two of
+   * them.
+   */
   constructor(order: Uint32Array, compare: (a: number, b: number) => number) {
     this.#order = order;
     this.#from = order;
@@ -24,7 +27,7 @@ export class MergeSort {
     this.#startPair(0);
   }
 
-  /** Goes on for about `steps` comparisons; true when sorted. */
+  /** Continues for about `steps` comparisons. Returns true when sorted. */
   run(steps: number): boolean {
     const length = this.#from.length;
     let left = steps;

@@ -1,4 +1,4 @@
-/** Resolves in a later turn of the event loop: timers and sockets have theirs before. */
+/** Resolves in a later event-loop iteration, so that timers and sockets can run first. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -1,6 +1,8 @@
 /**
- * A map that many entries pass through. V8 gives such a Map a new table every few entries, and each table holds on to the next: as soon as one of them is old for the
- * garbage collector, all that pass later survive until the next full collection. A new Map now and then ends that chain.
+ * A map for short-lived entries. With many inserts and deletes, V8 replaces a Map's table every few
+ * entries, and each table references the next. Once one table is promoted to the old generation,
+ * all later entries survive until the next full collection. Replacing the Map periodically breaks
+ * that chain.
  */
 const RENEW_AFTER = 32;
 
@@ -20,10 +22,10 @@ export class PassingMap<Key, Value> {
     return this.#map.has(key);
   }
 
-  /** Not while somebody goes through {@link values}. */
+  /** Do not call this while iterating over {@link values}. */
   set(key: Key, value: Value): void {
     this.#added += 1;
-    // Copying stays a small part of adding, however many there are.
+    // This keeps the amortized cost of copying small at any size.
     if (this.#added > RENEW_AFTER + 8 * this.#map.size) {
       this.#map = new Map(this.#map);
       this.#added = 0;

@@ -4,7 +4,10 @@ import { availableParallelism } from "node:os";
 /** Where a container finds its quota and the period that it is for: cgroup v2, and v1. */
 const QUOTA_FILES = [["cpu.max"], ["cpu/cpu.cfs_quota_us", "cpu/cpu.cfs_period_us"]];
 
-/** How many processors this process can keep busy: those of the machine, or the container's share if that is less. Node 20 knows only the first. */
+/**
+ * The number of CPUs that this process can use: the machine's, or the container's quota if that is
+ * less. Node 20 reports only the former.
+ */
 export function processors(cgroups = "/sys/fs/cgroup"): number {
   return Math.min(availableParallelism(), ...QUOTA_FILES.map((names) => shareIn(names.map((name) => `${cgroups}/${name}`))));
 }

@@ -8,7 +8,9 @@ export interface Random {
   bits64(): bigint;
 }
 
-/** A small, fast, seeded generator (xoshiro128** over a splitmix32-expanded seed). Not for secrets. */
+/**
+ * A small, fast, seeded generator (xoshiro128** over a splitmix32-expanded seed). Not for secrets.
+ */
 export function seededRandom(seed: number | bigint): Random {
   let x = BigInt.asUintN(64, BigInt(seed));
   const next = (): number => {

@@ -1,4 +1,7 @@
-/** `address:port` of the other end of a socket, as Go writes it; empty for a socket file. Once asked for, Node knows it for as long as the socket object exists. */
+/**
+ * The socket's remote `address:port` in Go's format, or "" for a Unix socket. After the first read,
+ * Node caches it for the lifetime of the socket object.
+ */
 export function remoteAddressOf(socket: { readonly remoteAddress?: string | undefined; readonly remotePort?: number | undefined }): string {
   const { remoteAddress, remotePort } = socket;
   if (remoteAddress === undefined) return "";

@@ -1,34 +1,43 @@
-/** Packages that most programs never need are loaded when they are, so that starting costs no more than what is used. */
+/** Loads rarely needed packages on demand, to keep startup fast. */
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { EtcdError, GrpcCode } from "./errors.ts";
 
-/** The file that this code is in, as a URL. A bundler that makes CommonJS of it leaves no `import.meta.url`. */
+/**
+ * The file that this code is in, as a URL. A bundler that makes CommonJS of it leaves no
+ * `import.meta.url`.
+ */
 export const HERE: string = import.meta.url ?? pathToFileURL(__filename).href;
 
 const require = createRequire(HERE);
 
-/** As CommonJS has it, from where this package is installed: `requirePackage("yaml") as typeof import("yaml")`. */
+/**
+ * Requires a package relative to this installation: `requirePackage("yaml") as typeof
+ * import("yaml")`.
+ */
 export const requirePackage = (name: string): unknown => require(resolvePackage(name));
 
-/** Where that package begins. @throws `package-not-found`: this code was bundled, and the package is not beside it */
+/**
+ * The package's entry file. @throws `package-not-found` if this code was bundled and the package is
+ * not installed beside it
+ */
 export function resolvePackage(name: string): string {
   try {
     return require.resolve(name);
   } catch (cause) {
-    const message = `this needs the package ${name}, which no bundler takes in: install it beside the program`;
+    const message = `this needs the package ${name}, which cannot be bundled: install it beside the program`;
     const { code } = cause as NodeJS.ErrnoException;
     throw Object.assign(new EtcdError("package-not-found", GrpcCode.FailedPrecondition, message, { cause }), { code });
   }
 }
 
-/** The same for a thread that runs text: an expression whose value is the package. */
+/** An expression that requires the package, for the inline code of a worker thread. */
 export const requireText = (name: string): string => `require(${JSON.stringify(resolvePackage(name))})`;
 
 /**
- * The native code of a package for this machine. Not through the package's own loader: that one looks for another binary on Alpine, where this one runs, too, and it takes
- * fifty times as long.
+ * Loads a package's prebuilt native addon. It bypasses the package's own loader, which is fifty
+ * times slower and looks for a different binary on Alpine, although this one works there.
  */
 export function requireAddon(name: string): unknown {
   return require(join(dirname(require.resolve(name)), "prebuilds", `${process.platform}-${process.arch}`, `${name}.node`));

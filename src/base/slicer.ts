@@ -1,4 +1,4 @@
-/** Cuts work that is too long for one turn of the event loop. */
+/** Time-slices work that is too long for one event-loop iteration. */
 
 /** What this needs of an AbortSignal; any AbortSignal fits. */
 export interface CancelSignal {
@@ -6,10 +6,10 @@ export interface CancelSignal {
   readonly reason: unknown;
 }
 
-/** Longest stretch without giving way, in ms. */
+/** The longest run without yielding, in ms. */
 const SLICE_MS = 4;
 
-/** Cuts long work by time. One per piece of work. */
+/** Tracks the time slice of one job. */
 export class Slicer {
   readonly #nowMs: () => number;
   readonly #yieldNow: () => Promise<void>;
@@ -28,7 +28,7 @@ export class Slicer {
     return this.#nowMs() - this.#startMs >= SLICE_MS;
   }
 
-  /** Gives way. @throws the signal's reason */
+  /** Yields to the event loop. @throws the signal's reason */
   async pause(): Promise<void> {
     this.throwIfAborted();
     await this.#yieldNow();
@@ -36,7 +36,7 @@ export class Slicer {
     this.#startMs = this.#nowMs();
   }
 
-  /** After waiting for something else: a new slice begins. @throws the signal's reason */
+  /** Starts a new slice after the job has awaited something else. @throws the signal's reason */
   resumed(): void {
     this.throwIfAborted();
     this.#startMs = this.#nowMs();

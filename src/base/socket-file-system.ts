@@ -1,16 +1,19 @@
-/** Socket files stay behind when the process that listened at them is killed, and nobody can listen there until they are gone. */
+/** A killed process leaves its Unix socket file behind, which prevents listening on that path. */
 import { lstat, unlink } from "node:fs/promises";
 import { connect } from "node:net";
 
-/** Removes the file at `path` if it is a socket at which nobody listens; anything else stays, and listening there fails. */
+/**
+ * Removes the file at `path` if it is a socket without a listener. Any other file is left, and
+ * listening there then fails.
+ */
 export async function removeStaleSocket(path: string): Promise<void> {
   const found = await socketAt(path);
   if (found === undefined || (await isListenedAt(path))) return;
-  // Somebody else may have done the same meanwhile, and listen already.
+  // Another process may have replaced the socket meanwhile.
   if ((await socketAt(path)) === found) await unlink(path).catch(() => undefined);
 }
 
-/** The file's number; undefined when there is no socket. */
+/** The socket's inode number, or undefined if there is no socket. */
 async function socketAt(path: string): Promise<number | undefined> {
   try {
     const file = await lstat(path);
@@ -28,7 +31,8 @@ function isListenedAt(path: string): Promise<boolean> {
       resolve(listens);
     };
     socket.once("connect", () => settle(true));
-    // Only this says that nobody is there; a full queue, or a file of somebody else, says the opposite.
+    // Only ECONNREFUSED proves that there is no listener. A full backlog or a permission error does
+    // not.
     socket.once("error", (error: NodeJS.ErrnoException) => settle(error.code !== "ECONNREFUSED"));
   });
 }

@@ -1,6 +1,8 @@
 /**
- * Bytes from and to a socket, past Node's streams where that is possible. For a small message the stream costs more than the system's call: 64 KiB are allocated and given
- * back for each read, and each write has a request object and a tick of its own. What is no socket of Node's, or not as expected inside, is used as the stream that it is.
+ * Reads and writes sockets without Node's streams where possible. For a small message, the stream
+ * costs more than the system call: each read allocates and frees 64 KiB, and each write needs a
+ * request object and a tick. Anything that is not a Node socket with the expected internals is used
+ * as an ordinary stream.
  */
 import { writeSync } from "node:fs";
 import { Socket } from "node:net";
@@ -8,17 +10,17 @@ import type { Duplex } from "node:stream";
 import { ByteArena } from "./byte-arena.ts";
 import { plainBytes } from "./bytes.ts";
 
-/** What Node keeps to itself, the same since version 12. */
+/** Private Node APIs, unchanged since version 12. */
 interface SocketInside {
   readonly _handle?: { readonly fd?: number; useUserBuffer?(buffer: Uint8Array): void } | null;
   readonly encrypted?: boolean;
   [field: symbol]: unknown;
 }
 
-/** All sockets of a thread are read into this, one at a time. */
+/** The read buffer shared by all sockets of a thread. */
 const landingMemory = new ArrayBuffer(65_536);
 const landing = new Uint8Array(landingMemory);
-/** Small slabs, because a request that waits for hours keeps its own. */
+/** The slabs are small, because a request that waits for hours keeps its slab alive. */
 const chunks = new ByteArena(8192);
 
 function insideOf(socket: Duplex): SocketInside | undefined {
@@ -27,12 +29,13 @@ function insideOf(socket: Duplex): SocketInside | undefined {
 }
 
 /**
- * As the event "data", for the only reader of a socket. The memory of a chunk is never used again. After `pause` there may still come what the system has handed over already.
+ * Like the "data" event, for a socket's only reader. A chunk's memory is never reused. Data that
+ * was already read may still arrive after `pause`.
  */
 export function readChunks(socket: Duplex, onChunk: (chunk: Uint8Array) => void): void {
   let isTried = false;
   socket.on("data", (chunk: Buffer) => {
-    // What the stream still holds must not be overtaken.
+    // Switch only when the stream's buffer is empty, to keep the bytes in order.
     if (!isTried && socket.readableLength === 0) {
       isTried = true;
       readPastStream(socket, onChunk);
@@ -41,7 +44,7 @@ export function readChunks(socket: Duplex, onChunk: (chunk: Uint8Array) => void)
   });
 }
 
-/** Does what the option `onread` does for sockets that are dialled; those that are accepted cannot be given it. */
+/** Emulates the `onread` option, which Node offers only for outgoing sockets. */
 function readPastStream(socket: Duplex, onChunk: (chunk: Uint8Array) => void): void {
   const inside = insideOf(socket);
   const fields = Object.getOwnPropertySymbols(socket);
@@ -57,10 +60,10 @@ function readPastStream(socket: Duplex, onChunk: (chunk: Uint8Array) => void): v
   inside._handle.useUserBuffer(landing);
 }
 
-/** Hands bytes to the system at once, as long as none wait in the stream. */
+/** Writes directly to the file descriptor while the stream has nothing buffered. */
 export class DirectWriter {
   readonly #socket: Duplex;
-  /** Below 0 where there is none to write to: with TLS, and on Windows. */
+  /** Negative if direct writes are impossible (TLS, Windows). */
   readonly #descriptor: number;
 
   /** `socket` is connected. */
@@ -70,15 +73,18 @@ export class DirectWriter {
     this.#descriptor = inside?.encrypted === true ? -1 : (inside?._handle?.fd ?? -1);
   }
 
-  /** Returns how many of `bytes[from, to)` the system has taken. The caller writes the rest to the stream. */
+  /**
+   * Returns how many of `bytes[from, to)` the kernel accepted. The caller writes the rest to the
+   * stream.
+   */
   write(bytes: Uint8Array, from: number, to: number): number {
     const socket = this.#socket;
-    // The number of a descriptor that is closed may be another file's by now.
+    // A closed descriptor's number may already belong to another file.
     if (this.#descriptor < 0 || !socket.writable || socket.writableLength > 0) return 0;
     try {
       return writeSync(this.#descriptor, bytes, from, to - from);
     } catch {
-      // Full, or broken: the stream waits for the one and reports the other.
+      // The socket is full or broken. The stream waits or reports the error.
       return 0;
     }
   }

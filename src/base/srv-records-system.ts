@@ -1,6 +1,9 @@
-/** Names as a resolver looks them up: Node asks for SRV records by the full name only, and in a Kubernetes cluster nobody writes full names. */
+/**
+ * SRV lookups with the resolver's search domains. Node queries only the exact name, but names in
+ * Kubernetes are usually short.
+ */
 
-// The whole module: `setServers` puts new functions into it, and a program may call that later.
+// Import the whole module, because a later `setServers` replaces its functions.
 import type { SrvRecord } from "node:dns";
 import dns from "node:dns/promises";
 import { readFileSync } from "node:fs";
@@ -10,7 +13,10 @@ const SETTINGS_FILE = "/etc/resolv.conf";
 const NAME_LENGTH_MAX = 254;
 const DOTS_MAX = 15;
 
-/** SRV records of the first searched name that has any. Rejects with the reason that the first one failed for. */
+/**
+ * SRV records of the first searched name that has any. Rejects with the reason that the first one
+ * failed for.
+ */
 export async function resolveSrv(name: string, settings = systemSettings()): Promise<SrvRecord[]> {
   let first: unknown;
   for (const one of searchedNames(name, settings)) {
@@ -25,7 +31,10 @@ export async function resolveSrv(name: string, settings = systemSettings()): Pro
   return [];
 }
 
-/** What to ask for, in this order, until there is an answer; by the rules of Go's resolver. `settings`: the text of a resolv.conf. */
+/**
+ * The names to query, in order, by the rules of Go's resolver. `settings` is the text of a
+ * resolv.conf.
+ */
 export function searchedNames(name: string, settings = systemSettings()): string[] {
   if (name.endsWith(".")) return [name];
   const { domains, dotsMin } = readSettings(settings);

@@ -1,4 +1,7 @@
-/** Work written once that is done at once where it is small, and in many turns of the event loop where it is not: a generator that yields wherever others may run. */
+/**
+ * Interruptible work: a generator that yields wherever other work may run. The same code runs
+ * synchronously for small inputs and across event-loop iterations for large ones.
+ */
 
 import { MergeSort } from "./merge-sort.ts";
 import type { Slicer } from "./slicer.ts";
@@ -8,7 +11,10 @@ export type Steps<Result> = Generator<undefined, Result, undefined>;
 /** Loops yield after so many items that cost about a microsecond each. */
 export const STEP_ITEMS = 2000;
 
-/** The result, if it takes no more than one step; else a promise of it. `pause` lets others run, and may throw to end the work. */
+/**
+ * The result, if it takes no more than one step; else a promise of it. `pause` lets others run, and
+ * may throw to end the work.
+ */
 export function inSteps<Result>(steps: Steps<Result>, pause: () => Promise<void>): Result | Promise<Result> {
   const first = steps.next();
   return first.done === true ? first.value : goOn(steps, pause);
@@ -22,7 +28,7 @@ async function goOn<Result>(steps: Steps<Result>, pause: () => Promise<void>): P
   }
 }
 
-/** The result, however long it takes. */
+/** Runs all steps synchronously. */
 export function atOnce<Result>(steps: Steps<Result>): Result {
   for (;;) {
     const next = steps.next();
@@ -30,7 +36,7 @@ export function atOnce<Result>(steps: Steps<Result>): Result {
   }
 }
 
-/** The result, giving way whenever a slice is over. */
+/** Runs the steps, yielding whenever the time slice is used up. */
 export async function inSlices<Result>(steps: Steps<Result>, slicer: Slicer): Promise<Result> {
   for (;;) {
     const next = steps.next();
@@ -39,7 +45,7 @@ export async function inSlices<Result>(steps: Steps<Result>, slicer: Slicer): Pr
   }
 }
 
-/** A sorted copy of what is in order already as a rule. */
+/** Sorts items that are usually sorted already. Returns a copy only if they are not. */
 export function* sortedInSteps<Item>(items: readonly Item[], compare: (a: Item, b: Item) => number): Steps<readonly Item[]> {
   let isSorted = true;
   for (let at = 1; at < items.length && isSorted; at += 1) {

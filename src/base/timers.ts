@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "./clock.ts";
 
-/** What somebody still means to do later, so that all of it can be called off at once. */
+/** A set of timers that can be cancelled together. */
 export class Timers {
   readonly #clock: Pick<Clock, "timer">;
   readonly #open = new Set<Timer>();

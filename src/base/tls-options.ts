@@ -1,6 +1,6 @@
-/** How a client speaks TLS to a server. Certificates and keys are texts in PEM, or their bytes. */
+/** A client's TLS settings. Certificates and keys are PEM, as strings or bytes. */
 export interface TlsOptions {
-  /** Authorities to trust in place of the system's. */
+  /** The CA certificates to trust instead of the system's. */
   readonly ca?: string | Uint8Array | undefined;
   /** The client's own certificate and its key. */
   readonly cert?: string | Uint8Array | undefined;
@@ -8,6 +8,6 @@ export interface TlsOptions {
   readonly passphrase?: string | undefined;
   /** The name that the server's certificate must have, if not the endpoint's. */
   readonly serverName?: string | undefined;
-  /** False: any certificate will do. The connection is then only encrypted. */
+  /** If false, the server's certificate is not verified. The connection is still encrypted. */
   readonly rejectUnauthorized?: boolean | undefined;
 }

@@ -1,4 +1,7 @@
-/** Why a TLS handshake failed, in the words of Go's TLS, which operators of etcd know and search for. What is wrong with certificates `src/tls` says in these words itself. */
+/**
+ * Translates TLS handshake errors into Go's texts, which etcd operators know and search for.
+ * `src/tls` does the same for certificate errors.
+ */
 
 const NO_HANDSHAKE = "tls: first record does not look like a TLS handshake";
 
@@ -15,9 +18,9 @@ const TEXTS: Readonly<Record<string, string>> = {
   ECONNRESET: "unexpected EOF",
 };
 
-/** `ERR_SSL_TLSV1_ALERT_UNKNOWN_CA`: the other side said no. */
+/** Matches an alert from the peer, such as `ERR_SSL_TLSV1_ALERT_UNKNOWN_CA`. */
 const ALERT = /^ERR_SSL_(?:SSLV3|TLSV1|TLSV13)_ALERT_(\w+)$/;
-/** Where Go says it otherwise. */
+/** The alerts that Go names differently. */
 const ALERT_TEXTS: Readonly<Record<string, string>> = {
   CERTIFICATE_EXPIRED: "expired certificate",
   CERTIFICATE_REVOKED: "revoked certificate",
@@ -26,7 +29,7 @@ const ALERT_TEXTS: Readonly<Record<string, string>> = {
   UNKNOWN_CA: "unknown certificate authority",
 };
 
-/** Of an error of Node's, or of its code. */
+/** Takes a Node error or its code. */
 export function tlsReason(error: unknown): string {
   const { code, message } = error as { code?: unknown; message?: unknown };
   const name = typeof error === "string" ? error : typeof code === "string" ? code : "";

@@ -1,15 +1,18 @@
-/** Waiting that ends in time: with what was waited for, with a deadline, or with an abort signal, whichever comes first. */
+/** Waits that end on a result, a deadline or an abort signal, whichever comes first. */
 import { addAbortListener, type Ending, removeAbortListener } from "./abort-listeners.ts";
 import type { Clock, Timer } from "./clock.ts";
 
-/** The error with which a wait rejects whose signal was aborted. */
+/** Creates the error for an aborted wait. */
 export type AbortedError = (signal: AbortSignal) => unknown;
 
 const reasonOf: AbortedError = (signal) => signal.reason;
 
 const SETTLED = Promise.resolve();
 
-/** As `queueMicrotask`, for which Node makes an async resource each time. `fn` must not throw. */
+/**
+ * Like `queueMicrotask`, but without the async resource that Node creates each time. `fn` must not
+ * throw.
+ */
 export function soon(fn: () => void): void {
   void SETTLED.then(fn);
 }
@@ -24,7 +27,7 @@ export function pause(clock: Pick<Clock, "timer">, ms: number, signal: AbortSign
   return unlessAborted(over, signal, aborted).finally(() => timer?.cancel());
 }
 
-/** Resolves after `ms`, or as soon as the signal is aborted: for those who look at the signal themselves. */
+/** Resolves after `ms`, or as soon as the signal is aborted. The caller checks the signal. */
 export function pauseUnlessAborted(clock: Pick<Clock, "timer">, ms: number, signal: AbortSignal | undefined): Promise<void> {
   if (signal?.aborted === true) return Promise.resolve();
   return new Promise((resolve) => {
@@ -38,7 +41,7 @@ export function pauseUnlessAborted(clock: Pick<Clock, "timer">, ms: number, sign
   });
 }
 
-/** True when `promise` settles within `ms`, however it does; false when the time is over. It goes on then. */
+/** Returns true if `promise` resolves or rejects within `ms`. A timeout does not cancel it. */
 export function settlesWithin(clock: Pick<Clock, "timer">, ms: number, promise: Promise<unknown>): Promise<boolean> {
   return new Promise((resolve) => {
     const timer = clock.timer(ms, () => resolve(false));
@@ -50,7 +53,10 @@ export function settlesWithin(clock: Pick<Clock, "timer">, ms: number, promise: 
   });
 }
 
-/** What `promise` gives; rejects when the signal is aborted before. The promise goes on; what becomes of it then is of no interest. */
+/**
+ * Returns the result of `promise`, or rejects if the signal is aborted first. The promise is not
+ * cancelled, and its later outcome is ignored.
+ */
 export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined, aborted = reasonOf): Promise<T> {
   if (signal === undefined) return promise;
   return new Promise((resolve, reject) => {
@@ -70,13 +76,13 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | unde
   });
 }
 
-/** How the two ends of a {@link Deadline} that nobody wants are told. */
+/** Creates the errors for an expired or aborted {@link Deadline}. */
 export interface DeadlineErrors<E extends Error> {
   readonly expired: () => E;
   readonly aborted: (signal: Ending) => E;
 }
 
-/** One end for a call of several steps: its deadline or its caller's signal, whichever comes first. */
+/** Ends a multi-step call at its deadline or on its caller's signal, whichever comes first. */
 export class Deadline<E extends Error> {
   /** Aborted with the error that ends the call. */
   readonly signal: AbortSignal;
@@ -99,7 +105,7 @@ export class Deadline<E extends Error> {
     else addAbortListener(source, this.#onAbort);
   }
 
-  /** Undefined: none. */
+  /** The remaining time, or undefined without a deadline. */
   get leftMs(): number | undefined {
     return this.#endsMs === Number.POSITIVE_INFINITY ? undefined : Math.max(0, this.#endsMs - this.#clock.monotonicMs());
   }
@@ -119,12 +125,12 @@ export class Deadline<E extends Error> {
     return pause(this.#clock, ms, this.signal);
   }
 
-  /** What `promise` gives; rejects when the call ends before. */
+  /** Returns the result of `promise`, or rejects if the call ends first. */
   race<T>(promise: Promise<T>): Promise<T> {
     return unlessAborted(promise, this.signal);
   }
 
-  /** Lets go of the timer and the signal. */
+  /** Releases the timer and the abort listener. */
   done(): void {
     this.#timer?.cancel();
     removeAbortListener(this.#source, this.#onAbort);

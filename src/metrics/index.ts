@@ -1,4 +1,4 @@
-/** What is counted, and how it is told. */
+/** Prometheus metrics. */
 export { ServerMetrics } from "./metrics.ts";
 export { bindMetrics, metricsObserver } from "./observe.ts";
 export { ProcessReader } from "./process.ts";

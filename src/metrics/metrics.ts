@@ -1,9 +1,10 @@
 /**
- * Every metric of one server. Names, labels, types and buckets are etcd's, because published dashboards and alerts are written against them; the
- * help texts are our own. Nothing here is process-global: two servers in one process count apart.
+ * All metrics of one server. Names, labels, types and buckets are etcd's, because published
+ * dashboards and alerts depend on them. The help texts are our own. Nothing is process-global, so
+ * two servers in one process count separately.
  *
- * Hot paths increment fields of the handles below (`metrics.puts.value++`); gauges about the state of other parts are asked for on a scrape, see
- * {@link ServerMetrics.bind}.
+ * Hot paths increment the handles' fields directly (`metrics.puts.value++`). Gauges for the state
+ * of other components are read at scrape time (see {@link ServerMetrics.bind}).
  */
 import type * as PromClient from "prom-client";
 import { ALL_METHODS, type WatchResponse } from "../api/index.ts";
@@ -19,7 +20,7 @@ import { Counter, doubling, Family, ForeignFamily, familyText, Gauge, Histogram,
 export { RpcSeries } from "./rpc.ts";
 export { Counter, Family, Gauge, Histogram } from "./text.ts";
 
-/** Of `GET /metrics`. */
+/** The content type of `GET /metrics`. */
 export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
 
 /** The bucket families of the specification, in seconds. */
@@ -31,7 +32,10 @@ const B5 = doubling(0.1, 13);
 const B6 = doubling(0.1, 10);
 const B7 = doubling(0.0001, 16);
 
-/** What scrapes ask other parts for. Each must be cheap and may be left out: the gauge then shows what was last set. */
+/**
+ * Callbacks that are read at scrape time. Each must be cheap. If one is omitted, its gauge shows
+ * the last value set.
+ */
 export interface MetricSources {
   readonly hasLeader?: () => boolean;
   readonly isLeader?: () => boolean;
@@ -60,11 +64,14 @@ export interface MetricSources {
 
 /** Services whose series exist from the start; those of the others appear with their first call. */
 const REGISTERED_SERVICES = /^(etcdserverpb|grpc)\./;
-/** A client may write anything into its version; only such texts become labels, and not more than a few. */
+/** A client can send any version string, so only a few well-formed ones become labels. */
 const CLIENT_VERSION = /^\d{1,4}\.\d{1,4}(\.\d{1,6})?$/;
 const CLIENT_VERSIONS_MAX = 32;
 
-/** The two histograms of one kind of request. Made when first needed, so that a kind that never failed shows no series of failures. */
+/**
+ * The success and failure histograms of one request type. Each is created on first use, so a type
+ * that never failed has no failure series.
+ */
 class Outcomes {
   readonly #make: (succeeded: "true" | "false") => Histogram;
   #succeeded: Histogram | undefined;
@@ -111,7 +118,7 @@ export interface ServerMetricsOptions {
   readonly extensive?: boolean;
 }
 
-/** See the head of this file. Building one costs about a millisecond; it holds no timers and no handles. */
+/** Construction takes about a millisecond. An instance holds no timers or handles. */
 export class ServerMetrics {
   readonly #own: MetricFamily[] = [];
   #registry: PromClient.Registry | undefined;
@@ -122,7 +129,7 @@ export class ServerMetrics {
   readonly isLearner = this.#gauge("etcd_server_is_learner", "1 when this member is a learner.");
   readonly leaderChanges = this.#counter(
     "etcd_server_leader_changes_seen_total",
-    "Times that another leader became known, the first included.",
+    "Leader changes seen, including the first leader.",
   );
   readonly learnerPromoteSuccesses = this.#counter("etcd_server_learner_promote_successes", "Learners promoted through this member.");
   readonly learnerPromoteFailures = this.#counters("etcd_server_learner_promote_failures", "Refused promotions.", ["Reason"]);
@@ -137,18 +144,18 @@ export class ServerMetrics {
   readonly proposalsCommitted = this.#gauge("etcd_server_proposals_committed_total", "Commit index.");
   readonly proposalsApplied = this.#gauge("etcd_server_proposals_applied_total", "Applied index.");
   readonly proposalsPending = this.#gauge("etcd_server_proposals_pending", "Proposals that wait for their result.");
-  readonly proposalsFailed = this.#counter("etcd_server_proposals_failed_total", "Proposals that were refused or timed out.");
+  readonly proposalsFailed = this.#counter("etcd_server_proposals_failed_total", "Proposals that were rejected or timed out.");
   readonly slowApplies = this.#counter("etcd_server_slow_apply_total", "Applies slower than the warning duration.");
   readonly slowReadIndexes = this.#counter(
     "etcd_server_slow_read_indexes_total",
-    "Read confirmations that came for an old request or timed out.",
+    "ReadIndex responses that were stale or timed out.",
   );
-  readonly readIndexesFailed = this.#counter("etcd_server_read_indexes_failed_total", "Read confirmations that failed.");
+  readonly readIndexesFailed = this.#counter("etcd_server_read_indexes_failed_total", "ReadIndex requests that failed.");
   readonly quotaBytes = this.#gauge(
     "etcd_server_quota_backend_bytes",
     "Size that the database may reach, in bytes; negative without a quota.",
   );
-  readonly leaseExpired = this.#counter("etcd_debugging_server_lease_expired_total", "Leases that ran out on this leader.");
+  readonly leaseExpired = this.#counter("etcd_debugging_server_lease_expired_total", "Leases that expired on this leader.");
   readonly leasesPausedSeconds = this.#counter(
     "holdfast_lease_paused_seconds_total",
     "Time for which leases did not count down because this leader was stalled.",
@@ -158,12 +165,15 @@ export class ServerMetrics {
     "holdfast_disk_slow_leader_transfers_total",
     "Leadership transfers that this member started because its disk was slow or hung.",
   );
-  /** Labels `alarm_type`, `server_id`: one up for each activation applied, one down for each deactivation. */
+  /**
+   * Labels `alarm_type`, `server_id`: one up for each activation applied, one down for each
+   * deactivation.
+   */
   readonly alarms = this.#gauges("etcd_debugging_server_alarms", "Alarm activations minus deactivations seen since the start.", [
     "alarm_type",
     "server_id",
   ]);
-  readonly #requestSeconds = this.#histograms("etcd_server_request_duration_seconds", "Time to answer a client request.", B1, [
+  readonly #requestSeconds = this.#histograms("etcd_server_request_duration_seconds", "Latency of client requests.", B1, [
     "success",
     "type",
   ]);
@@ -181,13 +191,13 @@ export class ServerMetrics {
   readonly #clusterVersion = this.#info("etcd_cluster_version", "cluster_version", "Version that the whole cluster agrees on.");
   readonly #serverId = this.#info("etcd_server_id", "server_id", "Id of this member.");
   readonly #features = this.#gauges("etcd_server_feature_enabled", "1 for a feature gate that is on.", ["name", "stage"]);
-  readonly healthSuccess = this.#counter("etcd_server_health_success", "Answers of /health that said healthy.");
-  readonly healthFailures = this.#counter("etcd_server_health_failures", "Answers of /health that said unhealthy.");
+  readonly healthSuccess = this.#counter("etcd_server_health_success", "Successful /health checks.");
+  readonly healthFailures = this.#counter("etcd_server_health_failures", "Failed /health checks.");
   readonly #healthcheck = this.#gauges("etcd_server_healthcheck", "1 when the check passed the last time.", ["name", "type"]);
   readonly #healthchecks = this.#counters("etcd_server_healthchecks_total", "Health checks by outcome.", ["name", "status", "type"]);
 
   // --- disk ---
-  readonly walFsyncSeconds = this.#histogram("etcd_disk_wal_fsync_duration_seconds", "Time to sync the write-ahead log.", B1);
+  readonly walFsyncSeconds = this.#histogram("etcd_disk_wal_fsync_duration_seconds", "Time to fsync the write-ahead log.", B1);
   readonly walWriteSeconds = this.#histogram("etcd_disk_wal_write_duration_seconds", "Time to write to the write-ahead log.", B1);
   readonly walWriteBytes = this.#gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the write-ahead log.");
   readonly backendCommitSeconds = this.#histogram(
@@ -204,12 +214,12 @@ export class ServerMetrics {
   readonly defragInflight = this.#gauge("etcd_disk_defrag_inflight", "1 while a defragmentation runs.");
   readonly backendRebalanceSeconds = this.#histogram(
     "etcd_debugging_disk_backend_commit_rebalance_duration_seconds",
-    "Without a counterpart here; always empty.",
+    "Not applicable to holdfast; always empty.",
     B1,
   );
   readonly backendSpillSeconds = this.#histogram(
     "etcd_debugging_disk_backend_commit_spill_duration_seconds",
-    "Without a counterpart here; always empty.",
+    "Not applicable to holdfast; always empty.",
     B1,
   );
   readonly backendWriteSeconds = this.#histogram(
@@ -253,7 +263,7 @@ export class ServerMetrics {
   );
   readonly indexCompactionPauseMs = this.#histogram(
     "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
-    "Time for which compacting the key index held everything up.",
+    "Pause caused by compacting the key index.",
     doubling(0.5, 14),
   );
   readonly events = this.#counter("etcd_debugging_mvcc_events_total", "Watch events sent.");
@@ -265,8 +275,8 @@ export class ServerMetrics {
   // --- lease, auth ---
   readonly leaseGranted = this.#counter("etcd_debugging_lease_granted_total", "Leases granted.");
   readonly leaseRevoked = this.#counter("etcd_debugging_lease_revoked_total", "Leases revoked.");
-  readonly leaseRenewed = this.#counter("etcd_debugging_lease_renewed_total", "Renewals on this leader.");
-  readonly leaseTtlSeconds = this.#histogram("etcd_debugging_lease_ttl_total", "Terms of granted leases, in seconds.", doubling(1, 24));
+  readonly leaseRenewed = this.#counter("etcd_debugging_lease_renewed_total", "Lease keep-alives handled by this leader.");
+  readonly leaseTtlSeconds = this.#histogram("etcd_debugging_lease_ttl_total", "TTLs of granted leases, in seconds.", doubling(1, 24));
   readonly authRevision = this.#gauge("etcd_debugging_auth_revision", "Revision of users, roles and permissions.");
 
   // --- watch send loop ---
@@ -282,7 +292,7 @@ export class ServerMetrics {
   );
   readonly watchSendControlSeconds = this.#histogram(
     "etcd_debugging_server_watch_send_loop_control_stream_duration_seconds",
-    "Time to send one response about a watcher.",
+    "Time to send one watch control response.",
     B1,
   );
   readonly watchSendProgressSeconds = this.#histogram(
@@ -297,12 +307,12 @@ export class ServerMetrics {
   readonly damageFound = this.#counter("holdfast_store_damage_total", "Times that the running member found its data damaged.");
 
   // --- the gRPC proxy; 0 in a member ---
-  readonly proxyCacheHits = this.#gauge("etcd_grpc_proxy_cache_hits_total", "Serializable reads that the proxy answered itself.");
-  readonly proxyCacheMisses = this.#gauge("etcd_grpc_proxy_cache_misses_total", "Serializable reads that it asked the cluster for.");
-  readonly proxyCacheKeys = this.#gauge("etcd_grpc_proxy_cache_keys_total", "Answers in the cache of the proxy.");
+  readonly proxyCacheHits = this.#gauge("etcd_grpc_proxy_cache_hits_total", "Serializable reads served from the proxy's cache.");
+  readonly proxyCacheMisses = this.#gauge("etcd_grpc_proxy_cache_misses_total", "Serializable reads that the proxy forwarded to the cluster.");
+  readonly proxyCacheKeys = this.#gauge("etcd_grpc_proxy_cache_keys_total", "Responses in the proxy's cache.");
   readonly proxyEventsCoalesced = this.#counter(
     "etcd_grpc_proxy_events_coalescing_total",
-    "Responses with events that watchers of the proxy got without one of the cluster for each.",
+    "Event responses that the proxy delivered from a shared watch.",
   );
   readonly proxyWatchersCoalesced = this.#gauge(
     "etcd_grpc_proxy_watchers_coalescing_total",
@@ -310,7 +320,7 @@ export class ServerMetrics {
   );
 
   // --- clients and peers ---
-  /** Encoded length of the messages from clients, whatever they came in. */
+  /** The encoded size of client messages, on any transport. */
   readonly clientReceivedBytes = this.#counter("etcd_network_client_grpc_received_bytes_total", "Bytes of messages received from clients.");
   readonly clientSentBytes = this.#counter("etcd_network_client_grpc_sent_bytes_total", "Bytes of messages sent to clients.");
   /** Labels `API` (`watch`, `lease-keepalive`), `Type` (`receive`, `send`). */
@@ -318,7 +328,7 @@ export class ServerMetrics {
   readonly #peerSentBytes = this.#counters("etcd_network_peer_sent_bytes_total", "Bytes sent to a peer.", ["To"]);
   readonly #peerReceivedBytes = this.#counters("etcd_network_peer_received_bytes_total", "Bytes received from a peer.", ["From"]);
   readonly #peerSentFailures = this.#counters("etcd_network_peer_sent_failures_total", "Messages to a peer that were dropped.", ["To"]);
-  readonly #peerReceivedFailures = this.#counters("etcd_network_peer_received_failures_total", "Messages that were refused.", ["From"]);
+  readonly #peerReceivedFailures = this.#counters("etcd_network_peer_received_failures_total", "Peer messages that were rejected.", ["From"]);
   readonly #peerRoundTrip = this.#histograms("etcd_network_peer_round_trip_time_seconds", "Round trip to a peer.", B7, ["To"]);
   readonly #activePeers = this.#gauges("etcd_network_active_peers", "1 while the connection to that peer is up.", ["Local", "Remote"]);
   readonly #disconnectedPeers = this.#counters("etcd_network_disconnected_peers_total", "Lost connections to a peer.", ["Local", "Remote"]);
@@ -327,12 +337,12 @@ export class ServerMetrics {
   readonly #snapshotReceive = this.#snapshots("receive", "From");
 
   // --- snapshots ---
-  readonly snapDbFsyncSeconds = this.#histogram("etcd_snap_db_fsync_duration_seconds", "Time to sync a received database.", B1);
+  readonly snapDbFsyncSeconds = this.#histogram("etcd_snap_db_fsync_duration_seconds", "Time to fsync a received database.", B1);
   readonly snapDbSaveSeconds = this.#histogram("etcd_snap_db_save_total_duration_seconds", "Time to receive a database.", B6);
   readonly snapFsyncSeconds = this.#histogram("etcd_snap_fsync_duration_seconds", "Time to mark a snapshot in the log.", B1);
   readonly snapMarshalSeconds = this.#histogram(
     "etcd_debugging_snap_save_marshalling_duration_seconds",
-    "Without a counterpart here; always empty.",
+    "Not applicable to holdfast; always empty.",
     B1,
   );
   readonly snapSaveSeconds = this.#histogram(
@@ -342,7 +352,7 @@ export class ServerMetrics {
   );
 
   // --- scrapes ---
-  readonly scrapesInFlight = this.#gauge("promhttp_metric_handler_requests_in_flight", "Scrapes being answered.");
+  readonly scrapesInFlight = this.#gauge("promhttp_metric_handler_requests_in_flight", "Scrapes in progress.");
   readonly scrapes = this.#counters("promhttp_metric_handler_requests_total", "Scrapes by status code.", ["code"]);
 
   readonly #extensive: boolean;
@@ -389,7 +399,9 @@ export class ServerMetrics {
     };
   }
 
-  /** Lets scrapes ask `sources` from now on. May be called several times, as parts come into being. */
+  /**
+   * Registers `sources` for future scrapes. May be called repeatedly, as components are created.
+   */
   bind(sources: MetricSources): void {
     const flag = (gauge: Gauge, read: (() => boolean) | undefined): void => {
       if (read !== undefined) gauge.readFrom(() => (read() ? 1 : 0));
@@ -461,7 +473,7 @@ export class ServerMetrics {
     (calls ?? this.#unknownVersion).count(stream);
   }
 
-  /** A client has taken these answers of a watch, in that time altogether. */
+  /** Records watch responses that were sent, and the total time that took. */
   watchSent(responses: readonly WatchResponse[], milliseconds: number): void {
     const seconds = milliseconds / 1000 / responses.length;
     for (const { created, canceled, events } of responses) {
@@ -475,7 +487,10 @@ export class ServerMetrics {
     }
   }
 
-  /** The series of one method; made if it is new. Transports look it up once per method, not once per call. */
+  /**
+   * The series of one method; made if it is new. Transports look it up once per method, not once
+   * per call.
+   */
   rpc(method: RpcShape): RpcSeries {
     const known = this.#rpcs.get(method.path);
     if (known !== undefined) return known;
@@ -484,7 +499,7 @@ export class ServerMetrics {
     return made;
   }
 
-  /** For the ways in, when they run in another thread than the member: gives what they have counted since the last time. */
+  /** Returns and resets the counts of transports that run in a worker thread. */
   takeServed(): ServedCounts {
     return takeServed(this.#served);
   }
@@ -509,7 +524,7 @@ export class ServerMetrics {
     for (const member of members) this.#knownPeers.series(hexId(local), hexId(member)).set(1);
   }
 
-  /** What the transport between members reports to. */
+  /** The observer for the peer transport. */
   peerObserver(local: MemberId): PeerObserver {
     const localHex = hexId(local);
     const sentBytes = new Map<MemberId, Counter>();
@@ -542,7 +557,10 @@ export class ServerMetrics {
     };
   }
 
-  /** All families, for embedding programs that merge them with their own. A program may also register metrics of its own here. Made when first asked for. */
+  /**
+   * All families, for embedding programs that merge them with their own. A program may also
+   * register metrics of its own here. Made when first asked for.
+   */
   get registry(): PromClient.Registry {
     if (this.#registry === undefined) {
       const { Registry } = requirePackage("prom-client") as typeof PromClient;
@@ -558,7 +576,10 @@ export class ServerMetrics {
     return this.#process.facts;
   }
 
-  /** Scrapes wait for `gather`, which brings what others have counted. Returns how to stop that. */
+  /**
+   * Makes scrapes await `gather`, which collects counts from other threads. Returns a function that
+   * unregisters it.
+   */
   gatherFrom(gather: () => Promise<void>): () => void {
     this.#gathering.add(gather);
     return () => this.#gathering.delete(gather);
@@ -620,9 +641,9 @@ export class ServerMetrics {
   /** The four families about snapshots in one direction. */
   #snapshots(direction: "send" | "receive", label: "To" | "From"): (peer: string, event: SnapshotEvent) => void {
     const name = `etcd_network_snapshot_${direction}`;
-    const success = this.#counters(`${name}_success`, "Snapshots that arrived whole.", [label]);
-    const failures = this.#counters(`${name}_failures`, "Snapshots that did not arrive whole.", [label]);
-    const inflight = this.#gauges(`${name}_inflights_total`, "Snapshots on their way.", [label]);
+    const success = this.#counters(`${name}_success`, "Successful snapshot transfers.", [label]);
+    const failures = this.#counters(`${name}_failures`, "Failed snapshot transfers.", [label]);
+    const inflight = this.#gauges(`${name}_inflights_total`, "Snapshot transfers in progress.", [label]);
     const seconds = this.#histograms(`${name}_total_duration_seconds`, "Time for one snapshot.", B6, [label]);
     return (peer, event) => {
       if (event.type === "started") {
@@ -635,12 +656,12 @@ export class ServerMetrics {
     };
   }
 
-  /** Families of parts that do not exist here (the old store); dashboards may still name them. */
+  /** Metrics of etcd's v2 store, which holdfast does not have. Dashboards may still query them. */
   #nothingEver(): void {
-    this.#counter("etcd_debugging_store_expires_total", "Of the old store; always 0.");
-    this.#counters("etcd_debugging_store_reads_total", "Of the old store; always 0.", ["action"]).series("getRecursive");
-    this.#counters("etcd_debugging_store_writes_total", "Of the old store; always 0.", ["action"]).series("set");
-    this.#counter("etcd_debugging_store_watch_requests_total", "Of the old store; always 0.");
-    this.#gauge("etcd_debugging_store_watchers", "Of the old store; always 0.");
+    this.#counter("etcd_debugging_store_expires_total", "etcd v2 store metric; always 0.");
+    this.#counters("etcd_debugging_store_reads_total", "etcd v2 store metric; always 0.", ["action"]).series("getRecursive");
+    this.#counters("etcd_debugging_store_writes_total", "etcd v2 store metric; always 0.", ["action"]).series("set");
+    this.#counter("etcd_debugging_store_watch_requests_total", "etcd v2 store metric; always 0.");
+    this.#gauge("etcd_debugging_store_watchers", "etcd v2 store metric; always 0.");
   }
 }

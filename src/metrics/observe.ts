@@ -1,4 +1,4 @@
-/** Joins what the parts of a member report to the metrics that dashboards read. */
+/** Connects the events of a member's components to its metrics. */
 
 import { SERVER_VERSION } from "../api/versions.ts";
 import type { Clock } from "../base/clock.ts";

@@ -1,10 +1,13 @@
-/** Facts about the process and the machine: `process_*`, `os_fd_*` and `nodejs_*`. Read on a scrape; the same for all servers of a process. */
+/**
+ * Facts about the process and the machine: `process_*`, `os_fd_*` and `nodejs_*`. Read on a scrape;
+ * the same for all servers of a process.
+ */
 import { readFile } from "node:fs/promises";
 import { performance } from "node:perf_hooks";
 import { openDescriptors } from "../base/descriptors-system.ts";
 import type { Gauge, MetricFamily } from "./text.ts";
 
-/** What is not in `/proc` on other systems stays 0. */
+/** Values that come from `/proc` stay 0 on systems without it. */
 export interface ProcessFacts {
   cpuSeconds: number;
   openFds: number;
@@ -22,11 +25,14 @@ export interface ProcessFacts {
   loopUtilization: number;
 }
 
-/** Unlimited, as the Linux limits of a process are printed by others. */
+/** The value that other exporters report for an unlimited Linux resource limit. */
 const UNLIMITED = 2 ** 64;
 const PAGE_BYTES = 4096;
 
-/** Reads {@link ProcessFacts}; one per server, because the utilization counts from its own last reading. */
+/**
+ * Reads {@link ProcessFacts}; one per server, because the utilization counts from its own last
+ * reading.
+ */
 export class ProcessReader {
   readonly facts: ProcessFacts = {
     cpuSeconds: 0,
@@ -59,7 +65,10 @@ export class ProcessReader {
     [facts.networkReceivedBytes, facts.networkSentBytes] = ipOctets(netstat);
   }
 
-  /** Processor, memory and open files only: each file of `/proc` that is read leaves 64 kB of garbage. */
+  /**
+   * Refreshes only CPU, memory and open files, because each `/proc` file read creates 64 kB of
+   * garbage.
+   */
   async refreshUsage(): Promise<void> {
     const facts = this.facts;
     const cpu = process.cpuUsage();
@@ -92,7 +101,10 @@ function limitOf(limits: string, name: string): number {
   return soft === "unlimited" ? UNLIMITED : Number(soft);
 }
 
-/** InOctets and OutOctets of `/proc/self/net/netstat`, where a line of names is followed by a line of numbers. */
+/**
+ * InOctets and OutOctets of `/proc/self/net/netstat`, where a line of names is followed by a line
+ * of numbers.
+ */
 function ipOctets(netstat: string): [number, number] {
   const rows = netstat.split("\n").filter((text) => text.startsWith("IpExt:"));
   const names = rows[0]?.split(" ") ?? [];
@@ -108,10 +120,10 @@ export function processFamilies(
 ): void {
   const facts = reader.facts;
   const table: readonly (readonly [string, "gauge" | "counter", string, () => number])[] = [
-    ["process_cpu_seconds_total", "counter", "User and system processor time used, in seconds.", () => facts.cpuSeconds],
+    ["process_cpu_seconds_total", "counter", "User and system CPU time used, in seconds.", () => facts.cpuSeconds],
     ["process_open_fds", "gauge", "Open file descriptors.", () => facts.openFds],
     ["process_max_fds", "gauge", "Soft limit of open file descriptors.", () => facts.maxFds],
-    ["process_resident_memory_bytes", "gauge", "Memory in RAM, in bytes.", () => facts.residentBytes],
+    ["process_resident_memory_bytes", "gauge", "Resident memory, in bytes.", () => facts.residentBytes],
     ["process_virtual_memory_bytes", "gauge", "Size of the address space, in bytes.", () => facts.virtualBytes],
     ["process_virtual_memory_max_bytes", "gauge", "Limit of the address space, in bytes.", () => facts.virtualMaxBytes],
     ["process_start_time_seconds", "gauge", "Start of the process in seconds since the Unix epoch.", () => facts.startSeconds],

@@ -98,7 +98,7 @@ function labelsOf(rpc: RpcSeries): string {
   return labelText(LABELS, [rpc.method, rpc.service, rpc.type]);
 }
 
-/** Methods in the order of their labels. Sorted anew only when there are more of them. */
+/** The methods, sorted by label. They are sorted again only when one is added. */
 class Methods {
   readonly #byPath: ReadonlyMap<string, RpcSeries>;
   #sorted: readonly RpcSeries[] = [];
@@ -135,7 +135,10 @@ abstract class RpcFamilyBase implements MetricFamily {
     return { name: this.name, help: this.help, type: this.type, values: this.samples(), aggregator: "sum" };
   }
 
-  /** Resetting is for tests of programs that use prom-client's own counters; these series keep counting. */
+  /**
+   * Resetting is for tests of programs that use prom-client's own counters; these series keep
+   * counting.
+   */
   reset(): void {
     return;
   }
@@ -188,7 +191,7 @@ export class RpcHandledFamily extends RpcFamilyBase {
 /** Latency per method; only with extensive metrics. */
 export class RpcSecondsFamily extends RpcFamilyBase {
   constructor(byPath: ReadonlyMap<string, RpcSeries>) {
-    super("grpc_server_handling_seconds", "Time to answer, in seconds.", "histogram", byPath);
+    super("grpc_server_handling_seconds", "RPC latency, in seconds.", "histogram", byPath);
   }
 
   override write(lines: string[]): void {

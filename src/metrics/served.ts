@@ -1,8 +1,8 @@
-/** What the ways in have counted in a thread of their own, on its way to the metrics of the member. */
+/** Transfers the transports' counts from a worker thread to the member's metrics. */
 import { RpcSeries } from "./rpc.ts";
 import type { Counter, Family, Histogram } from "./text.ts";
 
-/** Everything since the last time, as it crosses between threads. */
+/** The counts since the last transfer. */
 export interface ServedCounts {
   /** Path, service, method and type, then its numbers. */
   readonly rpcs: readonly (readonly [path: string, service: string, method: string, type: string, numbers: readonly number[]])[];
@@ -12,7 +12,7 @@ export interface ServedCounts {
   readonly labelled: readonly (readonly (readonly [labels: readonly string[], numbers: readonly number[]])[])[];
 }
 
-/** The parts of the metrics that the ways in count. */
+/** The metrics that the transports update. */
 export interface ServedParts {
   readonly rpcs: Map<string, RpcSeries>;
   readonly series: readonly (Counter | Histogram)[];
@@ -20,7 +20,7 @@ export interface ServedParts {
   readonly extensive: boolean;
 }
 
-/** Gives what was counted, and forgets it. */
+/** Returns the counts and resets them. */
 export function takeServed({ rpcs, series, labelled }: ServedParts): ServedCounts {
   return {
     rpcs: [...rpcs].flatMap(([path, rpc]) => {

@@ -1,16 +1,22 @@
 /**
- * Metric handles and their text form. The handles are plain fields that hot paths increment: no hashing of labels, no allocation. Names, labels
- * and the Prometheus text are dealt with on a scrape. A family also answers `get()` in prom-client's shape, so that a prom-client `Registry`
- * can hold it and an embedding program can merge it with metrics of its own.
+ * Metric handles and the Prometheus text format. Handles are plain fields that hot paths increment
+ * without label hashing or allocation. Names and labels are formatted at scrape time. A family also
+ * implements prom-client's `get()`, so an embedding program can put it in a `Registry` with its own
+ * metrics.
  */
 
 /** One value or distribution, with the labels of its family already decided. */
 export interface Series {
-  /** Appends its lines. `labels` is the inner text of the braces, such as `a="b",c="d"`, or empty. */
+  /**
+   * Appends its lines. `labels` is the inner text of the braces, such as `a="b",c="d"`, or empty.
+   */
   write(lines: string[], name: string, labels: string): void;
   samples(name: string, labels: Readonly<Record<string, string>>, into: Sample[]): void;
   reset(): void;
-  /** What was counted since the last time, which is forgotten here; undefined: nothing. Another series of the same shape may {@link add} it. */
+  /**
+   * Returns the counts since the last call and resets them, or undefined if there are none. Another
+   * series of the same shape can {@link add} them.
+   */
   take(): readonly number[] | undefined;
   add(numbers: readonly number[]): void;
 }
@@ -56,7 +62,7 @@ export class Counter implements Series {
   }
 }
 
-/** A value that is either set, or asked for on a scrape once {@link Gauge.readFrom} was called. */
+/** A value that is set directly, or read at scrape time after {@link Gauge.readFrom}. */
 export class Gauge implements Series {
   value = 0;
   #read: (() => number) | undefined;
@@ -73,7 +79,7 @@ export class Gauge implements Series {
     this.value -= by;
   }
 
-  /** From now on scrapes ask `read`, which must be cheap. */
+  /** Makes scrapes call `read`, which must be cheap. */
   readFrom(read: () => number): void {
     this.#read = read;
   }
@@ -90,7 +96,7 @@ export class Gauge implements Series {
     this.value = 0;
   }
 
-  /** What is, and not what was counted, stays where it is. */
+  /** A gauge is a state and not a count, so it is not transferred. */
   take(): undefined {
     return undefined;
   }
@@ -196,10 +202,16 @@ export interface MetricFamily {
   reset(): void;
 }
 
-/** Series of one family that may exist at a time; more share one whose labels all say `other`. Keeps labels chosen by others from filling the memory. */
+/**
+ * The limit on series per family. Further series share one whose labels are all `other`, so that
+ * client-chosen labels cannot exhaust memory.
+ */
 export const SERIES_MAX = 1000;
 
-/** A metric with labels: one series for each set of label values, made when first asked for. Keep the series where a path is hot. */
+/**
+ * A metric with labels. Each set of label values gets a series on first use. Hot paths should keep
+ * a reference to their series.
+ */
 export class Family<S extends Series> implements MetricFamily {
   readonly name: string;
   readonly help: string;
@@ -270,7 +282,10 @@ export class Family<S extends Series> implements MetricFamily {
   }
 }
 
-/** A gauge of constant 1 whose single label value is asked for on a scrape; absent while that is undefined. */
+/**
+ * A gauge of constant 1 whose single label value is asked for on a scrape; absent while that is
+ * undefined.
+ */
 export class InfoFamily implements MetricFamily {
   readonly name: string;
   readonly help: string;
@@ -306,7 +321,7 @@ export class InfoFamily implements MetricFamily {
   }
 }
 
-/** Tells our families from metrics that an embedding program registered beside them. */
+/** Distinguishes our families from metrics that an embedding program has registered. */
 export function isFamily(metric: unknown): metric is MetricFamily {
   return typeof metric === "object" && metric !== null && "write" in metric && typeof metric.write === "function";
 }
@@ -372,8 +387,9 @@ export function labelText(names: readonly string[], values: readonly string[]): 
 }
 
 /**
- * A number as Go's shortest `%g` prints it, which is what scrapers of etcd see (and some shell scripts grep for): an exponent of at least two
- * digits from a million on and below a ten-thousandth.
+ * A number as Go's shortest `%g` prints it, which is what scrapers of etcd see (and some shell
+ * scripts grep for): an exponent of at least two digits from a million on and below a
+ * ten-thousandth.
  */
 export function formatValue(value: number): string {
   if (value === 0) return "0";

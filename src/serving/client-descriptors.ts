@@ -1,37 +1,40 @@
-/** Sees to it that clients leave enough file descriptors for log, store, peers and backups, and for whatever else the process does. */
+/**
+ * Limits client connections so that enough file descriptors remain for the WAL, the store, peers,
+ * backups and the rest of the process.
+ */
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { ConnectionLimit } from "./connection-limit.ts";
 
-/** What etcd keeps for its files and for other members, whatever is in use. */
+/** The number that etcd reserves for its files and peers, regardless of use. */
 const RESERVED = 150;
-/** Of a limit that is hardly more, only this share. */
+/** With a low limit, at most this fraction is reserved. */
 const RESERVED_SHARE = 0.75;
-/** What has to be free beside what others have open now. */
+/** Descriptors that must stay free in addition to those open for other purposes. */
 const FREE = 64;
 const FREE_SHARE = 0.2;
-/** Between two counts, at most and at least. */
+/** The minimum and maximum interval between two counts of open descriptors. */
 const COUNT_MS_MIN = 1000;
 const COUNT_MS_MAX = 10_000;
-/** Between two lines in the log about clients that wait. */
+/** The minimum interval between warnings about waiting clients. */
 const LOG_MS = 60_000;
 
 export interface ClientDescriptorsOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** How many the process may have open. */
+  /** The process's file descriptor limit. */
   readonly limit: number;
-  /** How many it has open; undefined where nobody knows. */
+  /** Counts the open descriptors. Returns undefined if the platform cannot. */
   readonly countOpen: () => Promise<number | undefined>;
 }
 
 export class ClientDescriptors {
   readonly #options: ClientDescriptorsOptions;
-  /** For all doors through which clients come. */
+  /** Shared by all client listeners. */
   readonly connections: ConnectionLimit;
   readonly #reserved: number;
   readonly #free: number;
-  /** Accepted connections after which it is time to count again. */
+  /** The value of `#accepted` at which to count again. */
   #countAt = 0;
   #accepted = 0;
   #countedMs = Number.NEGATIVE_INFINITY;
@@ -55,7 +58,9 @@ export class ClientDescriptors {
     this.#recount?.cancel();
   }
 
-  /** Connections of clients that are good beside so many other descriptors. */
+  /**
+   * The number of client connections allowed when `others` descriptors are open for other purposes.
+   */
   #maxBeside(others: number): number {
     return Math.max(1, this.#options.limit - Math.max(this.#reserved, others + this.#free));
   }
@@ -67,13 +72,16 @@ export class ClientDescriptors {
     if (this.#accepted >= this.#countAt || nowMs - this.#countedMs >= COUNT_MS_MAX) void this.#count(nowMs);
   }
 
-  /** What this program and others in its process have open beside the connections of clients changes without a word. */
+  /**
+   * Recounts, because the member and other code in the process open and close descriptors without
+   * notice.
+   */
   async #count(nowMs: number): Promise<void> {
     const { limit, countOpen } = this.#options;
     if (this.#counting || this.#closed || limit === Number.POSITIVE_INFINITY) return;
     this.#counting = true;
     this.#countedMs = nowMs;
-    // That none is left for counting says enough.
+    // If counting fails, assume that no descriptor is left.
     const open = await countOpen().catch(() => limit);
     this.#counting = false;
     if (open === undefined || this.#closed) return;
@@ -86,7 +94,8 @@ export class ClientDescriptors {
   #clientsWait(): void {
     const { clock } = this.#options;
     this.#tell(clock.monotonicMs());
-    // If that is because others have taken so many, they may give some back.
+    // If other code has lowered the limit by using many descriptors, it may release some, so count
+    // again.
     if (this.#recount !== undefined || this.#closed || this.connections.max === this.#maxBeside(0)) return;
     this.#recount = clock.timer(COUNT_MS_MIN, () => {
       this.#recount = undefined;
@@ -100,7 +109,7 @@ export class ClientDescriptors {
     const { limit, logger } = this.#options;
     logger.warn(
       { "open-connections": this.connections.open, "file-descriptor-limit": limit },
-      "clients wait for a connection: the file descriptors of this process are for log, store and members",
+      "clients wait for a connection: the remaining file descriptors are reserved for the WAL, store and peers; raise the limit (ulimit -n)",
     );
   }
 }

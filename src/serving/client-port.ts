@@ -1,6 +1,8 @@
 /**
- * A listener of the client port: one port, two protocols. The first bytes of a connection tell HTTP/2 with prior knowledge (gRPC) from HTTP/1 (the JSON API and
- * the plain endpoints), also over TLS. Connections are accepted at once, but nobody is answered before the member is ready.
+ * A client listener that serves two protocols on one port. The first bytes of a connection
+ * distinguish HTTP/2 with prior knowledge (gRPC) from HTTP/1 (the JSON API and the plain
+ * endpoints), also over TLS. Connections are accepted immediately, but are not served until the
+ * member is ready.
  */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
@@ -10,15 +12,15 @@ import { TlsAcceptor, type TlsIdentity, type TlsRefusal, type VerifiedPeer } fro
 import type { ConnectionLimit } from "./connection-limit.ts";
 import { type ListenAddress, Listener } from "./listener.ts";
 
-/** What is known of a client beside its address. */
+/** Information about a client connection. */
 export interface PortPeer {
   /** `address:port`; empty for a socket file. */
   readonly remote?: string | undefined;
-  /** Of its verified certificate, if it was asked for one. */
+  /** The CommonName of the client's verified certificate, if one was requested. */
   readonly commonName?: string | undefined;
   /**
-   * It may ping as often as it likes. etcd answers gRPC on a secure port that also speaks HTTP/1 by way of Go's HTTP server, which has no rule for pings, and there
-   * are programs that live by that.
+   * Disables the ping rate limit. On a TLS port that also serves HTTP/1, etcd serves gRPC through
+   * Go's HTTP server, which has no such limit, and some clients depend on that.
    */
   readonly pingsFreely?: boolean;
 }
@@ -28,11 +30,11 @@ export type SocketHandler = (socket: Socket, peer: PortPeer) => void;
 export interface ClientPortOptions {
   readonly clock: Clock;
   readonly address: ListenAddress;
-  /** Counts the connections; beyond it clients wait. */
+  /** Limits the number of connections. Further clients wait. */
   readonly connections: ConnectionLimit;
-  /** HTTP/1 connections; undefined: refused. */
+  /** Handles HTTP/1 connections. If undefined, they are rejected. */
   readonly http: SocketHandler | undefined;
-  /** HTTP/2 connections; undefined: refused. */
+  /** Handles HTTP/2 connections. If undefined, they are rejected. */
   readonly http2: SocketHandler | undefined;
   readonly onError: (error: Error) => void;
   /** Undefined: without TLS. */
@@ -40,20 +42,32 @@ export interface ClientPortOptions {
     | {
         readonly identity: TlsIdentity;
         readonly onRefused: (refusal: TlsRefusal) => void;
-        /** Clients without TLS are served, too: their first byte tells. */
+        /** Also serves plaintext clients, which are recognized by their first byte. */
         readonly optional?: boolean;
       }
     | undefined;
 }
 
-/** How every HTTP/2 connection with prior knowledge begins (RFC 9113 section 3.4); three bytes are enough to tell it from any HTTP/1 method. */
+/**
+ * How every HTTP/2 connection with prior knowledge begins (RFC 9113 section 3.4); three bytes are
+ * enough to tell it from any HTTP/1 method.
+ */
 const HTTP2_PREFACE = Buffer.from("PRI * HTTP/2.0");
 const SNIFF_BYTES = 3;
-/** How every TLS connection begins: a record of the handshake (RFC 8446 section 5.1). No method and no preface does. */
+/**
+ * The first byte of every TLS connection: a handshake record (RFC 8446 section 5.1). No HTTP method
+ * or preface starts with it.
+ */
 const TLS_HANDSHAKE = 0x16;
-/** Pools open connections long before they use them, and etcd lets them. After this time one that said nothing gives its place to others who wait for one. */
+/**
+ * Connection pools open connections long before using them, and etcd allows that. A connection that
+ * has sent nothing for this long is closed only if the connection limit is reached.
+ */
 const FIRST_BYTES_MS = 30_000;
-/** And after this time more if this process stood still meanwhile: what it said may not have been read. */
+/**
+ * Extra time if this process was paused meanwhile, because the client's bytes may not have been
+ * read yet.
+ */
 const SECOND_CHANCE_MS = 1000;
 
 export class ClientPort {
@@ -71,7 +85,7 @@ export class ClientPort {
       this.#tls = new TlsAcceptor({
         ...tls,
         clock: options.clock,
-        // Who offers both gets HTTP/2, over which everything is served.
+        // Prefer HTTP/2, which serves everything.
         protocols: [...(http2 === undefined ? [] : ["h2"]), ...(http === undefined ? [] : ["http/1.1"])],
         onSecure: (socket, peer) => this.#secure(socket, peer),
       });
@@ -86,7 +100,7 @@ export class ClientPort {
     connections.add(this.#listener);
   }
 
-  /** The port really bound; 0 for a socket file. */
+  /** The port that was actually bound, or 0 for a Unix socket. */
   get port(): number {
     return this.#listener.port;
   }
@@ -98,7 +112,10 @@ export class ClientPort {
     for (const socket of waiting) this.#begin(socket);
   }
 
-  /** Stops accepting and drops the connections that no protocol has taken. Those handed over belong to their handlers. */
+  /**
+   * Stops accepting and drops the connections that no protocol has taken. Those handed over belong
+   * to their handlers.
+   */
   async close(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
     this.#tls?.close();
@@ -119,7 +136,7 @@ export class ClientPort {
     else this.#waiting.push(socket);
   }
 
-  /** Until a protocol takes it. */
+  /** Tracks the socket until a protocol handler takes it. */
   #keep(socket: Socket): void {
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
@@ -143,20 +160,23 @@ export class ClientPort {
   #secure(socket: TLSSocket, peer: VerifiedPeer | undefined): void {
     this.#keep(socket);
     const commonName = peer === undefined || peer.certificate.commonName === "" ? undefined : peer.certificate.commonName;
-    // Some clients offer both protocols and speak HTTP/1 all the same.
+    // Some clients offer both protocols in ALPN and then speak HTTP/1 anyway.
     this.#sniff(socket, commonName);
   }
 
   #sniff(socket: Socket, commonName?: string): void {
     this.#peek(socket, (head) => {
-      // Too little to tell: wait for more.
+      // Too few bytes to decide. Wait for more.
       if (head.byteLength < SNIFF_BYTES && HTTP2_PREFACE.subarray(0, head.byteLength).equals(head)) return undefined;
       const isHttp2 = head.subarray(0, SNIFF_BYTES).equals(HTTP2_PREFACE.subarray(0, SNIFF_BYTES));
       return () => this.#handOver(socket, isHttp2 ? this.#options.http2 : this.#options.http, commonName);
     });
   }
 
-  /** Shows what a client says first, with more until `decide` knows what to do; that is done when everything has been put back. */
+  /**
+   * Passes the client's first bytes to `decide` until it returns an action. Then puts the bytes
+   * back and runs the action.
+   */
   #peek(socket: Socket, decide: (head: Buffer) => (() => void) | undefined): void {
     const { clock, connections } = this.#options;
     let timer: Timer;
@@ -199,7 +219,7 @@ export class ClientPort {
   }
 }
 
-/** A client that goes away before it said anything is no event. */
+/** A client that disconnects before sending anything is not worth logging. */
 function ignoreReset(): void {
   // "close" follows and cleans up.
 }

@@ -1,12 +1,15 @@
 import type { Socket } from "node:net";
 
-/** What accepts connections. */
+/** A listener that can pause accepting connections. */
 export interface Door {
   pause(): void;
   resume(): void;
 }
 
-/** How many connections may be open at a time, over all doors that share it. Whoever comes beyond that waits until others have gone. */
+/**
+ * Limits the open connections across all listeners that share it. Further clients wait until a
+ * connection closes.
+ */
 export class ConnectionLimit {
   readonly #doors = new Set<Door>();
   readonly #onChange: () => void;

@@ -3,13 +3,16 @@ import type { SocketHandler } from "./client-port.ts";
 import type { GrpcServer } from "./grpc/index.ts";
 import type { HttpApp } from "./http/index.ts";
 
-/** What is served on a port. A server that is not there (yet) takes no connections. */
+/** The servers of a port. Connections are rejected while a server does not exist yet. */
 export interface PortServers {
   readonly http: (() => HttpApp | undefined) | undefined;
   readonly grpc: (() => GrpcServer | undefined) | undefined;
 }
 
-/** Who serves HTTP/2 on a port, as etcd has it: over TLS everything is served over it, too, unless the port is for gRPC alone; without TLS gRPC only. */
+/**
+ * Routes HTTP/2 connections as etcd does. With TLS, all endpoints are served unless the port is
+ * gRPC-only. Without TLS, only gRPC is.
+ */
 export function http2Handler({ http, grpc }: PortServers): SocketHandler {
   return (socket, peer) => {
     const app = (socket as Partial<TLSSocket>).encrypted === true ? http?.() : undefined;

@@ -1,4 +1,4 @@
-/** The ways in: what listens for clients, and what it speaks with them. */
+/** The client-facing transports: listeners, gRPC and HTTP. */
 export { RequestLog } from "./calls/request-log.ts";
 export { ClientDescriptors } from "./client-descriptors.ts";
 export { ClientPort, type ClientPortOptions, type SocketHandler } from "./client-port.ts";

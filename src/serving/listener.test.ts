@@ -10,7 +10,9 @@ import { type ListenAddress, Listener } from "./listener.ts";
 interface Served {
   readonly listener: Listener;
   readonly accepted: Socket[];
-  /** Connects; resolves when the system has taken the connection, which is before it is accepted. */
+  /**
+   * Connects; resolves when the system has taken the connection, which is before it is accepted.
+   */
   knock(): Promise<Socket>;
 }
 
@@ -66,7 +68,8 @@ describe("a listener", () => {
       const clients = await Promise.all(Array.from({ length: 10 }, knock));
       const greetings = clients.map((client) => once(client, "data"));
       await Promise.any(greetings);
-      // Another server is reached by way of the same event loop: whoever could have been accepted has been.
+      // Another server is reached by way of the same event loop: whoever could have been accepted
+      // has been.
       const other = await serve(ANY_PORT);
       await once(await other.knock(), "data");
       expect(accepted.length).toBe(3);

@@ -1,18 +1,21 @@
 /**
- * A listening socket that can stop accepting for a while: clients then wait in the system's queue, connected and without costing this process anything, as those of etcd
- * do. Node's public interface has no such thing, but the handle below a listening socket does: what starts and stops reading on a connection starts and stops
- * accepting here, if the handle was opened like a connection's. Where a Node does not have that, everybody is accepted.
+ * A listening socket that can pause accepting. As with etcd, clients then wait in the kernel's
+ * backlog, connected and at no cost to this process.
+ *
+ * Node has no public API for this, so it uses the underlying handle. If that handle was opened like
+ * a connection's, `readStart` and `readStop` start and stop accepting. On a Node version without
+ * this, all connections are accepted.
  */
 
 import * as net from "node:net";
 import { removeStaleSocket } from "../base/socket-file-system.ts";
 
 export type ListenAddress =
-  /** `reusePort`: others may listen there, too, who want that as well; without effect before Node 22.12. */
+  /** `reusePort` sets SO_REUSEPORT. It has no effect before Node 22.12. */
   | { readonly kind: "tcp"; readonly host: string; readonly port: number; readonly reusePort?: boolean | undefined }
   | { readonly kind: "unix"; readonly path: string };
 
-/** Clients that may wait. The system has a limit of its own, usually this one. */
+/** The listen backlog. The kernel has its own limit, usually the same. */
 const BACKLOG = 4096;
 /** UV_TCP_REUSEPORT of libuv. */
 const REUSE_PORT = 2;
@@ -25,12 +28,12 @@ interface Handle {
   close(): void;
 }
 
-/** An address as Node has it inside; for a socket file its path, -1 and -1. */
+/** An address in Node's internal form. For a Unix socket it is the path, -1 and -1. */
 type Place = readonly [address: string, port: number, family: number];
 
-/** What Node keeps to itself, in all versions since 2012. */
+/** Private Node APIs, present in all versions since 2012. */
 interface NodeInside {
-  /** Binds. A number: that failed. */
+  /** Binds. Returns a number on failure. */
   _createServerHandle?(...rest: [...place: Place, fd: undefined, flags: number]): Handle | number;
 }
 interface ServerInside {
@@ -48,7 +51,7 @@ export class Listener {
     this.#server = net.createServer({ noDelay: true, keepAlive: true, pauseOnConnect: true }, onConnection);
   }
 
-  /** @throws the system's error for an address that cannot be had. `onError` gets what happens later. */
+  /** @throws the system error if the address cannot be bound. `onError` receives later errors. */
   async listen(address: ListenAddress, onError: (error: Error) => void): Promise<void> {
     if (address.kind === "unix") await removeStaleSocket(address.path);
     if (!(await this.#listenWithOwnHandle(address))) {
@@ -60,7 +63,7 @@ export class Listener {
     this.#server.on("error", onError);
   }
 
-  /** The port really bound; 0 for a socket file. */
+  /** The port that was actually bound, or 0 for a Unix socket. */
   get port(): number {
     const address = this.#server.address();
     return typeof address === "object" && address !== null ? address.port : 0;
@@ -74,7 +77,7 @@ export class Listener {
   pause(): void {
     if (this.#paused || this.#handle === undefined || !this.#server.listening) return;
     this.#paused = true;
-    // Only what was started can be stopped.
+    // `readStop` has an effect only after `readStart`.
     this.#handle.readStart();
     this.#handle.readStop();
   }
@@ -93,7 +96,7 @@ export class Listener {
     });
   }
 
-  /** False if that cannot be done; the usual way tells why. */
+  /** Returns false on failure. The caller then uses the public API, which reports the error. */
   async #listenWithOwnHandle(address: ListenAddress): Promise<boolean> {
     const server = this.#server as net.Server & ServerInside;
     if (server._listen2 === undefined) return false;
@@ -127,7 +130,7 @@ export class Listener {
 
 async function bind(address: ListenAddress): Promise<{ readonly handle: Handle; readonly place: Place } | undefined> {
   const make = (net as NodeInside)._createServerHandle;
-  // Workers of a cluster share the sockets of its first process.
+  // Workers of `node:cluster` share the primary's sockets.
   if (make === undefined || process.platform === "win32" || process.env.NODE_UNIQUE_ID !== undefined) return undefined;
   for (const place of await placesOf(address)) {
     const handle = make(...place, undefined, address.kind === "tcp" && address.reusePort === true ? REUSE_PORT : 0);
@@ -138,7 +141,7 @@ async function bind(address: ListenAddress): Promise<{ readonly handle: Handle; 
   return undefined;
 }
 
-/** Where to try to listen, in this order. */
+/** The addresses to try, in order. */
 async function placesOf(address: ListenAddress): Promise<readonly Place[]> {
   if (address.kind === "unix") return [[address.path, -1, -1]];
   const { host, port } = address;

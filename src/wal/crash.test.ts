@@ -294,7 +294,8 @@ describe("errors of the disk", () => {
       die = false;
       disk.crash("kill");
       const first = await Wal.open({ ...options, disk });
-      // They are in the page cache, so open hands them out, and the member may acknowledge them from now on.
+      // They are in the page cache, so open hands them out, and the member may acknowledge them
+      // from now on.
       expect(first.contents.entries).toHaveLength(3);
       disk.crash("power-loss");
       const second = await Wal.open({ ...options, disk });

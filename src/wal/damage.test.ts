@@ -1,4 +1,7 @@
-/** What recovery makes of a log that was changed behind its back: the same contents, or a refusal; never a silent loss of what was acknowledged. */
+/**
+ * What recovery makes of a log that was changed behind its back: the same contents, or a refusal;
+ * never a silent loss of what was acknowledged.
+ */
 import { crc32 } from "node:zlib";
 import { describe, expect, test, vi } from "vitest";
 import { amount, STRIDE, seeds } from "../../test/support/amounts.ts";
@@ -140,7 +143,8 @@ describe("BW20: damage before the last synced position", () => {
           const result = await outcome(copy, last(states));
           if (isVeryLast && what !== "zero" && what !== "stale") continue;
           if (typeof result !== "string" && !isVeryLast) throw new Error(`${what} of block ${i} of ${name} went unnoticed`);
-          // The one loss that nothing in the log can tell: the newest block gone with all claims in it. Then a prefix of the truth is left.
+          // The one loss that nothing in the log can tell: the newest block gone with all claims in
+          // it. Then a prefix of the truth is left.
           if (typeof result !== "string") expect(states.map(describeLog)).toContain(describeLog(result));
         }
       }

@@ -1,24 +1,28 @@
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 
-/** What is wrong with a log that cannot be used. */
+/** The kind of corruption that makes a log unusable. */
 export type WalDamage =
-  /** A record whose checksum does not match, although it had been synced. */
+  /** The checksum of a record does not match, although the record had been fsynced. */
   | "damaged-record"
-  /** A readable record that does not belong at its place (misdirected or stale write). */
+  /** An intact record is at the wrong position (a misdirected or stale write). */
   | "misplaced-record"
   /** The head of a segment is unreadable or contradicts the file's name. */
   | "damaged-head"
-  /** A segment that must exist does not. */
+  /** A required segment is missing. */
   | "missing-segment"
-  /** A segment is shorter than it was made, in the middle of its records. */
+  /** A segment is shorter than its preallocated size, and ends in the middle of its records. */
   | "truncated-segment"
-  /** Checksums match, but the contents break a rule of the log (a gap, a term or commit index going back). */
+  /**
+   * The checksums match, but the contents violate an invariant of the log: there is a gap, or the
+   * term or commit index decreases.
+   */
   | "inconsistent";
 
 /**
- * The log lost something that it had promised to keep, or may have: it is left exactly as it was found. A member with such a log
- * must not vote or acknowledge anything; it is replaced (removed, added again with an empty directory) or restored from a backup.
+ * The log has lost, or may have lost, data that it had reported as durable. The files are left
+ * unchanged. A member with such a log must not vote or acknowledge anything. Replace the member
+ * (remove it, then add it with an empty data directory) or restore it from a backup.
  */
 export class WalCorruptError extends EtcdError {
   readonly damage: WalDamage;
@@ -26,7 +30,7 @@ export class WalCorruptError extends EtcdError {
   readonly segment: string;
   /** Byte offset in the segment. */
   readonly offset: number;
-  /** Everything up to this log index was read without fault. */
+  /** The log is intact up to this index. */
   readonly lastGoodIndex: LogIndex;
 
   constructor(facts: { damage: WalDamage; segment: string; offset: number; lastGoodIndex: LogIndex; what: string }) {
@@ -43,13 +47,16 @@ export class WalCorruptError extends EtcdError {
   }
 }
 
-/** The log is whole, as far as this version can tell, but of a format that it does not know. Not damage: nothing may be set aside or made anew. */
+/**
+ * The log has a newer format than this version supports. This is not corruption, so the log must
+ * not be moved aside or recreated.
+ */
 export class WalVersionError extends EtcdError {
   constructor(segment: string, version: number) {
     super(
       "wal-version",
       GrpcCode.FailedPrecondition,
-      `wal: ${segment} has the format HFW${version}, so a later version of holdfast has written it; nothing was changed: go on with that version`,
+      `wal: ${segment} has the format HFW${version}, so a later version of holdfast has written it; nothing was changed: run that version`,
     );
     this.name = "WalVersionError";
   }
@@ -66,7 +73,7 @@ export class WalMissingError extends EtcdError {
   }
 }
 
-/** `Wal.create` found a log already there. */
+/** `Wal.create` found an existing log. */
 export class WalExistsError extends EtcdError {
   readonly directory: string;
 
@@ -78,8 +85,9 @@ export class WalExistsError extends EtcdError {
 }
 
 /**
- * A write or sync failed. Nothing was retried (the kernel may have dropped the dirty pages, so a second sync that succeeds proves
- * nothing) and nothing will be: the owner stops the member. `cause` is the platform's error.
+ * A write or fsync failed, and the owner must stop the member. The WAL never retries: the kernel
+ * may have dropped the dirty pages, so a second fsync could succeed without persisting them.
+ * `cause` is the system error.
  */
 export class WalFailedError extends EtcdError {
   constructor(cause: unknown) {
@@ -88,7 +96,7 @@ export class WalFailedError extends EtcdError {
   }
 }
 
-/** An append after `close`. */
+/** `append` was called after `close`. */
 export class WalClosedError extends EtcdError {
   constructor() {
     super("wal-closed", GrpcCode.Unavailable, "wal: closed");

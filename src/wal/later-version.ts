@@ -5,8 +5,10 @@ const LOOKED_AT_BYTES = 256 << 10;
 const RECORDS_MIN = 2;
 
 /**
- * A log of a later version is no damage, and must not be treated as such: whoever sets it aside loses it. One flipped bit makes the mark of one record look like that,
- * so it takes several, and none of ours. @throws WalVersionError
+ * Rejects a segment written by a later version. Such a log must not be treated as corrupt, because
+ * moving it aside would lose its data. A single flipped bit can make one record's magic number look
+ * newer, so this requires several records of the newer version and none of ours.
+ * @throws WalVersionError
  */
 export async function refuseLaterVersion(reader: SegmentReader): Promise<void> {
   const bytes = await reader.read(0, LOOKED_AT_BYTES);

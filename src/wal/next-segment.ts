@@ -1,6 +1,7 @@
 /**
- * The next segment of the log, made beside the current one under a temporary name. Its blocks are filled with real zeros while the current one is written, in step with
- * it, because a sync that must also allocate blocks was measured at 1.4 times the cost of one that need not. Where the disk is short of room, it stays without blocks.
+ * Preallocates the next segment under a temporary name. The file is filled with real zeros at the
+ * rate at which the current segment is written, because an fsync that must also allocate blocks was
+ * measured to cost 1.4 times as much. When disk space is low, the file stays sparse.
  */
 import type { Disk, DiskFile } from "../base/disk.ts";
 import type { Logger } from "../base/logger.ts";
@@ -9,7 +10,7 @@ import { segmentBytesAt, temporaryName } from "./segment.ts";
 export interface NextSegmentOptions {
   readonly disk: Disk;
   readonly directory: string;
-  /** Of a grown log. */
+  /** The full segment size. The first segments of a log are smaller. */
   readonly segmentBytes: number;
   readonly logger: Logger;
 }
@@ -22,18 +23,18 @@ export interface MadeSegment {
 
 interface Made extends MadeSegment {
   filledBytes: number;
-  /** There was no room for blocks that are not needed yet: it has none, whatever room there is later. */
+  /** Disk space was too low to preallocate blocks. The file stays sparse even if space is freed. */
   isSparse: boolean;
 }
 
 export const FILL_BYTES = 256 << 10;
 export const FILL_ZEROS: Uint8Array = new Uint8Array(FILL_BYTES);
-/** The disk is short of room when it has none for so many segments. */
+/** Disk space counts as low when fewer than this many segments would fit. */
 const ROOM_SEGMENTS = 2;
 
 export class NextSegment {
   readonly #options: NextSegmentOptions;
-  /** Undefined while it is made, or when that failed. */
+  /** Undefined while the file is being created, or if that failed. */
   #made: Made | undefined;
   #making: Promise<void> = Promise.resolve();
   /** Undefined while no fill runs. */
@@ -43,7 +44,10 @@ export class NextSegment {
     this.#options = options;
   }
 
-  /** Begins to make the segment `sequence`. Errors only cost time: `get` tries again and then fails by itself. */
+  /**
+   * Starts creating segment `sequence`. An error is only logged, because `get` tries again and
+   * throws if that fails too.
+   */
   prepare(sequence: number): void {
     this.#making = this.#make(sequence).then(
       (made) => {
@@ -53,7 +57,10 @@ export class NextSegment {
     );
   }
 
-  /** The segment, to be written and renamed; call `taken` then. Nothing is done to it any more. */
+  /**
+   * Returns the segment once all background work on it has finished. The caller writes and renames
+   * it, then calls `taken`.
+   */
   async get(sequence: number): Promise<MadeSegment> {
     await this.#making;
     await this.#filling;
@@ -65,7 +72,10 @@ export class NextSegment {
     this.#made = undefined;
   }
 
-  /** Allocates blocks in the background, for as large a share as is used of the current segment, which may be smaller. */
+  /**
+   * Allocates blocks in the background, up to the fraction of the current segment that is in use.
+   * The current segment may be smaller than this one.
+   */
   fill(usedShare: number): void {
     const made = this.#made;
     if (made === undefined || made.isSparse || this.#filling !== undefined) return;
@@ -75,19 +85,19 @@ export class NextSegment {
     });
   }
 
-  /** True when the disk is so full that the log takes only what it must. */
+  /** True when disk space is so low that the log should use only what it needs. */
   async isShort(): Promise<boolean> {
     const { disk, directory, segmentBytes } = this.#options;
     try {
       const freeBytes = await disk.freeBytes?.(directory);
       return freeBytes !== undefined && freeBytes < ROOM_SEGMENTS * segmentBytes;
     } catch {
-      // Whether the disk works is found out by those who write.
+      // If the disk is broken, the next write reports it.
       return false;
     }
   }
 
-  /** Removes it. */
+  /** Removes the preallocated file. */
   async close(): Promise<void> {
     await this.#making;
     await this.#filling;
@@ -128,7 +138,7 @@ export class NextSegment {
       await made.file.sync();
       made.filledBytes += bytes;
     } catch (error) {
-      // A file with a failed write or sync is not used (docs/internals/failure-catalogue.md: BW19).
+      // Never use a file after a failed write or fsync (docs/internals/failure-catalogue.md: BW19).
       logger.warn({ error }, "could not fill the next log segment");
       await this.#remove(made);
       this.#made = undefined;

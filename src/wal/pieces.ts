@@ -1,7 +1,10 @@
 /**
- * What can still be read of a log that cannot be opened: each record proves itself by its checksums and its place, so reading goes on behind a damaged one. What
- * comes out are pieces, each as one writer wrote it, and the holes between them. Nothing here decides which pieces belong to one history: that needs the member's
- * state, too. For salvage; no member ever starts from this.
+ * Salvages the readable parts of a log that cannot be opened. Each record can be validated on its
+ * own by its checksums and position, so the scan continues after a damaged record. The result is a
+ * list of pieces, each from a single writer, and the holes between them.
+ *
+ * This file does not decide which pieces belong to the same history, because that also needs the
+ * member's state. Only the salvage tool uses it. A member never starts from its result.
  */
 import type { Disk } from "../base/disk.ts";
 import type { LogIndex, Term } from "../base/ids.ts";
@@ -25,7 +28,7 @@ import { findSeed } from "./seed.ts";
 import { type SegmentName, SegmentReader, sortSegments } from "./segment.ts";
 import type { WalMetadata } from "./wal.ts";
 
-/** An entry without its data, and where that is. */
+/** An entry's metadata and the location of its data. */
 export interface PlacedEntry {
   readonly term: Term;
   readonly index: LogIndex;
@@ -36,37 +39,45 @@ export interface PlacedEntry {
   readonly bytes: number;
 }
 
-/** Entries without a gap; a writer's later versions have replaced its earlier ones. */
+/**
+ * A contiguous run of entries. Where the writer overwrote an index, only the last version is kept.
+ */
 export interface LogPiece {
-  /** Where the log stood before the first entry. The term is undefined when nothing tells it. */
+  /**
+   * The index and term that precede the first entry. The term is undefined if no record gives it.
+   */
   readonly before: { readonly index: LogIndex; readonly term: Term | undefined };
   readonly entries: readonly PlacedEntry[];
-  /** The highest commit index that its records name. */
+  /** The highest commit index in the piece's records. */
   readonly commit: LogIndex;
 }
 
-/** Something that had been written cannot be read. */
+/** A part of the log that was written but cannot be read. */
 export interface LogHole {
   readonly path: string;
   readonly offset: number;
-  /** The last index of the log in front of it. */
+  /** The last log index before the hole. */
   readonly after: LogIndex;
-  /** The last entry that may have stood there, `after` when none did; undefined when nothing tells. */
+  /**
+   * The last index that the hole may have held. Equals `after` if it held no entries, and is
+   * undefined if unknown.
+   */
   readonly upTo: LogIndex | undefined;
   readonly what: string;
 }
 
 export interface LogPieces {
-  /** In the order in which they lie in the log. */
+  /** In file order. */
   readonly pieces: readonly LogPiece[];
   readonly holes: readonly LogHole[];
-  /** The highest index that any record names. */
+  /** The highest index in any record. */
   readonly lastIndex: LogIndex;
 }
 
 /**
- * Reads all segments in `directory`, the oldest first. With an owner only records of that member's log count; without one it is the log of whoever wrote most of it.
- * @throws WalVersionError, the disk's error
+ * Reads all segments in `directory`, oldest first. With `owner`, only that member's records count.
+ * Otherwise the member that wrote most of the records is taken as the owner.
+ * @throws WalVersionError, or a disk error
  */
 export async function readPieces(disk: Disk, directory: string, owner: WalMetadata | undefined): Promise<LogPieces> {
   const names = ((await disk.list(directory)) ?? []).filter((name) => name.endsWith(".wal"));
@@ -88,7 +99,7 @@ export async function readPieces(disk: Disk, directory: string, owner: WalMetada
 const BATCH_BYTES = 1 << 20;
 const BATCH_ENTRIES = 1000;
 
-/** Entries with their data, in batches of about a megabyte. @throws the disk's error */
+/** Loads the data of the entries, in batches of about 1 MiB. @throws a disk error */
 export async function* loadEntries(disk: Disk, places: Iterable<PlacedEntry>): AsyncGenerator<Entry[], void, undefined> {
   let reader: SegmentReader | undefined;
   let path = "";
@@ -129,15 +140,15 @@ class Scan implements ItemVisitor {
   readonly holes: LogHole[] = [];
   lastIndex: LogIndex = 0;
   readonly #seed: number;
-  /** Of the last record whose header could be read: its checksum, and where the log stood behind it. */
+  /** The checksum and last log index of the last record with a readable header. */
   #last: { readonly crc: number; readonly index: LogIndex } | undefined;
   #sequence: number | undefined;
-  /** Undefined behind a hole, until something tells where the log goes on. */
+  /** Undefined after a hole, until a record shows at which index the log continues. */
   #piece: OpenPiece | undefined;
-  /** The same: what could not be read. */
+  /** The current hole. Defined only until the next piece begins. */
   #hole: Omit<LogHole, "upTo"> | undefined;
   #path = "";
-  /** Of the record being read. */
+  /** The payload of the record being read. */
   #payload: { readonly bytes: Uint8Array; readonly offset: number } = { bytes: new Uint8Array(0), offset: 0 };
   #commit: LogIndex = 0;
 
@@ -193,7 +204,7 @@ class Scan implements ItemVisitor {
     if (payload === undefined) this.#lose(at, "the contents of a record are damaged");
     else if (header.type === "head") this.hardStateItem(decodeHead(payload).hardState);
     else this.#items(header, at, payload);
-    // Every header tells where the log stood behind its record.
+    // Every header holds the last index and term of the log after its record.
     const piece = this.#piece ?? this.#begin(header.lastIndex, header.lastTerm);
     piece.commit = Math.max(piece.commit, this.#commit);
     this.#last = { crc: header.crc, index: header.lastIndex };
@@ -210,7 +221,7 @@ class Scan implements ItemVisitor {
     }
   }
 
-  // -- items of a group -------------------------------------------------------------------------------------------------------------------------
+  // -- items of a group --
 
   entry({ term, index, type, data }: Entry): void {
     let piece = this.#piece ?? this.#begin(index - 1, undefined);
@@ -234,7 +245,7 @@ class Scan implements ItemVisitor {
     if (replacesLog) this.#begin(index, term);
   }
 
-  // -- holes ------------------------------------------------------------------------------------------------------------------------------------
+  // -- holes --
 
   #begin(index: LogIndex, term: Term | undefined): OpenPiece {
     if (this.#hole !== undefined) this.holes.push({ ...this.#hole, upTo: Math.max(index, this.#hole.after) });
@@ -250,16 +261,16 @@ class Scan implements ItemVisitor {
     this.#piece = undefined;
   }
 
-  /** The header at `at` of the file, which is `from` of the bytes, if it was written for that place. */
+  /** Decodes the header at index `from` of `bytes`, if it was written for file offset `at`. */
   #headerIn(bytes: Uint8Array, from: number, sequence: number, at: number): RecordHeader | undefined {
     const header = decodeHeader(bytes, this.#seed, from);
     return header?.position.segment === sequence && header.position.offset === at ? header : undefined;
   }
 
-  /** Where the next intact header is. */
+  /** Returns the offset of the next intact header. */
   async #nextHeader(reader: SegmentReader, sequence: number, from: number): Promise<number | undefined> {
     for (let start = from; start < reader.sizeBytes; start += SCAN_BYTES) {
-      // One may begin in this part and end in the next.
+      // A header may span two chunks.
       const bytes = await reader.read(start, SCAN_BYTES + HEADER_BYTES);
       const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
       const end = Math.min(SCAN_BYTES, bytes.byteLength - HEADER_BYTES + 1);
@@ -270,17 +281,17 @@ class Scan implements ItemVisitor {
     return undefined;
   }
 
-  /** The log ends here: as it should, or because the rest cannot be read. */
+  /** Decides whether the log ends cleanly here or the rest is unreadable. */
   async #tail(reader: SegmentReader, at: { sequence: number; offset: number; sizeMin: number; sealed: boolean }): Promise<void> {
     let isMark = false;
-    if (at.sealed) this.#lose(at.offset, "the segment behind it is missing");
+    if (at.sealed) this.#lose(at.offset, "the next segment is missing");
     // Every segment begins with a head.
     else if (at.offset === 0) this.#lose(0, "nothing of the segment can be read");
     else if (this.#hole === undefined) {
       const verdict = await judgeTail(reader, { ...at, previousCrc: this.#last?.crc ?? 0, seed: this.#seed });
       if (verdict.kind === "end") return;
       this.#lose(at.offset, verdict.what);
-      // Entries take more room than a header.
+      // A record with entries is longer than a header.
       isMark = reader.sizeBytes >= at.sizeMin && (await isZeroFrom(reader, at.offset + HEADER_BYTES));
     }
     if (this.#hole !== undefined) this.holes.push({ ...this.#hole, upTo: isMark ? this.#hole.after : undefined });

@@ -1,22 +1,27 @@
 /**
- * The bytes of one record. The layout is documented byte by byte in docs/internals/formats.md; keep the two in step.
+ * Encodes and decodes WAL records. docs/internals/formats.md documents the layout byte by byte, so update
+ * both together.
  *
- * A record is a 64-byte header, a payload, and 1 to 8 bytes of padding whose last byte is not zero. The header describes itself: it names
- * its own place (segment and offset), the checksum of the record before it (the chain), and the place up to which everything was
- * on disk when it was written (the claim, see repair.ts). So it can be judged on its own, also behind a damaged one.
+ * A record is a 64-byte header, a payload, and 1 to 8 bytes of padding whose last byte is not zero.
+ * The header holds its own position (segment and offset), the checksum of the previous record (the
+ * chain), and the position up to which the log was durable when the record was written (the claim,
+ * see repair.ts). A record can therefore be validated on its own, even after a damaged one.
  *
- * Why not a general serializer: docs/internals/adr/0003-wal-layout.md.
+ * docs/internals/adr/0003-wal-layout.md explains why this is not a general-purpose serializer.
  */
 import { crc32, crc32In } from "../base/bytes.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../base/ids.ts";
 import type { ConfState, Entry, HardState, SnapshotMetadata } from "../raft/entry.ts";
 
 export const HEADER_BYTES = 64;
-/** Of a file system, as a rule. */
+/** The usual block size of a file system. */
 export const BLOCK_BYTES = 4096;
-/** "HFW1", little-endian: the format's version is the digit. */
+/** "HFW1", little-endian. The digit is the format version. */
 export const MAGIC = 0x31574648;
-/** Last word of a header, and last byte of a record: not zero, so that a sector that never reached the disk shows. */
+/**
+ * The last word of a header and the last byte of a record are never zero. This reveals a sector
+ * that did not reach the disk.
+ */
 const END_OF_HEADER = 0xa5a5a5a5;
 const END_OF_RECORD = 0xa5;
 const ITEM_HEAD_BYTES = 8;
@@ -25,7 +30,10 @@ const HARD_STATE_BYTES = ITEM_HEAD_BYTES + 24;
 const CONF_STATE_FIXED_BYTES = 24;
 const SNAPSHOT_FIXED_BYTES = 16 + CONF_STATE_FIXED_BYTES;
 const HEAD_FIXED_BYTES = 48;
-/** A payload's length is a u32; this bound leaves room and keeps one allocation below what V8 allows for a typed array everywhere. */
+/**
+ * The payload length is a u32. This lower limit also keeps each allocation below V8's maximum typed
+ * array size on every platform.
+ */
 export const PAYLOAD_BYTES_MAX = 1 << 30;
 export const SEGMENT_BYTES_MAX = 1 << 30;
 
@@ -41,7 +49,7 @@ const ITEM_HARD_STATE = 3;
 const ITEM_SNAPSHOT = 4;
 const FLAG_REPLACES_LOG = 1;
 
-/** A place in the log: segments count up, offsets are bytes from the start of the segment. */
+/** A position in the log: a segment's sequence number and a byte offset in that segment. */
 export interface WalPosition {
   readonly segment: number;
   readonly offset: number;
@@ -53,13 +61,16 @@ export function isBefore(a: WalPosition, b: WalPosition): boolean {
 
 export interface RecordHeader {
   readonly type: RecordType;
-  /** CRC-32 of this header, which covers the payload's: the next record's `previousCrc`. */
+  /**
+   * CRC-32 of this header, which includes the payload's CRC. The next record stores it as
+   * `previousCrc`.
+   */
   readonly crc: number;
   readonly previousCrc: number;
   readonly payloadCrc: number;
   readonly payloadBytes: number;
   readonly position: WalPosition;
-  /** Everything before this place was on disk when the record was written. */
+  /** Everything before this position was durable when the record was written. */
   readonly synced: WalPosition;
   /** Last index and term of the log after this record; 0 when empty. */
   readonly lastIndex: LogIndex;
@@ -67,21 +78,27 @@ export interface RecordHeader {
   readonly items: number;
 }
 
-/** What a head repeats, so that the log is readable without the segments before it. */
+/**
+ * The state that each segment's first record repeats, so that the log is readable without earlier
+ * segments.
+ */
 export interface SegmentHead {
   readonly clusterId: ClusterId;
   readonly memberId: MemberId;
-  /** Size the segment was preallocated to; a shorter file was cut. */
+  /** The preallocated size of the segment. A shorter file has been truncated. */
   readonly segmentBytes: number;
   readonly hardState: HardState;
   readonly snapshot: SnapshotMetadata;
 }
 
-/** Takes the items of a group in the order in which they were written. */
+/** Receives the items of a group in the order in which they were written. */
 export interface ItemVisitor {
   entry(entry: Entry): void;
   hardStateItem(state: HardState): void;
-  /** With `replacesLog` the snapshot came from the leader and nothing before it counts; otherwise the log goes on across it. */
+  /**
+   * With `replacesLog`, the snapshot came from the leader and discards all earlier entries.
+   * Otherwise the log continues across the marker.
+   */
   snapshotMarker(snapshot: SnapshotMetadata, replacesLog: boolean): void;
 }
 
@@ -90,7 +107,10 @@ export function recordBytes(payloadBytes: number): number {
   return payloadBytes === 0 ? HEADER_BYTES : HEADER_BYTES + Math.ceil((payloadBytes + 1) / 8) * 8;
 }
 
-/** Every checksum of a log starts from this, so that another member's record never passes (docs/internals/failure-catalogue.md: BW21). */
+/**
+ * The seed of all checksums in a log. It ensures that another member's record never validates
+ * (docs/internals/failure-catalogue.md: BW21).
+ */
 export function logSeed(clusterId: ClusterId, memberId: MemberId): number {
   const bytes = new Uint8Array(16);
   const view = new DataView(bytes.buffer);
@@ -119,7 +139,7 @@ function confStateIds(state: ConfState): number {
   return state.voters.length + state.votersOutgoing.length + state.learners.length + state.learnersNext.length;
 }
 
-/** Where a record goes and what its header says. */
+/** The position of a record and the other fields of its header. */
 interface RecordPlace {
   readonly type: RecordType;
   readonly seed: number;
@@ -130,11 +150,14 @@ interface RecordPlace {
   readonly lastTerm: Term;
 }
 
-/** Enough for one small request; a busy log has its larger one after a few records. */
+/** Enough for one small request. Under load the buffer grows within a few records. */
 const FIRST_BYTES = 2 * BLOCK_BYTES;
 const KEPT_BYTES_MAX = 2 << 20;
 
-/** Builds one record at a time in a buffer that is reused: `start`, items, then `finish`, whose bytes are valid until the next `start`. */
+/**
+ * Builds one record at a time in a reused buffer. Call `start`, add the items, then call `finish`.
+ * The returned bytes are valid until the next `start`.
+ */
 export class RecordEncoder {
   #bytes = new Uint8Array(FIRST_BYTES);
   #view = new DataView(this.#bytes.buffer);
@@ -194,7 +217,9 @@ export class RecordEncoder {
     this.#rawSnapshot(head.snapshot);
   }
 
-  /** Completes the header; the record's checksum is at offset 4 of the result and is returned beside it. */
+  /**
+   * Completes the header. Returns the record and its checksum, which is also stored at offset 4.
+   */
   finish(place: RecordPlace): { readonly bytes: Uint8Array; readonly crc: number } {
     const bytes = this.#bytes;
     const view = this.#view;
@@ -222,7 +247,10 @@ export class RecordEncoder {
     return { bytes: bytes.subarray(0, total), crc };
   }
 
-  /** The finished record with zeros behind it, so many bytes together: less than a block more. */
+  /**
+   * Returns the finished record padded with zeros to `length` bytes. The padding must be less than
+   * a block.
+   */
   padded(record: Uint8Array, length: number): Uint8Array {
     return this.#bytes.fill(0, record.length, length).subarray(0, length);
   }
@@ -261,7 +289,7 @@ function setCounter(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, value < HIGH ? 0 : Math.floor(value / HIGH), true);
 }
 
-/** Without a DataView: making one costs more than all reads of a record. */
+/** Avoids a DataView, because creating one costs more than all the reads of a record. */
 function uint32At(bytes: Uint8Array, at: number): number {
   return (
     ((bytes[at] as number) | ((bytes[at + 1] as number) << 8) | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24)) >>> 0
@@ -270,7 +298,7 @@ function uint32At(bytes: Uint8Array, at: number): number {
 
 const cell = new DataView(new ArrayBuffer(8));
 
-/** By way of one cell of memory: arithmetic on bigints would make several. */
+/** Goes through a scratch cell, because bigint arithmetic would allocate several temporaries. */
 function uint64At(bytes: Uint8Array, at: number): bigint {
   cell.setUint32(0, uint32At(bytes, at + 4));
   cell.setUint32(4, uint32At(bytes, at));
@@ -282,16 +310,20 @@ function counterAt(bytes: Uint8Array, at: number): number {
   const high = uint32At(bytes, at + 4);
   if (high >= 1 << 21) throw new MalformedError("a counter above 2^53");
   const low = uint32At(bytes, at);
-  // A product would be a double, however small, and so would be whatever is computed from it and every object that holds it.
+  // V8 would store the product as a double even when it is small. That would spread to every value
+  // derived from it and every object that holds it.
   return high === 0 ? low : high * HIGH + low;
 }
 
-/** The checksums match but the contents are not what this version writes. Never leaves this root: recovery turns it into a WalCorruptError. */
+/**
+ * The checksums match, but this version would not have written these contents. The error stays
+ * inside src/wal: recovery converts it to a WalCorruptError.
+ */
 export class MalformedError extends Error {}
 
 /**
- * The header at `at`, or undefined when there is no intact one. Does not look at the payload and does not compare the place; the caller
- * does.
+ * Returns the header at `at`, or undefined if there is no intact one. The caller must check the
+ * payload and the position.
  */
 export function decodeHeader(bytes: Uint8Array, seed: number, at = 0): RecordHeader | undefined {
   if (bytes.length < at + HEADER_BYTES) return undefined;
@@ -316,7 +348,10 @@ export function decodeHeader(bytes: Uint8Array, seed: number, at = 0): RecordHea
   };
 }
 
-/** True when the 64 bytes, though not an intact header, are plainly this record with some bits changed rather than zeros or foreign bytes. */
+/**
+ * True when 64 bytes that are not an intact header are clearly the expected record with some bits
+ * changed, rather than zeros or unrelated data.
+ */
 export function resemblesHeader(bytes: Uint8Array, expected: { previousCrc: number; position: WalPosition }): boolean {
   if (bytes.length < HEADER_BYTES) return false;
   let matches = 0;
@@ -332,7 +367,7 @@ export function payloadMatches(header: RecordHeader, payload: Uint8Array): boole
   return payload.length === header.payloadBytes && (header.payloadBytes === 0 || crc32(payload) === header.payloadCrc);
 }
 
-/** The log's seed as told by a head's own payload, before anything of it is verified. */
+/** Computes the log's seed from a head's payload, which has not been verified yet. */
 export function seedOfHead(payload: Uint8Array): number {
   return crc32(payload.subarray(0, 16));
 }
@@ -351,8 +386,9 @@ export function decodeHead(payload: Uint8Array): SegmentHead {
 }
 
 /**
- * Hands each item of a group's payload to `visitor`, in order. Entries' data are views of `payload`. Allocates no more than the payload's
- * own size, whatever the bytes say (docs/internals/failure-catalogue.md: BW10). Throws {@link MalformedError}.
+ * Passes each item of a group's payload to `visitor`, in order. Entry data are views of `payload`.
+ * Never allocates more than the payload's size, even for corrupt lengths (docs/internals/failure-catalogue.md: BW10).
+ * Throws {@link MalformedError}.
  */
 export function decodeItems(header: RecordHeader, payload: Uint8Array, visitor: ItemVisitor): void {
   let at = 0;
@@ -390,7 +426,7 @@ export function decodeItems(header: RecordHeader, payload: Uint8Array, visitor: 
     at = end;
     items += 1;
   }
-  if (items !== header.items) throw new MalformedError("another number of items than its header says");
+  if (items !== header.items) throw new MalformedError("the number of items does not match the header");
 }
 
 function readHardState(bytes: Uint8Array, at: number): HardState {

@@ -21,12 +21,12 @@ import { judgeTail } from "./repair.ts";
 import { Replay } from "./replay.ts";
 import { type SegmentName, SegmentReader, sortSegments } from "./segment.ts";
 
-/** A log as read, nothing changed yet. The owner closes `reader`. */
+/** The result of reading a log. No file has been modified yet. The caller must close `reader`. */
 export interface Recovered {
   readonly head: SegmentHead;
   readonly seed: number;
   readonly replay: Replay;
-  /** All segments present, also those too old to matter. */
+  /** All segments in the directory, including those that are no longer needed. */
   readonly segments: readonly SegmentName[];
   readonly temporary: readonly string[];
   /** The last segment, still open. */
@@ -38,9 +38,9 @@ export interface Recovered {
     readonly start: number;
     /** Where the next record goes. */
     readonly end: number;
-    /** End of the bytes behind `end` that are not zero; `end` for none. */
+    /** The end of the non-zero bytes after `end`. Equals `end` if there are none. */
     readonly dirtyEnd: number;
-    /** Some record claims that everything before this offset was on disk. */
+    /** A record claims that everything before this offset was durable. */
     readonly syncedTo: number;
     readonly crc: number;
     readonly type: RecordType;
@@ -53,7 +53,10 @@ interface Head {
   readonly seed: number;
 }
 
-/** Reads the log from the segment that the newest snapshot marker makes sufficient. Throws WalMissingError, WalCorruptError or the disk's error. */
+/**
+ * Reads the log, skipping the segments that the newest snapshot marker covers. Throws
+ * WalMissingError, WalCorruptError or a disk error.
+ */
 export async function recover(disk: Disk, directory: string, logger: Logger): Promise<Recovered> {
   const names = await disk.list(directory);
   const { segments, temporary, foreign } = sortSegments(names ?? []);
@@ -89,7 +92,10 @@ export async function recover(disk: Disk, directory: string, logger: Logger): Pr
   }
 }
 
-/** Whose log it is, as the newest segment says whose head can be read; undefined when none can. For logs that cannot be opened. */
+/**
+ * Returns the log's owner from the newest segment with a readable head, or undefined if there is
+ * none. Works on logs that cannot be opened.
+ */
 export async function readOwner(disk: Disk, directory: string): Promise<Pick<SegmentHead, "memberId" | "clusterId"> | undefined> {
   const names = (await disk.list(directory)) ?? [];
   for (const name of names.toReversed()) {
@@ -118,7 +124,7 @@ async function finish(
   temporary: readonly string[],
 ): Promise<Recovered> {
   const { replay, segment } = chain;
-  if (chain.sealed) throw corrupt("missing-segment", segment, chain.end, replay, "the segment was finished and the one behind it is gone");
+  if (chain.sealed) throw corrupt("missing-segment", segment, chain.end, replay, "the segment is sealed, but the next segment is missing");
   const sizeMin = newestHead.head.segmentBytes;
   const verdict = await judgeTail(reader, {
     sequence: segment.sequence,
@@ -134,7 +140,7 @@ async function finish(
       segments[0] as SegmentName,
       0,
       undefined,
-      `entries behind snapshot ${replay.snapshot.index} are in segments that are gone`,
+      `the segments with the entries after snapshot ${replay.snapshot.index} are missing`,
     );
   }
   return {
@@ -158,8 +164,9 @@ async function finish(
 }
 
 /**
- * The newest segment from which on the log is complete: everything before it lies at or below the snapshot. Falls back to the oldest,
- * because a newer marker may stand in the newest segment's body; the reader checks at the end.
+ * Finds the newest segment such that the snapshot covers all entries in earlier segments. Falls
+ * back to the oldest segment, because the body of the newest one may contain a newer marker.
+ * `finish` checks that no entries are missing.
  */
 function firstNeeded(segments: readonly SegmentName[], snapshotIndex: number): number {
   let needed = segments.length - 1;
@@ -167,7 +174,8 @@ function firstNeeded(segments: readonly SegmentName[], snapshotIndex: number): n
     const here = segments[needed] as SegmentName;
     const before = segments[needed - 1] as SegmentName;
     if (before.sequence !== here.sequence - 1) {
-      // Purging goes oldest first and syncs each removal, so a hole is never ours. It matters only if what is missing is needed.
+      // Purging removes the oldest segment first and fsyncs each removal, so it never leaves a gap.
+      // A gap matters only if the missing segment is needed.
       if (before.sequence === here.sequence)
         throw corrupt("misplaced-record", before, 0, undefined, "two segments with one sequence number");
       break;
@@ -194,7 +202,8 @@ async function parseHead(reader: SegmentReader, segment: SegmentName): Promise<H
   const bad = (what: string): WalCorruptError => corrupt("damaged-head", segment, 0, undefined, what);
   const bytes = await reader.read(0, HEADER_BYTES);
   if (bytes.length < HEADER_BYTES) throw bad("the file is too short");
-  // The checksum's seed stands in the payload, so that is read by a length nobody has vouched for yet; the file's size bounds it.
+  // The checksum seed is stored in the payload, so the payload must be read with an unverified
+  // length. The file size bounds the read.
   const payloadBytes = new DataView(bytes.buffer, bytes.byteOffset).getUint32(16, true);
   if (payloadBytes > PAYLOAD_BYTES_MAX || payloadBytes < 16) throw bad("the head is damaged");
   const payload = await reader.read(HEADER_BYTES, payloadBytes);
@@ -211,7 +220,7 @@ async function parseHead(reader: SegmentReader, segment: SegmentName): Promise<H
   }
 }
 
-/** How far the records were read. */
+/** The state after the last record that was read. */
 interface Chain {
   readonly segment: SegmentName;
   readonly replay: Replay;
@@ -225,7 +234,7 @@ interface Chain {
 async function readSegment(reader: SegmentReader, segment: SegmentName, head: Head, earlier: Replay | undefined): Promise<Chain> {
   const last = { index: head.header.lastIndex, term: head.header.lastTerm };
   const replay = earlier ?? new Replay(head.head, last);
-  if (replay.lastIndex !== last.index) throw corrupt("inconsistent", segment, 0, replay, `the segment begins behind index ${last.index}`);
+  if (replay.lastIndex !== last.index) throw corrupt("inconsistent", segment, 0, replay, `the segment does not continue the log: it starts after index ${last.index}`);
   let end = recordBytes(head.header.payloadBytes);
   let crc = head.header.crc;
   let type: RecordType = "head";
@@ -260,7 +269,7 @@ async function readSegment(reader: SegmentReader, segment: SegmentName, head: He
       );
     }
     if (isBefore(header.position, header.synced))
-      throw corrupt("inconsistent", segment, end, replay, "a record claims more than is before it");
+      throw corrupt("inconsistent", segment, end, replay, "a record claims an fsync position past its own position");
     if (header.synced.segment === segment.sequence) syncedTo = Math.max(syncedTo, header.synced.offset);
     end += recordBytes(header.payloadBytes);
     crc = header.crc;

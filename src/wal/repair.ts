@@ -1,30 +1,41 @@
 /**
- * Telling a torn tail, which is dropped, from damage, which must never be: the heart of the log's promise (docs/internals/failure-catalogue.md: BW3, BW4,
- * BW20).
+ * Distinguishes a torn tail, which is dropped, from corruption, which must be reported. The
+ * durability of the log depends on this distinction (docs/internals/failure-catalogue.md: BW3, BW4, BW20).
  *
- * What a crash can do. The log is written in groups; a group is one record, and the next group is not written before the sync of the
- * one before it has returned (records that carry only a commit index are written without a sync, so one group may have a few of those
- * in front of it). At a power loss any subset of the blocks written since the last sync reaches the disk. Segments are made of zeros
- * that are on disk before the first record, so what did not reach the disk reads as zeros (or, in the block that was already partly
- * used, as what was there: earlier records, then zeros). Damage of that kind lies behind everything that was ever acknowledged.
+ * What a crash can do. The log is written in groups, one record each. A group is not written until
+ * the fsync of the previous group has returned. (Records that carry only a commit index are not
+ * fsynced, so a few of them may precede a group.) On power loss, any subset of the blocks written
+ * since the last fsync may reach the disk. A segment consists of durable zeros before its first
+ * record is written, so a lost block reads as zeros. A block that was already partly used reads as
+ * its earlier records followed by zeros. Such a torn write is always located after all acknowledged
+ * data.
  *
- * What proves that a place had been synced. Every record carries a claim: "everything before (segment, offset) was on disk when I was
- * written". Claims are true by construction (a sync had returned), so one intact header anywhere behind a bad record, with a claim
- * beyond it, proves that the bad record had been synced and perhaps acknowledged. Three kinds of record carry the claim for a group:
- * the next group; a mark, 64 bytes written without a sync as soon as a group is synced and nothing else waits; the head of the next
- * segment. So by the time an acknowledgement can have any effect outside of this turn of the event loop, a claim for it is in the file
- * (in the page cache at least, which survives the death of the process), and the next sync or the kernel's own write-back puts it on
- * disk. `close` syncs a last mark. A seal behind the last record of a finished segment claims that there is a next segment.
+ * Evidence from claims. Every record carries a claim: "everything before (segment, offset) was
+ * durable when this record was written". A claim is always true, because it is made after an fsync
+ * has returned. So if an intact header after a bad record claims a position past that record, the
+ * bad record had been fsynced and may have been acknowledged. Three kinds of record carry the claim
+ * for a group:
+ * - the next group;
+ * - a mark: 64 bytes written without an fsync as soon as a group is durable and the queue is empty;
+ * - the head of the next segment.
  *
- * What the shape of the damage proves. The last byte of a header and the last byte of a record are never zero, and a sector that did
- * not reach the disk, or only up to some byte, ends in a zero. So if every sector of a bad record ends in something else, all of it
- * reached the disk and it was changed afterwards: that is damage, also without a claim. Bytes that are nothing like our record (fewer
- * than three of its five known fields) are taken for stale contents of a fresh block, which some mount options expose after a crash.
+ * The claim is therefore in the file before an acknowledgement can have any effect outside the
+ * current event-loop iteration. It is at least in the page cache, which survives a process crash,
+ * and the next fsync or the kernel's write-back makes it durable. `close` fsyncs a final mark. A
+ * seal after the last record of a finished segment claims that a next segment exists.
  *
- * Not detected: power was lost (not just the process) after a group was acknowledged and before its claim reached the disk (no later
- * sync, and less than the kernel's write-back time, commonly 30 s), and that very group is damaged so that a sector ends in zero, or is
- * gone entirely. A disk that drops or reverts synced blocks at the very end of the log together with the claims behind them is not
- * detected either; nothing inside the log could.
+ * Evidence from the shape of the damage. The last byte of a header and of a record is never zero,
+ * whereas a sector that was lost or only partly written ends in zero. So if no sector of a bad
+ * record ends in zero, the whole record reached the disk and changed later. That is corruption even
+ * without a claim. Bytes that match fewer than three of the five known header fields are treated as
+ * the stale contents of a newly allocated block, which some mount options expose after a crash.
+ *
+ * Two cases are not detected:
+ * - Power is lost after a group was acknowledged but before its claim is durable (no later fsync,
+ *   and within the kernel's write-back interval, commonly 30 s). In addition, that same group is
+ *   lost entirely or damaged so that a sector ends in zero.
+ * - The disk drops or reverts fsynced blocks at the very end of the log together with the claims
+ *   that follow them. Nothing inside the log could detect this.
  */
 import { equalBytes } from "../base/bytes.ts";
 import {
@@ -44,7 +55,10 @@ const CHUNK_BYTES = 256 << 10;
 const ZEROS = new Uint8Array(CHUNK_BYTES);
 
 type TailVerdict =
-  /** The log ends here. Whatever is behind was never acknowledged; `dirtyEnd` is the end of the bytes that are not zero (= offset for none). */
+  /**
+   * The log ends here, and any later bytes were never acknowledged. `dirtyEnd` is the end of the
+   * non-zero bytes, or the offset if there are none.
+   */
   | { readonly kind: "end"; readonly dirtyEnd: number }
   | {
       readonly kind: "damage";
@@ -53,8 +67,8 @@ type TailVerdict =
     };
 
 /**
- * Judges what lies at `offset` of the last segment, where reading stopped. `sizeMin` is the size the segment was made with, `previousCrc`
- * the checksum of the last good record.
+ * Classifies the bytes at `offset` of the last segment, where reading stopped. `sizeMin` is the
+ * segment's preallocated size. `previousCrc` is the checksum of the last good record.
  */
 export async function judgeTail(
   reader: SegmentReader,
@@ -91,7 +105,7 @@ export async function judgeTail(
     return {
       kind: "damage",
       damage: "misplaced-record",
-      what: `there is a record made for segment ${header.position.segment} offset ${header.position.offset}, or behind another one`,
+      what: `there is a record made for segment ${header.position.segment} offset ${header.position.offset}, or with a different predecessor`,
     };
   }
   const whole = await reader.read(at.offset, recordBytes(header.payloadBytes));
@@ -101,7 +115,10 @@ export async function judgeTail(
   return { kind: "end", dirtyEnd: claim.dirtyEnd };
 }
 
-/** True when some sector that `bytes` (at `offset` of the file) touches may not have reached the disk to its end. */
+/**
+ * True when some sector that `bytes` (at `offset` of the file) touches may not have reached the
+ * disk to its end.
+ */
 function sectorMissing(bytes: Uint8Array, offset: number): boolean {
   for (let end = SECTOR_BYTES - (offset % SECTOR_BYTES); ; end += SECTOR_BYTES) {
     if (bytes[Math.min(end, bytes.byteLength) - 1] === 0) return true;
@@ -113,7 +130,10 @@ function isZero(bytes: Uint8Array): boolean {
   return bytes.every((byte) => byte === 0);
 }
 
-/** Looks behind `at.offset` for an intact header with a claim beyond it, and for the last byte that is not zero. */
+/**
+ * Searches after `at.offset` for an intact header that claims a later position. Also finds the last
+ * non-zero byte.
+ */
 async function findClaim(
   reader: SegmentReader,
   at: { sequence: number; offset: number; seed: number },
@@ -128,7 +148,8 @@ async function findClaim(
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     for (let i = 0; i < chunk.byteLength; i += 8) {
       if (i + HEADER_BYTES > bytes.byteLength || view.getUint32(i, true) !== MAGIC) continue;
-      // The place is compared before the checksum: an entry's data may hold a copy of some other record, or of another log.
+      // Compare the position before the checksum: an entry's data may contain a copy of another
+      // record or another log.
       if (view.getUint32(i + 24, true) !== at.sequence || view.getUint32(i + 28, true) !== start + i) continue;
       const header = decodeHeader(bytes, at.seed, i);
       if (header !== undefined && isBefore(position, header.synced)) return { header, dirtyEnd };

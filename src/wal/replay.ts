@@ -8,13 +8,17 @@ export const NO_HARD_STATE: HardState = { term: 0, vote: NO_MEMBER, commit: 0 };
 export const NO_SNAPSHOT: SnapshotMetadata = { index: 0, term: 0, confState: NO_CONF_STATE };
 
 /**
- * Rebuilds the log from its records. Checks what the writer asserts (indices without gaps, terms and commit never going back, nothing
- * committed overwritten) and throws {@link MalformedError} otherwise: such a log was written by a bug or by somebody else.
+ * Rebuilds the log from its records. Checks the invariants that the writer asserts: indexes have no
+ * gaps, the term and commit index never decrease, and no committed entry is overwritten. Throws
+ * {@link MalformedError} on a violation, which means that a bug or another program wrote the log.
  */
 export class Replay implements ItemVisitor {
   hardState: HardState;
   snapshot: SnapshotMetadata;
-  /** Index before the first of `entries`. Above the snapshot's index only while segments that are needed have not been seen. */
+  /**
+   * The index before the first of `entries`. It exceeds the snapshot index only if required
+   * segments have not been read.
+   */
   #base: LogIndex;
   /** 0 when unknown. */
   #baseTerm: Term;
@@ -36,7 +40,10 @@ export class Replay implements ItemVisitor {
     return last === undefined ? this.#baseTerm : last.term;
   }
 
-  /** Entries behind the snapshot; undefined when some in between are not in the segments that were read. */
+  /**
+   * The entries after the snapshot. Undefined if some of them are not in the segments that were
+   * read.
+   */
   entries(): readonly Entry[] | undefined {
     if (this.#base > this.snapshot.index) return undefined;
     return this.#base === this.snapshot.index ? this.#entries : this.#entries.slice(this.snapshot.index - this.#base);
@@ -44,8 +51,8 @@ export class Replay implements ItemVisitor {
 
   entry(entry: Entry): void {
     const { index } = entry;
-    if (index <= this.hardState.commit) throw new MalformedError(`entry ${index} overwrites what was committed`);
-    if (index > this.lastIndex + 1) throw new MalformedError(`entry ${index} leaves a gap behind ${this.lastIndex}`);
+    if (index <= this.hardState.commit) throw new MalformedError(`entry ${index} overwrites a committed entry`);
+    if (index > this.lastIndex + 1) throw new MalformedError(`entry ${index} leaves a gap after index ${this.lastIndex}`);
     if (index <= this.#base) {
       this.#entries.length = 0;
       this.#base = index - 1;
@@ -54,7 +61,7 @@ export class Replay implements ItemVisitor {
       this.#entries.length = index - this.#base - 1;
     }
     if (entry.term < Math.max(1, this.lastTerm))
-      throw new MalformedError(`entry ${index} has term ${entry.term} behind term ${this.lastTerm}`);
+      throw new MalformedError(`entry ${index} has term ${entry.term}, but the previous entry has term ${this.lastTerm}`);
     this.#entries.push(entry);
   }
 
@@ -65,22 +72,22 @@ export class Replay implements ItemVisitor {
       throw new MalformedError("a vote was changed within a term");
     if (state.commit < old.commit) throw new MalformedError(`the commit index goes back from ${old.commit} to ${state.commit}`);
     if (state.commit > this.lastIndex)
-      throw new MalformedError(`commit index ${state.commit} lies behind the last entry ${this.lastIndex}`);
+      throw new MalformedError(`commit index ${state.commit} is greater than the last log index ${this.lastIndex}`);
     this.hardState = state;
   }
 
   snapshotMarker(snapshot: SnapshotMetadata, replacesLog: boolean): void {
-    if (snapshot.index <= this.snapshot.index) throw new MalformedError(`snapshot marker ${snapshot.index} behind ${this.snapshot.index}`);
+    if (snapshot.index <= this.snapshot.index) throw new MalformedError(`snapshot marker ${snapshot.index} is not newer than marker ${this.snapshot.index}`);
     if (replacesLog) {
-      if (snapshot.index <= this.hardState.commit) throw new MalformedError(`snapshot ${snapshot.index} replaces what was committed`);
+      if (snapshot.index <= this.hardState.commit) throw new MalformedError(`snapshot ${snapshot.index} replaces committed entries`);
       this.#entries.length = 0;
       this.#base = snapshot.index;
       this.#baseTerm = snapshot.term;
     } else {
-      if (snapshot.index > this.lastIndex) throw new MalformedError(`snapshot marker ${snapshot.index} lies behind the last entry`);
+      if (snapshot.index > this.lastIndex) throw new MalformedError(`snapshot marker ${snapshot.index} is greater than the last log index`);
       const own = this.#entries[snapshot.index - this.#base - 1];
       if (own !== undefined && own.term !== snapshot.term)
-        throw new MalformedError(`snapshot marker ${snapshot.index} has another term than its entry`);
+        throw new MalformedError(`snapshot marker ${snapshot.index} and its entry have different terms`);
     }
     this.snapshot = snapshot;
     this.hardState = atLeast(this.hardState, snapshot.index);

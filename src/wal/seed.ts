@@ -1,5 +1,6 @@
 /**
- * The seed of a log's checksums when nothing says whose log it is: a checksum can be computed backwards, so every intact header tells the seed that it was made with.
+ * Recovers the checksum seed of a log whose owner is unknown. A CRC can be computed backwards, so
+ * every intact header reveals its seed.
  */
 import { crcTable } from "../base/crc.ts";
 import type { Disk } from "../base/disk.ts";
@@ -9,11 +10,11 @@ import { type SegmentName, SegmentReader } from "./segment.ts";
 interface Tables {
   /** CRC-32 (IEEE), reflected. */
   readonly sums: Int32Array;
-  /** The entry of `sums` with that highest byte; each occurs once. */
+  /** Maps a highest byte to its index in `sums`. Each highest byte occurs exactly once. */
   readonly byHighestByte: Uint8Array;
 }
 
-/** Made when a log is looked at without its owner, which is rare. */
+/** Built lazily, because logs are rarely read without a known owner. */
 let tables: Tables | undefined;
 
 function makeTables(): Tables {
@@ -26,7 +27,7 @@ function makeTables(): Tables {
 const READ_BYTES = 256 << 10;
 const HEADERS_MAX = 100;
 
-/** What most headers of the segments were made with; 0 when there are none. @throws the disk's error */
+/** Returns the seed that most headers use, or 0 if there are no headers. @throws a disk error */
 export async function findSeed(disk: Disk, directory: string, segments: readonly SegmentName[]): Promise<number> {
   const votes = new Map<number, number>();
   for (const { name } of segments) {

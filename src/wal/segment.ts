@@ -1,7 +1,8 @@
 /**
- * Segment files: `<sequence, 16 hex digits>-<first index, 16 hex digits>.wal`, as etcd names them. The first index is the last index of
- * the log when the segment was begun, plus one (0 in the very first name); a follower that overwrites a suffix of its log may put lower
- * indices into it.
+ * Segment files are named as in etcd: `<sequence, 16 hex digits>-<first index, 16 hex digits>.wal`.
+ * The first index is the log's last index when the segment was started, plus one (0 for the very
+ * first segment). A follower that overwrites a suffix of its log may write lower indexes into the
+ * segment.
  */
 import type { Disk, DiskFile } from "../base/disk.ts";
 import type { LogIndex } from "../base/ids.ts";
@@ -10,17 +11,17 @@ import { WalCorruptError } from "./errors.ts";
 export interface SegmentName {
   readonly name: string;
   readonly sequence: number;
-  /** Last index of the log when the segment was begun. */
+  /** The log's last index when the segment was started. */
   readonly lastIndexBefore: LogIndex;
 }
 
 const SEGMENT_PATTERN = /^([0-9a-f]{16})-([0-9a-f]{16})\.wal$/;
-/** A segment being prepared; never holds anything that counts. */
+/** A segment that is being preallocated. It never holds log data. */
 const TEMPORARY_PATTERN = /^[01]\.tmp$/;
 const SEQUENCE_MAX = 2 ** 32 - 1;
 const FIRST_SEGMENT_BYTES = 4_000_000;
 const GROWTH = 4;
-/** In it is the lock of the directory, which is no part of the log. */
+/** The name of the directory's lock, which is not part of the log. */
 export const LOCK_NAME = "lock";
 
 export function segmentName(sequence: number, firstIndex: LogIndex): string {
@@ -32,14 +33,15 @@ export function temporaryName(sequence: number): string {
 }
 
 /**
- * The size a segment is made with. A start reads its last segment to the end, zeros included, which takes longer than everything else when there are 64 MB of them: so a young
- * log begins with small ones.
+ * The preallocated size of a segment. Startup reads the last segment to its end, including the
+ * zeros, and 64 MB of them would dominate the startup time. A new log therefore starts with small
+ * segments.
  */
 export function segmentBytesAt(sequence: number, bytesMax: number): number {
   return Math.min(bytesMax, FIRST_SEGMENT_BYTES * GROWTH ** sequence);
 }
 
-/** The segments of a directory in order, and our leftovers. Foreign files are neither listed nor touched. */
+/** Sorts file names into segments (in order), leftover temporary files and unrelated files. */
 export function sortSegments(names: readonly string[]): { segments: SegmentName[]; temporary: string[]; foreign: string[] } {
   const segments: SegmentName[] = [];
   const temporary: string[] = [];
@@ -59,7 +61,7 @@ export function sortSegments(names: readonly string[]): { segments: SegmentName[
         segment: name,
         offset: 0,
         lastGoodIndex: 0,
-        what: "no segment of ours has such a name",
+        what: "the sequence number or index in the file name is out of range",
       });
     }
     segments.push({ name, sequence, lastIndexBefore: Math.max(0, firstIndex - 1) });
@@ -70,7 +72,7 @@ export function sortSegments(names: readonly string[]): { segments: SegmentName[
 
 const WINDOW_BYTES = 1 << 20;
 
-/** Reads a segment forward in windows of 1 MiB. What it returns are views of memory that is never written again. */
+/** Reads a segment forward in windows of 1 MiB. It returns views of memory that is never reused. */
 export class SegmentReader {
   readonly name: string;
   readonly file: DiskFile;
@@ -94,18 +96,24 @@ export class SegmentReader {
     }
   }
 
-  /** What was read last. */
+  /** The most recently read bytes. */
   get window(): Uint8Array {
     return this.#window;
   }
 
-  /** Where in the window the bytes at [position, position + length) are; -1 when they are not all there. Spares a promise and a view per record. */
+  /**
+   * Returns the index of [position, position + length) in the window, or -1 if the window does not
+   * hold all of it. Unlike `read`, this allocates no promise or view per record.
+   */
   find(position: number, length: number): number {
     const from = position - this.#windowStart;
     return from < 0 || from + length > this.#window.length ? -1 : from;
   }
 
-  /** The bytes at [position, position + length), or fewer at the end of the file. Never allocates more than the file holds. */
+  /**
+   * The bytes at [position, position + length), or fewer at the end of the file. Never allocates
+   * more than the file holds.
+   */
   async read(position: number, length: number): Promise<Uint8Array> {
     const wanted = Math.min(length, Math.max(0, this.sizeBytes - position));
     const from = position - this.#windowStart;

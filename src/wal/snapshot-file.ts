@@ -1,6 +1,7 @@
 /**
- * Small files that are replaced as a whole (which snapshot is the current one, how far a swap got): after a crash there is the old
- * contents or the new, never a mixture. Layout: "HFS1", CRC-32 (u32 little-endian) of the contents, contents.
+ * Small files that are replaced atomically, such as the pointer to the current snapshot or the
+ * progress of a store replacement. After a crash the file has either the old or the new contents.
+ * Layout: "HFS1", the CRC-32 of the contents (u32, little-endian), the contents.
  */
 import { concatBytes, crc32 } from "../base/bytes.ts";
 import type { Disk } from "../base/disk.ts";
@@ -10,7 +11,10 @@ const MAGIC = 0x31534648;
 const HEADER_BYTES = 8;
 const CONTENTS_BYTES_MAX = 1 << 20;
 
-/** Durable when it resolves. `contents` up to 1 MiB. Leftovers of a crash (`<name>.tmp`) are overwritten by the next call. */
+/**
+ * The file is durable when this resolves. `contents` may be up to 1 MiB. Overwrites any
+ * `<name>.tmp` left by a crash.
+ */
 export async function writeSnapshotFile(disk: Disk, directory: string, name: string, contents: Uint8Array): Promise<void> {
   const header = new Uint8Array(HEADER_BYTES);
   const view = new DataView(header.buffer);

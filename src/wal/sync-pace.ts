@@ -1,12 +1,21 @@
 /**
- * Whether the disk is so quick that a sync is better waited for on the spot. The way to a thread of the pool and back takes longer than the sync of a good disk, but nothing
- * else is done meanwhile. So the disk has an account: each sync earns the limit and pays what it took, and one that stalled is paid off in the pool.
- * One that was merely slow in the pool pays no more than it earns: it has held up nobody, and seems so also when it is the event loop that is busy.
+ * Decides whether to fsync on the main thread (inline) or in the thread pool. On a fast disk the
+ * round trip to the pool takes longer than the fsync, but an inline fsync blocks the event loop.
+ *
+ * The policy keeps a balance. Each fsync adds the limit and subtracts its own duration, and inline
+ * fsyncs are allowed while the balance is positive. A stall creates a debt that fast fsyncs in the
+ * pool must pay off. A pool fsync that is slow but not a stall leaves the balance unchanged: it
+ * blocked nothing, and a busy event loop also makes it look slow.
  */
 
-/** In syncs at the limit: what a disk can save up. One that takes longer than this has stalled. */
+/**
+ * The maximum balance, in multiples of the limit. An fsync that takes longer than this is a stall.
+ */
 const CREDIT_MAX = 32;
-/** What it owes at the start, and at most for syncs that were only slow. */
+/**
+ * The initial debt, in multiples of the limit. Also the maximum debt from fsyncs that are not
+ * stalls.
+ */
 const DEBT_USUAL = 16;
 const DEBT_OF_STALLS_MAX = 10_000;
 
@@ -16,7 +25,7 @@ export class SyncPace {
   readonly #limitMs: number;
   #balanceMs: number;
 
-  /** @param limitMs what syncs may take on average; with 0 no disk is quick */
+  /** @param limitMs the highest average fsync duration for inline fsyncs; 0 disables them */
   constructor(limitMs: number) {
     this.#limitMs = limitMs;
     this.#balanceMs = -DEBT_USUAL * limitMs;

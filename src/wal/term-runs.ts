@@ -3,8 +3,9 @@ import type { LogIndex, Term } from "../base/ids.ts";
 import type { Entry, SnapshotMetadata } from "../raft/entry.ts";
 
 /**
- * The terms of a log without its entries: terms rarely change, so a run (first index, term) covers many entries. Example: snapshot (10, 2),
- * entries 11 and 12 of term 2, 13 to 20 of term 5: base 10 of term 2, runs (11, 2) and (13, 5), last index 20.
+ * The terms of a log, run-length encoded as (first index, term). Example: a snapshot at index 10
+ * and term 2, entries 11 and 12 of term 2, and entries 13 to 20 of term 5 give base 10 with term 2,
+ * runs (11, 2) and (13, 5), and last index 20.
  */
 export class TermRuns {
   #base: LogIndex;
@@ -40,7 +41,7 @@ export class TermRuns {
     return this.#baseTerm;
   }
 
-  /** Entry `index` replaces everything from there on. */
+  /** Appends entry `index`, replacing any entries at or after that index. */
   append(index: LogIndex, term: Term): void {
     if (index !== this.#lastIndex + 1) this.#truncate(index);
     if (term !== this.#lastTerm || this.#starts.length === 0) {
@@ -52,7 +53,7 @@ export class TermRuns {
     this.#lastIndex = index;
   }
 
-  /** Everything up to `index` is in a snapshot; with `replacesLog` nothing is left behind it either. */
+  /** Records a snapshot up to `index`. With `replacesLog`, also discards the entries after it. */
   mark(index: LogIndex, term: Term, replacesLog: boolean): void {
     if (replacesLog) {
       this.#starts = [];

@@ -204,7 +204,8 @@ describe("appending", () => {
     const first = await Wal.open(options(disk));
     expect(first.contents.snapshot).toEqual({ index: 6, term: 1, confState: confState(1, 2, 3) });
     expect(first.contents.entries.map((e) => e.index)).toEqual([7, 8, 9, 10]);
-    // Entry 9 is ours, but of another term: the leader's snapshot contradicts it and everything behind it.
+    // Entry 9 is ours, but of another term: the leader's snapshot contradicts it and everything
+    // behind it.
     await appended(first.wal, {
       snapshot: { index: 9, term: 3, confState: confState(1, 2) },
       hardState: { term: 3, vote: NO_MEMBER, commit: 9 },
@@ -492,7 +493,10 @@ describe("snapshot file", () => {
   });
 });
 
-/** Waits until the condition holds; the disk is in memory, so a bounded number of turns of the event loop is a deadline. */
+/**
+ * Waits until the condition holds; the disk is in memory, so a bounded number of turns of the event
+ * loop is a deadline.
+ */
 async function settled(condition: () => boolean): Promise<void> {
   for (let i = 0; i < 1000; i++) {
     if (condition()) return;

@@ -1,12 +1,13 @@
 /**
- * The write-ahead log, which is the only truth of a member: what is not here was never acknowledged.
+ * The write-ahead log (WAL), a member's source of truth. Nothing is acknowledged until it is here.
  *
- * Appends are collected in groups: everything queued while one sync runs becomes one record, one write and one sync (group commit by
- * load, no timer). Groups are all or nothing after a crash, and no group is written before the sync of the one before it returned;
- * repair.ts builds on that and explains what is and is not detected. Bytes: docs/internals/formats.md.
+ * Group commit: all appends that are queued during one fsync become one record, one write and one
+ * fsync. There is no timer, so the group size follows the load. A group is atomic across a crash,
+ * and no group is written until the previous fsync has returned. repair.ts relies on both
+ * properties and explains which corruption is detected. docs/internals/formats.md describes the layout.
  *
- * A segment is made of zeros that are on disk before it is used, and given its name only then: the next one is prepared beside the
- * current one under a temporary name (next-segment.ts).
+ * A segment consists of durable zeros before it gets its final name. The next segment is
+ * preallocated under a temporary name (next-segment.ts).
  */
 
 import { assert } from "../base/assert.ts";
@@ -44,18 +45,25 @@ export interface WalMetadata {
   readonly clusterId: ClusterId;
 }
 
-/** What one `append` makes durable together: after a crash all of it is there or nothing. */
+/** The data that one `append` makes durable. It is atomic across a crash. */
 export interface WalAppend {
   readonly hardState?: HardState | undefined;
-  /** Contiguous; may overwrite a suffix of what was appended before, but nothing committed. Not copied: leave them unchanged until `done`. */
+  /**
+   * Contiguous entries. They may overwrite an uncommitted suffix of the log. They are not copied,
+   * so do not modify them until `done` is called.
+   */
   readonly entries: readonly Entry[];
   /**
-   * A snapshot marker: the state machine is durable up to here, replay may start behind it. Always synced, and takes effect before
-   * `entries`. When the log has that entry (same index and term) it goes on across the marker; otherwise the snapshot came from the
+   * A snapshot marker: the state machine is durable up to this index, so replay may start after it.
+   * A marker is always fsynced and takes effect before `entries`. If the log has an entry with the
+   * same index and term, the log continues across the marker. Otherwise the snapshot came from the
    * leader and replaces the whole log. A marker at or below the newest one is ignored.
    */
   readonly snapshot?: SnapshotMetadata | undefined;
-  /** False only when nothing but the commit index changed. Entries, markers, terms and votes are synced whatever it says. */
+  /**
+   * False only when nothing but the commit index changed. Entries, markers, terms and votes are
+   * always fsynced.
+   */
   readonly mustSync: boolean;
 }
 
@@ -65,48 +73,66 @@ export interface WalContents {
   readonly hardState: HardState;
   /** The newest durable snapshot marker; index 0 for none. */
   readonly snapshot: SnapshotMetadata;
-  /** Entries behind the snapshot marker, contiguous, later writes having replaced earlier ones of the same index. */
+  /** The contiguous entries after the snapshot marker. For each index, the last write wins. */
   readonly entries: readonly Entry[];
-  /** A torn tail was cut: bytes dropped and where (only what was never acknowledged). */
+  /** Set if a torn tail was dropped, with its position and size. It held no acknowledged data. */
   readonly repaired?: { readonly segment: string; readonly offset: number; readonly droppedBytes: number };
 }
 
 export interface WalFace {
   /**
-   * Queues one append. Everything queued while a sync runs joins the next group: one write and one fdatasync for all of it.
-   * `done` is called in order, once each, with an error when the write or sync failed; after the first error every later
-   * append fails with it too, nothing is retried, and the owner must stop (catalogue BW19). `done` must not throw.
+   * Queues one append. All appends queued during an fsync form the next group, which takes one
+   * write and one fdatasync.
+   *
+   * Each `done` is called once, in order, and must not throw. It receives an error if the write or
+   * fsync failed. After the first error, every later append fails with the same error, nothing is
+   * retried, and the owner must stop (catalogue BW19).
    */
   append(append: WalAppend, done: (error?: Error) => void): void;
   /**
-   * Deletes segments whose entries all lie at or below `index`, keeping everything needed from the last marker on, and at least `keepSegments` as long as the disk is not
-   * short of room.
+   * Deletes segments whose entries are all at or below `index`. Keeps everything needed to replay
+   * from the last marker. Also keeps at least `keepSegments` segments, unless disk space is low.
    */
   purge(index: LogIndex, keepSegments: number): Promise<void>;
   /** Flushes what is queued, then closes. Idempotent. */
   close(): Promise<void>;
   /** Bytes written since open, for metrics. */
   readonly bytesWritten: number;
-  /** Bytes of appends whose `done` has not been called. Unbounded here: whoever appends holds back above a bound of its own. */
+  /**
+   * Bytes of appends whose `done` has not been called. The WAL does not limit this, so the caller
+   * must apply backpressure.
+   */
   readonly queuedBytes: number;
 }
 
 export interface WalOptions {
   readonly disk: Disk;
-  /** Holds the segments and the directory's lock, which is the caller's to take; may lie anywhere. */
+  /**
+   * The directory for the segments, at any path. It also holds the lock, which the caller must
+   * acquire.
+   */
   readonly directory: string;
-  /** Size at which a segment is cut (default 64,000,000, at least 1024); the first two of a log are smaller. A single append larger than that gets a segment to itself. */
+  /**
+   * The size at which a new segment is started (default 64,000,000, minimum 1024). The first two
+   * segments of a log are smaller. A larger append gets a segment of its own.
+   */
   readonly segmentBytes?: number;
   readonly logger?: Logger;
-  /** For `onSyncMs` and the warning about slow syncs; neither happens without it. */
+  /** Required for `onSyncMs` and for the warning about slow fsyncs. */
   readonly clock?: Clock;
-  /** Small groups are synced on the calling thread while syncs take less than this on average (sync-pace.ts). Needs `clock`. Default 0: never. */
+  /**
+   * Small groups are fsynced on the calling thread while fsyncs average less than this
+   * (inline-sync-policy.ts). Requires `clock`. The default, 0, disables it.
+   */
   readonly inlineSyncMs?: number | undefined;
-  /** False while no fsync may run on the calling thread, however quick the disk has been. Default: true. */
+  /**
+   * False while no fsync may run on the calling thread, however quick the disk has been. Default:
+   * true.
+   */
   readonly mayBlock?: () => boolean;
-  /** Called after each sync of the log with its duration. */
+  /** Called with the duration of each fsync of the log. */
   readonly onSyncMs?: (ms: number) => void;
-  /** How long the call that writes a group took; needs `clock`, too. */
+  /** Called with the duration of each write. Requires `clock`. */
   readonly onWriteMs?: (ms: number) => void;
 }
 
@@ -116,12 +142,14 @@ export interface WalCreateOptions extends WalOptions {
 
 const SEGMENT_BYTES_DEFAULT = 64_000_000;
 const SEGMENT_BYTES_MIN = 1024;
-/** Payload above which a group takes no further append. */
+/** The payload size at which a group accepts no more appends. */
 const GROUP_BYTES_MAX = 1 << 20;
-/** While a larger one is synced there is enough else to do. */
+/**
+ * Larger groups are fsynced in the pool, because the event loop has enough other work meanwhile.
+ */
 const INLINE_GROUP_BYTES_MAX = 64 << 10;
 const SLOW_SYNC_MS = 1000;
-/** A mark and a seal always fit behind the last group. */
+/** Space reserved after the last group for a mark and a seal. */
 const RESERVED_BYTES = 2 * HEADER_BYTES;
 
 interface Pending {
@@ -130,7 +158,9 @@ interface Pending {
   readonly snapshot: SnapshotMetadata | undefined;
   readonly replacesLog: boolean;
   readonly sync: boolean;
-  /** Exact bytes of the items but the hard state, of which a group writes only the last. */
+  /**
+   * The exact size of the items. Excludes the hard state, because a group writes only its last one.
+   */
   readonly bytes: number;
   readonly done: (error?: Error) => void;
 }
@@ -138,13 +168,13 @@ interface Pending {
 interface Active {
   readonly segment: SegmentName;
   readonly file: DiskFile;
-  /** Where it is cut. */
+  /** The size at which the next segment is started. */
   readonly sizeBytes: number;
   /** End of the head. */
   readonly start: number;
   /** Where the next record goes. */
   offset: number;
-  /** Something was written since the last sync. */
+  /** Data was written since the last fsync. */
   dirty: boolean;
 }
 
@@ -164,19 +194,19 @@ export class Wal implements WalFace {
   readonly #seed: number;
   readonly #encoder = new RecordEncoder();
 
-  /** As of the last append accepted, written or not. */
+  /** The state after the last accepted append, whether or not it has been written. */
   #hardState: HardState;
   #snapshotIndex: LogIndex;
   readonly #terms: TermRuns;
 
-  /** As of the last record written: what a head repeats. */
+  /** The state after the last written record. The next segment's head repeats it. */
   #writtenHardState: HardState;
   #writtenSnapshot: SnapshotMetadata;
   #writtenLastIndex: LogIndex;
   #writtenLastTerm: Term;
   #crc: number;
   #synced: WalPosition;
-  /** The last record is a group without a sync of its own: nothing claims yet that it is on disk. */
+  /** The last record is a group, so no later record claims yet that it is durable. */
   #unclaimed = false;
   /** Index of the newest marker that is on disk. */
   #durableSnapshotIndex: LogIndex;
@@ -232,8 +262,9 @@ export class Wal implements WalFace {
   }
 
   /**
-   * Makes the directory (and its parents) and an empty log, all of it durable when this resolves. A crash in between leaves no log, and
-   * `create` can be called again. Throws WalExistsError or the disk's error.
+   * Creates the directory, its parents and an empty log. All are durable when this resolves. A
+   * crash before that leaves no log, and `create` can be called again. Throws WalExistsError or a
+   * disk error.
    */
   static async create(options: WalCreateOptions): Promise<Wal> {
     const { disk, directory, metadata } = options;
@@ -282,9 +313,9 @@ export class Wal implements WalFace {
   }
 
   /**
-   * Reads the log, cuts a torn tail, and makes everything it returns durable (after the death of the process alone, records may be in
-   * the page cache only). `entries` hold views of the memory the segments were read into.
-   * Throws WalMissingError, WalCorruptError (nothing was changed then) or the disk's error.
+   * Reads the log, drops a torn tail, and makes everything it returns durable. (After a process
+   * crash, records may exist only in the page cache.) `entries` hold views of the read buffers.
+   * Throws WalMissingError, WalCorruptError (without modifying any file) or a disk error.
    */
   static async open(options: WalOptions): Promise<{ wal: Wal; contents: WalContents }> {
     const { disk, directory } = options;
@@ -307,7 +338,7 @@ export class Wal implements WalFace {
         active: { segment: last.segment, file: reader.file, sizeBytes: last.sizeMin, start: last.start, offset: last.end, dirty: false },
         segments: recovered.segments,
       });
-      // Not needed when the log already ends in one: opening again and again must not make it grow.
+      // Skip the mark if the log already ends in one, so that repeated opens do not grow the log.
       if (last.type !== "mark") wal.#mark();
       wal.#next.prepare(last.segment.sequence + 1);
     } catch (error) {
@@ -317,12 +348,18 @@ export class Wal implements WalFace {
     return { wal, contents };
   }
 
-  /** Whose log it is, as far as one head can be read; undefined when none can, or there is no log. Also for logs that `open` refuses. */
+  /**
+   * Returns the log's owner, or undefined if no segment head is readable. Also works on logs that
+   * `open` rejects.
+   */
   static async readMetadata(disk: Disk, directory: string): Promise<WalMetadata | undefined> {
     return readOwner(disk, directory);
   }
 
-  /** What `open` would return, without changing anything: for offline tools. Same errors. */
+  /**
+   * Returns what `open` would, without modifying any file. For offline tools. Throws the same
+   * errors.
+   */
   static async read(options: { disk: Disk; directory: string; logger?: Logger }): Promise<WalContents> {
     const recovered = await recover(options.disk, options.directory, options.logger ?? silentLogger);
     await recovered.reader.close();
@@ -339,7 +376,7 @@ export class Wal implements WalFace {
     try {
       pending = this.#accept(append, done);
     } catch (error) {
-      // The caller broke a rule of the log: nothing that it says can be trusted any more.
+      // The caller violated an invariant of the log, so its later appends cannot be trusted.
       this.#fail(error);
       throw error;
     }
@@ -349,7 +386,7 @@ export class Wal implements WalFace {
   }
 
   purge(index: LogIndex, keepSegments: number): Promise<void> {
-    // One at a time; an error is the caller's, and must not stop the next purge.
+    // Purges run one at a time. An error goes to the caller and must not block the next purge.
     const purge = this.#purging.then(() => this.#purge(index, keepSegments));
     this.#purging = purge.catch(() => undefined);
     return purge;
@@ -360,7 +397,7 @@ export class Wal implements WalFace {
     return this.#closing;
   }
 
-  /** Checks the append against the log as it will be when all before it are written, and takes it into account. */
+  /** Validates the append against the log including all queued appends, and updates that state. */
   #accept(append: WalAppend, done: (error?: Error) => void): Pending {
     const { entries } = append;
     const terms = this.#terms;
@@ -398,7 +435,7 @@ export class Wal implements WalFace {
     assert(state.term >= old.term, "the term went back");
     assert(state.term > old.term || old.vote === NO_MEMBER || state.vote === old.vote, "a vote was changed within a term");
     assert(state.commit >= old.commit, "the commit index went back");
-    assert(state.commit <= terms.lastIndex, "the commit index is behind the last entry");
+    assert(state.commit <= terms.lastIndex, "the commit index is greater than the last log index");
     this.#hardState = state;
 
     const sync = append.mustSync || append.snapshot !== undefined || entries.length > 0 || electionChanged;
@@ -406,9 +443,9 @@ export class Wal implements WalFace {
   }
 
   async #run(): Promise<void> {
-    // Appends made later in the same turn join the first group.
+    // Let appends made later in the same tick join the first group.
     await Promise.resolve();
-    /** Written and synced, but their callbacks are still due. */
+    /** Appends that are durable but whose callbacks have not been called yet. */
     let ready: readonly Pending[] = [];
     let group: readonly Pending[] = [];
     let isFirst = true;
@@ -421,7 +458,7 @@ export class Wal implements WalFace {
           ready = [];
           this.#deliver(due);
           if (this.#queue.length > 0) continue;
-          // The last group's claim; with more to write the next group would carry it.
+          // Write the claim for the last group, since there is no next group to carry it.
           if (this.#synced.offset === this.#active.offset && this.#failure === undefined) this.#mark();
           break;
         }
@@ -434,11 +471,12 @@ export class Wal implements WalFace {
         }
         if (payloadBytes > 0) this.#write(group, payloadBytes);
         const mustSync = this.#active.dirty && group.some(needsSync);
-        // Only the first of a run: answers to the groups before would wait for it.
+        // Only the first group of a run may block. Later ones would delay the responses for earlier
+        // groups.
         const isInline = isFirst && this.#pace.isQuick && payloadBytes <= INLINE_GROUP_BYTES_MAX && this.#mayBlock();
         isFirst = false;
         const synced = mustSync && !isInline ? this.#sync() : undefined;
-        // While that runs: the callbacks of the group before. What they append joins the next group.
+        // Run the previous group's callbacks during the fsync. Their appends join the next group.
         const due = ready;
         ready = [];
         this.#deliver(due);
@@ -455,7 +493,7 @@ export class Wal implements WalFace {
       }
     } catch (error) {
       const failure = this.#fail(error);
-      // Those were durable before anything failed.
+      // These appends were durable before the failure.
       this.#deliver(ready);
       this.#deliver(group, failure);
       this.#deliver(this.#queue.splice(0), failure);
@@ -480,7 +518,8 @@ export class Wal implements WalFace {
 
   #mustCut(payloadBytes: number): boolean {
     const { offset, start, sizeBytes } = this.#active;
-    // A segment that holds nothing but its head and perhaps a mark takes any group, however large: cutting again would not help.
+    // A segment with only a head and perhaps a mark accepts a group of any size, because another
+    // new segment would not help.
     return offset > start + HEADER_BYTES && offset + recordBytes(payloadBytes) + RESERVED_BYTES > sizeBytes;
   }
 
@@ -506,7 +545,8 @@ export class Wal implements WalFace {
       }
       hardState = pending.hardState ?? hardState;
     }
-    // Only the last one counts, because a group is all or nothing. Behind the entries, which its commit index may cover.
+    // A group is atomic, so only the last hard state matters. It is written after the entries,
+    // because its commit index may cover them.
     if (hardState !== undefined) {
       encoder.hardState(hardState);
       this.#writtenHardState = hardState;
@@ -514,7 +554,10 @@ export class Wal implements WalFace {
     this.#writeRecord("group");
   }
 
-  /** Claims that everything before it is on disk. Not synced: see repair.ts. */
+  /**
+   * Writes a mark, which claims that everything before it is durable. It is not fsynced (see
+   * repair.ts).
+   */
   #mark(): void {
     this.#encoder.start(0);
     this.#writeRecord("mark");
@@ -542,8 +585,9 @@ export class Wal implements WalFace {
   }
 
   /**
-   * A record that begins a block is written with the zeros that follow it there. For a part of a block that is not in its cache the system first reads all of it, while this
-   * thread waits; and those of a prepared segment were written long ago.
+   * Pads a record that starts a new block with zeros to the end of that block. For a partial write
+   * to an uncached block, the kernel first reads the whole block while this thread waits. The
+   * blocks of a preallocated segment were written long ago and may have left the cache.
    */
   #toEndOfBlock(record: Uint8Array): Uint8Array {
     const { offset, sizeBytes } = this.#active;
@@ -580,7 +624,10 @@ export class Wal implements WalFace {
     if (tookMs > SLOW_SYNC_MS) this.#logger.warn({ tookMs, expectedMs: SLOW_SYNC_MS }, "slow fdatasync");
   }
 
-  /** Ends the active segment and begins the next. Everything in the old one is on disk before the new one has a name. */
+  /**
+   * Finishes the active segment and starts the next. The old segment is durable before the new one
+   * gets its name.
+   */
   async #cut(): Promise<void> {
     const old = this.#active;
     if (old.dirty) await this.#sync();
@@ -631,7 +678,10 @@ export class Wal implements WalFace {
     this.#logger.debug({ segment: segment.name }, "began a log segment");
   }
 
-  /** Writes behind the last record of a finished segment that there is a next one. Nothing depends on it but the detection of a lost file. */
+  /**
+   * Appends a seal to a finished segment, recording that a next segment exists. The seal is used
+   * only to detect a lost file.
+   */
   async #seal(old: Active, previousCrc: number, synced: WalPosition): Promise<void> {
     const encoder = new RecordEncoder();
     encoder.start(0);
@@ -657,10 +707,12 @@ export class Wal implements WalFace {
   async #purge(index: LogIndex, keepSegments: number): Promise<void> {
     for (;;) {
       const [oldest, next] = this.#segments;
-      // Never while closing or failed (catalogue BW8): a successor may be reading the directory.
+      // Never purge while closing or after a failure (catalogue BW8): the next instance may be
+      // reading the directory.
       if (oldest === undefined || next === undefined || this.#closing !== undefined || this.#failure !== undefined) return;
       if (this.#segments.length <= keepSegments && !(await this.#next.isShort())) return;
-      // The log from `next` on must be complete by itself: everything before it lies at or below a marker that is on disk.
+      // The log must be complete from `next` on, so a durable marker must cover all earlier
+      // entries.
       if (next.lastIndexBefore > Math.min(index, this.#durableSnapshotIndex)) return;
       await this.#sealing;
       await this.#disk.remove(`${this.#directory}/${oldest.name}`);
@@ -672,7 +724,7 @@ export class Wal implements WalFace {
   }
 
   async #close(): Promise<void> {
-    // Let `#closing` be set before anything is looked at.
+    // Wait until `#closing` has been assigned.
     await Promise.resolve();
     while (this.#loop !== undefined) await this.#loop;
     await this.#purging;
@@ -686,7 +738,7 @@ export class Wal implements WalFace {
           await this.#sync();
         }
       } catch (error) {
-        // Nothing that was acknowledged as durable depends on it: only marks and commit indices.
+        // No acknowledged data depends on this fsync. It covers only marks and commit indexes.
         this.#logger.warn({ error }, "the last sync of the log failed");
       }
     }
@@ -700,7 +752,8 @@ export class Wal implements WalFace {
       try {
         pending.done(failure);
       } catch (error) {
-        // Its effects are unknown, so the log must not go on; the other callbacks still get theirs.
+        // The callback's effects are unknown, so the log must stop. The other callbacks are still
+        // called.
         this.#logger.error({ error }, "a callback of the log threw");
         this.#fail(error);
       }
@@ -749,7 +802,7 @@ function payloadBytesOf(group: readonly Pending[]): number {
 function contentsOf(recovered: Recovered): WalContents {
   const { replay, head, last } = recovered;
   const entries = replay.entries();
-  assert(entries !== undefined, "recovery let a log with missing entries pass");
+  assert(entries !== undefined, "recovery accepted a log with missing entries");
   const contents = {
     metadata: { memberId: head.memberId, clusterId: head.clusterId },
     hardState: replay.hardState,
@@ -761,9 +814,12 @@ function contentsOf(recovered: Recovered): WalContents {
 }
 
 /**
- * Makes the last segment what it was read as. The bytes behind the last claim are written again before the sync: had their own sync
- * failed, the kernel would hold them as clean pages that are not on disk, and a sync alone would prove nothing (catalogue BW19). The
- * torn tail becomes zeros, so that none of it can reappear behind later records; wherever that is interrupted, it is still a torn tail.
+ * Makes the last segment on disk match what recovery read.
+ *
+ * The bytes after the last claim are rewritten before the fsync. If their original fsync failed,
+ * the kernel holds them as clean pages that are not on disk, and an fsync alone would not persist
+ * them (catalogue BW19). The torn tail is zeroed so that it cannot reappear after later records. If
+ * this is interrupted at any point, the remainder is still a torn tail.
  */
 async function settleTail(recovered: Recovered): Promise<void> {
   const { reader, last } = recovered;
@@ -779,8 +835,9 @@ async function settleTail(recovered: Recovered): Promise<void> {
   }
   const headerEnd = last.end + HEADER_BYTES - 1;
   if (last.dirtyEnd > headerEnd && (await reader.read(headerEnd, 1))[0] !== 0) {
-    // Cleared first, and on disk before anything else is: a header with some bytes cleared but for its end would look like damage to the next
-    // life, should this one end on the way. One byte is written whole or not at all.
+    // Clear the header's last byte first and make that durable. After a crash here, a partly
+    // cleared header with an intact last byte would look like corruption. A one-byte write is
+    // atomic.
     await file.write(headerEnd, FILL_ZEROS.subarray(0, 1));
     await file.sync();
   }
@@ -791,7 +848,7 @@ async function settleTail(recovered: Recovered): Promise<void> {
   if (changed) await file.sync();
 }
 
-/** Every directory that had to be made is durable in its parent afterwards. */
+/** Creates the directory and its missing parents, and fsyncs the parent of each. */
 async function makeDirectories(disk: Disk, directory: string): Promise<void> {
   const made: string[] = [];
   for (let path = directory; path !== "" && path !== "." && path !== "/" && !(await disk.exists(path)); path = parentOf(path))

@@ -2,7 +2,7 @@ import type { ResponseHeader, WatchResponse } from "../api/index.ts";
 import type { Selection } from "./selection.ts";
 import type { SharedEvent } from "./watch-event.ts";
 
-/** Events for one watcher, as they wait in its stream's queue: until they are read, later ones can be put behind them. */
+/** A queued response with events for one watcher. Later events can be appended until it is read. */
 export class EventsAnswer implements WatchResponse {
   header: ResponseHeader;
   readonly watchId: bigint;
@@ -22,7 +22,7 @@ export class EventsAnswer implements WatchResponse {
     selection.use();
   }
 
-  /** `next` is of a later revision, which `header` names. */
+  /** Appends `next`, which holds events of the later revision in `header`. */
   extend(header: ResponseHeader, next: Selection): void {
     const both = this.#selection.with(next);
     this.header = header;

@@ -47,9 +47,9 @@ describe("a stretch of history", () => {
   });
 
   it("refuses events outside of it", () => {
-    expect(() => new HistoryBatch([], 5, 5)).toThrow("not empty");
-    expect(() => new HistoryBatch([event(4, "a")], 5, 9)).toThrow("lie in their stretch");
-    expect(() => new HistoryBatch([event(9, "a")], 5, 9)).toThrow("lie in their stretch");
+    expect(() => new HistoryBatch([], 5, 5)).toThrow("empty revision range");
+    expect(() => new HistoryBatch([event(4, "a")], 5, 9)).toThrow("outside its history batch");
+    expect(() => new HistoryBatch([event(9, "a")], 5, 9)).toThrow("outside its history batch");
   });
 });
 
@@ -68,7 +68,7 @@ describe("recent revisions", () => {
     expect(recent.bytes).toBe(0);
     recent.push(32, [event(32, "a"), event(32, "b")]);
     expect(recent.batch().events.length).toBe(2);
-    expect(() => recent.push(34, [])).toThrow("no gap");
+    expect(() => recent.push(34, [])).toThrow("has a gap");
     recent.clear(50);
     recent.push(50, [event(50, "a")]);
     expect([32, 49, 50].map((revision) => recent.covers(revision))).toEqual([false, false, true]);

@@ -1,4 +1,6 @@
-/** What watchers that lag behind are served from: a stretch of history, read from the store or kept from the last notifications. */
+/**
+ * Batches of history for lagging watchers, read from the store or from a cache of recent revisions.
+ */
 import { assert } from "../base/assert.ts";
 import type { Revision } from "../base/ids.ts";
 import { MergeSort } from "../base/merge-sort.ts";
@@ -7,7 +9,7 @@ import { STEP_ITEMS, type Steps } from "../base/steps.ts";
 import type { WatchEvent } from "./watch-event.ts";
 import { type Watcher, WatchOption } from "./watcher.ts";
 
-/** So many watchers are served by looking at every event; for more of them an order by key is worth making. */
+/** This many watchers are served by a linear scan. For more, sorting the events by key pays off. */
 const SCANS_MAX = 3;
 
 /** All events of the revisions in [from, next), oldest first. */
@@ -20,22 +22,22 @@ export class HistoryBatch {
   #byKey: Uint32Array | undefined;
 
   constructor(events: readonly WatchEvent[], from: Revision, next: Revision) {
-    assert(from < next, "a stretch of history is not empty", { from, next });
+    assert(from < next, "a history batch has an empty revision range", { from, next });
     assert(
       events.length === 0 || ((events[0] as WatchEvent).revision >= from && (events.at(-1) as WatchEvent).revision < next),
-      "events lie in their stretch",
+      "an event is outside its history batch",
     );
     this.events = events;
     this.from = from;
     this.next = next;
   }
 
-  /** True when the watcher's next revision lies in here. */
+  /** True when the batch contains the watcher's next revision. */
   covers(watcher: Watcher): boolean {
     return watcher.next >= this.from && watcher.next < this.next;
   }
 
-  /** The events from the watcher's next revision on that it wants, in order. */
+  /** The events that match the watcher, from its next revision on, in order. */
   *matching(watcher: Watcher): Steps<WatchEvent[]> {
     const { events } = this;
     const matching: WatchEvent[] = [];
@@ -97,7 +99,7 @@ function* orderByKey(events: readonly WatchEvent[]): Steps<Uint32Array> {
     order[at] = at;
     if (at % STEP_ITEMS === STEP_ITEMS - 1) yield;
   }
-  // Equal keys stay in their order.
+  // The sort is stable.
   return yield* sorted(order, (a, b) => {
     const left = (events[a] as WatchEvent).key;
     const right = (events[b] as WatchEvent).key;
@@ -111,7 +113,10 @@ function* sorted(order: Uint32Array, compare: (a: number, b: number) => number):
   return order;
 }
 
-/** Events among `matching` whose previous pair this watcher wants and which was not looked up yet. */
+/**
+ * The events in `matching` whose previous key-value the watcher needs and which have not been
+ * looked up yet.
+ */
 export function* previousMissing(watcher: Watcher, matching: readonly WatchEvent[]): Steps<WatchEvent[]> {
   const missing: WatchEvent[] = [];
   if (!watcher.has(WatchOption.prevKv)) return missing;
@@ -131,14 +136,18 @@ interface RecentRevision {
 }
 
 /**
- * The last notified revisions. Reading the store takes time in which more is written; without these a watcher could run after the
- * present for ever. Most watchers that start a little in the past, and slow readers that come back soon, are served from here too.
+ * A cache of the most recently notified revisions. Writes continue while the store is being read,
+ * so without this cache a watcher might never catch up. It also serves most watchers that start
+ * slightly in the past, and slow clients that resume soon.
  */
 export class RecentRevisions {
   readonly #revisionsMax: number;
   readonly #bytesMax: number;
   readonly #entries: (RecentRevision | undefined)[];
-  /** Invariant: entries of exactly the revisions in [#first, #next) are kept, each at its revision modulo #revisionsMax. */
+  /**
+   * Invariant: exactly the revisions in [#first, #next) are cached, each at its revision modulo
+   * #revisionsMax.
+   */
   #first: Revision;
   #next: Revision;
   #bytes = 0;
@@ -156,14 +165,17 @@ export class RecentRevisions {
     return this.#bytes;
   }
 
-  /** True when every revision from `revision` to the last notified one is kept, and there is at least one. */
+  /**
+   * True when every revision from `revision` to the last notified one is kept, and there is at
+   * least one.
+   */
   covers(revision: Revision): boolean {
     return revision >= this.#first && revision < this.#next;
   }
 
-  /** The next revision. One that alone is over the budget is not kept, nor what came before it. */
+  /** Adds the next revision. If it alone exceeds the byte limit, the cache ends up empty. */
   push(revision: Revision, events: readonly WatchEvent[]): void {
-    assert(revision === this.#next, "recent revisions have no gap", { revision, expected: this.#next });
+    assert(revision === this.#next, "the cache of recent revisions has a gap", { revision, expected: this.#next });
     let bytes = 0;
     for (const event of events) bytes += event.bytes;
     this.#batch = undefined;
@@ -182,7 +194,7 @@ export class RecentRevisions {
 
   /** Forgets everything; the next revision pushed is `next`. */
   clear(next: Revision): void {
-    // Without watchers this runs for every revision: it must cost nothing when there is nothing.
+    // Without watchers this runs for every revision, so it must be cheap when the cache is empty.
     while (this.#first < this.#next) this.#dropFirst();
     this.#first = next;
     this.#next = next;
@@ -190,13 +202,13 @@ export class RecentRevisions {
     this.#batch = undefined;
   }
 
-  /** Everything kept; there must be something. */
+  /** Returns all cached revisions. The cache must not be empty. */
   batch(): HistoryBatch {
     if (this.#batch === undefined) {
       const events: WatchEvent[] = [];
       for (let revision = this.#first; revision < this.#next; revision += 1) {
         const entry = this.#entries[revision % this.#revisionsMax];
-        assert(entry !== undefined && entry.revision === revision, "recent revisions have no gap", { revision });
+        assert(entry !== undefined && entry.revision === revision, "the cache of recent revisions has a gap", { revision });
         for (const event of entry.events) events.push(event);
       }
       this.#batch = new HistoryBatch(events, this.#first, this.#next);

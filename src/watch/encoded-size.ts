@@ -1,4 +1,4 @@
-/** Lengths of wire forms without making them: for budgets and for cutting fragments. */
+/** Computes protobuf sizes without encoding, for queue limits and fragmentation. */
 import type { KeyValue } from "../api/index.ts";
 
 const TWO_28 = 268435456;

@@ -1,24 +1,26 @@
 /**
- * How often a stream is read on which many watchers hear of the same change. Each of them is told in a response of its own, which costs a client five times as much as
- * another event in one. Beyond what clients keep up with, the stream rests for a moment, in which further events join the responses that wait.
+ * Throttles a stream on which many watchers receive the same change. Each watcher gets its own
+ * response, and a response costs the client five times as much as one more event in a response.
+ * Above the rate that clients can handle, the stream pauses briefly, so that further events are
+ * batched into the queued responses.
  */
 import type { WatchResponse } from "../api/index.ts";
 import { EventsAnswer } from "./answer.ts";
 
-/** What a response weighs that repeats the revision of the one before: 5,000 a second are free. */
+/** The cost of a response with the same revision as the previous one. Allows 5,000 per second. */
 const REPEAT_MS = 0.2;
-/** With fewer at a time a client is through before the next change comes. */
+/** With fewer repeats in a batch, the client finishes before the next change arrives. */
 const REPEATS_MIN = 32;
-/** What a stream can save up. */
+/** The burst allowance. */
 const CREDIT_MS = 100;
-/** No event waits longer. */
+/** The longest delay that throttling adds to an event. */
 const REST_MS_MAX = 25;
 
 export class FanOutPace {
-  /** When all that was sent is paid for. */
+  /** The time at which the cost of all sent responses is paid off. */
   #paidMs = Number.NEGATIVE_INFINITY;
 
-  /** Takes note of what was just taken from the stream. Returns how long it should rest; 0 for not at all. */
+  /** Accounts for responses just taken from the stream. Returns how long to pause, or 0. */
   restAfter(responses: readonly WatchResponse[], nowMs: number): number {
     const repeats = repeatsIn(responses);
     if (repeats < REPEATS_MIN) return 0;
@@ -27,7 +29,9 @@ export class FanOutPace {
   }
 }
 
-/** Answers to requests and what comes out of the history do not count: nothing joins those. */
+/**
+ * Control responses and catch-up responses do not count, because no events are appended to them.
+ */
 function repeatsIn(responses: readonly WatchResponse[]): number {
   let repeats = 0;
   let revision = 0;

@@ -1,4 +1,7 @@
-/** The face of the watch hub: one per member, fed by the applier, read by the stream skins. `hub.ts` implements it. */
+/**
+ * The interface of the watch hub, implemented in `hub.ts`. Each member has one hub. The applier
+ * feeds it, and the transports read its streams.
+ */
 import type { WatchCreateRequest, WatchResponse } from "../api/index.ts";
 import type { Revision } from "../base/ids.ts";
 import type { ManyEvents, MvccEvent, MvccStoreFace } from "../mvcc/index.ts";
@@ -8,42 +11,62 @@ export type WatchSource = Pick<MvccStoreFace, "revision" | "compactRevision" | "
 
 export interface WatchHubOptions {
   readonly source: WatchSource;
-  /** Event bytes that may wait unread on one stream; beyond it its watchers fall back to catching up from the store (nothing is lost). */
+  /**
+   * The backpressure limit: the bytes of unread events that one stream may queue. Above it, the
+   * stream's watchers later catch up from the store, so no event is lost.
+   */
   readonly streamBytesMax: number;
   /** Responses larger than this are split for watchers that asked for fragments. */
   readonly fragmentBytes: number;
   /** Distinct revisions per catch-up response: 1000. */
   readonly catchUpRevisionsMax: number;
   readonly watchersPerStreamMax: number;
-  /** Resolves in a later turn of the event loop. */
+  /** Resolves in a later event-loop iteration. */
   readonly yieldNow: () => Promise<void>;
-  /** Called when `lagging` turns true, from within the hub: schedule `catchUp`, do not call it. */
+  /**
+   * Called from inside the hub when `lagging` becomes true. It must schedule `catchUp`, not call
+   * it.
+   */
   readonly onLagging?: () => void;
 }
 
 export interface WatchHubFace {
-  /** After the applier executed something: all events of one revision. Synchronous and cheap; encodes an event once however many watchers get it. */
+  /**
+   * Reports all events of one applied revision. Synchronous and cheap: each event is encoded once
+   * for all watchers.
+   */
   notify(revision: Revision, events: readonly MvccEvent[]): void;
   /**
-   * The same for many events, which are served from the store as history. They are behind all that was notified before, and whatever is notified next comes behind
-   * them: call it when `settled` is undefined. Resolves as `settled` does.
+   * Like `notify`, for a revision with many events, which watchers then read from the store. Call
+   * it only while `settled` is undefined, so that revisions stay in order. Resolves when `settled`
+   * does.
    */
   notifyMany(revision: Revision, events: ManyEvents): Promise<void>;
   /**
-   * Undefined when every watcher has what was notified, or waits for its own turn. Else many watchers are still getting it, and what is notified meanwhile waits:
-   * bounded by the caller, who lets this resolve first.
+   * Undefined when every watcher has received all notified revisions or is waiting to catch up.
+   * Otherwise a revision is still being delivered to many watchers, and new notifications are
+   * queued. The caller bounds that queue by awaiting this promise.
    */
   readonly settled: Promise<void> | undefined;
-  /** For those who need less than a watcher gets. The owner closes them when it stops serving. */
+  /**
+   * Lightweight listeners that need less than a watcher. The owner closes them when it stops
+   * serving.
+   */
   readonly taps: Omit<Taps, "notify" | "skipTo">;
   openStream(onReadable: () => void): WatchStreamFace;
-  /** After a snapshot was installed: watchers go on from the new store exactly where they were (or are cancelled as compacted). */
+  /**
+   * Switches to the store of an installed snapshot. Each watcher continues at its exact position,
+   * or is cancelled as compacted.
+   */
   restore(source: WatchSource): void;
-  /** Does a bounded piece of catching up; the driver calls it whenever `lagging` and pauses between calls. Returns when one round is done. */
+  /**
+   * Runs one bounded round of catch-up. The driver calls it while `lagging` is true, and pauses
+   * between calls.
+   */
   catchUp(): Promise<void>;
   /** True when some watcher has to be served from the store. */
   readonly lagging: boolean;
-  /** Called by the owner's timer: progress responses for quiet, caught-up watchers that asked for them. One timer per stream is the caller's business: call with that stream. */
+  /** Counters for the metrics. */
   readonly stats: {
     readonly streams: number;
     readonly watchers: number;
@@ -55,23 +78,36 @@ export interface WatchHubFace {
 }
 
 /**
- * Responses have a header with only `revision` (0 where docs/reference/semantics.md says so). The service puts another header with ids and term in its place
- * before they leave; headers, event lists and events are shared between responses and must not be changed.
+ * A response's header has only `revision` (0 where docs/reference/semantics.md says so). The service replaces
+ * it with a header that has the ids and the term. Headers, event lists and events are shared
+ * between responses and must not be modified.
  */
 export interface WatchStreamFace {
-  /** Answers (also refusals: watchId -1, created and canceled) come through `take`, before any event of that watcher. */
+  /**
+   * The response arrives through `take`, before any event of that watcher. A rejection has watchId
+   * -1 and both `created` and `canceled` set.
+   */
   create(request: WatchCreateRequest): void;
   /** Unknown ids are ignored. */
   cancel(watchId: bigint): void;
-  /** A refusal decided above the hub (permission): queued like one of the hub's own. */
+  /** Queues a rejection that was decided outside the hub, such as a denied permission. */
   refuse(reason: string): void;
-  /** Answered at once with watchId -1 or dropped. */
+  /** Queues a progress response with watchId -1, or drops the request. */
   requestProgress(): void;
-  /** Periodic progress for watchers created with progressNotify that had no events since the last call. */
+  /**
+   * Periodic progress for watchers created with progressNotify that had no events since the last
+   * call.
+   */
   notifyProgress(): void;
-  /** True while so many answers to requests lie unread that the owner should not read further requests. */
+  /**
+   * Backpressure on requests: true while so many control responses are unread that the owner should
+   * stop reading requests.
+   */
   readonly congested: boolean;
-  /** Ready responses, at least one if any, about `bytesMax` at most; [] when none: `onReadable` is called once when there is something again. */
+  /**
+   * Returns queued responses up to about `bytesMax`, and at least one if there is any. If it
+   * returns [], `onReadable` is called once when a response is available.
+   */
   take(bytesMax: number): WatchResponse[];
   readonly watcherCount: number;
   close(): void;

@@ -1,9 +1,16 @@
 /**
- * The watch hub. The applier notifies each revision once; watchers that have everything before it get their events at once, synchronously.
- * The others (started in the past, or their stream's reader was slow) are served from the store in stretches until they have caught up.
- * A watcher's position says exactly what it has: nothing is skipped when a queue is full, when a snapshot replaces the store, or when
- * compaction overtakes it (it is then told so). Rules of etcd's server/storage/mvcc/watchable_store.go; differences: queues are bounded
- * in bytes per stream, catching up is fair between watchers of different positions, and all responses of a stream go through one queue.
+ * The watch hub. The applier notifies each revision once. Synced watchers get its events
+ * synchronously. Other watchers, which started in the past or have a slow client, catch up from the
+ * store in batches.
+ *
+ * Backpressure: each stream's queue is limited to `streamBytesMax` (backpressure.ts has the steps).
+ * Each watcher tracks the exact revision that it needs next, so no event is skipped when a queue is
+ * full or a snapshot replaces the store. If compaction overtakes a watcher, the watcher is
+ * cancelled and the client is notified.
+ *
+ * The rules follow etcd's server/storage/mvcc/watchable_store.go, with three differences: queues
+ * are bounded in bytes per stream, catch-up is fair between watchers at different revisions, and
+ * all responses of a stream share one queue.
  */
 import type { KeyValue, ResponseHeader } from "../api/index.ts";
 import { assert } from "../base/assert.ts";
@@ -25,19 +32,34 @@ import { type Watcher, WatchOption } from "./watcher.ts";
 
 /** Reads of the store in one call of `catchUp`. */
 const READS_PER_ROUND = 16;
-/** About so many bytes are read from the store at once. Not less, or long histories come in smaller responses than etcd's. */
+/**
+ * The approximate size of one read from the store. With less, long histories would arrive in
+ * smaller responses than etcd's.
+ */
 const HISTORY_BYTES = 4 * 1024 * 1024;
-/** For a slow reader: what does not fit into its queue would be read again and again. */
+/**
+ * The read size for a slow client. Events that do not fit in its queue would be read repeatedly.
+ */
 const HISTORY_BYTES_MIN = 256 * 1024;
-/** A watcher may want only a part of what is read. */
+/** Read this multiple of the queue's free space, because a watcher may match only some events. */
 const HISTORY_BYTES_PER_ROOM = 4;
-/** Last revisions kept in memory, at most so many bytes (and `catchUpRevisionsMax` revisions). */
+/**
+ * The byte limit of the cache of recent revisions, which also holds at most `catchUpRevisionsMax`.
+ */
 const RECENT_BYTES = 8 * 1024 * 1024;
-/** And so many while nobody is behind: every collection of garbage copies them, and all requests wait for that. */
+/**
+ * The number of revisions cached while no watcher lags. Every garbage collection copies them, which
+ * delays all requests.
+ */
 const RECENT_REVISIONS_CALM = 64;
-/** Work between two pauses while catching up: events handed out plus watchers looked at, about 2 ms. */
+/**
+ * The work between two yields during catch-up: events delivered plus watchers visited, about 2 ms.
+ */
 const SLICE_WORK = 2000;
-/** Up to so many previous pairs are looked up in between; more of them are read together, without blocking. */
+/**
+ * Up to this many previous key-values are looked up synchronously. More are read in an asynchronous
+ * batch.
+ */
 const PREVIOUS_NOW_MAX = 32;
 
 export class WatchHub implements WatchHubFace {
@@ -47,7 +69,7 @@ export class WatchHub implements WatchHubFace {
   readonly #streams = new Set<WatchStream>();
   /** All watchers but the compacted ones. */
   readonly #index = new WatchIndex<Watcher>();
-  /** Watchers in state lagging, the one whose turn is next first. */
+  /** The lagging watchers, in the order in which they will be served. */
   readonly #lagging = new Set<Watcher>();
   #stalledCount = 0;
   /** All revisions up to here were notified. Invariant: at most the source's revision. */
@@ -56,20 +78,20 @@ export class WatchHub implements WatchHubFace {
   readonly #host: StreamHost;
   #readableStreams: WatchStream[] = [];
   #catchingUp: Promise<void> | undefined;
-  /** Changes when the source is replaced: what was read before is not used afterwards. */
+  /** Incremented when the source is replaced, so that reads from the old source are discarded. */
   #generation = 0;
   #pendingEvents = 0;
   #eventsTotal = 0;
   #closed = false;
   readonly #notices = new Notices();
   #isHandingOut = false;
-  /** Streams that asked for their progress meanwhile. */
+  /** Streams that requested progress while a revision was being delivered. */
   readonly #progressAsked = new Set<WatchStream>();
   /** Emptied and reused by each notification. */
   readonly #buckets: Bucket<Watcher>[] = [];
 
   constructor(options: WatchHubOptions) {
-    assert(options.streamBytesMax > 0 && options.fragmentBytes > 0 && options.catchUpRevisionsMax > 0, "the hub's limits are positive");
+    assert(options.streamBytesMax > 0 && options.fragmentBytes > 0 && options.catchUpRevisionsMax > 0, "a watch hub limit is not positive");
     this.#options = options;
     this.#source = options.source;
     this.#notified = options.source.revision;
@@ -78,7 +100,7 @@ export class WatchHub implements WatchHubFace {
     this.taps = new Taps(this.#notified);
   }
 
-  // -- the applier -------------------------------------------------------------------------------------------------------------------------
+  // -- the applier --
 
   notify(revision: Revision, events: readonly MvccEvent[]): void {
     if (this.#closed) return;
@@ -96,7 +118,7 @@ export class WatchHub implements WatchHubFace {
 
   notifyMany(revision: Revision, events: ManyEvents): Promise<void> {
     if (this.#closed) return Promise.resolve();
-    assert(this.#notices.settled === undefined, "nothing is notified before this");
+    assert(this.#notices.settled === undefined, "notifyMany was called during another delivery");
     this.taps.skipTo(revision);
     const done = this.#withoutProgress(this.#tellOfMany(revision, events));
     this.#notices.extend(done);
@@ -108,8 +130,9 @@ export class WatchHub implements WatchHubFace {
   }
 
   /**
-   * While a revision is being handed out over several turns, `#notified` is one that some synced watchers have not got yet. Whoever comes or catches up meanwhile
-   * gets it from the history; and nobody is told of progress, which would be wrong.
+   * While a revision is delivered over several event-loop iterations, some synced watchers have not
+   * received `#notified` yet. A progress response would be wrong then, so progress requests are
+   * deferred. Watchers that are created or catch up meanwhile get the revision from history.
    */
   async #withoutProgress(handingOut: Promise<void>): Promise<void> {
     this.#isHandingOut = true;
@@ -120,11 +143,11 @@ export class WatchHub implements WatchHubFace {
     for (const stream of asked) stream.requestProgress();
   }
 
-  /** Returns what is left to be done, if it takes more than a turn. */
+  /** Returns a promise if delivery takes more than one event-loop iteration. */
   #notify(revision: Revision, events: readonly MvccEvent[]): Promise<void> | undefined {
     if (this.#closed) return undefined;
-    assert(revision === this.#notified + 1, "every revision is notified once, in order", { revision, notified: this.#notified });
-    assert(events.length > 0, "a revision has events", { revision });
+    assert(revision === this.#notified + 1, "a revision was notified twice or out of order", { revision, notified: this.#notified });
+    assert(events.length > 0, "a notified revision has no events", { revision });
     this.#notified = revision;
     if (this.#index.size === 0) {
       this.#recent.clear(revision + 1);
@@ -132,7 +155,7 @@ export class WatchHub implements WatchHubFace {
     }
     const changes = events.map((event) => new WatchEvent(event));
     for (const change of changes)
-      assert(change.revision === revision, "events are of the notified revision", { revision, event: change.revision });
+      assert(change.revision === revision, "an event is not of the notified revision", { revision, event: change.revision });
     const more = this.#handOutRevision(changes, revision);
     this.#recent.push(revision, changes);
     if (this.#lagging.size + this.#stalledCount === 0) this.#recent.keepOnly(RECENT_REVISIONS_CALM);
@@ -140,9 +163,11 @@ export class WatchHub implements WatchHubFace {
     return more;
   }
 
-  /** So many events are served from the store, in slices: here is only found out to whom. */
+  /**
+   * Marks the affected watchers as lagging. They then read the events from the store in batches.
+   */
   async #tellOfMany(revision: Revision, events: ManyEvents): Promise<void> {
-    assert(revision === this.#notified + 1 && events.length > 0, "every revision is notified once, in order", { revision });
+    assert(revision === this.#notified + 1 && events.length > 0, "a revision was notified twice or out of order", { revision });
     this.#notified = revision;
     this.#recent.clear(revision + 1);
     const generation = this.#generation;
@@ -173,8 +198,8 @@ export class WatchHub implements WatchHubFace {
   }
 
   restore(source: WatchSource): void {
-    assert(this.#notices.settled === undefined, "a snapshot comes behind what was notified");
-    assert(source.revision >= this.#notified, "a snapshot does not go back", { from: this.#notified, to: source.revision });
+    assert(this.#notices.settled === undefined, "a snapshot was installed during a delivery");
+    assert(source.revision >= this.#notified, "a snapshot is older than the last notified revision", { from: this.#notified, to: source.revision });
     const everyoneHas = this.#notified;
     this.#source = source;
     this.#generation += 1;
@@ -191,9 +216,12 @@ export class WatchHub implements WatchHubFace {
     this.#flush();
   }
 
-  // -- streams -----------------------------------------------------------------------------------------------------------------------------
+  // -- streams --
 
-  /** `onReadable` is called from within the hub, at the end of whatever made something readable; it may use the stream, and must not throw. */
+  /**
+   * The hub calls `onReadable` at the end of the operation that made the stream readable. It may
+   * use the stream, and must not throw.
+   */
   openStream(onReadable: () => void): WatchStream {
     const stream = new WatchStream(this.#host, onReadable);
     if (this.#closed) stream.close();
@@ -211,7 +239,10 @@ export class WatchHub implements WatchHubFace {
     };
   }
 
-  /** For tests: every watcher is where its state says, and all counts are right. */
+  /**
+   * For tests: checks that each watcher is in the set that matches its state, and that all counts
+   * are right.
+   */
   check(): void {
     let indexed = 0;
     let stalled = 0;
@@ -222,18 +253,18 @@ export class WatchHub implements WatchHubFace {
         if (watcher.state !== "compacted") indexed += 1;
         if (watcher.state !== "synced") unsynced += 1;
         if (watcher.state === "lagging") lagging += 1;
-        assert(watcher.state === "lagging" || !this.#lagging.has(watcher), "only lagging watchers wait for their turn");
-        assert((watcher.state === "stalled") === stream.stalled.has(watcher), "stalled watchers wait at their stream");
-        assert(watcher.state !== "stalled" || !stream.nothingUnread, "who waits for a reader waits for something that can be read");
+        assert(watcher.state === "lagging" || !this.#lagging.has(watcher), "a watcher in the lagging set is not lagging");
+        assert((watcher.state === "stalled") === stream.stalled.has(watcher), "a stream's stalled set does not match its watchers");
+        assert(watcher.state !== "stalled" || !stream.nothingUnread, "a watcher is stalled on an empty queue");
         assert(
           (watcher.state !== "lagging" && watcher.state !== "stalled") || watcher.next <= this.#notified,
-          "who lags has something to get",
+          "a lagging watcher is already up to date",
         );
       }
-      assert(stream.unsynced === unsynced, "unsynced watchers are counted", { counted: stream.unsynced, are: unsynced });
+      assert(stream.unsynced === unsynced, "the count of unsynced watchers is wrong", { counted: stream.unsynced, are: unsynced });
       stalled += stream.stalled.size;
     }
-    assert(this.#index.size === indexed && this.#lagging.size === lagging && this.#stalledCount === stalled, "watchers are counted");
+    assert(this.#index.size === indexed && this.#lagging.size === lagging && this.#stalledCount === stalled, "a watcher count is wrong");
     this.#index.check();
   }
 
@@ -247,14 +278,17 @@ export class WatchHub implements WatchHubFace {
     this.#readableStreams = [];
   }
 
-  // -- catching up -------------------------------------------------------------------------------------------------------------------------
+  // -- catching up --
 
-  /** Watchers whose stream is full are not counted: they go on when it is read. */
+  /** Excludes watchers whose stream is full. They resume when the stream is read. */
   get lagging(): boolean {
     return this.#lagging.size > 0;
   }
 
-  /** Calls that overlap share one round. Rejects when the store cannot be read; the watchers stay where they are. */
+  /**
+   * Concurrent calls share one round. Rejects if the store cannot be read, and the watchers keep
+   * their positions.
+   */
   catchUp(): Promise<void> {
     this.#catchingUp ??= this.#round().finally(() => {
       this.#catchingUp = undefined;
@@ -265,7 +299,8 @@ export class WatchHub implements WatchHubFace {
   async #round(): Promise<void> {
     for (let reads = 0; reads < READS_PER_ROUND; reads += 1) {
       const generation = this.#generation;
-      // Those near the present first: they cost no read, and need not wait for those far behind.
+      // Serve watchers from the cache first. They need no read and should not wait for those far
+      // behind.
       if (this.#someAreRecent()) {
         await this.#serve(this.#recent.batch(), generation, true);
         if (this.#generation !== generation) return;
@@ -287,7 +322,10 @@ export class WatchHub implements WatchHubFace {
     return false;
   }
 
-  /** The first lagging watcher that can be served. Those before it are cancelled (compacted) or set aside (their stream is full). */
+  /**
+   * Returns the first lagging watcher that can be served. Earlier ones are cancelled (compacted) or
+   * stalled (their stream is full).
+   */
   #nextInTurn(): Watcher | undefined {
     for (const watcher of this.#lagging) {
       if (watcher.next < this.#source.compactRevision) this.#cancelCompacted(watcher);
@@ -301,7 +339,7 @@ export class WatchHub implements WatchHubFace {
     return undefined;
   }
 
-  /** Reads a stretch of history. Undefined when it was compacted meanwhile. */
+  /** Reads a batch of history. Returns undefined if it was compacted meanwhile. */
   async #read(from: Revision, roomBytes: number): Promise<HistoryBatch | undefined> {
     const source = this.#source;
     const generation = this.#generation;
@@ -311,20 +349,21 @@ export class WatchHub implements WatchHubFace {
         revisionsMax: this.#options.catchUpRevisionsMax,
         bytesMax: Math.min(HISTORY_BYTES, Math.max(HISTORY_BYTES_MIN, HISTORY_BYTES_PER_ROOM * roomBytes)),
       });
-      assert(next <= upTo + 1, "history ends where it was told to", { next, upTo });
+      assert(next <= upTo + 1, "a history read went past its last revision", { next, upTo });
       const changes = await inSteps(watchEventsOf(events), this.#options.yieldNow);
       return this.#generation === generation ? new HistoryBatch(changes, from, next) : undefined;
     } catch (error) {
-      // The store was closed because another took its place, or with the hub: what it could not read is not wanted any more.
+      // The store was closed because it was replaced or the hub closed, so the result is not
+      // needed.
       if (this.#generation !== generation) return undefined;
       if (!EtcdError.is(error) || error.reason !== "compacted") throw error;
-      // The next turn cancels the watcher by the compaction that made the read fail.
-      assert(source.compactRevision > from, "history is refused only below the compaction", { from });
+      // The next pass cancels the watcher with the compaction revision that made this read fail.
+      assert(source.compactRevision > from, "a history read failed as compacted above the compaction revision", { from });
       return undefined;
     }
   }
 
-  /** Serves all lagging watchers which are within the stretch. */
+  /** Serves all lagging watchers whose next revision is in the batch. */
   async #serve(batch: HistoryBatch, generation: number, recent: boolean): Promise<void> {
     const waiting: Watcher[] = [];
     for (const watcher of this.#lagging) if (batch.covers(watcher)) waiting.push(watcher);
@@ -344,7 +383,8 @@ export class WatchHub implements WatchHubFace {
         await this.#lookUpPrevious(missing);
         if (this.#generation !== generation) return;
         work = 0;
-        // Kept revisions go on while we wait: only a new look at them brings a watcher to the present.
+        // New revisions were cached during the wait. Only a fresh batch can bring a watcher up to
+        // date.
         if (recent && batch.next <= this.#notified) return;
       }
       const portion = await this.#inSteps(portionOf(watcher, matching, this.#formFor(watcher), this.#options.fragmentBytes));
@@ -363,7 +403,10 @@ export class WatchHub implements WatchHubFace {
     this.#flush();
   }
 
-  /** The result; undefined if the source was replaced meanwhile. Not a promise, and so without anything in between, if it is little work. */
+  /**
+   * Runs the steps, synchronously if there is little work. Returns undefined if the source was
+   * replaced meanwhile.
+   */
   #inSteps<Result>(steps: Steps<Result>): Result | undefined | Promise<Result | undefined> {
     const generation = this.#generation;
     const result = inSteps(steps, this.#options.yieldNow);
@@ -375,14 +418,14 @@ export class WatchHub implements WatchHubFace {
     return watcher.has(WatchOption.prevKv) ? this.#lookUpOne : (event) => event.plain;
   }
 
-  /** Queues what was prepared for the watcher, and moves it on behind that. */
+  /** Queues the prepared events and advances the watcher past them. */
   #handOutHistory(watcher: Watcher, { pieces, eventCount, waits }: Portion, batchNext: Revision): void {
     if (eventCount > 0) {
       watcher.stream.pushPieces(watcher, headerOf(this.#notified), pieces, eventCount);
       this.#eventsTotal += eventCount;
     }
     const next = waits ?? batchNext;
-    assert(next >= watcher.next, "a watcher's position does not go back");
+    assert(next >= watcher.next, "a watcher's next revision decreased");
     watcher.next = next;
     this.#lagging.delete(watcher);
     if (watcher.next > this.#notified) this.#sync(watcher);
@@ -422,14 +465,17 @@ export class WatchHub implements WatchHubFace {
     return position === undefined || !this.#previousKept(event) ? undefined : this.#source.rowAt(position);
   }
 
-  /** The previous pair is the one visible a revision earlier, and that revision must not be compacted. */
+  /**
+   * The previous key-value is the one visible at the preceding revision, which must not be
+   * compacted.
+   */
   #previousKept(event: WatchEvent): boolean {
     return event.revision - 1 >= this.#source.compactRevision;
   }
 
-  // -- handing out what was notified ---------------------------------------------------------------------------------------------------------
+  // -- delivering notified revisions --
 
-  /** Returns what is left to be done, if there are too many watchers for one turn. */
+  /** Returns a promise if there are too many watchers for one event-loop iteration. */
   #handOutRevision(events: readonly WatchEvent[], revision: Revision): Promise<void> | undefined {
     const header = headerOf(revision);
     const buckets = this.#buckets;
@@ -444,7 +490,8 @@ export class WatchHub implements WatchHubFace {
       empty(buckets);
       return more;
     }
-    // All watchers of a bucket match the same events, so these are gathered per bucket, not per watcher.
+    // All watchers of a bucket match the same events, so these are gathered per bucket, not per
+    // watcher.
     const gathered = new Map<Bucket<Watcher>, WatchEvent[]>();
     for (const event of events) {
       this.#index.collect(event.key, buckets);
@@ -467,7 +514,8 @@ export class WatchHub implements WatchHubFace {
     const generation = this.#generation;
     for (const [watchers, selections] of targets) {
       for (let at = 0; at < watchers.length; at += SLICE_WORK) {
-        // Not before the first: what is notified goes to the recent ones, too.
+        // Yield before the first slice too, so that the caller first adds the revision to the
+        // cache.
         await this.#options.yieldNow();
         if (this.#generation !== generation) return;
         this.#handOutTo(watchers.slice(at, at + SLICE_WORK), selections, header);
@@ -484,7 +532,7 @@ export class WatchHub implements WatchHubFace {
     }
   }
 
-  /** The event with its previous pair, looked up now if it was not before. */
+  /** Returns the event with its previous key-value, which is looked up on first use. */
   readonly #lookUpOne = (event: WatchEvent): SharedEvent => event.withPrevious ?? event.setPrevious(this.#previousNow(event));
 
   #handOut(watcher: Watcher, header: ResponseHeader, selection: Selection): void {
@@ -494,13 +542,14 @@ export class WatchHub implements WatchHubFace {
       this.#eventsTotal += selection.events.length;
       return;
     }
-    // A slow reader. This revision and what follows will come from the store, so nothing is lost.
+    // Backpressure: the client is slow. The watcher later reads this revision and the following
+    // ones from the store, so nothing is lost.
     watcher.next = header.revision;
     stream.unsynced += 1;
     this.#setAside(watcher);
   }
 
-  // -- states of watchers ----------------------------------------------------------------------------------------------------------------------
+  // -- watcher states --
 
   #lag(watcher: Watcher): void {
     const idle = this.#lagging.size === 0;
@@ -578,7 +627,10 @@ export class WatchHub implements WatchHubFace {
     };
   }
 
-  /** Tells the owners of streams that became readable. Last, because they may come back with requests. */
+  /**
+   * Notifies the owners of streams that became readable. Call it last, because they may re-enter
+   * the hub with requests.
+   */
   #flush(): void {
     while (this.#readableStreams.length > 0) {
       const streams = this.#readableStreams;
@@ -597,7 +649,10 @@ function* watchEventsOf(events: readonly MvccEvent[]): Steps<WatchEvent[]> {
   return changes;
 }
 
-/** Watchers, in a list of its own because others come and go meanwhile, and what they get. */
+/**
+ * Watchers and the events for them. The list is a copy, because watchers come and go during
+ * delivery.
+ */
 type Target = readonly [Watcher[], Selections];
 
 function watchersIn(buckets: Iterable<Bucket<Watcher>>): number {
@@ -606,7 +661,7 @@ function watchersIn(buckets: Iterable<Bucket<Watcher>>): number {
   return watchers;
 }
 
-/** Where there is little in it, faster than setting the length, which is a call into the runtime. */
+/** For short lists this is faster than setting `length`, which calls into the V8 runtime. */
 function empty(list: unknown[]): void {
   while (list.length > 0) list.pop();
 }

@@ -1,4 +1,4 @@
-/** Watching: the hub, fed by the applier, and the streams of its clients. */
+/** Watches: the hub, which the applier feeds, and the client streams. */
 export type { WatchHubFace, WatchHubOptions, WatchSource, WatchStreamFace } from "./hub.contract.ts";
 export { WatchHub } from "./hub.ts";
 export { WatchReader } from "./reader.ts";

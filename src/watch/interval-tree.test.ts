@@ -85,11 +85,11 @@ describe("the watch index", () => {
   it("refuses empty ranges and items that are in it already", () => {
     const index = new WatchIndex<Item>();
     const item = new Item("a" as KeyString, "a" as KeyString);
-    expect(() => index.add(item, item.start, item.end)).toThrow("a watched range is not empty");
+    expect(() => index.add(item, item.start, item.end)).toThrow("a watched range is empty");
     const other = new Item("a" as KeyString, undefined);
     index.add(other, other.start, other.end);
-    expect(() => index.add(other, other.start, other.end)).toThrow("in the index once");
+    expect(() => index.add(other, other.start, other.end)).toThrow("already in the index");
     index.remove(other);
-    expect(() => index.remove(other)).toThrow("the item is in the index");
+    expect(() => index.remove(other)).toThrow("the item is not in the index");
   });
 });

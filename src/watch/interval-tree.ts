@@ -1,12 +1,13 @@
 /**
- * Who watches a key. Watchers of one key are found by a map; watchers of ranges by an interval tree: an AVL tree of the different ranges,
- * ordered by start and end, where each node knows the largest end below it (Cormen et al., "Introduction to Algorithms", 14.3).
- * Watchers of the same range share a node, so a thousand watchers of one prefix cost one step.
+ * Finds the watchers of a key. Single-key watchers are in a map. Range watchers are in an interval
+ * tree: an AVL tree of the distinct ranges, ordered by start and end, in which each node stores the
+ * largest end in its subtree (Cormen et al., "Introduction to Algorithms", 14.3). Watchers of the
+ * same range share a node, so a thousand watchers of one prefix cost one step.
  */
 import { assert } from "../base/assert.ts";
 import type { KeyString } from "../base/bytes.ts";
 
-/** What the index writes into the items, so that they are removed without searching. */
+/** Fields that the index stores in each item, so that removal needs no search. */
 export interface IndexedItem<T> {
   bucket: Bucket<T> | undefined;
   bucketSlot: number;
@@ -22,7 +23,7 @@ export class Bucket<T> {
   constructor(start: KeyString, end: KeyString | undefined, first: T) {
     this.start = start;
     this.end = end;
-    // Not an empty list that is pushed to: V8 would make room for 17.
+    // Pushing to an empty array would make V8 allocate 17 slots.
     this.items = [first];
   }
 }
@@ -53,7 +54,7 @@ export class WatchIndex<T extends IndexedItem<T>> {
 
   /** Adds an item for [start, end), or for the key `start` alone when `end` is undefined. */
   add(item: T, start: KeyString, end: KeyString | undefined): void {
-    assert(item.bucket === undefined, "an item is in the index once");
+    assert(item.bucket === undefined, "the item is already in the index");
     const present = end === undefined ? this.#exact.get(start) : this.#findRange(start, end);
     if (present !== undefined) {
       item.bucket = present;
@@ -75,7 +76,7 @@ export class WatchIndex<T extends IndexedItem<T>> {
 
   remove(item: T): void {
     const { bucket } = item;
-    assert(bucket !== undefined && bucket.items[item.bucketSlot] === item, "the item is in the index");
+    assert(bucket !== undefined && bucket.items[item.bucketSlot] === item, "the item is not in the index");
     const last = bucket.items.pop() as T;
     if (last !== item) {
       bucket.items[item.bucketSlot] = last;
@@ -95,13 +96,13 @@ export class WatchIndex<T extends IndexedItem<T>> {
     collectNode(this.#root, key, into);
   }
 
-  /** For tests: order, balance and largest ends of the tree. Gives the number of its nodes. */
+  /** For tests: checks the tree's order, balance and largest ends. Returns the number of nodes. */
   check(): number {
     return checkNode(this.#root);
   }
 
   #findRange(start: KeyString, end: KeyString): RangeNode<T> | undefined {
-    assert(start < end, "a watched range is not empty");
+    assert(start < end, "a watched range is empty");
     let node = this.#root;
     while (node !== undefined) {
       const order = compareRange(start, end, node);
@@ -137,14 +138,15 @@ function insertNode<T>(into: RangeNode<T> | undefined, node: RangeNode<T>): Rang
 }
 
 function removeNode<T>(from: RangeNode<T> | undefined, start: KeyString, end: KeyString): RangeNode<T> | undefined {
-  assert(from !== undefined, "the range is in the tree");
+  assert(from !== undefined, "the range is not in the tree");
   const order = compareRange(start, end, from);
   if (order < 0) from.left = removeNode(from.left, start, end);
   else if (order > 0) from.right = removeNode(from.right, start, end);
   else {
     if (from.left === undefined) return from.right;
     if (from.right === undefined) return from.left;
-    // Items point to their node, so the successor is moved here as a whole instead of copying its content.
+    // Items point to their node, so the successor is moved here as a whole instead of copying its
+    // content.
     let successor = from.right;
     while (successor.left !== undefined) successor = successor.left;
     successor.right = removeFirst(from.right);
@@ -173,7 +175,10 @@ function refresh<T>(node: RangeNode<T>): void {
   node.maxEnd = maxEnd;
 }
 
-/** Restores height and largest end of `node`, whose children are right, and rotates when one side is two higher. */
+/**
+ * Restores height and largest end of `node`, whose children are right, and rotates when one side is
+ * two higher.
+ */
 function balance<T>(node: RangeNode<T>): RangeNode<T> {
   const { left, right } = node;
   if (left !== undefined && left.height > heightOf(right) + 1) {
@@ -190,7 +195,7 @@ function balance<T>(node: RangeNode<T>): RangeNode<T> {
 
 function rotateLeft<T>(node: RangeNode<T>): RangeNode<T> {
   const top = node.right;
-  assert(top !== undefined, "rotated towards a child");
+  assert(top !== undefined, "a rotation is missing its child node");
   node.right = top.left;
   top.left = node;
   refresh(node);
@@ -200,7 +205,7 @@ function rotateLeft<T>(node: RangeNode<T>): RangeNode<T> {
 
 function rotateRight<T>(node: RangeNode<T>): RangeNode<T> {
   const top = node.left;
-  assert(top !== undefined, "rotated towards a child");
+  assert(top !== undefined, "a rotation is missing its child node");
   node.left = top.right;
   top.right = node;
   refresh(node);
@@ -211,12 +216,12 @@ function rotateRight<T>(node: RangeNode<T>): RangeNode<T> {
 function checkNode<T>(node: RangeNode<T> | undefined): number {
   if (node === undefined) return 0;
   const { left, right, height, maxEnd } = node;
-  assert(left === undefined || compareRange(left.start, left.end, node) < 0, "ranges are in order");
-  assert(right === undefined || compareRange(right.start, right.end, node) > 0, "ranges are in order");
-  assert(node.items.length > 0, "no empty node stays");
+  assert(left === undefined || compareRange(left.start, left.end, node) < 0, "ranges are out of order");
+  assert(right === undefined || compareRange(right.start, right.end, node) > 0, "ranges are out of order");
+  assert(node.items.length > 0, "the tree has an empty node");
   const count = 1 + checkNode(left) + checkNode(right);
-  assert(Math.abs(heightOf(left) - heightOf(right)) <= 1, "the tree is balanced");
+  assert(Math.abs(heightOf(left) - heightOf(right)) <= 1, "the tree is unbalanced");
   refresh(node);
-  assert(node.height === height && node.maxEnd === maxEnd, "height and largest end are right");
+  assert(node.height === height && node.maxEnd === maxEnd, "a node's height or largest end is wrong");
   return count;
 }

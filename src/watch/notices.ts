@@ -1,19 +1,21 @@
-/** Revisions are handed out one after the other. One of them may take many turns of the event loop: those behind it wait here. */
+/**
+ * Delivers revisions in order. While one takes several event-loop iterations, later ones wait here.
+ */
 export class Notices {
   readonly #waiting: (() => Promise<void> | undefined)[] = [];
   #settled: Promise<void> | undefined;
 
-  /** Resolves when everything is handed out; undefined when it is. */
+  /** Resolves when all revisions are delivered. Undefined if none is pending. */
   get settled(): Promise<void> | undefined {
     return this.#settled;
   }
 
-  /** `work` is done behind everything that is under way. */
+  /** Queues `work` to run after all pending deliveries. */
   add(work: () => Promise<void> | undefined): void {
     this.#waiting.push(work);
   }
 
-  /** The last one takes this long. */
+  /** Registers a delivery that continues until `more` resolves. */
   extend(more: Promise<void>): void {
     this.#settled = this.#finish(more);
   }

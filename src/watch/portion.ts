@@ -1,10 +1,25 @@
-/** What a stream is given at a time: as much of what a watcher lacks as there is room for, in responses that are not too large for it. */
+/**
+ * Watch backpressure: sizes a lagging watcher's next responses to fit its stream's queue.
+ *
+ * A slow client never blocks the applier or other streams, and never loses an event:
+ * 1. Each stream queues up to `streamBytesMax` of unread responses (`WatchStream.hasRoom`).
+ * 2. If a revision does not fit, the hub records it as the watcher's next revision and marks the
+ *    watcher as stalled. Nothing more is buffered for it (`WatchHub.#handOut`).
+ * 3. When the client has drained the queue to half the limit, the stalled watchers become lagging
+ *    (`WatchStream.take`).
+ * 4. Lagging watchers catch up from history. `portionOf` takes as many whole revisions as fit.
+ *
+ * If compaction removes a watcher's next revision first, the watcher is cancelled as compacted.
+ */
 import type { Revision } from "../base/ids.ts";
 import { STEP_ITEMS, type Steps } from "../base/steps.ts";
 import type { SharedEvent, WatchEvent } from "./watch-event.ts";
 import { type Watcher, WatchOption } from "./watcher.ts";
 
-/** Encoded header and watch id, at most: added to the events when a response is measured for fragmenting. */
+/**
+ * Encoded header and watch id, at most: added to the events when a response is measured for
+ * fragmenting.
+ */
 const ENVELOPE_BYTES = 40;
 
 /** The events of one response. */
@@ -15,16 +30,17 @@ export interface Piece {
 }
 
 export interface Portion {
-  /** None when not even one revision has room. */
+  /** Empty if not even one revision fits. */
   readonly pieces: readonly Piece[];
   readonly eventCount: number;
-  /** The first revision that has to wait. */
+  /** The first revision that did not fit. */
   readonly waits: Revision | undefined;
 }
 
 /**
- * As many complete revisions of `matching` as the stream had room for when this began; a single one may be larger when nothing was unread. `shared` gives the form
- * of an event that this watcher gets.
+ * Takes as many complete revisions of `matching` as fit in the stream's free space, measured at the
+ * start. If the queue is empty, the first revision is taken whatever its size. `shared` returns the
+ * form of an event that this watcher receives.
  */
 export function* portionOf(
   watcher: Watcher,
@@ -59,7 +75,7 @@ export function* portionOf(
   return { pieces, eventCount: events.length, waits };
 }
 
-/** True if the watcher wants these in several responses. */
+/** True if the watcher requested fragmentation and these events need it. */
 export function isTooLarge(watcher: Watcher, events: readonly SharedEvent[], bytes: number, fragmentBytes: number): boolean {
   return watcher.has(WatchOption.fragment) && events.length > 1 && ENVELOPE_BYTES + bytes >= fragmentBytes;
 }

@@ -10,20 +10,23 @@ const TAKE_BYTES = 1024 * 1024;
 type ReadStream = Pick<WatchStream, "take" | "nothingUnread">;
 
 /**
- * Whoever pulls responses out of a session. What is told while it waits is only taken when it runs: all that is applied in one go can then come in one response for
- * each watcher.
+ * Pulls responses from a watch stream. After a wake-up it takes them asynchronously, so that all
+ * events applied in one batch can share one response per watcher.
  */
 export class WatchReader {
   readonly #stream: ReadStream;
   readonly #header: (revision: Revision) => ResponseHeader;
   readonly #clock: Clock | undefined;
   readonly #pace = new FanOutPace();
-  /** Nothing is taken until it fires. */
+  /** The throttling pause. No responses are taken until it fires. */
   #rest: Timer | undefined;
   #wake: (() => void) | undefined;
   #ended: EtcdError | "closed" | undefined;
 
-  /** `header` gives the one with which responses of that revision leave. With a clock the stream is read at the pace of {@link FanOutPace}. */
+  /**
+   * `header` returns the full header for responses of a revision. With a clock, the stream is
+   * throttled by {@link FanOutPace}.
+   */
   constructor(stream: ReadStream, header: (revision: Revision) => ResponseHeader, clock?: Clock) {
     this.#clock = clock;
     this.#stream = stream;
@@ -49,14 +52,14 @@ export class WatchReader {
     throw this.#ended;
   }
 
-  /** There is something to take, or the end. */
+  /** Signals that responses are available or that the stream has ended. */
   wake(): void {
     const wake = this.#wake;
     this.#wake = undefined;
     wake?.();
   }
 
-  /** False if that was known. */
+  /** Returns false if the reader had already ended. */
   end(how: EtcdError | "closed"): boolean {
     if (this.#ended !== undefined) return false;
     this.#ended = how;
@@ -79,7 +82,7 @@ export class WatchReader {
 
   #restIfDue(taken: readonly WatchResponse[], clock: Clock): void {
     const restMs = this.#pace.restAfter(taken, clock.monotonicMs());
-    // What waits already would only come later.
+    // A pause would only delay responses that are already queued.
     if (restMs === 0 || !this.#stream.nothingUnread) return;
     this.#rest = clock.timer(restMs, () => {
       this.#rest = undefined;

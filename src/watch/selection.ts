@@ -4,20 +4,29 @@ import { type Watcher, WatchOption } from "./watcher.ts";
 
 const SELECTING_OPTIONS = WatchOption.noPut | WatchOption.noDelete | WatchOption.prevKv;
 
-/** Apart from the API's own scratch memory: a list may be encoded while a response around it is being written. */
+/**
+ * Separate from the API's scratch buffer, because a list may be encoded in the middle of encoding
+ * its response.
+ */
 const writer = new Writer();
 
-/** Where there is more in it, copying the events is nearly all that encoding them takes, and no memory is needed for it. */
+/**
+ * Larger lists are not cached. Encoding them is mostly copying anyway, so a cache would only use
+ * memory.
+ */
 const WIRE_BYTES_MAX = 16 * 1024;
 
-/** What all watchers with the same filters and the same wish for previous pairs get of some events. Their responses share the list. */
+/**
+ * The events for all watchers with the same filters and the same `prevKv` option. Their responses
+ * share the list.
+ */
 export class Selection {
   readonly events: SharedEvent[];
   /** Sum of the events' responseBytes. */
   bytes: number;
   #uses = 0;
   #wire: Uint8Array | undefined;
-  /** The last one that was joined to this, and what they are together. */
+  /** The selection last appended to this one, and the cached concatenation. */
   #next: Selection | undefined;
   #both: Selection | undefined;
 
@@ -28,17 +37,24 @@ export class Selection {
     this.bytes = bytes;
   }
 
-  /** Counts a response. The events only want to know whether there is more than one. */
+  /**
+   * Counts a response that uses this selection. The events only need to know if there is more than
+   * one.
+   */
   use(): void {
     if (this.#uses === 2) return;
     this.#uses += 1;
     for (const event of this.events) event.uses += 1;
   }
 
-  /** For a response that has this, and gets `next` of a later revision behind it: one list for all the responses that grow in the same way. */
+  /**
+   * Returns this selection followed by `next`, which has a later revision. Responses that grow in
+   * the same way share the result.
+   */
   with(next: Selection): Selection {
     if (this.#uses === 1) {
-      // Nobody else has it, or will: no copy is needed, which would be one for each event.
+      // No other response uses this selection or ever will. Append in place to avoid a copy per
+      // event.
       next.use();
       for (const event of next.events) this.events.push(event);
       this.bytes += next.bytes;
@@ -52,7 +68,10 @@ export class Selection {
     return this.#both;
   }
 
-  /** The wire form of several small events, when more than one response has them. A single one brings its own. */
+  /**
+   * The cached encoding of several small events that more than one response uses. A single event
+   * has its own cache.
+   */
   get wire(): Uint8Array | undefined {
     if (this.#wire !== undefined || this.#uses < 2 || this.events.length < 2 || this.bytes > WIRE_BYTES_MAX) return this.#wire;
     writer.reset();
@@ -62,10 +81,10 @@ export class Selection {
   }
 }
 
-/** The selections of the same events, each made for the first watcher that needs it. */
+/** The selections of one list of events, each created when a watcher first needs it. */
 export class Selections {
   readonly #matching: readonly WatchEvent[];
-  /** By the options that select. */
+  /** Indexed by the bits in SELECTING_OPTIONS. */
   readonly #made: (Selection | undefined)[] = [undefined, undefined, undefined, undefined, undefined, undefined, undefined, undefined];
 
   constructor(matching: readonly WatchEvent[]) {
@@ -76,12 +95,12 @@ export class Selections {
     return this.#made[watcher.options & SELECTING_OPTIONS];
   }
 
-  /** `lookUp` gives the form with the previous pair. */
+  /** `lookUp` returns the event with its previous key-value. */
   select(watcher: Watcher, lookUp: (event: WatchEvent) => SharedEvent): Selection {
     const wantsPrevious = watcher.has(WatchOption.prevKv);
     const wanted =
       watcher.wants(true) && watcher.wants(false) ? this.#matching : this.#matching.filter(({ isPut }) => watcher.wants(isPut));
-    // A list that is pushed to takes room for 17, and most have one.
+    // Pushing to an empty array allocates 17 slots, and most lists have one event.
     const events = wanted.map((event) => (wantsPrevious ? lookUp(event) : event.plain));
     const selection = new Selection(events);
     this.#made[watcher.options & SELECTING_OPTIONS] = selection;

@@ -13,16 +13,21 @@ import type { Selection } from "./selection.ts";
 import type { SharedEvent } from "./watch-event.ts";
 import { Watcher, WatchOption } from "./watcher.ts";
 
-/** What a response costs beside its events: its share of the budget must not be nothing, or empty ones were unbounded. */
+/**
+ * The fixed cost of a response against the queue limit. Without it, empty responses would be
+ * unbounded.
+ */
 const RESPONSE_BYTES = 96;
 /**
- * Events of several revisions that wait for the reader go to their watcher in one response of up to about this many bytes. A message costs a client more than an
- * event in it.
+ * Unread events of several revisions are merged into one response per watcher, up to about this
+ * size. A message costs the client more than an event does.
  */
 const JOINED_BYTES_MAX = 16 * 1024;
-/** From this many unread answers to requests on, the stream asks its owner not to read requests. */
+/** At this many unread control responses, the stream signals its owner to stop reading requests. */
 const CONTROL_UNREAD_CONGESTED = 1024;
-/** Beyond this many the owner did not listen, and further requests are refused. */
+/**
+ * At this many, the owner has ignored the backpressure signal, and further requests are rejected.
+ */
 const CONTROL_UNREAD_MAX = 65_536;
 
 const TOO_MANY_WATCHERS = "etcdserver: too many requests";
@@ -32,56 +37,65 @@ const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
 
 const FilterNumber = { noPut: 0, noDelete: 1 } as const;
 
-/** The hub, as its streams see it. */
+/** The part of the hub that its streams use. */
 export interface StreamHost {
   readonly streamBytesMax: number;
   readonly fragmentBytes: number;
   readonly watchersPerStreamMax: number;
   /** The last notified revision: everything up to it was queued for the synced watchers. */
   notified(): Revision;
-  /** A revision is on its way to the synced watchers: nobody may be told of progress. */
+  /**
+   * True while a revision is being delivered to the synced watchers. No progress may be reported
+   * then.
+   */
   isHandingOut(): boolean;
-  /** `requestProgress` is called again when it has arrived. */
+  /** Calls the stream's `requestProgress` again when the delivery has finished. */
   askLater(stream: WatchStream): void;
-  /** The store's revision: at or, while a notification is on its way, above `notified`. */
+  /** The store's revision. It exceeds `notified` while a notification is pending. */
   current(): Revision;
-  /** A watcher was made: index it, and serve it. */
+  /** Indexes a new watcher and starts serving it. */
   add(watcher: Watcher): void;
-  /** A watcher that is not `compacted` goes away. */
+  /** Removes a watcher that is not `compacted`. */
   remove(watcher: Watcher): void;
-  /** The stream's queue was read: its stalled watchers can go on. */
+  /** Resumes the stream's stalled watchers after its queue has drained. */
   resume(stream: WatchStream): void;
-  /** Something is readable; its owner is told at the next `flush`. */
+  /** Marks the stream as readable. The next `flush` notifies its owner. */
   readable(stream: WatchStream): void;
   flush(): void;
   countPending(events: number): void;
   closed(stream: WatchStream): void;
 }
 
-/** One client's stream: its watchers and the queue of what it has not read yet. */
+/** One client's stream: its watchers and its queue of unread responses. */
 export class WatchStream implements WatchStreamFace {
   readonly #host: StreamHost;
   readonly #onReadable: () => void;
   readonly #watchers = new Map<bigint, Watcher>();
   #nextId = 0n;
-  /** Watchers that could not be given something because the queue was full, longest waiting first. */
+  /** Watchers stalled by backpressure (the queue was full), longest waiting first. */
   readonly stalled = new Set<Watcher>();
-  /** Those of #watchers that are not synced. */
+  /** The number of watchers that are not synced. */
   unsynced = 0;
-  /** The latest start that any watcher has asked for. */
+  /** The highest start revision that any watcher has requested. */
   #latestStart = 0;
 
-  /** Responses from #head on are unread, #sizes parallel to them. */
+  /** Responses from #head on are unread. #sizes holds their sizes at the same indexes. */
   #queue: WatchResponse[] = [];
   #sizes: number[] = [];
   #head = 0;
-  /** So many responses came before the first of #queue: with it, each has a number. */
+  /**
+   * The number of responses before #queue[0]. Adding a queue index gives a response's sequence
+   * number.
+   */
   #before = 0;
-  /** Responses from this number on take further events: they are unread, and nothing behind them says how far the stream is. */
+  /**
+   * Responses from this sequence number on accept more events: they are unread, and no later
+   * response reports the stream's progress.
+   */
   #openFrom = 0;
   #bytes = 0;
   #controlUnread = 0;
-  /** The owner found nothing at its last look: tell it when there is something. */
+  /** The owner's last `take` returned nothing, so the next response must trigger `onReadable`. */
   #awaited = true;
   #closed = false;
 
@@ -90,9 +104,12 @@ export class WatchStream implements WatchStreamFace {
     this.#onReadable = onReadable;
   }
 
-  // -- requests --------------------------------------------------------------------------------------------------------------------------
+  // -- requests --
 
-  /** @throws RpcError too-many-requests when the owner goes on sending requests without reading answers; end the stream then. */
+  /**
+   * @throws RpcError too-many-requests if the owner keeps sending requests without reading
+   * responses. The owner must then end the stream.
+   */
   create(request: WatchCreateRequest): void {
     if (!this.#admit()) return;
     const host = this.#host;
@@ -144,7 +161,8 @@ export class WatchStream implements WatchStreamFace {
       return;
     }
     const notified = this.#host.notified();
-    // All are synced. Only where one may have to wait for its start they are looked at, as there may be thousands, of them and of these requests.
+    // All watchers are synced. Scan them only if one may have a future start revision, because
+    // there can be thousands of watchers and of progress requests.
     if (this.#latestStart > notified) for (const watcher of this.#watchers.values()) if (!isCaughtUp(watcher, notified)) return;
     this.#pushProgress(NO_WATCH_ID, notified);
     this.#host.flush();
@@ -157,12 +175,14 @@ export class WatchStream implements WatchStreamFace {
     this.#host.flush();
   }
 
-  /** One watcher's share of {@link notifyProgress}: it has got everything up to `notified`. */
+  /**
+   * Does {@link notifyProgress} for one watcher, which has received everything up to `notified`.
+   */
   notifyProgressOf(watcher: Watcher, notified: Revision): void {
     if (periodEnds(watcher, notified)) this.#pushProgress(watcher.id, notified);
   }
 
-  // -- the owner reads ---------------------------------------------------------------------------------------------------------------------
+  // -- called by the owner --
 
   take(bytesMax: number): WatchResponse[] {
     const taken: WatchResponse[] = [];
@@ -190,7 +210,8 @@ export class WatchStream implements WatchStreamFace {
       this.#before += this.#head;
       this.#head = 0;
     }
-    // Not at the first free byte: then every response would cost a read of the store.
+    // Resume only at half the limit. Resuming at the first free byte would cost a store read per
+    // response.
     if (this.stalled.size > 0 && this.#bytes * 2 <= this.#host.streamBytesMax) this.#host.resume(this);
     return taken;
   }
@@ -199,7 +220,7 @@ export class WatchStream implements WatchStreamFace {
     return this.#watchers.size;
   }
 
-  /** True when the owner should stop reading requests until it has read answers. */
+  /** True when the owner should stop reading requests until it has read responses. */
   get congested(): boolean {
     return this.#controlUnread >= CONTROL_UNREAD_CONGESTED;
   }
@@ -228,7 +249,7 @@ export class WatchStream implements WatchStreamFace {
     this.#host.closed(this);
   }
 
-  // -- the hub writes ----------------------------------------------------------------------------------------------------------------------
+  // -- called by the hub --
 
   get watchers(): Iterable<Watcher> {
     return this.#watchers.values();
@@ -239,12 +260,12 @@ export class WatchStream implements WatchStreamFace {
     if (!this.#closed) this.#onReadable();
   }
 
-  /** True when the stream has so much unread that nothing at all fits. */
+  /** True when the queue has no space for another response. */
   get full(): boolean {
     return !this.nothingUnread && this.roomBytes <= 0;
   }
 
-  /** Nothing waits: then a response may be as large as it has to be. */
+  /** True when the queue is empty. It then accepts a response of any size. */
   get nothingUnread(): boolean {
     return this.#head === this.#queue.length;
   }
@@ -274,7 +295,7 @@ export class WatchStream implements WatchStreamFace {
     this.#push(new EventsAnswer(watcher.id, header, selection), RESPONSE_BYTES + bytes);
   }
 
-  /** Puts events behind those of a response that waits. False if it would become too large. */
+  /** Appends events to a queued response. Returns false if the response would become too large. */
   #extend(at: number, header: ResponseHeader, selection: Selection): boolean {
     const bytes = (this.#sizes[at] as number) + selection.bytes;
     if (bytes > JOINED_BYTES_MAX || bytes >= this.#host.fragmentBytes) return false;
@@ -284,22 +305,22 @@ export class WatchStream implements WatchStreamFace {
     return true;
   }
 
-  /** The same, cut already: `eventCount` events in all. */
+  /** Like `pushEvents`, for events that are already fragmented. `eventCount` is their total. */
   pushPieces(watcher: Watcher, header: ResponseHeader, pieces: readonly Piece[], eventCount: number): void {
     this.#beginEvents(watcher, eventCount);
-    // What comes next belongs behind these.
+    // Later events must come after these, so they may not join an earlier response.
     watcher.answer = -1;
     const last = pieces.at(-1);
     for (const piece of pieces) this.#pushPiece(watcher, header, piece.events, piece.bytes, piece !== last);
   }
 
   #beginEvents(watcher: Watcher, eventCount: number): void {
-    assert(eventCount > 0 && !this.#closed, "events are queued on open streams");
+    assert(eventCount > 0 && !this.#closed, "a response has no events, or its stream is closed");
     watcher.quiet = false;
     this.#host.countPending(eventCount);
   }
 
-  /** Tells that the watcher's history is compacted. */
+  /** Queues the response that cancels a watcher as compacted. */
   pushCompacted(watcher: Watcher, compactRevision: Revision): void {
     const canceled = response(watcher.id, headerOf(0));
     canceled.canceled = true;
@@ -336,7 +357,10 @@ export class WatchStream implements WatchStreamFace {
     this.#openFrom = this.#before + this.#queue.length;
   }
 
-  /** Behind all events of the queue, or not at all: a progress that overtakes an event makes a resuming client miss it (catalogue BT1). */
+  /**
+   * Queues a progress response after all queued events, or drops it. If it overtook an event, a
+   * resuming client would miss that event (catalogue BT1).
+   */
   #pushProgress(watchId: bigint, notified: Revision): void {
     if (!this.hasRoom(0) || this.congested) return;
     this.#pushControl(response(watchId, headerOf(notified)));
@@ -359,14 +383,19 @@ export class WatchStream implements WatchStreamFace {
     this.#head = 0;
   }
 
-  /** False when closed. Answers to requests cannot be dropped, so requests are refused when too many of them lie unread. */
+  /**
+   * Returns false if the stream is closed. Control responses cannot be dropped, so this rejects
+   * requests while too many are unread.
+   */
   #admit(): boolean {
     if (this.#closed) return false;
     if (this.#controlUnread >= CONTROL_UNREAD_MAX) throw rpcError("too-many-requests");
     return true;
   }
 
-  /** The counter never goes back, so an id freed by a cancel is not given out again by itself. */
+  /**
+   * The counter never decreases, so the id of a cancelled watcher is not reassigned automatically.
+   */
   #pickId(): bigint {
     while (this.#watchers.has(this.#nextId)) this.#nextId += 1n;
     const id = this.#nextId;

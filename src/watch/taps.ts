@@ -1,26 +1,30 @@
 /**
- * Taps hear of the changes in a range as they are applied, for a small part of what a watcher costs: nothing is made, queued or kept for them. In return they get no history,
- * and only the revisions of what comes in bulk.
+ * A tap is a lightweight listener for the changes in a range, called as they are applied. Unlike a
+ * watcher, it needs no allocation or queue. In return it gets no history, and for bulk changes it
+ * gets only the revisions.
  */
 import type { KeyString } from "../base/bytes.ts";
 import type { Revision } from "../base/ids.ts";
 import { OPEN_END } from "../base/range-end.ts";
 import type { MvccEvent } from "../mvcc/index.ts";
 
-/** Called from within the applier: it must be quick, and must not throw. */
+/** The applier calls these methods synchronously. They must be fast and must not throw. */
 export interface Tap {
   /** Keys of [from, to). */
   readonly from: KeyString;
   readonly to: KeyString;
   hear(revision: Revision, event: MvccEvent): void;
-  /** Anything may have changed above `after`, up to `upTo`: by a request with very many changes, or a snapshot. */
+  /**
+   * Any key may have changed in the revisions (after, upTo], through a very large request or a
+   * snapshot.
+   */
   missed(after: Revision, upTo: Revision): void;
-  /** The member stops. */
+  /** The member is stopping. */
   ended(): void;
 }
 
 export class Taps {
-  /** Replaced, never changed: taps may leave while they are gone through. */
+  /** Copy-on-write, because taps may be removed during iteration. */
   #all: readonly Tap[] = [];
   #revision: Revision;
 
@@ -28,7 +32,7 @@ export class Taps {
     this.#revision = revision;
   }
 
-  /** Whoever is added now hears of everything behind it. */
+  /** A tap added now receives all changes after this revision. */
   get revision(): Revision {
     return this.#revision;
   }
@@ -49,7 +53,7 @@ export class Taps {
     this.#revision = revision;
     for (const tap of this.#all) {
       const { from, to } = tap;
-      // V8 compares slowly with the open end, which has a wide character.
+      // Comparing with OPEN_END is slow in V8, because it is a two-byte string.
       for (const event of events) if ((from === "" || event.key >= from) && (to === OPEN_END || event.key < to)) tap.hear(revision, event);
     }
   }

@@ -4,15 +4,22 @@ import type { Revision } from "../base/ids.ts";
 import type { MvccEvent, RevisionPosition } from "../mvcc/index.ts";
 import { fieldBytes, keyValueBytes } from "./encoded-size.ts";
 
-/** Apart from the API's own scratch memory: an event may be encoded while a response around it is being written. */
+/**
+ * Separate from the API's scratch buffer, because an event may be encoded in the middle of encoding
+ * its response.
+ */
 const writer = new Writer();
 
-/** Encoding a larger event is hardly more than copying its pairs, and a copy that is kept would be memory of its own, which V8 has to collect. */
+/**
+ * Larger events are not cached. Encoding them is mostly copying their key-values, and a cached copy
+ * would be a separate allocation for V8 to collect.
+ */
 const WIRE_BYTES_MAX = 1024;
 
 /**
- * An event as it is sent, one object for all the watchers that get it. When more than one response holds it, its wire form is made by the
- * first that is encoded and copied by the others; what is large, or for one watcher only, is encoded straight into its response.
+ * An event in its API form, shared by all watchers that receive it. If several responses hold it,
+ * it is encoded once and the bytes are reused. A large event, or one for a single watcher, is
+ * encoded directly into its response.
  */
 export class SharedEvent implements Event {
   readonly type: EventType;
@@ -20,7 +27,7 @@ export class SharedEvent implements Event {
   readonly prevKv: KeyValue | undefined;
   /** Bytes it takes in a response, with its tag and length. */
   readonly responseBytes: number;
-  /** Responses that hold it. */
+  /** The number of responses that hold this event. */
   uses = 0;
   #wire: Uint8Array | undefined;
 
@@ -42,7 +49,7 @@ export class SharedEvent implements Event {
   }
 }
 
-/** One change of the store with the forms in which watchers get it, each made when the first watcher wants it. */
+/** One change to the store. Its API forms are created when a watcher first needs them. */
 export class WatchEvent {
   readonly revision: Revision;
   readonly key: KeyString;
@@ -58,30 +65,34 @@ export class WatchEvent {
     this.#change = change;
   }
 
-  /** Without the previous pair. */
+  /** The event without the previous key-value. */
   get plain(): SharedEvent {
     this.#plain ??= new SharedEvent(this.isPut ? EventType.PUT : EventType.DELETE, this.#change.kv, undefined);
     return this.#plain;
   }
 
-  /** With the previous pair, once that was looked up. */
+  /** The event with the previous key-value, once that has been looked up. */
   get withPrevious(): SharedEvent | undefined {
     return this.#withPrevious;
   }
 
-  /** Where the previous pair has to be looked up; undefined when there is none or it was done. */
+  /**
+   * The position of the previous key-value. Undefined if there is none or it has been looked up.
+   */
   get previousToLookUp(): RevisionPosition | undefined {
     return this.#withPrevious === undefined ? this.#change.previous : undefined;
   }
 
-  /** Sets the previous pair: undefined for a creation, or when it is compacted. */
+  /**
+   * Sets the previous key-value. Pass undefined for a new key, or if the previous one is compacted.
+   */
   setPrevious(previous: KeyValue | undefined): SharedEvent {
     this.#withPrevious =
       previous === undefined ? this.plain : new SharedEvent(this.isPut ? EventType.PUT : EventType.DELETE, this.#change.kv, previous);
     return this.#withPrevious;
   }
 
-  /** About what it keeps in memory. */
+  /** The approximate memory use. */
   get bytes(): number {
     const { key, value } = this.#change.kv;
     return 200 + key.length + value.length;

@@ -4,10 +4,11 @@ import type { Bucket, IndexedItem } from "./interval-tree.ts";
 import type { WatchStream } from "./stream.ts";
 
 /**
- * - synced: gets each revision when it is notified, from `next` on.
- * - lagging: has to be served from the store, from `next` on.
- * - stalled: as lagging, but waits until its stream's queue is read.
- * - compacted: what it needed next is compacted. It was told so; its id stays taken until the client cancels it.
+ * - synced: receives each revision when it is notified, from `next` on.
+ * - lagging: must catch up from the store, from `next` on.
+ * - stalled: lagging, but paused by backpressure until its stream's queue is read.
+ * - compacted: its next revision was compacted and the client was notified. Its id stays in use
+ *   until the client cancels it.
  * - closed: cancelled, or its stream is closed.
  */
 export type WatcherState = "synced" | "lagging" | "stalled" | "compacted" | "closed";
@@ -21,17 +22,20 @@ export class Watcher implements IndexedItem<Watcher> {
   readonly start: KeyString;
   /** Exclusive; undefined when the key `start` alone is watched. */
   readonly end: KeyString | undefined;
-  /** As asked for: 0 means from creation on. */
+  /** The requested start revision. 0 means from creation on. */
   readonly startRevision: Revision;
   /** Bits of {@link WatchOption}. */
   readonly options: number;
   state: WatcherState = "synced";
   /**
-   * Every matching event below is in the stream's queue or was read. Never decreases (I18). While synced it is only a lower bound: all
-   * notified revisions from there on were queued as well.
+   * Every matching event below this revision is queued or has been read. Never decreases (I18). For
+   * a synced watcher it is only a lower bound, because all later notified revisions were queued
+   * too.
    */
   next: Revision;
-  /** Number of the last response in the stream's queue that takes further events of this watcher, if it is still there. */
+  /**
+   * The sequence number of the queued response that this watcher's next events may be appended to.
+   */
   answer = -1;
   /** No events since the last periodic progress. */
   quiet = true;

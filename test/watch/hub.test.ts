@@ -187,10 +187,10 @@ describe("live events", () => {
   it("asserts that every revision is notified once and in order", () => {
     const t = new HubHarness();
     const events = t.history.apply({ put: "k" });
-    expect(() => t.hub.notify(3, events)).toThrow("every revision is notified once");
+    expect(() => t.hub.notify(3, events)).toThrow("notified twice or out of order");
     t.hub.notify(2, events);
-    expect(() => t.hub.notify(2, events)).toThrow("every revision is notified once");
-    expect(() => t.hub.notify(3, [])).toThrow("a revision has events");
+    expect(() => t.hub.notify(2, events)).toThrow("notified twice or out of order");
+    expect(() => t.hub.notify(3, [])).toThrow("has no events");
   });
 });
 
@@ -794,7 +794,7 @@ describe("snapshot install", () => {
     const t = new HubHarness();
     t.put("k");
     t.member.revision = 1;
-    expect(() => t.hub.restore(t.member)).toThrow("a snapshot does not go back");
+    expect(() => t.hub.restore(t.member)).toThrow("a snapshot is older");
   });
 });
 

@@ -1,6 +1,6 @@
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
-/** What is wrong with bytes that should be a message. */
+/** Why bytes could not be decoded as a message. */
 export type ProtoDecodeReason = "invalid-wire-format" | "invalid-utf8" | "recursion-depth" | "too-many-fields";
 
 const TEXTS: Readonly<Record<ProtoDecodeReason, string>> = {
@@ -11,8 +11,9 @@ const TEXTS: Readonly<Record<ProtoDecodeReason, string>> = {
 };
 
 /**
- * Bytes which are not a message of the wanted type. The text is the one of the protobuf library that etcd stands on; the gRPC layer puts
- * `grpc: error unmarshalling request: ` before it and keeps the code, Internal.
+ * The bytes are not a valid message of the expected type. The text is that of etcd's protobuf
+ * library. The gRPC layer prefixes it with `grpc: error unmarshalling request: ` and keeps the
+ * code, Internal.
  */
 export class ProtoDecodeError extends EtcdError {
   declare readonly reason: ProtoDecodeReason;

@@ -1,6 +1,7 @@
 /**
- * The two halves of a 64-bit integer, through one shared cell of memory: storing a bigint there truncates it to 64 bits, reading it back
- * makes exactly one bigint. Arithmetic on bigints would make several.
+ * The two halves of a 64-bit integer, through one shared cell of memory: storing a bigint there
+ * truncates it to 64 bits, reading it back makes exactly one bigint. Arithmetic on bigints would
+ * make several.
  */
 const cell = new ArrayBuffer(8);
 const words = new Uint32Array(cell);
@@ -47,7 +48,8 @@ export function saturateSigned(low: number, high: number): number {
   const top = high | 0;
   if (top >= 0x200000) return Number.MAX_SAFE_INTEGER;
   if (top < -0x200000 || (top === -0x200000 && low === 0)) return Number.MIN_SAFE_INTEGER;
-  // A product would be a double, however small, and make one of every field that it is put into.
+  // V8 would store the product as a double even when it is small, and so would every field that
+  // receives it.
   return top === 0 ? low : top * TWO_32 + low;
 }
 

@@ -36,8 +36,9 @@ let olderId = 0n;
 let olderText = '"0"';
 
 /**
- * An unsigned id (cluster, member, request) as a decimal string. The last two are remembered: every answer names the cluster and the
- * member, and turning 20 digits out of a bigint costs more than the rest of the header.
+ * An unsigned id (cluster, member, request) as a decimal string. The last two are cached, because
+ * every response has the cluster and member ids, and formatting a 20-digit bigint costs more than
+ * the rest of the header.
  */
 export function jsonUint64(id: bigint): string {
   if (id === lastId) return lastText;

@@ -16,7 +16,7 @@ export interface EnumDescriptor {
 export interface FieldDescriptor {
   /** Property of the TypeScript object. */
   readonly name: string;
-  /** Name in the .proto file, which is also what JSON answers use. */
+  /** The name in the .proto file, which JSON responses also use. */
   readonly protoName: string;
   /** The lowerCamelCase name by protobuf's rule; JSON requests may use it too. */
   readonly jsonName: string;
@@ -28,7 +28,7 @@ export interface FieldDescriptor {
   /** Full protobuf name of the oneof which this field is a member of. */
   readonly oneof: string | undefined;
   readonly enum: EnumDescriptor | undefined;
-  /** Type of the sub-messages; behind a function because messages may contain themselves. */
+  /** The type of the sub-messages. It is a function because message types may be recursive. */
   readonly message: (() => MessageType<object>) | undefined;
 }
 
@@ -38,25 +38,37 @@ export interface MessageType<T extends object> {
   readonly typeName: string;
   /** In order of declaration. */
   readonly fields: readonly FieldDescriptor[];
-  /** A message with every field present: what `init` gives, defaults otherwise. Arrays and bytes are taken over, not copied. */
+  /**
+   * A message with every field present: what `init` gives, defaults otherwise. Arrays and bytes are
+   * taken over, not copied.
+   */
   create(init?: Partial<T>): T;
-  /** The wire form, in memory of its own. */
+  /** Encodes the message into a new buffer. */
   encode(message: T): Uint8Array;
-  /** Writes the wire form in front of what `writer` holds. Saves the copy that {@link encode} makes. */
+  /**
+   * Writes the wire form in front of what `writer` holds. Saves the copy that {@link encode} makes.
+   */
   encodeTo(writer: Writer, message: T): void;
   /** Length of the wire form in bytes. */
   byteLength(message: T): number;
-  /** The message by protobuf's JSON mapping as etcd's gateway prints it: names of the .proto file, no white space, no defaults. */
+  /**
+   * The message by protobuf's JSON mapping as etcd's gateway prints it: names of the .proto file,
+   * no white space, no defaults.
+   */
   printJson(message: T): string;
   /**
-   * Reads a whole message. Bytes fields of the result are views into `bytes`: copy them before keeping them if that buffer is reused.
-   * `fieldsMax` is for what strangers send: two megabytes can hold a million fields, which take long to read.
+   * Decodes a whole message. Its bytes fields are views of `bytes`, so copy them if that buffer
+   * will be reused. Set `fieldsMax` for untrusted input, because 2 MB can hold a million fields,
+   * which are slow to decode.
    * @throws ProtoDecodeError
    */
   decode(bytes: Uint8Array, fieldsMax?: number): T;
 }
 
-/** Shared by all encodes: a message is written without interruption, and copied out before the next begins. */
+/**
+ * Shared by all encodes: a message is written without interruption, and copied out before the next
+ * begins.
+ */
 const scratch = new Writer(65_536);
 
 class GeneratedMessageType<T extends object> implements MessageType<T> {

@@ -3,8 +3,8 @@ import { ProtoDecodeError } from "./decode-error.ts";
 import { joinSigned, joinUnsigned, saturateSigned, saturateUnsigned } from "./int64.ts";
 
 /**
- * How deep messages that contain themselves (transactions) may nest. The protobuf library of etcd allows 10,000, which would not fit on
- * a JavaScript stack; 1,000 does with a wide margin.
+ * How deep messages that contain themselves (transactions) may nest. The protobuf library of etcd
+ * allows 10,000, which would not fit on a JavaScript stack; 1,000 does with a wide margin.
  */
 export const MESSAGE_DEPTH_MAX = 1000;
 /** How deep unknown groups may nest, as observed with etcd. They are skipped without recursion. */
@@ -22,8 +22,9 @@ function malformed(): ProtoDecodeError {
 }
 
 /**
- * Reads protobuf wire format. Every method takes the `end` of the message it reads in and never looks at a byte beyond it, so a lying
- * length cannot make it allocate or read outside. All failures are {@link ProtoDecodeError}; a reader that has thrown must not be used on.
+ * Reads the protobuf wire format. Every method takes the `end` of the current message and never
+ * reads past it, so a false length cannot cause an allocation or an out-of-bounds read. All
+ * failures are {@link ProtoDecodeError}. Do not use a reader after it has thrown.
  */
 export class Reader {
   readonly bytes: Uint8Array;
@@ -33,7 +34,7 @@ export class Reader {
   #low: number;
   #high: number;
 
-  /** Of more than `fieldsMax` fields, those of messages inside included, nothing is read. */
+  /** Decoding fails after `fieldsMax` fields, including those of nested messages. */
   constructor(bytes: Uint8Array, fieldsMax: number = FIELDS_MAX) {
     this.bytes = bytes;
     this.pos = 0;
@@ -129,7 +130,7 @@ export class Reader {
     return this.pos + length;
   }
 
-  /** The same for numbers side by side, each of which counts as a field. */
+  /** Like `open`, for a packed list. Each byte counts as one field. */
   openPacked(end: number): number {
     const to = this.open(end);
     this.#fieldsLeft -= to - this.pos;
@@ -168,7 +169,9 @@ export class Reader {
     return text;
   }
 
-  /** Skips the value of an unknown field, or of a known one with another wire type than declared. */
+  /**
+   * Skips the value of an unknown field, or of a known one with another wire type than declared.
+   */
   skip(tag: number, end: number): void {
     switch (tag & 7) {
       case 0:
@@ -217,7 +220,10 @@ export class Reader {
     return this.bytes[this.pos++] as number;
   }
 
-  /** A varint of at most four bytes; -1, and nothing read, if it is longer or cut off. */
+  /**
+   * Reads a varint of at most four bytes. Returns -1 without consuming input if it is longer or
+   * truncated.
+   */
   #short(end: number): number {
     const bytes = this.bytes;
     let at = this.pos;

@@ -11,18 +11,19 @@ const TAKEN_IN_PLACE_MAX = 8192;
 const SHORT_COPY_BYTES = 24;
 
 /**
- * Writes protobuf wire format from the back to the front: fields in reverse order, value before tag, content before length. So a length
- * is known when its turn comes, nothing is measured beforehand and nothing is moved afterwards. (gogoproto's generated Go code does it
- * the same way.) Whoever frames messages can put the frame header in front with the same calls.
+ * Writes the protobuf wire format back to front: fields in reverse order, value before tag, content
+ * before length. Each length is therefore known when it is written, with no sizing pass and no
+ * moving of bytes. (gogoproto's generated Go code does the same.) A caller can prepend a frame
+ * header with the same methods.
  */
 export class Writer {
   readonly #capacity: number;
   #bytes: Uint8Array;
-  /** What `#bytes` is all of: a view of it is made in half the time of a `subarray`. */
+  /** The buffer of `#bytes`. Creating a view from it takes half the time of `subarray`. */
   #memory: ArrayBufferLike;
   /** First byte written so far; everything from here to `#end` is the content. */
   #at: number;
-  /** Behind it lies what was taken. */
+  /** The end of the content. Later bytes belong to earlier `take` calls. */
   #end: number;
 
   constructor(capacity: number = CAPACITY_START) {
@@ -38,7 +39,10 @@ export class Writer {
     return this.#end - this.#at;
   }
 
-  /** Forgets the content, keeps the memory unless it has grown large. Views taken before are then overwritten. */
+  /**
+   * Forgets the content, keeps the memory unless it has grown large. Views taken before are then
+   * overwritten.
+   */
   reset(): void {
     if (this.#bytes.length > CAPACITY_KEPT_MAX) this.#renew(new Uint8Array(CAPACITY_START));
     this.#at = this.#end;
@@ -55,8 +59,9 @@ export class Writer {
   }
 
   /**
-   * The content, which nothing overwrites any more, where it lies: what is written next goes in front of it. Contents share their memory, which lives as long as
-   * any of them; for many small ones that are kept for about the same time.
+   * Returns the content in place and protects it from being overwritten. The next content is
+   * written in front of it. Such contents share a buffer, which lives as long as any of them, so
+   * use this for many small ones with similar lifetimes.
    */
   take(): Uint8Array {
     if (this.length <= TAKEN_IN_PLACE_MAX) {
@@ -70,7 +75,10 @@ export class Writer {
     return taken;
   }
 
-  /** Hands the content over without a copy and starts on new memory. Worth it for large contents that live shortly. */
+  /**
+   * Hands the content over without a copy and starts on new memory. Worth it for large contents
+   * that live shortly.
+   */
   detach(): Uint8Array {
     const view = this.view();
     this.#renew(new Uint8Array(CAPACITY_START));
@@ -150,12 +158,15 @@ export class Writer {
     bytes[at] = lo;
   }
 
-  /** Any varint field whose value is a number: counters, 32-bit integers, enums. Negative values take ten bytes. */
+  /**
+   * Any varint field whose value is a number: counters, 32-bit integers, enums. Negative values
+   * take ten bytes.
+   */
   number(tag: number, value: number): void {
     if (value >>> 0 === value) {
       this.varint32(value);
     } else {
-      assert(Number.isSafeInteger(value), "a counter is a safe integer", { value });
+      assert(Number.isSafeInteger(value), "a counter is not a safe integer", { value });
       splitNumber(value);
       this.varint64(lowWord(), highWord());
     }

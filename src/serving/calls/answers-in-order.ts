@@ -1,6 +1,7 @@
 /**
- * Answers of one stream whose requests are worked on side by side: they are sent in the order in which the requests came. Renewals of leases are such requests: each
- * waits for a round between the members, which all that are under way at a time share.
+ * Processes the requests of one stream concurrently and sends the responses in request order. Lease
+ * keep-alives use this: each waits for a round trip between the members, which concurrent requests
+ * share.
  */
 const SIDE_BY_SIDE = 16;
 
@@ -8,20 +9,20 @@ export class AnswersInOrder<Answer> {
   readonly #send: (answer: Answer) => Promise<boolean>;
   readonly #done: (error?: unknown) => void;
   readonly #requests: (() => Promise<Answer>)[] = [];
-  /** Of the first requests. */
+  /** The pending responses of the requests that have started. */
   readonly #begun: Promise<Answer>[] = [];
   #sending = false;
 
   /**
-   * `send` gives false when the call is over; then nothing more is sent. `done` is called whenever everything has been sent, and with the first error, after which
-   * nothing more is sent either.
+   * `send` returns false when the call is over. `done` is called whenever all responses have been
+   * sent, and with the first error. Nothing is sent after either a false or an error.
    */
   constructor(send: (answer: Answer) => Promise<boolean>, done: (error?: unknown) => void) {
     this.#send = send;
     this.#done = done;
   }
 
-  /** Requests that were added and whose answers have not been sent. */
+  /** The number of requests whose responses have not been sent. */
   get size(): number {
     return this.#requests.length;
   }
@@ -31,7 +32,7 @@ export class AnswersInOrder<Answer> {
     this.run();
   }
 
-  /** Without any request it only says that everything has been sent. */
+  /** Starts processing. If there are no requests, it only calls `done`. */
   run(): void {
     this.#beginMore();
     if (this.#sending) return;
@@ -39,7 +40,7 @@ export class AnswersInOrder<Answer> {
     void this.#work();
   }
 
-  /** The call is over: what has not begun never will. */
+  /** Drops the requests that have not started, because the call is over. */
   clear(): void {
     this.#requests.length = 0;
   }
@@ -47,7 +48,7 @@ export class AnswersInOrder<Answer> {
   #beginMore(): void {
     while (this.#begun.length < Math.min(SIDE_BY_SIDE, this.#requests.length)) {
       const answer = (this.#requests[this.#begun.length] as () => Promise<Answer>)();
-      // It is looked at in its turn, and not at all when an earlier one has ended the call.
+      // The error is handled in order, or ignored if an earlier one has ended the call.
       answer.catch(() => undefined);
       this.#begun.push(answer);
     }

@@ -1,4 +1,4 @@
-/** What all calls that come in one way share. */
+/** The dependencies shared by all calls of one transport. */
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -17,7 +17,7 @@ export interface CallPartsOptions {
   readonly tracer: Tracer | undefined;
   /** Undefined: requests are not logged. */
   readonly requestLog?: RequestLog | undefined;
-  /** Something that is no expected error: the instance cannot be trusted any more. */
+  /** Called on an unexpected error. The instance can no longer be trusted. */
   readonly onBug: (error: unknown) => void;
 }
 
@@ -42,7 +42,10 @@ export class CallParts {
     this.#onBug = options.onBug;
   }
 
-  /** What a client may be told about `error`. Anything but an EtcdError is a bug: it is reported, and its text stays here. */
+  /**
+   * Converts `error` to what the client may see. Anything but an EtcdError is a bug: it is
+   * reported, and its message is not sent to the client.
+   */
   asEtcdError(error: unknown): EtcdError {
     if (EtcdError.is(error)) return error;
     this.#logger.error({ error: String(error), stack: error instanceof Error ? error.stack : undefined }, "unexpected error in a call");
@@ -50,7 +53,7 @@ export class CallParts {
     return new EtcdError("internal", GrpcCode.Internal, "internal error", { cause: error });
   }
 
-  /** No call is left. */
+  /** Call this after the last call has ended. */
   close(): void {
     this.deadlines.close();
   }

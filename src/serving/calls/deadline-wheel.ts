@@ -1,13 +1,13 @@
 import type { Clock, Timer } from "../../base/clock.ts";
 
-/** Something with a deadline. The fields belong to the wheel while it is in there. */
+/** An object with a deadline. The wheel owns these fields while the object is in it. */
 export interface Timed {
   /** Monotonic ms. */
   deadlineMs: number;
-  /** Where it is in the wheel; -1 when it is not. */
+  /** The position in the wheel, or -1. */
   wheelSlot: number;
   wheelIndex: number;
-  /** The deadline has passed; it is not in the wheel any more. Must not throw. */
+  /** Called when the deadline has passed, after removal from the wheel. Must not throw. */
   deadlinePassed(): void;
 }
 
@@ -15,15 +15,16 @@ const SLOTS = 512;
 const SLOT_MS = 16;
 
 /**
- * Deadlines of calls. Nearly every call ends before its deadline, so taking one in and out must cost next to nothing, which a timer each does not; that it is
- * told up to {@link SLOT_MS} late does not matter. A ring of slots, each for one tick of every turn; what is due in a later turn is passed over.
- * (Varghese and Lauck, "Hashed and hierarchical timing wheels".)
+ * A timing wheel for call deadlines (Varghese and Lauck, "Hashed and hierarchical timing wheels").
+ * Nearly every call ends before its deadline, so adding and removing must be cheaper than a timer
+ * per call. A deadline may fire up to {@link SLOT_MS} late. Each slot of the ring covers one tick
+ * per revolution, and entries that are due in a later revolution are skipped.
  */
 export class DeadlineWheel {
   readonly #clock: Clock;
   readonly #slots: Timed[][] = Array.from({ length: SLOTS }, () => []);
   #size = 0;
-  /** The tick up to which all slots were looked at. */
+  /** The last tick that was processed. */
   #tick = 0;
   #timer: Timer | undefined;
 
@@ -35,7 +36,7 @@ export class DeadlineWheel {
     return this.#size;
   }
 
-  /** `entry.deadlineMs` is set. It must not be in a wheel. */
+  /** `entry.deadlineMs` must be set, and the entry must not be in a wheel. */
   add(entry: Timed): void {
     if (this.#size === 0) this.#tick = Math.floor(this.#clock.monotonicMs() / SLOT_MS);
     const tick = Math.max(Math.ceil(entry.deadlineMs / SLOT_MS), this.#tick + 1);
@@ -48,7 +49,7 @@ export class DeadlineWheel {
     this.#timer ??= this.#clock.timer(SLOT_MS, this.#turn);
   }
 
-  /** A no-op when it is not in. */
+  /** Does nothing if the entry is not in the wheel. */
   remove(entry: Timed): void {
     if (entry.wheelSlot < 0) return;
     const slot = this.#slots[entry.wheelSlot] as Timed[];

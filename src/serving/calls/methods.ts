@@ -1,4 +1,4 @@
-/** What a client can call: made from the service tables of the API, so a method exists here because it exists there. */
+/** The methods that a client can call, derived from the API's service tables. */
 import { ElectionService, LockService, type MethodDescriptor, type MethodKind, methodKind, SERVICE_METHODS } from "../../api/index.ts";
 import type { RpcSeries, ServerMetrics } from "../../metrics/metrics.ts";
 import type { CallContext, Services } from "../../server/services/services.contract.ts";
@@ -7,17 +7,17 @@ type Descriptor = MethodDescriptor<object, object>;
 type Unary = (request: object, context: CallContext) => Promise<object>;
 type ServerStream = (request: object, context: CallContext) => AsyncIterable<object>;
 
-/** Unary methods that are answered when others have done something. */
+/** Unary methods that block until another client acts. */
 const WAITING: ReadonlySet<string> = new Set([LockService.lock.path, ElectionService.campaign.path]);
 
 export class Method {
   readonly descriptor: Descriptor;
   readonly kind: MethodKind;
-  /** For what other calls do. */
+  /** True if the method may block on other calls. */
   readonly waits: boolean;
-  /** Of unary methods, and one renewal of many. */
+  /** Invokes a unary method, or handles one keep-alive of a stream. */
   readonly unary: Unary;
-  /** Of server streams. */
+  /** Invokes a server-streaming method. */
   readonly serverStream: ServerStream;
   readonly #metrics: ServerMetrics;
   #rpc: RpcSeries | undefined;
@@ -31,22 +31,25 @@ export class Method {
     this.#metrics = metrics;
   }
 
-  /** Made with the first call: some services must not show in the metrics before. */
+  /**
+   * Created on the first call, because some services must not appear in the metrics before that.
+   */
   get rpc(): RpcSeries {
     this.#rpc ??= this.#metrics.rpc(this.descriptor);
     return this.#rpc;
   }
 }
 
-/** Those of all services. */
+/** The methods of all services. */
 export function methodsOf(services: Services, metrics: ServerMetrics): Method[] {
   return Object.entries(SERVICE_METHODS).flatMap(([name, table]) => {
-    // The compiler has checked, where the services are forwarded, that each has a function for each of its methods.
+    // The compiler checks that each service implements all its methods where the services are
+    // forwarded.
     return methodsIn(table, services[name as keyof typeof SERVICE_METHODS] as unknown as Record<string, unknown>, metrics);
   });
 }
 
-/** Those of one service, whose functions are named as its methods are. */
+/** The methods of one service, whose functions have the same names as the methods. */
 export function methodsIn(
   table: Readonly<Record<string, Descriptor>>,
   service: Readonly<Record<string, unknown>>,

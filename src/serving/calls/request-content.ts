@@ -1,4 +1,7 @@
-/** Requests with keys as etcd logs them: protobuf's text form, in which values appear by their sizes only. */
+/**
+ * Formats key-value requests as etcd logs them: in protobuf text format, with values replaced by
+ * their sizes.
+ */
 import {
   Compare,
   CompareTarget,
@@ -11,7 +14,10 @@ import {
   type TxnRequest,
 } from "../../api/index.ts";
 
-/** Longer texts are cut: a transaction may have thousands of keys, and writing them down holds everybody up. */
+/**
+ * Longer texts are truncated. Formatting a transaction with thousands of keys would block the event
+ * loop.
+ */
 const CHARS_MAX = 8192;
 
 /** "" for requests without keys. */
@@ -82,7 +88,7 @@ function wrapped(begin: string, write: () => void, end: string, text: Text): voi
   text.add(end);
 }
 
-/** All fields that are set; none of these messages has others in it. */
+/** Formats all fields that are set. None of these messages has nested messages. */
 function fieldsOf(type: Pick<MessageType<never>, "fields">, message: object, text: Text): void {
   const parts: string[] = [];
   for (const { name, protoName, oneof, enum: choices } of type.fields) {

@@ -1,4 +1,7 @@
-/** etcd's log line "request stats": who asked for what, and how long that took. By it operators find expensive callers. */
+/**
+ * Writes etcd's "request stats" log line: the client, the request and its duration. Operators use
+ * it to find expensive callers.
+ */
 import {
   type DeleteRangeResponse,
   EncodedRange,
@@ -15,19 +18,19 @@ import { requestContent } from "./request-content.ts";
 export interface RequestLogOptions {
   readonly logger: Logger;
   readonly clock: Clock;
-  /** Requests that take longer are warned of. */
+  /** Requests that take longer are logged as warnings. */
   readonly slowMs: number;
-  /** Every request is told, at level debug. */
+  /** Logs every request, at debug level. */
   readonly all: boolean;
 }
 
-/** A unary call that is over. */
+/** A finished unary call. */
 export interface EndedRequest {
   readonly path: string;
   /** `address:port` of the client; "" when it is not known. */
   readonly remote: string;
   readonly request: object;
-  /** Undefined: it failed, or the client did not wait for the answer. */
+  /** Undefined if the call failed or the client did not wait for the response. */
   readonly response: object | undefined;
   readonly requestBytes: number;
   readonly responseBytes: number;
@@ -35,7 +38,7 @@ export interface EndedRequest {
 
 export class RequestLog {
   readonly #options: RequestLogOptions;
-  /** Shorter ones are not told. */
+  /** Faster requests are not logged. */
   readonly #fromMs: number;
 
   constructor(options: RequestLogOptions) {
@@ -43,7 +46,7 @@ export class RequestLog {
     this.#fromMs = options.all ? Number.NEGATIVE_INFINITY : options.slowMs;
   }
 
-  /** Whether a request that began then is to be told now. */
+  /** Whether a request that started at `startedMs` and ends now should be logged. */
   wants(startedMs: number): boolean {
     return this.#options.clock.monotonicMs() - startedMs > this.#fromMs;
   }
@@ -53,7 +56,7 @@ export class RequestLog {
     const tookMs = clock.monotonicMs() - startedMs;
     const { path, remote, requestBytes, responseBytes } = call;
     const known = countsOf(call);
-    // What etcd does not look into has -1 everywhere.
+    // Like etcd, log -1 for request types that are not inspected.
     const fields = {
       "start time": `${new Date(clock.wallMs() - tookMs).toISOString().slice(0, -1)}000Z`,
       "time spent": formatDurationMs(tookMs),
@@ -70,7 +73,10 @@ export class RequestLog {
   }
 }
 
-/** Operations that were asked for, and pairs that came back or went; undefined for requests without keys. */
+/**
+ * Counts the requested operations and the key-values returned or deleted. Undefined for requests
+ * without keys.
+ */
 function countsOf({ path, request, response }: EndedRequest): { requests: number; responses: number } | undefined {
   switch (path) {
     case KvService.range.path:

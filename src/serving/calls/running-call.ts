@@ -1,4 +1,7 @@
-/** What every call has, unary or not, and whatever it comes over: who calls, how long it may take, and its one end. */
+/**
+ * The state common to all calls on any transport: the caller, the deadline, and ending exactly
+ * once.
+ */
 import { rpcError } from "../../api/index.ts";
 import type { LightEnding } from "../../base/abort-listeners.ts";
 import { latin1Bytes, utf8TextStrict } from "../../base/bytes.ts";
@@ -12,20 +15,23 @@ import type { Method } from "./methods.ts";
 const WIDE = /[\x80-\xff]/;
 const BEARER = "Bearer ";
 
-/** Who calls, in the words of the call's headers: texts with one char per byte. */
+/** The caller's metadata from the request headers. Strings have one char per byte. */
 export interface Caller {
-  /** Goes before `authorization`. */
+  /** Takes precedence over `authorization`. */
   readonly token: string | undefined;
   readonly authorization: string | undefined;
   readonly hasLeader: string | undefined;
   readonly clientApiVersion: string | undefined;
   /** CommonName of the verified certificate of the client. */
   readonly commonName: string | undefined;
-  /** `address:port` of the client, where that is known without asking. */
+  /** `address:port` of the client, if it is already known. */
   readonly remote?: string | undefined;
 }
 
-/** The call as the services see it. What carries it extends it where there is one object per call, or holds it. */
+/**
+ * The call context that the services see. A transport with one object per call extends this class.
+ * Others hold an instance.
+ */
 export abstract class RunningCall<Parts extends CallParts = CallParts> implements CallContext, LightEnding, Timed {
   readonly token: string | undefined;
   readonly commonName: string | undefined;
@@ -36,23 +42,26 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
   protected readonly method: Method;
   /** Undefined unless the call is traced. */
   protected span: CallSpan | undefined;
-  /** Monotonic ms when the service was called; only with extensive metrics or a log of requests. */
+  /**
+   * When the service was called, in monotonic ms. Set only with extensive metrics or request
+   * logging.
+   */
   private startedMs = 0;
-  /** Of the time since then, by design. */
+  /** How much of the time since then was intentional waiting. */
   private waitedMs = 0;
-  /** For the log of requests: what a unary call asked for, and its answer. */
+  /** The request and response of a unary call, for the request log. */
   protected asked: object | undefined;
   protected answered: object | undefined;
   private requestBytes = 0;
   private responseBytes = 0;
   private readonly knownRemote: string | undefined;
-  /** The service was called, so that the end counts. */
+  /** The service was called, so the end of the call is counted in the metrics. */
   protected counted = false;
-  /** Answered, failed, cancelled or expired: nothing more will be sent. */
+  /** The call has completed, failed, been cancelled or expired. Nothing more is sent. */
   over = false;
   private controller: AbortController | undefined;
   private abortReason: EtcdError | undefined;
-  /** Hears of that end. Nearly always there is one at most. */
+  /** The first abort listener. There is rarely more than one. */
   private listener: (() => void) | undefined;
   private moreListeners: Set<() => void> | undefined;
 
@@ -76,7 +85,10 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     this.span = span;
   }
 
-  /** Aborted when the call has ended in another way than by its answer. Made when first asked for: most calls end before anybody does. */
+  /**
+   * Aborted when the call ends other than by its response. Created lazily, because most calls never
+   * need it.
+   */
   get signal(): AbortSignal {
     if (this.controller === undefined) {
       this.controller = new AbortController();
@@ -90,7 +102,7 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     return this.knownRemote ?? "";
   }
 
-  /** Itself: made for every call, and without cost. */
+  /** A cheap alternative to `signal`. Returns the call itself, so nothing is allocated. */
   get ending(): LightEnding {
     return this;
   }
@@ -120,17 +132,17 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     this.waitedMs += milliseconds;
   }
 
-  /** Lets go of what the call holds. Called once, when it is over. */
+  /** Releases the call's resources. Called once, when the call is over. */
   protected abstract release(): void;
-  /** Tells the client why the call has failed. */
+  /** Sends the error to the client. */
   protected abstract answerError(reason: EtcdError): void;
 
-  /** As {@link answerError}, when the time for the call is over. */
+  /** Like {@link answerError}, for an expired deadline. */
   protected answerExpired(reason: EtcdError): void {
     this.answerError(reason);
   }
 
-  /** `timeoutMs` from now the call fails. */
+  /** Fails the call after `timeoutMs`. */
   startDeadline(timeoutMs: number): void {
     this.deadlineMs = this.parts.clock.monotonicMs() + timeoutMs;
     if (timeoutMs <= 0) this.deadlinePassed();
@@ -142,17 +154,20 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     if (this.end(reason.grpcCode, reason)) this.answerExpired(reason);
   }
 
-  /** The client cancelled the call or cannot be reached any more: it is told nothing. */
+  /** The client cancelled the call or disconnected. Nothing is sent to it. */
   gone(): void {
     this.end(GrpcCode.Canceled, rpcError("canceled"));
   }
 
-  /** Counts the begin; what is refused before that (framing, decoding) counts nowhere, as in etcd. @throws RpcError for a bad client version */
+  /**
+   * Counts the start of the call. As in etcd, calls rejected earlier (framing, decoding) are not
+   * counted. @throws RpcError for a bad client version
+   */
   protected begin(stream: boolean): void {
     const { rpc } = this.method;
     const version = this.clientApiVersion;
     if (version !== undefined && WIDE.test(version) && utf8TextStrict(latin1Bytes(version)) === undefined) {
-      // A learner refuses the call whatever else is wrong with it.
+      // On a learner, this error takes precedence over all others.
       if (this.parts.services.health.isLearner()) throw rpcError("not-supported-for-learner");
       throw rpcError("invalid-client-api-version");
     }
@@ -162,21 +177,21 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     if (rpc.seconds !== undefined || this.parts.requestLog !== undefined) this.startedMs = this.parts.clock.monotonicMs();
   }
 
-  /** Counts a request of so many bytes. */
+  /** Counts a received request in the metrics. */
   received(bytes: number): void {
     this.method.rpc.received++;
     this.requestBytes = bytes;
     this.parts.metrics.clientReceivedBytes.value += bytes;
   }
 
-  /** Counts answers of so many bytes altogether. */
+  /** Counts sent responses in the metrics. `bytes` is their total size. */
   sent(messages: number, bytes: number): void {
     this.method.rpc.sent += messages;
     this.responseBytes = bytes;
     this.parts.metrics.clientSentBytes.value += bytes;
   }
 
-  /** Ends the call with an error. Later ends change nothing. */
+  /** Ends the call with an error. Does nothing if it is already over. */
   fail(error: unknown): void {
     if (this.over) return;
     const reason = this.parts.asEtcdError(error);
@@ -184,7 +199,7 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     this.answerError(reason);
   }
 
-  /** The call is over; false if it was before. With a reason the services are told to give up. */
+  /** Ends the call, or returns false if it was already over. A reason aborts the service's work. */
   protected end(code: number, reason: EtcdError | undefined): boolean {
     if (this.over) return false;
     this.over = true;

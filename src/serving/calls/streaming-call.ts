@@ -1,6 +1,7 @@
 /**
- * The life of a streaming call, whatever carries it (gRPC, chunked HTTP, a WebSocket): open, half-closed by the client, held back, over. Requests are taken one by one,
- * answers go out as fast as the client takes them, and neither piles up.
+ * The lifecycle of a streaming call on any transport (gRPC, chunked HTTP, WebSocket): open,
+ * half-closed by the client, paused, over. Both directions have backpressure. Requests are
+ * processed one by one, and responses are sent only as fast as the client reads them.
  */
 import { type LeaseKeepAliveRequest, rpcError, type WatchRequest } from "../../api/index.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -11,24 +12,29 @@ import type { CallParts } from "./call-parts.ts";
 import type { Method } from "./methods.ts";
 import { type Caller, RunningCall } from "./running-call.ts";
 
-/** About how much is taken from a watch at a time, in bytes. */
+/** The approximate number of bytes taken from a watch at a time. */
 const WATCH_BATCH_BYTES = 256 * 1024;
-/** Renewals that may wait in one stream before no more are read. */
+/** The number of pending keep-alives at which a stream stops reading. */
 const KEEPALIVES_MAX = 64;
-/** How long requests of one stream are looked at without a pause: what comes at once may hold thousands. */
+/** How long one stream's requests are processed before yielding. One chunk may hold thousands. */
 export const REQUESTS_TURN_MS = 5;
 
-/** What carries a streaming call. It reads requests, hands them to the call, and stops while the call is {@link StreamingCall.full}. */
+/**
+ * The transport of a streaming call. It reads requests and passes them to the call, and pauses
+ * while the call is {@link StreamingCall.full}.
+ */
 export interface StreamCarrier {
-  /** Sends answers in their order, and waits if the client is slow. False if nobody is there to take them. */
+  /**
+   * Sends responses in order, and waits if the client is slow. Returns false if the client is gone.
+   */
   send(responses: readonly object[]): Promise<boolean>;
-  /** The call is not full any more: reads on, if that was what it waited for. */
+  /** Resumes reading if it was paused because the call was full. */
   readOn(): void;
-  /** The call has ended well, or for that reason, which the client is told. */
+  /** Ends the call, successfully or with `reason`, which is sent to the client. */
   finish(reason: EtcdError | undefined): void;
-  /** As {@link finish}, because its time is over. */
+  /** Like {@link finish}, for an expired deadline. */
   expire(reason: EtcdError): void;
-  /** The call is over: lets go of what is held for it. Comes before the client is told. */
+  /** Releases the call's resources. Called before the final status is sent. */
   release(): void;
 }
 
@@ -40,7 +46,7 @@ export abstract class StreamingCall extends RunningCall {
     this.carrier = carrier;
   }
 
-  /** Begins the work that needs no request. */
+  /** Starts the work that does not need a request. */
   start(): void {
     if (this.over) return;
     try {
@@ -51,15 +57,17 @@ export abstract class StreamingCall extends RunningCall {
     }
   }
 
-  /** True while no more requests should be read; {@link StreamCarrier.readOn} tells when that has changed. */
+  /**
+   * True while no more requests should be read. {@link StreamCarrier.readOn} signals the change.
+   */
   abstract readonly full: boolean;
-  /** One request of the client. May throw what ends the call. */
+  /** Handles one request. An exception ends the call. */
   abstract request(message: object): void;
-  /** The client has ended its side: no request follows. */
+  /** The client has half-closed the stream, so no more requests follow. */
   abstract inputEnded(): void;
   protected abstract opened(): void;
 
-  /** The member stops, and with it what does not end by itself. */
+  /** The member is stopping. Ends the call, which would not end by itself. */
   closing(): void {
     this.fail(rpcError("server-stopped"));
   }
@@ -88,7 +96,9 @@ export abstract class StreamingCall extends RunningCall {
   }
 }
 
-/** A watch: goes on until the client hangs up, whatever becomes of its requests. */
+/**
+ * A watch stream. It continues until the client disconnects, even after the client half-closes it.
+ */
 class WatchCall extends StreamingCall {
   private session: WatchSession | undefined;
 
@@ -101,7 +111,7 @@ class WatchCall extends StreamingCall {
   }
 
   override inputEnded(): void {
-    // The watchers live on.
+    // The watchers stay active.
   }
 
   protected override opened(): void {
@@ -131,7 +141,10 @@ class WatchCall extends StreamingCall {
   }
 }
 
-/** Renewals, answered in their order; over when all are answered and no more can come. */
+/**
+ * A lease keep-alive stream. It responds in request order, and ends when the client has half-closed
+ * it and all responses are sent.
+ */
 class KeepAliveCall extends StreamingCall {
   private readonly answers = new AnswersInOrder<object>(
     (response) => this.send([response]),
@@ -165,17 +178,17 @@ class KeepAliveCall extends StreamingCall {
   }
 }
 
-/** One request, many answers. */
+/** One request, many responses. */
 class ServerStreamCall extends StreamingCall {
   readonly full = false;
 
-  /** The only one. */
+  /** Handles the only request. */
   override request(message: object): void {
     void this.pump(this.method.serverStream(message, this));
   }
 
   override inputEnded(): void {
-    // The request was all.
+    // No further request was expected.
   }
 
   protected override opened(): void {
@@ -192,7 +205,7 @@ class ServerStreamCall extends StreamingCall {
   }
 }
 
-/** The call of a method that is not unary. It has not begun: see {@link StreamingCall.start}. */
+/** Creates the call for a streaming method. Start it with {@link StreamingCall.start}. */
 export function streamingCall(
   parts: CallParts,
   method: Method,

@@ -1,6 +1,8 @@
 /**
- * gzip, the one compression that etcd has. A message of two megabytes takes some ten milliseconds, so it goes to the thread pool; there the log and the store have their
- * work, too, so only a few are there at a time. For small messages the way to the pool costs more than the work.
+ * gzip, the only compression that etcd supports. A 2 MB message takes about 10 ms, so it runs in
+ * the thread pool. The WAL and the store also need the pool, so only a few jobs run at a time.
+ * Small messages are processed synchronously, because the round trip to the pool costs more than
+ * the work.
  */
 import { promisify } from "node:util";
 import { gunzip, gunzipSync, gzip, gzipSync } from "node:zlib";
@@ -12,17 +14,17 @@ const gzipAsync = promisify(gzip);
 
 export const GZIP = "gzip";
 
-/** Worked on at once: some thirty microseconds. */
+/** Messages up to this size are processed synchronously, in about 30 microseconds. */
 const SMALL_BYTES = 4096;
-/** What a small message may become at once; who has grown it beyond that is inflated in the pool. */
+/** The output limit for synchronous decompression. A message that exceeds it goes to the pool. */
 const INFLATED_SMALL_BYTES = 64 * 1024;
-/** Runs jobs in their order, a few at a time. */
+/** Runs jobs in order with limited concurrency. */
 class Places {
   #free: number;
   readonly #vacate: (leave: () => void) => void;
   readonly #waiting: (() => void)[] = [];
 
-  /** `vacate` is given what makes the place of a finished job free, and calls it. */
+  /** `vacate` receives a function that frees a finished job's slot, and must call it. */
   constructor(count: number, vacate: (leave: () => void) => void) {
     this.#free = count;
     this.#vacate = vacate;
@@ -45,9 +47,11 @@ class Places {
   };
 }
 
-/** Of the pool's four threads. */
+/** Uses two of the pool's four threads. */
 const inPool = new Places(2, (leave) => leave());
-/** Small messages in one turn of the event loop: thousands of calls may be answered in the same. */
+/**
+ * Limits the small messages per event-loop iteration, because thousands of calls may finish in one.
+ */
 const atOnce = new Places(64, (leave) => void setImmediate(leave));
 
 /** Bytes of a gzip header without its optional parts. */
@@ -55,7 +59,8 @@ const HEADER_BYTES = 10;
 
 /**
  * The decompressed message.
- * @throws TransportError with the texts of gRPC's Go library; inflating stops at `limit` bytes, whatever the input would grow to.
+ * @throws TransportError with the texts of gRPC's Go library; inflating stops at `limit` bytes,
+ * whatever the input would grow to.
  */
 export async function decompress(bytes: Uint8Array, limit: number): Promise<Uint8Array> {
   if (bytes.byteLength === 0) throw decompressionFailed(new Error("EOF"));
@@ -68,7 +73,7 @@ export async function decompress(bytes: Uint8Array, limit: number): Promise<Uint
   }
 }
 
-/** Undefined if that would take long. */
+/** Decompresses synchronously. Returns undefined if that would take too long. */
 function inflatedAtOnce(bytes: Uint8Array, limit: number): Uint8Array | undefined {
   if (bytes.byteLength > SMALL_BYTES || limit < INFLATED_SMALL_BYTES) return undefined;
   try {

@@ -1,4 +1,4 @@
-/** gRPC over any transport: what a request is, who serves it, and how it is refused. */
+/** gRPC over any transport: validates requests, routes them to methods, and rejects bad ones. */
 import type { Duplex } from "node:stream";
 import { invalidContentType, noDecompressor, requestFieldsMax, wrongHttpMethod } from "../../api/index.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -40,16 +40,16 @@ export interface GrpcServerOptions {
   readonly logger: Logger;
   /** Largest replicated request; messages may be 512 KiB larger. */
   readonly maxRequestBytes: number;
-  /** Operations that a transaction may have. */
+  /** The maximum number of operations in a transaction. */
   readonly maxTxnOps?: number | undefined;
   readonly limits?: Partial<TransportLimits> | undefined;
-  /** Bytes of unfinished requests that are held, over all connections. */
+  /** The limit on buffered bytes of incomplete requests, across all connections. */
   readonly receiveBytesMax?: number | undefined;
   /** Traces calls. */
   readonly tracer?: Tracer | undefined;
   /** Undefined: calls are not logged. */
   readonly requestLog?: RequestLog | undefined;
-  /** Something that is no expected error: the instance cannot be trusted any more. */
+  /** Called on an unexpected error. The instance can no longer be trusted. */
   readonly onBug: (error: unknown) => void;
   /** The default is our own HTTP/2. */
   readonly transport?: ((options: TransportOptions) => GrpcTransport) | undefined;
@@ -59,7 +59,10 @@ export interface GrpcServerOptions {
 export interface GrpcServer {
   handle(socket: Duplex, peer?: PeerIdentity): void;
   readonly connections: number;
-  /** Streams end at once with Unavailable "etcdserver: server stopped"; unary calls may end by themselves for `graceMs`. */
+  /**
+   * Streams end immediately with Unavailable "etcdserver: server stopped". Unary calls get
+   * `graceMs` to finish.
+   */
   close(options: { graceMs: number }): Promise<void>;
 }
 
@@ -100,7 +103,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
   };
 }
 
-/** Of calls that ended before they began. */
+/** The handler for calls that were rejected before they started. */
 const OVER: CallHandler = {
   incomplete: false,
   answersAtOnce: false,
@@ -157,7 +160,7 @@ function refuse(call: GrpcCall, httpStatus: number, error: EtcdError): CallHandl
   return OVER;
 }
 
-/** The content type of the answer: the request's, in gRPC's spelling. Undefined if the request is no gRPC. */
+/** The response's content type: the request's, normalized. Undefined if the request is not gRPC. */
 function answerTypeOf(contentType: string | undefined): string | undefined {
   if (contentType === GRPC_CONTENT_TYPE) return GRPC_CONTENT_TYPE;
   if (contentType?.startsWith(GRPC_CONTENT_TYPE) !== true) return undefined;

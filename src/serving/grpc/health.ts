@@ -1,4 +1,7 @@
-/** grpc.health.v1: one service, named "", that serves from start to stop, but for outages of its member. */
+/**
+ * grpc.health.v1 with one service, named "". It reports SERVING from start to stop, except during
+ * an outage of the member.
+ */
 
 import {
   type HealthCheckRequest,
@@ -19,7 +22,7 @@ export interface GrpcHealthService {
   watch(request: HealthCheckRequest, context: CallContext): AsyncIterable<HealthCheckResponse>;
 }
 
-/** How often a watch looks whether something has changed. */
+/** How often a health watch polls for changes. */
 const WATCH_MS = 1000;
 
 export function createGrpcHealth(

@@ -1,4 +1,6 @@
-/** The gRPC side. It is loaded when a port is served: a member without one does not need it. */
+/**
+ * The gRPC server. It is loaded lazily, because a member without a client port does not need it.
+ */
 import type { GrpcServer, GrpcServerOptions } from "./grpc-server.ts";
 
 export type { GrpcServer, GrpcServerOptions } from "./grpc-server.ts";

@@ -1,14 +1,17 @@
-/** Cuts the bytes of a request into messages: a flag, a length of four bytes, the message. */
+/** Splits a request's bytes into gRPC messages: a flag, a four-byte length, and the message. */
 import { messageTooLarge, rpcError, unknownPayloadFormat } from "../../api/index.ts";
 import type { ReceiveBudget } from "./transport.ts";
 
 export const PREFIX_BYTES = 5;
-/** A message that comes in pieces is first given this much; a length alone must not make anybody allocate. */
+/**
+ * The initial buffer for a message that arrives in pieces. A declared length alone must not cause a
+ * larger allocation.
+ */
 const FIRST_BYTES = 16_384;
 
 const NOTHING = new Uint8Array(0);
 
-/** Of one call. After a message was taken the reader is ready for the next. */
+/** One per call. It is ready for the next message as soon as one is complete. */
 export class MessageReader {
   readonly #limit: number;
   readonly #budget: ReceiveBudget;
@@ -19,9 +22,12 @@ export class MessageReader {
   #memory: Uint8Array = NOTHING;
   #inside = false;
 
-  /** Of the message that {@link read} has completed. */
+  /** The flag of the message that {@link read} has completed. */
   flag = 0;
-  /** Where the completed message is: in what was given to {@link read}, or in memory of the reader that it will not use again. */
+  /**
+   * The buffer with the completed message: the input of {@link read}, or a buffer that the reader
+   * will not reuse.
+   */
   bytes: Uint8Array = NOTHING;
   from = 0;
   to = 0;
@@ -38,16 +44,17 @@ export class MessageReader {
     return this.#inside ? this.#length - this.#filled : 0;
   }
 
-  /** What the end of the stream means now. */
+  /** The reader's position, which determines what an end of stream means. */
   get position(): "between-messages" | "in-prefix" | "in-message" {
     if (this.#inside) return "in-message";
     return this.#prefixFilled > 0 ? "in-prefix" : "between-messages";
   }
 
   /**
-   * Takes bytes up to the end of a message, or all; returns where it stopped. Then `complete` tells whether there is a message.
-   * @throws TransportError for a message that is too large, as soon as its length is known, or of an unknown format; `too-many-requests` when memory for
-   *   unfinished requests has run out.
+   * Consumes bytes up to the end of a message or of the input, and returns the offset at which it
+   * stopped. `complete` then says whether there is a message.
+   * @throws TransportError for an unknown format, or as soon as the length shows that the message
+   * is too large; `too-many-requests` when the memory for incomplete requests is exhausted
    */
   read(bytes: Uint8Array, from: number, to: number): number {
     this.complete = false;
@@ -126,7 +133,7 @@ export function lengthIn(bytes: Uint8Array, from: number): number {
   );
 }
 
-/** A message behind its prefix, in memory of its own. */
+/** Copies a message into a new buffer, after its prefix. */
 export function framed(message: Uint8Array, flag: number): Uint8Array {
   const frame = new Uint8Array(PREFIX_BYTES + message.byteLength);
   frame[0] = flag;

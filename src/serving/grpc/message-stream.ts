@@ -1,4 +1,7 @@
-/** A streaming call over gRPC: requests are read message by message, and a client that reads slowly is sent no more than it takes. */
+/**
+ * A streaming call over gRPC. Requests are read message by message, and a slow client gets
+ * responses only as fast as it reads.
+ */
 import { rpcError, undecodableStreamMessage, type WatchResponse } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Method } from "../calls/methods.ts";
@@ -8,7 +11,7 @@ import { framed, MessageReader } from "./message-reader.ts";
 import type { GrpcParts } from "./parts.ts";
 import type { CallHandler, GrpcCall, RequestHead } from "./transport.ts";
 
-/** Requests between two looks at the clock. */
+/** The number of requests between two clock checks. */
 const REQUESTS_PER_LOOK = 16;
 /** More events than this are encoded in pieces: one revision can have a million. */
 const EVENTS_AT_ONCE = 2000;
@@ -21,13 +24,13 @@ export class MessageStream implements CallHandler, StreamCarrier {
   readonly #gzip: boolean;
   readonly #call: StreamingCall;
   readonly #reader: MessageReader;
-  /** What was read from the transport and not yet looked at; defined while the input is paused. */
+  /** Received bytes that have not been processed. Defined while the input is paused. */
   #held: { readonly bytes: Uint8Array; readonly at: number; readonly to: number } | undefined;
   #inputOver = false;
   /** A message is being decompressed; what follows it has to wait. */
   #inflating = false;
   #whenWritable: (() => void) | undefined;
-  /** The request of a server stream: the work begins when the client has said that it was all. */
+  /** The request of a server-streaming call. Work starts when the client half-closes the stream. */
   #only: object | undefined;
   readonly answersAtOnce = false;
 
@@ -144,7 +147,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
     }
   }
 
-  /** The client has sent something that cannot be read. */
+  /** Fails the call because the client sent unreadable data. */
   #broken(error: unknown): void {
     const { kind } = this.#method;
     const api = kind === "watch" ? "watch" : kind === "keepalive" ? "lease-keepalive" : undefined;

@@ -1,4 +1,4 @@
-/** Which path calls what, and what is wrong with a path that calls nothing. */
+/** Maps request paths to methods. */
 import { HealthService, malformedMethod, unknownRpcMethod, unknownRpcService } from "../../api/index.ts";
 import { latin1Bytes, utf8Text } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
@@ -24,7 +24,7 @@ export class MethodTable {
     return this.#byPath.get(path);
   }
 
-  /** What is wrong with a path that has no method. `path` has one char per byte. */
+  /** The error for a path that has no method. `path` has one char per byte. */
   errorFor(path: string): EtcdError {
     const text = utf8Text(latin1Bytes(path));
     const slash = text.lastIndexOf("/");

@@ -1,4 +1,4 @@
-/** What all calls of one gRPC server share. */
+/** The dependencies and response encoding shared by all calls of one gRPC server. */
 import { answerTooLarge, type EncodedRange, encodePieces, type MessageType, Writer } from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
 import { MESSAGE_BYTES_MAX } from "../../base/message-limits.ts";
@@ -7,21 +7,24 @@ import { CallParts, type CallPartsOptions } from "../calls/call-parts.ts";
 import { PREFIX_BYTES } from "./message-reader.ts";
 import type { GrpcCall, ReceiveBudget } from "./transport.ts";
 
-/** Messages from this length on leave in the memory they were written to; what lies in less is copied while it is sent, and the memory used again. */
+/**
+ * Larger messages are sent in the buffer they were encoded into. Smaller ones are copied, and the
+ * buffer is reused.
+ */
 const DETACH_BYTES = 1024 * 1024;
 
-/** Encoded answers up to this length are handed over in one go. */
+/** Pre-encoded responses up to this size are sent in one step. */
 const UNCUT_BYTES_MAX = 1024 * 1024;
-/** Of larger ones about so much at a time. */
+/** Larger ones are sent in batches of about this size. */
 const BATCH_BYTES = 128 * 1024;
 
 export class GrpcParts extends CallParts {
-  /** Largest message that is received. */
+  /** The size limit of a received message. */
   readonly messageBytesMax: number;
-  /** How many fields it may hold. */
+  /** The limit on the number of fields in a received message. */
   readonly messageFieldsMax: number;
   readonly budget: ReceiveBudget;
-  /** Every answer is written here first, then copied to where its connection collects what it sends. */
+  /** Every response is encoded here first, then copied to its connection's output buffer. */
   readonly #writer = new Writer(65_536);
 
   constructor(options: CallPartsOptions & { messageBytesMax: number; messageFieldsMax: number; budget: ReceiveBudget }) {
@@ -32,7 +35,7 @@ export class GrpcParts extends CallParts {
   }
 
   /**
-   * Sends the whole answer of a unary call; returns the length of the message.
+   * Sends the complete response of a unary call, and returns the message length.
    * @throws TransportError when the message is too large.
    */
   respond(call: GrpcCall, type: MessageType<object>, message: object): number {
@@ -44,7 +47,10 @@ export class GrpcParts extends CallParts {
     return length;
   }
 
-  /** Sends messages of a stream, in order, in one piece; returns what {@link GrpcCall.send} does. `sentBytes` gets their length added. */
+  /**
+   * Sends stream messages in order, in one buffer, and returns the result of {@link GrpcCall.send}.
+   * Calls `sent` with their total length.
+   */
   send(call: GrpcCall, type: MessageType<object>, messages: readonly object[], sent: (bytes: number) => void): boolean {
     const writer = this.#writer;
     writer.reset();
@@ -56,8 +62,9 @@ export class GrpcParts extends CallParts {
   }
 
   /**
-   * Sends a large message piece by piece, so that others run in between and nothing is held twice; returns its length. `writable` resolves when the client has taken
-   * what was sent, or is gone; `isOver` ends it early.
+   * Sends a large message in pieces, so that other work runs in between and the data is not held
+   * twice. Returns its length. `writable` resolves when the client has read the data or is gone.
+   * `isOver` stops it early.
    * @throws TransportError when the message is too large.
    */
   async sendPieces(
@@ -71,7 +78,9 @@ export class GrpcParts extends CallParts {
     return this.#sendAll(call, pieces, writable, isOver);
   }
 
-  /** The same for one that is encoded already, which must not be released before it has left. */
+  /**
+   * Like `sendPieces`, for a pre-encoded message. It must not be released until it has been sent.
+   */
   sendEncoded(call: GrpcCall, { lentPieces }: EncodedRange, writable: () => Promise<void>, isOver: () => boolean): Promise<number> {
     return this.#sendAll(call, lentPieces, writable, isOver);
   }
@@ -87,7 +96,8 @@ export class GrpcParts extends CallParts {
   }
 
   /**
-   * Sends the whole of an answer that is encoded already, if it is not so large that it should leave by `sendEncoded`; returns the length of the message, or undefined.
+   * Sends a complete pre-encoded response and returns the message length. Returns undefined if it
+   * is so large that it needs `sendEncoded`.
    * @throws TransportError when the message is too large.
    */
   respondEncoded(call: GrpcCall, { lentPieces: pieces }: EncodedRange): number | undefined {
@@ -110,7 +120,10 @@ export class GrpcParts extends CallParts {
   }
 }
 
-/** Puts the prefix of a message in front of its pieces, and returns how long it is without. @throws answer-too-large */
+/**
+ * Prepends the gRPC prefix to a message's pieces, and returns the length without it. @throws
+ * answer-too-large
+ */
 function prefixed(pieces: Uint8Array[]): number {
   let bytes = 0;
   for (const piece of pieces) bytes += piece.length;

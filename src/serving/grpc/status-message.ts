@@ -2,7 +2,10 @@ import { utf8Bytes } from "../../base/bytes.ts";
 
 const PLAIN = /^[\x20-\x24\x26-\x7e]*$/;
 
-/** A status text as it goes into `grpc-message`: UTF-8, where everything but printable ASCII, and the percent sign, is written as %XX. */
+/**
+ * A status text as it goes into `grpc-message`: UTF-8, where everything but printable ASCII, and
+ * the percent sign, is written as %XX.
+ */
 export function percentEncoded(text: string): string {
   if (PLAIN.test(text)) return text;
   let encoded = "";

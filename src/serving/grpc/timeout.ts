@@ -5,7 +5,7 @@ const UNIT_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 
 const LENGTH_MAX = 9;
 
 /**
- * Milliseconds of a `grpc-timeout` field, fractional; 0 has passed already.
+ * Parses a `grpc-timeout` header into fractional milliseconds. 0 means that it has already expired.
  * @throws TransportError with the texts of gRPC's Go library.
  */
 export function timeoutMsOf(text: string): number {

@@ -1,6 +1,8 @@
 /**
- * The border between the gRPC skin and what carries it. A transport turns sockets into calls: it frames, compresses headers, controls flow and defends itself;
- * it knows neither messages nor methods. The skin knows nothing of connections. test/grpc/transport.contract.ts says what every transport has to do.
+ * The interface between the gRPC layer and its transport. A transport turns sockets into calls: it
+ * does framing, header compression, flow control and abuse protection, and knows nothing of
+ * messages or methods. The gRPC layer knows nothing of connections. test/grpc/transport.contract.ts
+ * specifies what every transport must do.
  */
 import type { Duplex } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
@@ -8,7 +10,10 @@ import type { Logger } from "../../base/logger.ts";
 import type { Caller } from "../calls/running-call.ts";
 import type { CallOrigin, ServerAddress } from "../tracing/span.ts";
 
-/** The fields of a request that anybody looks at. Texts have one char per byte, as they came; an absent field is undefined. */
+/**
+ * The request headers that the server uses. Strings are raw, with one char per byte. An absent
+ * header is undefined.
+ */
 export interface RequestHead extends CallOrigin, Caller {
   readonly method: string;
   readonly path: string;
@@ -18,7 +23,7 @@ export interface RequestHead extends CallOrigin, Caller {
   /** `grpc-timeout` */
   readonly timeout: string | undefined;
   readonly remote?: string | undefined;
-  /** Everything that was sent, with names in lower case; undefined unless there is somebody for it: {@link PeerIdentity.others}. */
+  /** All headers, with lower-case names. Defined only if {@link PeerIdentity.others} is set. */
   readonly fields?: readonly RequestField[] | undefined;
   readonly others?: OpenCall | undefined;
 }
@@ -28,78 +33,114 @@ export interface RequestField {
   readonly value: string;
 }
 
-/** Of requests and answers. */
+/** The content type of requests and responses. */
 export const GRPC_CONTENT_TYPE = "application/grpc";
 
-/** A call as the skin sees it: what it may do to it. After the end of the call every function does nothing. */
+/** The operations of the gRPC layer on a call. They all do nothing once the call has ended. */
 export interface GrpcCall {
-  /** Content type and compression of the answer, where they are not `application/grpc` and none. Before anything is sent. */
+  /**
+   * Sets the response's content type and compression (default: `application/grpc`, uncompressed).
+   * Call it before sending anything.
+   */
   setAnswer(contentType: string, encoding: string | undefined): void;
   /**
-   * The whole answer of a unary call: headers, one message, trailers that say OK. `frame` is the message behind its five bytes of prefix; unless `owned`, its
-   * memory is used again after this.
+   * Sends a complete unary response: headers, one message, and OK trailers. `frame` is the
+   * five-byte prefix followed by the message. Unless `owned` is set, the caller reuses its memory
+   * afterwards.
    */
   respond(frame: Uint8Array, owned: boolean): void;
-  /** One message of a stream; headers go before the first. False: enough is waiting, send more when {@link CallHandler.drained} is called. */
+  /**
+   * Sends one stream message, preceded by the headers if it is the first. If it returns false, wait
+   * for {@link CallHandler.drained} before sending more.
+   */
   send(frame: Uint8Array, owned: boolean): boolean;
-  /** One message in pieces of memory that does not change until the call is through with it, as {@link whenLeft} tells. Else as {@link send}. */
+  /**
+   * Like {@link send}, for a message in pieces. The pieces must not change until {@link whenLeft}
+   * fires.
+   */
   sendPieces(pieces: readonly Uint8Array[]): boolean;
-  /** Calls the function once, when what was sent is not needed any more: everything has left, or the call has ended without. */
+  /**
+   * Calls `fn` once, when the buffers are no longer needed: all data has been sent, or the call has
+   * ended.
+   */
   whenLeft(fn: () => void): void;
-  /** Ends the call, behind what was sent, with a status; `message` is any text. If nothing was sent the status is all there is ("trailers-only"). */
+  /**
+   * Ends the call with a status, after any queued data. `message` may be any text. If nothing was
+   * sent, the response is "trailers-only".
+   */
   finish(code: number, message: string): void;
-  /** Ends the call as {@link finish}, with another HTTP status than 200; nothing was sent. */
+  /** Like {@link finish}, with an HTTP status other than 200. Nothing must have been sent. */
   refuse(httpStatus: number, code: number, message: string): void;
-  /** As {@link finish}, and tells the client not to send any more, because its time is over. */
+  /** Like {@link finish}, for an expired deadline. Also signals the client to stop sending. */
   expire(code: number, message: string): void;
-  /** Begins an answer that is no gRPC's; {@link send} then takes any bytes. A status below 200 only announces one. */
+  /**
+   * Starts a non-gRPC response, after which {@link send} takes arbitrary bytes. A status below 200
+   * is informational.
+   */
   answer(status: number, fields: readonly (readonly [name: string, value: string])[]): void;
-  /** Ends such an answer. */
+  /** Ends a non-gRPC response. */
   end(): void;
-  /** Breaks it off. */
+  /** Aborts a non-gRPC response. */
   abort(): void;
-  /** A message of that many further bytes is on its way: lets the client send it without a pause. */
+  /**
+   * Widens the receive window so that the client can send `bytes` more of a message without
+   * pausing.
+   */
   expect(bytes: number): void;
-  /** Hands over no more of the request, its end included, and gives the client no more room, until {@link resume}. What came is kept, bounded. */
+  /**
+   * Stops delivering the request, including its end, and stops window updates until {@link resume}.
+   * Received data is buffered, up to a limit.
+   */
   pause(): void;
   resume(): void;
 }
 
-/** What the skin wants to hear of a call. Functions must not throw. */
+/** The gRPC layer's callbacks for a call. They must not throw. */
 export interface CallHandler {
-  /** True while the request of a call that takes one is not complete: not for ever. */
+  /** True while a single-request call is still receiving its request. This state has a timeout. */
   readonly incomplete: boolean;
   /**
-   * One request, one answer, and no wait for what others do. When much lies unread, such calls can be begun one after the other without harm.
+   * True for a call with one request and one response that never waits for other calls. Under
+   * backpressure, such calls can safely be started one after another.
    */
   readonly answersAtOnce: boolean;
-  /** Bytes `[from, to)` are the next of the request. The memory is not used again, but may be much larger than what is in it. */
+  /**
+   * Delivers the next request bytes, `[from, to)`. The buffer is never reused, but may be much
+   * larger than that range.
+   */
   data(bytes: Uint8Array, from: number, to: number): void;
-  /** The client has said everything. */
+  /** The client has half-closed the stream. */
   ended(): void;
-  /** The client cancelled the call or is gone; nothing can be sent any more. Not called after the call has ended. */
+  /**
+   * The client cancelled the call or is gone; nothing can be sent any more. Not called after the
+   * call has ended.
+   */
   gone(): void;
   /** More may be sent. */
   drained(): void;
-  /** The transport closes, and calls are to end: those that end by themselves may do so, the others are ended now. */
+  /**
+   * The transport is closing. A call that ends by itself may finish, and any other must end now.
+   */
   closing(): void;
 }
 
-/** What is known of a client by its connection. */
+/** Information about a client connection. */
 export interface PeerIdentity {
   /** CommonName of the verified certificate. */
   readonly commonName?: string | undefined;
   /** Its `address:port`; empty for a socket file. */
   readonly remote?: string | undefined;
-  /** Any number of pings is answered, instead of gRPC's rule for them. */
+  /** Disables gRPC's ping rate limit. */
   readonly pingsFreely?: boolean | undefined;
-  /** Serves requests that are no gRPC. Undefined: they are refused. */
+  /** Serves non-gRPC requests. If undefined, they are rejected. */
   readonly others?: OpenCall | undefined;
-  /** Where it reached this member; only told when calls are traced. */
+  /** The local address of the connection. Set only when calls are traced. */
   readonly server?: ServerAddress | undefined;
 }
 
-/** Called for each request. May end the call at once. `head` is only good during the call. */
+/**
+ * Called for each request. It may end the call immediately. `head` is valid only until it returns.
+ */
 export type OpenCall = (call: GrpcCall, head: RequestHead) => CallHandler;
 
 export interface GrpcTransport {
@@ -107,29 +148,34 @@ export interface GrpcTransport {
   handle(socket: Duplex, peer?: PeerIdentity): void;
   /** Open connections. */
   readonly connections: number;
-  /** Refuses new calls, lets running ones end for `graceMs`, then closes everything. Idempotent; resolves when no connection is left. */
+  /**
+   * Rejects new calls, gives running ones `graceMs` to finish, then closes everything. Idempotent.
+   * Resolves when no connection is left.
+   */
   close(options: { graceMs: number }): Promise<void>;
 }
 
-/** What a transport is made of. */
 export interface TransportOptions {
   readonly open: OpenCall;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: TransportLimits;
   readonly budget: ReceiveBudget;
-  /** Something that is no expected error. */
+  /** Called on an unexpected error. */
   readonly onBug: (error: unknown) => void;
 }
 
 export interface TransportLimits {
-  /** Calls that one connection may have open. {@link UNLIMITED_STREAMS} is not announced to clients, and {@link STREAMS_MAX} holds. */
+  /**
+   * Calls that one connection may have open. {@link UNLIMITED_STREAMS} is not announced to clients,
+   * and {@link STREAMS_MAX} holds.
+   */
   readonly maxConcurrentStreams: number;
   /** Shortest interval between the pings of a client, ms. */
   readonly keepaliveMinTimeMs: number;
-  /** Silence after which the client is asked whether it is still there, ms. 0: never. */
+  /** The idle time after which the server pings the client, in ms. 0 disables pings. */
   readonly keepaliveIntervalMs: number;
-  /** How long the answer to that may take, ms. 0: for ever. */
+  /** How long to wait for the ping's acknowledgement, in ms. 0 means no limit. */
   readonly keepaliveTimeoutMs: number;
   /** Largest list of header fields, in bytes as HPACK counts them. */
   readonly headerListBytesMax: number;
@@ -156,8 +202,9 @@ export const DEFAULT_TRANSPORT_LIMITS: TransportLimits = {
 };
 
 /**
- * Bytes of requests that all connections of a server together hold although nobody can work on them yet: messages of which a part is missing, and what waits for
- * calls that read slowly. Beyond the limit further calls are refused instead of memory being filled.
+ * Limits the buffered request bytes that cannot be processed yet, across all connections of a
+ * server. These are incomplete messages and data for calls that read slowly. Over the limit,
+ * further calls are rejected.
  */
 export class ReceiveBudget {
   readonly bytesMax: number;
@@ -167,7 +214,7 @@ export class ReceiveBudget {
     this.bytesMax = bytesMax;
   }
 
-  /** False, and nothing taken, if that is too much. */
+  /** Reserves `bytes`. Returns false, and reserves nothing, if that would exceed the limit. */
   take(bytes: number): boolean {
     if (this.used + bytes > this.bytesMax) return false;
     this.used += bytes;

@@ -1,4 +1,4 @@
-/** A unary call: one message in, one out. The hot path, so it avoids everything that can be avoided. */
+/** A unary gRPC call. This is the hot path, so it avoids all unnecessary work. */
 import { EncodedRange, isSlowToEncode, rpcError, undecodableRequest } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Method } from "../calls/methods.ts";
@@ -8,16 +8,19 @@ import { framed, lengthIn, MessageReader, PREFIX_BYTES } from "./message-reader.
 import type { GrpcParts } from "./parts.ts";
 import type { CallHandler, GrpcCall, RequestHead } from "./transport.ts";
 
-/** The call as the services see it, and as the transport does: one object, because there is one per call. */
+/**
+ * Serves as both the services' call context and the transport's handler, so that a call needs only
+ * one object.
+ */
 export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
   private readonly call: GrpcCall;
   /** Compresses its answers. */
   private readonly gzip: boolean;
   /** Only for a message that comes in pieces. */
   private reader: MessageReader | undefined;
-  /** The message is complete; what else comes is ignored. */
+  /** The message is complete, and further data is ignored. */
   private complete = false;
-  /** Told when more of a large answer can be sent, or nothing more will be. */
+  /** Called when more of a large response can be sent, or when the call ends. */
   private whenWritable: (() => void) | undefined;
 
   constructor(parts: GrpcParts, method: Method, call: GrpcCall, head: RequestHead, gzip: boolean) {
@@ -34,7 +37,7 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
     return !this.method.waits;
   }
 
-  /** What is compressed is encoded as a whole. */
+  /** A compressed response must be encoded as a whole. */
   get takesWire(): boolean {
     return !this.gzip;
   }
@@ -63,7 +66,7 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
   }
 
   closing(): void {
-    // Its answer is on its way.
+    // A unary call finishes by itself.
   }
 
   protected override answerError(reason: EtcdError): void {

@@ -1,4 +1,7 @@
-/** Who may talk to the client port over HTTP: host names (against DNS rebinding), origins (CORS), client certificates on the gateway. */
+/**
+ * HTTP access control on the client port: host names (against DNS rebinding), origins (CORS), and
+ * client certificates on the gateway.
+ */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
@@ -9,7 +12,7 @@ export interface AccessOptions {
   readonly cors: readonly string[];
   /** Allowed host names without port, for plain text only; `*` or an empty list allows all. */
   readonly hostWhitelist: readonly string[];
-  /** Client certificates are demanded on the TLS listeners. */
+  /** The TLS listeners require client certificates. */
   readonly clientCertAuth: boolean;
   /** User authentication is on right now. */
   readonly authEnabled: () => boolean;
@@ -32,10 +35,10 @@ function isTls(socket: Socket): socket is TLSSocket {
   return "encrypted" in socket && socket.encrypted === true;
 }
 
-/** Whom the verified certificate of the client names; "" without one. */
+/** The CommonName of the client's verified certificate, or "" without one. */
 export function commonNameOf(socket: Socket): string {
   if (!isTls(socket) || !socket.authorized) return "";
-  // Of several the last, as in Go; Node's types know one only.
+  // Like Go, use the last of several CNs. Node's types declare only one.
   const names = (socket.getPeerCertificate() as { subject?: { CN?: string | readonly string[] } } | null)?.subject?.CN ?? "";
   return typeof names === "string" ? names : (names.at(-1) ?? "");
 }
@@ -52,19 +55,25 @@ export class AccessControl {
     this.#hosts = options.hostWhitelist.length === 0 || options.hostWhitelist.includes("*") ? undefined : new Set(options.hostWhitelist);
   }
 
-  /** Whatever page asks may read the answers. */
+  /** True if every origin is allowed. */
   get anyOrigin(): boolean {
     return this.#origins === undefined;
   }
 
-  /** The CORS headers for an answer to this request, the same object for all as long as any origin may ask. */
+  /**
+   * The CORS headers for the response to this request. If every origin is allowed, this is always
+   * the same object.
+   */
   corsHeaders(req: IncomingMessage): FlatHeaders {
     if (this.#origins === undefined) return this.#anyOrigin;
     const origin = req.headers.origin;
     return origin !== undefined && this.#origins.has(origin) ? corsHeaders(origin) : NONE;
   }
 
-  /** True if the request may go on; otherwise it has been answered. `host` overrides the Host header. */
+  /**
+   * Returns true if the request is allowed, and otherwise sends the error response. `host`
+   * overrides the Host header.
+   */
   admit(req: IncomingMessage, res: ServerResponse, gatewayPath: boolean, host?: string): boolean {
     const refusal = this.refusal(req, gatewayPath, host);
     if (refusal === undefined) return true;
@@ -72,7 +81,7 @@ export class AccessControl {
     return false;
   }
 
-  /** Why the request may not go on; undefined if it may. */
+  /** The reason to reject the request, or undefined if it is allowed. */
   refusal(req: IncomingMessage, gatewayPath: boolean, host?: string): Refusal | undefined {
     if (!isTls(req.socket)) {
       if (this.#hosts === undefined) return undefined;
@@ -90,7 +99,10 @@ interface Refusal {
   readonly text: string;
 }
 
-/** The host name of a Host header. What has no port, or is no address at all, stays as it is. */
+/**
+ * The host name of a Host header. A value that has no port or is not an address is returned
+ * unchanged.
+ */
 export function withoutPort(host: string): string {
   const bracketed = /^\[([^\]]*)\]:[^:]*$/.exec(host);
   if (bracketed !== null) return bracketed[1] ?? "";

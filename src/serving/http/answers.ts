@@ -1,24 +1,27 @@
-/** Small whole answers, written straight to Node's response: header names keep the case in which they stand here. */
+/**
+ * Writes small, complete responses directly to Node's response object. Header names keep their
+ * case.
+ */
 import type { IncomingMessage, ServerResponse } from "node:http";
 
-/** Names and values in turn. */
+/** Alternating names and values. */
 export type FlatHeaders = readonly string[];
 
 const NONE: FlatHeaders = [];
 export const JSON_TYPE: FlatHeaders = ["Content-Type", "application/json"];
-/** Of what a call of the gateway gave. */
+/** The headers of a response from a gateway call. */
 export const JSON_FROM_RPC: FlatHeaders = [...JSON_TYPE, "Grpc-Metadata-Content-Type", "application/grpc"];
 const PLAIN: FlatHeaders = ["Content-Type", "text/plain; charset=utf-8"];
 const PLAIN_ERROR: FlatHeaders = [...PLAIN, "X-Content-Type-Options", "nosniff"];
 
-/** Headers that an earlier stage decided on, for whoever answers. */
+/** Headers that an earlier stage has chosen for the response. */
 const DECIDED = Symbol("decided headers");
 
 interface DecidedResponse extends ServerResponse {
   [DECIDED]?: FlatHeaders;
 }
 
-/** Headers which every answer to this request carries. Set before the request is handed on. */
+/** Sets headers for any response to this request. Call it before passing the request on. */
 export function decideHeaders(res: ServerResponse, headers: FlatHeaders): void {
   (res as DecidedResponse)[DECIDED] = headers;
 }
@@ -28,13 +31,14 @@ export function decidedHeaders(res: ServerResponse): FlatHeaders {
 }
 
 /**
- * Node adds `Connection: keep-alive` and `Keep-Alive` to what is kept open anyway in HTTP/1.1; Go does not. Call it before the headers are written.
+ * Suppresses the `Connection: keep-alive` and `Keep-Alive` headers, which Node adds in HTTP/1.1 and
+ * Go does not. Call it before the headers are written.
  */
 export function quietKeepAlive(req: IncomingMessage, res: ServerResponse): void {
   if (res.shouldKeepAlive && req.httpVersionMinor === 1 && req.httpVersionMajor === 1) res.removeHeader("connection");
 }
 
-/** One whole answer. `body` is not written for HEAD, its length is. */
+/** Sends a complete response. For HEAD, it sends the body's length without the body. */
 export function answer(req: IncomingMessage, res: ServerResponse, status: number, headers: FlatHeaders, body: string | Uint8Array): void {
   quietKeepAlive(req, res);
   const length = typeof body === "string" ? Buffer.byteLength(body) : body.byteLength;
@@ -42,7 +46,7 @@ export function answer(req: IncomingMessage, res: ServerResponse, status: number
   res.end(body);
 }
 
-/** As Go's `http.Error`: plain text with a line end, not to be guessed at by browsers. */
+/** Like Go's `http.Error`: plain text with a trailing newline and `nosniff`. */
 export function answerError(req: IncomingMessage, res: ServerResponse, status: number, text: string, headers: FlatHeaders = NONE): void {
   answer(req, res, status, [...headers, ...PLAIN_ERROR], `${text}\n`);
 }
@@ -53,14 +57,14 @@ export function answerNotFound(req: IncomingMessage, res: ServerResponse): void 
 
 const ALLOW_GET: FlatHeaders = ["Allow", "GET"];
 
-/** True if the request may go on; otherwise it has been answered with 405. */
+/** Returns true for a GET request, and otherwise responds with 405. */
 export function onlyGet(req: IncomingMessage, res: ServerResponse): boolean {
   if (req.method === "GET") return true;
   answerError(req, res, 405, "Method Not Allowed", ALLOW_GET);
   return false;
 }
 
-/** 307, as Go's router sends it: with a little page for those who look at it. */
+/** Sends a 307 as Go's router does, with a short HTML body. */
 export function answerRedirect(req: IncomingMessage, res: ServerResponse, location: string): void {
   if (req.method !== "GET" && req.method !== "HEAD") {
     answer(req, res, 307, ["Location", location], "");
@@ -70,7 +74,7 @@ export function answerRedirect(req: IncomingMessage, res: ServerResponse, locati
   answer(req, res, 307, ["Content-Type", "text/html; charset=utf-8", "Location", location], page);
 }
 
-/** For requests that cannot be understood: the connection ends. */
+/** Responds to a malformed request and closes the connection. */
 export function answerBadRequest(req: IncomingMessage, res: ServerResponse, why?: string): void {
   res.shouldKeepAlive = false;
   answer(req, res, 400, PLAIN, why === undefined ? "400 Bad Request" : `400 Bad Request: ${why}`);

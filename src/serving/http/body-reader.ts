@@ -1,15 +1,20 @@
-/** The body of a request that is read as a whole. */
+/** Buffers a complete request body. */
 import type { IncomingMessage } from "node:http";
 import { messageTooLarge } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Connection } from "./connections.ts";
 import type { GatewayLimits } from "./gateway-limits.ts";
 
-/** What is read and thrown away of a body after its call has been refused, so that clients that read late see the answer. */
+/**
+ * How much of a rejected call's body is read and discarded, so that clients that read only after
+ * writing see the response.
+ */
 const DISCARD_BYTES_MAX = 64 * 1024 * 1024;
 const NOTHING = new Uint8Array(0);
 
-/** Reads the whole body of one request, up to a limit. Just enough of a stream reader; there is one per call. */
+/**
+ * Reads the whole body of one request, up to a limit. It is minimal because there is one per call.
+ */
 export class BodyReader {
   readonly #req: IncomingMessage;
   readonly #connection: Connection;
@@ -20,7 +25,10 @@ export class BodyReader {
   #bytes = 0;
   #over = false;
 
-  /** `done` gets the body, or why it is not read: it is too long, or there is no room for it. Not called if the client goes away. */
+  /**
+   * `done` receives the body, or an error if it is too long or the memory limit is reached. It is
+   * not called if the client disconnects.
+   */
   constructor(
     connection: Connection,
     req: IncomingMessage,
@@ -49,7 +57,7 @@ export class BodyReader {
     } else {
       this.#more ??= [this.#first];
       this.#more.push(chunk);
-      // One piece is what nearly all bodies are, and as much as the socket keeps anyway.
+      // Nearly all bodies are a single chunk, which is no more than the socket buffers anyway.
       if (!this.#connection.hold(this.#bytes)) this.#refuse(tooManyBytesHeld());
     }
   }
@@ -66,12 +74,12 @@ export class BodyReader {
     this.#more = undefined;
     this.#connection.hold(0);
     this.#done(undefined, refusal);
-    // What still comes is thrown away. The client may be slow, but not for ever: the connection goes on watching the body.
+    // Discard the rest. The connection's body timeouts still apply.
     this.#req.resume();
   }
 }
 
-/** The bodies of all connections together are more than is kept. */
+/** The error for when the buffered bodies of all connections exceed the limit. */
 export function tooManyBytesHeld(): EtcdError {
   return new EtcdError("too-many-requests", GrpcCode.ResourceExhausted, "etcdserver: too many requests");
 }

@@ -1,15 +1,18 @@
 /**
- * The HTTP/1 connections of one app: requests of a connection are served one after the other, calls end when their client goes away, silent clients
- * are cut off, and closing leaves nothing behind.
+ * Tracks the HTTP/1 connections of one app. It serves each connection's requests in sequence,
+ * cancels calls when their client disconnects, times out silent clients, and cleans up on close.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { settlesWithin } from "../../base/waiting.ts";
 
-/** What runs on behalf of the current request of a connection. */
+/** The work running for a connection's current request. */
 export interface Disconnectable {
-  /** The client is gone, or has closed its side. Must not throw; further calls change nothing. */
+  /**
+   * The client has disconnected or half-closed the connection. Must be idempotent and must not
+   * throw.
+   */
   disconnected(): void;
 }
 
@@ -20,9 +23,12 @@ export interface ConnectionLimits {
   readonly bodyPauseMs: number;
   /** Longest time for the whole body of a call, in ms. */
   readonly bodyMs: number;
-  /** Longest pause while a client takes a whole (not streamed) answer, in ms. */
+  /** The longest pause while a client reads a non-streaming response, in ms. */
   readonly answerPauseMs: number;
-  /** Most that is kept of the request bodies of all connections together, in bytes; calls that would exceed it are refused. */
+  /**
+   * The limit on buffered request body bytes across all connections. Calls that would exceed it are
+   * rejected.
+   */
   readonly heldBytes: number;
 }
 
@@ -34,11 +40,11 @@ export const DEFAULT_LIMITS: ConnectionLimits = {
   heldBytes: 512 * 1024 * 1024,
 };
 
-/** How often silence is looked for. Only while there are connections. */
+/** The interval of timeout checks, which run only while there are connections. */
 const SWEEP_MS = 1000;
 /** Requests that wait on one connection (pipelining) before its socket is not read any more. */
 const PIPELINE_MAX = 16;
-/** TCP keep-alive, so that peers which vanished without a word are found out. */
+/** TCP keep-alive detects peers that vanished without closing the connection. */
 const TCP_KEEP_ALIVE_MS = 30_000;
 
 const CONNECTION = Symbol("connection");
@@ -56,11 +62,14 @@ export class Connection {
   readonly #waiting: (readonly [IncomingMessage, ServerResponse])[] = [];
   #response: ServerResponse | undefined;
   #call: Disconnectable | undefined;
-  /** Handed over to another protocol (WebSocket): no requests any more, never idle. */
+  /** Upgraded to another protocol (WebSocket). It has no more requests and is never idle. */
   #detached = false;
   #gone = false;
   #readEnded = false;
-  /** Monotonic ms since when a request's headers are awaited; undefined while nothing of them was seen. */
+  /**
+   * Monotonic ms since when a request's headers are awaited; undefined while nothing of them was
+   * seen.
+   */
   #headersSince: number | undefined;
   /** Monotonic ms since when the body of a call is awaited; undefined while it is not. */
   #bodySince: number | undefined;
@@ -87,7 +96,7 @@ export class Connection {
     return this.#response === undefined && !this.#detached;
   }
 
-  /** A request arrived; it is served when those before it are answered. */
+  /** Serves a request once the earlier ones have their responses. */
   request(req: IncomingMessage, res: ServerResponse): void {
     if (this.#response !== undefined) {
       this.#waiting.push([req, res]);
@@ -105,7 +114,10 @@ export class Connection {
     this.#table.serve(this, req, res);
   }
 
-  /** This much of the current request's body is kept, until it is answered. False if all connections together then keep too much. */
+  /**
+   * Records that `bytes` of the current request's body are buffered until its response. Returns
+   * false if the total across connections exceeds the limit.
+   */
   hold(bytes: number): boolean {
     const held = this.#gone ? 0 : bytes;
     const total = this.#table.hold(held - this.#heldBytes);
@@ -135,23 +147,29 @@ export class Connection {
     if (this.#table.closing || this.#readEnded) this.socket.destroySoon();
   }
 
-  /** Node lets a socket flow again for each body that is read. Whoever has requests waiting has sent the bodies of those before them. */
+  /**
+   * Node resumes the socket for each body that is read, so pause it again. If requests are queued,
+   * the bodies of the earlier ones have already arrived.
+   */
   resumed(): void {
     if (this.#waiting.length >= PIPELINE_MAX) this.socket.pause();
   }
 
-  /** Names what to tell when the client goes away. If it already has, it is told in a later turn. */
+  /**
+   * Registers the call to notify when the client disconnects. If it already has, the call is
+   * notified on the next tick.
+   */
   running(call: Disconnectable): void {
     this.#call = call;
     if (this.#gone || this.#readEnded) process.nextTick(() => this.#endCall());
   }
 
-  /** The call is over; nobody wants to know any more. */
+  /** Unregisters the finished call. */
   finished(): void {
     this.#call = undefined;
   }
 
-  /** The body of a call is being read from now on, or no longer; a client that dawdles is cut off. */
+  /** Starts or stops the timeouts for reading a request body. */
   readingBody(reading: boolean): void {
     if (!reading) {
       this.#bodySince = undefined;
@@ -162,26 +180,32 @@ export class Connection {
     this.#bytesRead = this.socket.bytesRead;
   }
 
-  /** A whole answer was handed to the socket. If the client does not take it, the connection ends. */
+  /**
+   * Starts the timeout for the client to read a complete response. On expiry the connection is
+   * closed.
+   */
   awaitTaken(): void {
     if (this.#answerTimed || this.socket.writableLength === 0) return;
     this.#answerTimed = true;
     this.socket.setTimeout(this.#table.limits.answerPauseMs, onAnswerStalled);
   }
 
-  /** Another protocol takes over. `call` is told when the client goes away. */
+  /** Hands the connection to another protocol. `call` is notified when the client disconnects. */
   detach(call: Disconnectable | undefined): void {
     this.#detached = true;
     this.#headersSince = undefined;
     this.#call = call;
   }
 
-  /** No more requests are served: the current answer is the last. */
+  /** Makes the current response the last one on this connection. */
   lastAnswer(): void {
     if (this.#response !== undefined && !this.#response.headersSent) this.#response.shouldKeepAlive = false;
   }
 
-  /** The client has closed its side: as in Go, calls are cancelled; what is answered anyway still reaches it. */
+  /**
+   * The client has half-closed the connection. As in Go, calls are cancelled, but any response is
+   * still delivered.
+   */
   readEnded(): void {
     this.#readEnded = true;
     this.lastAnswer();
@@ -206,7 +230,7 @@ export class Connection {
       return;
     }
     if (!this.idle) return;
-    // Bytes without a request: headers are on their way.
+    // Bytes have arrived without a request, so the headers are incomplete.
     if (this.#headersSince === undefined && this.socket.bytesRead !== this.#bytesRead) this.#headersSince = nowMs;
     if (this.#headersSince !== undefined && nowMs - this.#headersSince > limits.headersMs) this.socket.destroy();
   }
@@ -234,7 +258,7 @@ export class ConnectionTable {
   #heldBytes = 0;
   #closing = false;
   #sweep: Timer | undefined;
-  /** Monotonic ms of the next sweep, if this process does not stand still. */
+  /** When the next sweep is due, in monotonic ms. */
   #sweepDueMs = 0;
   #whenEmpty: (() => void) | undefined;
 
@@ -252,13 +276,15 @@ export class ConnectionTable {
     return this.#connections.size;
   }
 
-  /** Changes the bytes kept of request bodies by `change` and gives their sum. */
+  /** Adds `change` to the total of buffered body bytes and returns the new total. */
   hold(change: number): number {
     this.#heldBytes += change;
     return this.#heldBytes;
   }
 
-  /** Takes a connected socket; one that it knows already is left alone. Destroys it if this table is closing. */
+  /**
+   * Tracks a connected socket, unless it is already tracked. Destroys it if this table is closing.
+   */
   add(socket: Socket): void {
     if (Connection.of(socket) !== undefined) return;
     if (this.#closing) {
@@ -283,8 +309,8 @@ export class ConnectionTable {
   }
 
   /**
-   * Ends idle connections at once and the others as soon as their current request is answered, at the latest after `graceMs`.
-   * Resolves when none is left.
+   * Closes idle connections immediately, and the others after their current response or after
+   * `graceMs`. Resolves when none is left.
    */
   async close(graceMs: number): Promise<void> {
     this.#closing = true;
@@ -310,7 +336,7 @@ export class ConnectionTable {
 
   #sweepAll(): void {
     const nowMs = this.clock.monotonicMs();
-    // After a pause of the process nobody is late before what came meanwhile was read.
+    // After a pause of the process, skip the timeout checks until pending input has been read.
     if (nowMs - this.#sweepDueMs < SWEEP_MS) for (const connection of this.#connections) connection.sweep(nowMs, this.limits);
     this.#sweep = this.#connections.size > 0 ? this.#sweepLater() : undefined;
   }

@@ -1,4 +1,4 @@
-/** The plain HTTP endpoints beside the gateway: versions, metrics, internals. */
+/** The plain HTTP endpoints: version, metrics and debug variables. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
@@ -16,7 +16,7 @@ export function answerVersion(health: HealthService, req: IncomingMessage, res: 
   answer(req, res, 200, ["Content-Type", "application/json"], JSON.stringify({ etcdserver: server, etcdcluster: cluster, storage }));
 }
 
-/** `/metrics`, with any method; compressed for those who accept gzip. */
+/** `/metrics`, with any method. Compressed if the client accepts gzip. */
 export async function answerMetrics(metrics: ServerMetrics, logger: Logger, req: IncomingMessage, res: ServerResponse): Promise<void> {
   metrics.scrapesInFlight.inc();
   try {
@@ -38,7 +38,7 @@ export async function answerMetrics(metrics: ServerMetrics, logger: Logger, req:
   }
 }
 
-/** `GET /debug/vars`: command line, memory and the state of raft, in the members that readers of etcd's look for. */
+/** `GET /debug/vars`: the command line, memory and Raft status, under the keys that etcd uses. */
 export async function answerDebugVars(
   raftStatus: () => unknown,
   metrics: ServerMetrics,
@@ -65,7 +65,7 @@ export async function answerDebugVars(
   answer(req, res, 200, ["Content-Type", "application/json; charset=utf-8"], `{\n${members.join(",\n")}\n}\n`);
 }
 
-/** Ids are bigints inside and hexadecimal texts here. */
+/** Prints bigint ids as hexadecimal strings. */
 function bigintAsHex(_name: string, value: unknown): unknown {
   return typeof value === "bigint" ? BigInt.asUintN(64, value).toString(16) : value;
 }

@@ -1,12 +1,15 @@
-/** What the headers of a call through the JSON gateway say: who calls, and how long it may take. */
+/** Reads the caller's metadata and the timeout from the headers of a JSON gateway call. */
 import type { IncomingHttpHeaders } from "node:http";
 import { invalidGrpcTimeout } from "../../api/index.ts";
 import type { Caller } from "../calls/running-call.ts";
 
-/** gRPC metadata is printable ASCII; headers with anything else are passed over, as the gateway does. */
+/** gRPC metadata is printable ASCII. Other headers are ignored, as in etcd's gateway. */
 const PRINTABLE = /^[\x20-\x7e]*$/;
 
-/** The first of several headers of one name: Node joins them with commas, and none of the values looked at here may hold one. */
+/**
+ * The first of several headers of one name: Node joins them with commas, and none of the values
+ * looked at here may hold one.
+ */
 function first(value: string | string[] | undefined): string | undefined {
   const text = typeof value === "string" ? value : value?.[0];
   if (text === undefined) return undefined;
@@ -15,7 +18,7 @@ function first(value: string | string[] | undefined): string | undefined {
   return PRINTABLE.test(only) ? only : undefined;
 }
 
-/** `Token` alone is not looked at: the gateway drops it. */
+/** A plain `Token` header is ignored, because etcd's gateway drops it. */
 export function callerOf(headers: IncomingHttpHeaders, commonName?: string): Caller {
   return {
     token: first(headers["grpc-metadata-token"]),
@@ -40,9 +43,10 @@ const UNITS: Readonly<Record<string, bigint>> = {
 const INT64_MAX = 2n ** 63n - 1n;
 
 /**
- * Milliseconds of a `Grpc-Timeout` header, undefined for no limit (also `0S`). Zero or less has passed already; so has what is too large for 64 bits
- * of nanoseconds, because it wraps around.
- * @throws TransportError for a malformed one.
+ * Parses a `Grpc-Timeout` header into milliseconds. Undefined means no limit (also for `0S`). A
+ * result of zero or less has already expired. That includes values that overflow 64 bits of
+ * nanoseconds.
+ * @throws TransportError for a malformed header.
  */
 export function timeoutMsOf(headers: IncomingHttpHeaders): number | undefined {
   const value = headers["grpc-timeout"];

@@ -2,7 +2,10 @@
 import { requestFieldsMax } from "../../api/index.ts";
 import { MESSAGE_OVERHEAD_BYTES } from "../../base/message-limits.ts";
 
-/** White space, names, escapes and base64 make JSON longer than the message in it; this much longer is accepted. */
+/**
+ * Whitespace, names, escapes and base64 make JSON longer than the binary message. This is the
+ * accepted factor.
+ */
 const JSON_FACTOR = 4;
 const JSON_SLACK_BYTES = 64 * 1024;
 

@@ -1,4 +1,4 @@
-/** What all calls through the gateway share. */
+/** The dependencies shared by all gateway calls. */
 import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { messageTooLarge, parseJson } from "../../api/index.ts";
@@ -19,7 +19,10 @@ export class GatewayParts extends CallParts {
     this.limits = options.limits;
   }
 
-  /** A call begins. Undefined unless it is traced. Callers name their trace in the headers that become metadata, as with etcd. */
+  /**
+   * Starts a span if the call is traced. As with etcd, callers pass the trace context in metadata
+   * headers.
+   */
   trace({ descriptor }: Method, socket: Socket, headers: IncomingHttpHeaders): CallSpan | undefined {
     return this.tracer?.begin(descriptor.path, {
       traceparent: first(headers["grpc-metadata-traceparent"]),
@@ -28,7 +31,10 @@ export class GatewayParts extends CallParts {
     });
   }
 
-  /** Reads, checks and counts one request of a call. @throws EtcdError "invalid-json", or for one that is too large */
+  /**
+   * Parses, validates and counts one request. @throws EtcdError if it is "invalid-json" or too
+   * large
+   */
   requestOf(call: RunningCall, { descriptor: { request: type } }: Method, json: Uint8Array): object {
     const { jsonValues, messageBytes } = this.limits;
     const request = parseJson(type, json, jsonValues);
@@ -50,12 +56,15 @@ function first(value: string | string[] | undefined): string | undefined {
   return typeof value === "string" ? value : value?.[0];
 }
 
-/** The JSON of an answer does not fit into a string of the engine (about half a gigabyte). */
+/** True if a JSON response exceeds V8's maximum string length (about 512 MB). */
 function isStringTooLong(error: unknown): boolean {
   return error instanceof RangeError && error.message === "Invalid string length";
 }
 
-/** Work that takes milliseconds: one piece in each turn of the event loop, so that timers and sockets have their turn between. */
+/**
+ * Runs one slow job (milliseconds) per event-loop iteration, so that timers and sockets run in
+ * between.
+ */
 class TurnQueue {
   readonly #jobs: (() => void)[] = [];
 

@@ -1,4 +1,4 @@
-/** Which path of the gateway calls what. */
+/** Maps gateway paths to methods. */
 import type { ServerMetrics } from "../../metrics/metrics.ts";
 import type { Services } from "../../server/services/services.contract.ts";
 import { type Method, methodsOf } from "../calls/methods.ts";

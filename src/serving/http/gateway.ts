@@ -19,7 +19,7 @@ export const BETA_PREFIX = "/v3beta/";
 export class Gateway {
   readonly #parts: GatewayParts;
   readonly #routes: ReadonlyMap<string, Method>;
-  /** Also under the paths of old releases, for the look-up of whole request targets. */
+  /** The routes including the `/v3beta/` paths, for looking up whole request targets. */
   readonly #targets: ReadonlyMap<string, Method>;
   readonly #webSockets: WebSocketGateway;
 
@@ -32,26 +32,30 @@ export class Gateway {
     this.#webSockets = new WebSocketGateway(parts);
   }
 
-  /** What a client may be told about `error`; a bug is reported. */
+  /** Converts `error` to what the client may see, and reports a bug. */
   asEtcdError(error: unknown): EtcdError {
     return this.#parts.asEtcdError(error);
   }
 
-  /** No connection is left. */
+  /** Call this after the last connection has closed. */
   close(): void {
     this.#parts.close();
   }
 
-  /** The route of a request target which is exactly a path of the gateway, without query or escapes: nearly all that come. */
+  /**
+   * The fast path: finds the route if the target is exactly a gateway path, without a query or
+   * escapes.
+   */
   routeOfTarget(target: string): Method | undefined {
     return this.#targets.get(target);
   }
 
-  /** Answers a POST to a known path. `special`: for the console. */
+  /** Serves a POST to a known path. `special` is for the console. */
   call(route: Method, connection: Connection, req: IncomingMessage, res: ServerResponse, cors: FlatHeaders, special?: SpecialCall): void {
     let ignoreBody = false;
     if (req.headers["x-http-method-override"] !== undefined) {
-      // A quirk of the gateway's library: forms may name another method. Every other method is refused, and POST costs the form its body.
+      // A quirk of grpc-gateway: a form may override the method. Any method but POST is rejected,
+      // and with POST the form's body is ignored.
       const override = req.headers["x-http-method-override"];
       if (override !== "" && req.headers["content-type"] === "application/x-www-form-urlencoded") {
         if (String(override).toUpperCase() !== "POST") {
@@ -66,7 +70,7 @@ export class Gateway {
     else serveStream(this.#parts, route, connection, req, res, cors, special?.commonName);
   }
 
-  /** Answers any request for a decoded path below the prefix. */
+  /** Serves any request for a decoded path below the prefix. */
   serve(path: string, connection: Connection, req: IncomingMessage, res: ServerResponse, cors: FlatHeaders): void {
     const route = this.#routes.get(path);
     if (route !== undefined && req.method === "POST") {

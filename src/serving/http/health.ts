@@ -1,4 +1,4 @@
-/** `/health`, `/livez`, `/readyz`: what probes of operators and orchestrators ask. */
+/** The `/health`, `/livez` and `/readyz` probes. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { rpcError } from "../../api/index.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -34,7 +34,7 @@ const CHECKS = {
 
 type CheckName = keyof typeof CHECKS;
 
-/** The probes and what each asks. */
+/** The checks that each probe runs. */
 export const PROBES: Readonly<Record<"livez" | "readyz", readonly CheckName[]>> = {
   livez: ["serializable_read"],
   readyz: ["data_corruption", "serializable_read", "linearizable_read", "non_learner"],

@@ -1,4 +1,6 @@
-/** Headers that speak of one connection only, and say nothing to whom a message is passed on (RFC 9110, section 7.6.1). */
+/**
+ * Headers that apply to a single connection and must not be forwarded (RFC 9110, section 7.6.1).
+ */
 
 const HOP_BY_HOP: ReadonlySet<string> = new Set(["connection", "keep-alive", "proxy-connection", "transfer-encoding", "upgrade", "te"]);
 
@@ -6,7 +8,7 @@ export function isHopByHop(name: string): boolean {
   return HOP_BY_HOP.has(name.toLowerCase());
 }
 
-/** The others of Node's `rawHeaders`, in their order and spelling. */
+/** The end-to-end headers in Node's `rawHeaders`, with their order and case preserved. */
 export function endToEndHeaders(raw: readonly string[]): [name: string, value: string][] {
   const headers: [string, string][] = [];
   for (let i = 0; i + 1 < raw.length; i += 2) {

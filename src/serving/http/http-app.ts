@@ -1,9 +1,11 @@
 /**
- * The HTTP/1.1 side of the client port, apart from listening: the JSON gateway, health, version, metrics. The port hands over accepted sockets whose first
- * bytes are HTTP/1.
+ * The HTTP/1.1 server of the client port: the JSON gateway, health, version and metrics. It does
+ * not listen itself. The port passes it accepted sockets whose first bytes are HTTP/1.
  *
- * Requests pass in this order: one at a time per connection, host check, CORS, tidy paths (all by the rules of etcd's Go router), then the gateway or an
- * endpoint, both straight on Node's request: a framework's route and reply cost about a third of what the rest of a call costs.
+ * Each connection serves one request at a time. A request passes the host check, CORS and path
+ * cleaning (all by the rules of etcd's Go router), and then reaches the gateway or an endpoint.
+ * Both use Node's request directly, because a framework's route and reply would add about a third
+ * to the cost of a call.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
@@ -32,7 +34,7 @@ import { cleanPath, encodePath, parseTarget, type Target } from "./request-path.
 
 const PROFILES = "/debug/pprof/";
 
-/** Longest header block of a request in bytes; tokens are the only thing in it that can be long. */
+/** The size limit of a request's headers, in bytes. Only tokens can be long. */
 const HEADER_BYTES_MAX = 64 * 1024;
 
 export interface GatewayAppOptions extends AccessOptions {
@@ -42,9 +44,12 @@ export interface GatewayAppOptions extends AccessOptions {
   readonly logger: Logger;
   readonly enableGateway: boolean;
   readonly maxRequestBytes: number;
-  /** Operations that a transaction may have. */
+  /** The maximum number of operations in a transaction. */
   readonly maxTxnOps?: number | undefined;
-  /** A call failed with something that is no EtcdError: a bug. The owner stops the instance. */
+  /**
+   * Called when a call fails with anything but an EtcdError, which is a bug. The owner stops the
+   * instance.
+   */
   readonly onBug?: (error: unknown) => void;
   readonly limits?: Partial<ConnectionLimits>;
   /** Traces calls through the gateway. */
@@ -56,11 +61,14 @@ export interface GatewayAppOptions extends AccessOptions {
 export interface HttpAppOptions extends GatewayAppOptions {
   /** Profiles below `/debug/pprof/`. */
   readonly enableProfiling?: boolean;
-  /** How long the read behind `/health` may take: five seconds and two election timeouts, in ms. */
+  /**
+   * The timeout of the read that `/health` performs, in ms: five seconds plus two election
+   * timeouts.
+   */
   readonly requestTimeoutMs: number;
   /** What `/debug/vars` shows as `raft.status`; ids may be bigints. */
   readonly raftStatus?: () => unknown;
-  /** Undefined: there is none. */
+  /** Undefined disables the console. */
   readonly console?: ConsoleOptions | undefined;
 }
 
@@ -68,13 +76,19 @@ export interface HttpAppOptions extends GatewayAppOptions {
 export interface HttpApp {
   /** Connections that are open. */
   readonly connections: number;
-  /** Takes an accepted socket (after its handshake, if it is TLS). Bytes that were read of it must have been put back with `unshift`. */
+  /**
+   * Takes an accepted socket (after its handshake, if it is TLS). Bytes that were read of it must
+   * have been put back with `unshift`.
+   */
   handle(socket: Socket): void;
-  /** The same for one on which the client speaks HTTP/2, and no gRPC. */
+  /** Like `handle`, for an HTTP/2 connection without gRPC. */
   handleHttp2(socket: Socket): void;
-  /** For a connection that others serve: takes what is no gRPC on it. */
+  /** Returns a handler for the non-gRPC requests on a connection that the gRPC server owns. */
   requestsOf(socket: Socket): OpenCall;
-  /** Idle connections end at once, others with their current answer, all after `graceMs`. Idempotent. */
+  /**
+   * Closes idle connections immediately, and the others after their current response or after
+   * `graceMs`. Idempotent.
+   */
   close(options: { readonly graceMs: number }): Promise<void>;
 }
 
@@ -98,7 +112,10 @@ export function buildHttpApp(options: HttpAppOptions): HttpApp {
   return app;
 }
 
-/** The app of the client port in a thread that serves clients: it answers the calls of the gateway, and the member's thread everything else. */
+/**
+ * The client port's app in a worker thread. It serves gateway calls and relays everything else to
+ * the member's thread.
+ */
 export function buildThreadApp(options: GatewayAppOptions, relay: RelayConnection): HttpApp {
   const { clock, logger, limits } = options;
   const gateway = options.enableGateway ? gatewayOf(options) : undefined;
@@ -111,7 +128,7 @@ function gatewayOf(options: GatewayAppOptions): Gateway {
   return new Gateway(new GatewayParts({ services, metrics, clock, logger, limits, tracer, requestLog, onBug }));
 }
 
-/** What takes profiles is loaded when somebody wants one. */
+/** The profiler is loaded on first use. */
 function addProfiles(app: App, clock: Clock): void {
   let pages: Promise<ProfilePages> | undefined;
   app.route(PROFILES, async (req, res) => {
@@ -126,7 +143,7 @@ export interface PlainAppOptions {
   readonly logger: Logger;
   /** By exact path. */
   readonly routes: Readonly<Record<string, Handler>>;
-  /** Its own, and where they are. */
+  /** The app's own metrics and their path. */
   readonly metrics: { readonly path: string; readonly of: ServerMetrics };
   /** Profiles below `/debug/pprof/`. */
   readonly enableProfiling: boolean;
@@ -139,7 +156,7 @@ export function buildBareApp(options: Pick<HttpAppOptions, "clock" | "logger" | 
   return app;
 }
 
-/** An app of others' endpoints, with nothing around them: what a proxy serves beside gRPC. */
+/** An app with only the caller's endpoints, which a proxy serves alongside gRPC. */
 export function buildPlainApp({ clock, logger, routes, metrics, enableProfiling }: PlainAppOptions): HttpApp {
   const app = new App({ access: undefined, gateway: undefined, clock, logger, limits: undefined });
   for (const [path, handler] of Object.entries(routes)) app.route(path, handler);
@@ -148,7 +165,7 @@ export function buildPlainApp({ clock, logger, routes, metrics, enableProfiling 
   return app;
 }
 
-/** `app` is whatever takes routes. */
+/** Adds the health routes to `app`. */
 export function addHealth(app: { route(path: string, handler: Handler): void }, options: HealthOptions): void {
   app.route("/health", (req, res) => answerHealth(options, req, res, queryOf(req)));
   for (const probe of ["livez", "readyz"] as const) {
@@ -171,7 +188,7 @@ class App implements HttpApp {
   readonly #access: AccessControl | undefined;
   readonly #gateway: Gateway | undefined;
   readonly #console: ConsoleRouter | undefined;
-  /** Where everything goes that is no plain call of the gateway; undefined: it is answered here. */
+  /** Forwards everything but plain gateway calls. If undefined, those requests are served here. */
   readonly #relay: Relay | undefined;
   readonly #logger: Logger;
   readonly #table: ConnectionTable;
@@ -206,7 +223,10 @@ class App implements HttpApp {
     return this.#table.size;
   }
 
-  /** One endpoint, for all methods; one whose path ends with a slash gets everything below it, too. */
+  /**
+   * Adds an endpoint for all methods. A path that ends with a slash also matches everything below
+   * it.
+   */
   route(path: string, handler: Handler): void {
     this.#routes.set(path, handler);
     if (path.endsWith("/")) this.#trees.push(path);
@@ -218,7 +238,7 @@ class App implements HttpApp {
 
   handle(socket: Socket): void {
     this.#server.emit("connection", socket);
-    // Accepted in the paused state, or paused to look at its first bytes.
+    // The socket was accepted paused, or was paused for protocol detection.
     socket.resume();
   }
 
@@ -242,11 +262,12 @@ class App implements HttpApp {
   #makeServer(): Server {
     const server = createServer({
       maxHeaderSize: HEADER_BYTES_MAX,
-      // Streams may be open for ever and connections idle; the connection table watches over headers and bodies.
+      // Streams and idle connections may stay open indefinitely. The connection table enforces the
+      // header and body timeouts.
       requestTimeout: 0,
       keepAliveTimeout: 0,
     });
-    // A client that closes its side still gets its answer.
+    // A client that half-closes the connection still gets its response.
     (server as Server & { httpAllowHalfOpen: boolean }).httpAllowHalfOpen = true;
     server.on("connection", (socket: Socket) => this.#table.add(socket));
     const request = (req: IncomingMessage, res: ServerResponse): void => {
@@ -276,7 +297,7 @@ class App implements HttpApp {
     else this.#relay.request(connection, req, res);
   }
 
-  /** The long way: any method, any target. */
+  /** The slow path, for any method and target. */
   #serveAny(connection: Connection, req: IncomingMessage, res: ServerResponse): void {
     if (this.#console !== undefined && this.#serveConsole(this.#console, connection, req, res)) return;
     const admitted = this.#admit(req, res);
@@ -293,7 +314,7 @@ class App implements HttpApp {
     this.#run(this.#handlerOf(path), req, res);
   }
 
-  /** False if the request is none of the console's: then it is served as if there was no console. */
+  /** Returns false if the request is not for the console. It is then served as usual. */
   #serveConsole(door: ConsoleRouter, connection: Connection, req: IncomingMessage, res: ServerResponse): boolean {
     const target = parseTarget(req.url ?? "");
     if (target === undefined || cleanPath(target.escapedPath) !== target.escapedPath) return false;
@@ -304,7 +325,9 @@ class App implements HttpApp {
     return true;
   }
 
-  /** The checks before any route. Undefined if the request has been answered. */
+  /**
+   * Runs the checks that precede routing. Returns undefined if a response has already been sent.
+   */
   #admit(req: IncomingMessage, res: ServerResponse): { path: string; cors: readonly string[] } | undefined {
     const url = req.url ?? "";
     if (url === "*" && req.method === "OPTIONS") {
@@ -380,7 +403,7 @@ class App implements HttpApp {
     }
   }
 
-  /** Offers to change the protocol that are not taken up are no reason to refuse the request: it is served as if it had none. */
+  /** Serves a request with an unsupported upgrade offer as if it had none. */
   #withoutUpgrade(req: IncomingMessage, socket: Socket, head: Buffer): void {
     const headers: string[] = [];
     for (let i = 0; i + 1 < req.rawHeaders.length; i += 2) {
@@ -393,14 +416,17 @@ class App implements HttpApp {
   }
 }
 
-/** Whoever reads the socket next finds the request there again, with these headers. `head` had been read behind it. */
+/**
+ * Pushes the request back onto the socket with these headers, for the next reader. `head` holds the
+ * bytes that were read after it.
+ */
 function putBack(req: IncomingMessage, headers: FlatHeaders, socket: Socket, head: Buffer): void {
   let text = `${req.method ?? "GET"} ${req.url ?? "/"} HTTP/${req.httpVersion}\r\n`;
   for (let i = 0; i + 1 < headers.length; i += 2) text += `${headers[i]}: ${headers[i + 1]}\r\n`;
   socket.unshift(Buffer.concat([Buffer.from(`${text}\r\n`, "latin1"), head]));
 }
 
-/** The target as today's releases name it. */
+/** Rewrites a `/v3beta/` target to `/v3/`. */
 function asCurrent(target: Target): { path: string; escapedPath: string } {
   if (!target.path.startsWith(BETA_PREFIX)) return target;
   const path = `${GATEWAY_PREFIX}${target.path.slice(BETA_PREFIX.length)}`;
@@ -420,10 +446,10 @@ function withoutOffers(connection: string): string {
     .join(", ");
 }
 
-/** What is not HTTP, or too long, is refused and the connection ends. */
+/** Rejects a request that is not HTTP or is too long, and closes the connection. */
 function refuseUnreadable(error: Error & { readonly code?: string }, socket: Duplex): void {
   const status = error.code === "HPE_HEADER_OVERFLOW" ? "431 Request Header Fields Too Large" : "400 Bad Request";
-  // In the middle of an answer there is no place for another one.
+  // An error response cannot be written in the middle of another response.
   if (error.code === "ECONNRESET" || !socket.writable || Connection.of(socket as Socket)?.idle !== true) {
     socket.destroy();
     return;

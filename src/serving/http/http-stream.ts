@@ -11,7 +11,7 @@ import type { GatewayParts } from "./gateway-parts.ts";
 import { answerGatewayError } from "./http-unary.ts";
 import { JsonStream, type StreamInput, type StreamSink } from "./json-stream.ts";
 
-/** While answers are held back: this much body, or this much answer, and they are not held back any longer. */
+/** Responses are no longer buffered once the request body or the responses reach this size. */
 const HOLD_BYTES_MAX = 256 * 1024;
 
 /** Lines as chunks of one response, each flushed by itself. */
@@ -25,7 +25,7 @@ class HttpSink implements StreamSink {
   #waiting: (() => void) | undefined;
   #ended = false;
 
-  /** `hold`: nothing leaves before {@link HttpSink.letGo}. */
+  /** With `hold`, nothing is sent until {@link HttpSink.letGo}. */
   constructor(connection: Connection, req: IncomingMessage, res: ServerResponse, cors: FlatHeaders, hold: boolean) {
     this.#connection = connection;
     this.#req = req;
@@ -35,7 +35,7 @@ class HttpSink implements StreamSink {
     const wake = (): void => this.#wake();
     res.on("drain", wake);
     res.on("close", wake);
-    // A write may meet a socket that was destroyed a moment ago; the connection tells of that.
+    // A write may hit a socket that was just destroyed. The connection reports that.
     res.on("error", wake);
   }
 
@@ -62,7 +62,7 @@ class HttpSink implements StreamSink {
     });
   }
 
-  /** Sends what was held back. False if that was more than the client takes at once. */
+  /** Sends the buffered lines. Returns false if the caller should wait for the socket to drain. */
   letGo(): boolean {
     const held = this.#held;
     this.#held = undefined;
@@ -125,8 +125,9 @@ export function serveStream(
     return stream;
   };
   if (method.kind !== "server-stream") {
-    // As Go serves HTTP/1.1: on a connection that is to be kept open, the whole body is read before the answer begins. The requests in it are carried out as they
-    // come. With `Connection: close` both directions flow at once.
+    // As in Go's HTTP/1.1 server, a keep-alive connection reads the whole body before the response
+    // starts. The requests in the body still run as they arrive. With `Connection: close`, the
+    // stream is full duplex.
     const sink = new HttpSink(connection, req, res, cors, res.shouldKeepAlive);
     const stream = begin(sink, req);
     new StreamBody(connection, req, stream, sink);
@@ -138,7 +139,7 @@ export function serveStream(
     if (refusal !== undefined) sink.fail(refusal);
     if (body === undefined) return;
     try {
-      // What cannot be read never becomes a stream: its error has the form of a unary call's.
+      // An unreadable request never becomes a stream, so its error has the unary format.
       parseJson(method.descriptor.request, body, parts.limits.jsonValues);
     } catch (error) {
       answerGatewayError(req, res, cors, parts.asEtcdError(error));
@@ -152,7 +153,7 @@ export function serveStream(
 
 const NO_INPUT: StreamInput = { pause: () => undefined, resume: () => undefined };
 
-/** The request body of a stream in both directions. */
+/** The request body of a bidirectional stream. */
 class StreamBody {
   readonly #connection: Connection;
   readonly #stream: JsonStream;

@@ -1,4 +1,4 @@
-/** Unary calls of the JSON gateway over HTTP: one body in, one answer out. */
+/** Unary calls of the JSON gateway over HTTP. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { httpStatusOf, printError } from "../../api/index.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -13,7 +13,7 @@ import type { GatewayParts } from "./gateway-parts.ts";
 import { JsonUnaryCall } from "./json-unary.ts";
 import { type PrintedPieces, writePieces } from "./large-answers.ts";
 
-/** Bodies longer than this take long to read; there is a turn of the event loop for each. */
+/** Longer bodies are slow to parse, so each gets its own event-loop iteration. */
 const HEAVY_BODY_BYTES = 256 * 1024;
 const NOTHING = new Uint8Array(0);
 
@@ -26,7 +26,7 @@ export function errorHeaders(error: EtcdError): FlatHeaders {
   return [...JSON_TYPE, "Www-Authenticate", error.message.replace(NOT_IN_HEADERS, "")];
 }
 
-/** Answers a gateway error that has nothing to do with a call. */
+/** Sends a gateway error that does not belong to a call. */
 export function answerGatewayError(req: IncomingMessage, res: ServerResponse, cors: FlatHeaders, error: EtcdError): void {
   writeWhole(req, res, httpStatusOf(error.grpcCode), [...cors, ...errorHeaders(error)], printError(error), false);
 }
@@ -52,15 +52,17 @@ function writeWhole(req: IncomingMessage, res: ServerResponse, status: number, h
   res.end(body);
 }
 
-/** What the console's calls have that others have not. */
+/** Extra options for the console's calls. */
 export interface SpecialCall {
-  /** Whom the client's certificate names. */
+  /** The CommonName of the client's certificate. */
   readonly commonName: string;
-  /** Told of each unary call that a service was asked for; `response` is undefined if it has failed. */
+  /**
+   * Called for each unary call that reached a service. `response` is undefined if the call failed.
+   */
   readonly ended?: ((request: object, response: object | undefined) => void) | undefined;
 }
 
-/** One unary call from its headers to its answer. */
+/** One unary call, from its headers to its response. */
 export class HttpUnaryCall extends JsonUnaryCall {
   readonly #connection: Connection;
   readonly #req: IncomingMessage;
@@ -85,7 +87,7 @@ export class HttpUnaryCall extends JsonUnaryCall {
     this.#cors = cors;
   }
 
-  /** `ignoreBody`: the body was consumed by somebody else, the message is the empty one. */
+  /** With `ignoreBody`, the body is discarded and the request message is empty. */
   start(ignoreBody: boolean): void {
     new BodyReader(this.#connection, this.#req, this.parts.limits, (body, refusal) => {
       if (refusal !== undefined) this.fail(refusal);

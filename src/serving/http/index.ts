@@ -1,4 +1,6 @@
-/** The HTTP side. It is loaded when a port is served: a member without one does not need it. */
+/**
+ * The HTTP server. It is loaded lazily, because a member without a client port does not need it.
+ */
 import type { GatewayAppOptions, HttpApp, HttpAppOptions, PlainAppOptions } from "./http-app.ts";
 import type { MetricsAppOptions } from "./metrics-app.ts";
 import type { RelayConnection } from "./relay.ts";

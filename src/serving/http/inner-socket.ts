@@ -1,4 +1,4 @@
-/** A connection inside of the process: what is written to one end can be read at the other. */
+/** An in-process socket pair: data written to one end can be read from the other. */
 import { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -6,7 +6,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 class End extends Duplex {
   other: End | undefined;
   bytesRead = 0;
-  /** Tells the writer to go on. */
+  /** The writer's callback, called when the reader wants more. */
   #taken: (() => void) | undefined;
 
   override _read(): void {
@@ -37,7 +37,7 @@ class End extends Duplex {
   }
 }
 
-/** The client's end: when it is given up the other one is gone, too. */
+/** The client's end. Destroying it also destroys the server's end. */
 class ClientEnd extends End {
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
     this.other?.destroy();
@@ -45,7 +45,10 @@ class ClientEnd extends End {
   }
 }
 
-/** The server's end, with what servers do to sockets, and what is known of the client by the real one. */
+/**
+ * The server's end. It has the socket methods that servers call, and the client details of the real
+ * socket.
+ */
 class ServerEnd extends End {
   readonly #real: TLSSocket;
   readonly #clock: Clock;

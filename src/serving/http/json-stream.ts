@@ -1,6 +1,7 @@
 /**
- * Streaming calls in JSON, whatever carries them: chunked HTTP or a WebSocket. Requests come in as JSON values, answers leave as lines. A client that does not read stops
- * the flow: no more is taken from the service, and no more requests are read, until it does.
+ * Streaming JSON calls over chunked HTTP or a WebSocket. Requests arrive as JSON values, and
+ * responses are sent as lines. While a client is not reading, backpressure stops both taking
+ * responses from the service and reading requests.
  */
 import { isRpcError, JsonSplitter, messageTooLarge, printStreamResult, rpcError } from "../../api/index.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -11,24 +12,27 @@ import type { CallSpan } from "../tracing/tracer.ts";
 import type { Disconnectable } from "./connections.ts";
 import type { GatewayParts } from "./gateway-parts.ts";
 
-/** Looked at between two looks at the clock: some hundred of the smallest requests. */
+/** The bytes parsed between two clock checks, a few hundred of the smallest requests. */
 const PIECE_BYTES = 1024;
 
-/** Where the lines of an answer go. */
+/** The destination of the response lines. */
 export interface StreamSink {
   /** The client is gone; nothing arrives any more. */
   readonly closed: boolean;
-  /** One line, without its end. False: the client is slow, wait for {@link StreamSink.drained} before sending more. */
+  /**
+   * Sends one line, given without its newline. If it returns false, wait for
+   * {@link StreamSink.drained} before sending more.
+   */
   send(line: string): boolean;
   /** Resolves when more may be sent, or when the client is gone. */
   drained(): Promise<void>;
-  /** The call failed: tells so in the last line. */
+  /** Sends the error as the last line. */
   fail(error: EtcdError): void;
   /** The call is over. */
   end(): void;
 }
 
-/** Lets the transport stop and go on reading requests. */
+/** Pauses and resumes the transport's reading of requests. */
 export interface StreamInput {
   pause(): void;
   resume(): void;
@@ -41,14 +45,14 @@ export class JsonStream implements StreamCarrier, Disconnectable {
   readonly #input: StreamInput;
   readonly #call: StreamingCall;
   readonly #splitter: JsonSplitter;
-  /** What came and was not looked at yet; the input is paused meanwhile. */
+  /** Received data that has not been parsed. The input is paused meanwhile. */
   #unread: Uint8Array[] = [];
   #unreadBytes = 0;
   #paused = false;
-  /** The rest is read in a later turn. */
+  /** Reading continues in a later event-loop iteration. */
   #scheduled = false;
   #clientIsSlow = false;
-  /** The client has ended its side; some of what it said may be unread. */
+  /** The client has half-closed the stream. Some of its data may still be unparsed. */
   #ended = false;
   /** No more requests are taken. */
   #inputOver = false;
@@ -66,7 +70,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
     return this.#call.over;
   }
 
-  /** Bytes that are kept. */
+  /** The buffered request bytes. */
   get pendingBytes(): number {
     return this.#inputOver || this.#call.over ? 0 : this.#splitter.pendingBytes + this.#unreadBytes;
   }
@@ -76,7 +80,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
     this.#call.start();
   }
 
-  /** A piece of what the client says. */
+  /** Adds a chunk of request data. */
   push(piece: Uint8Array): void {
     if (this.#inputOver || this.#call.over) return;
     this.#unread.push(piece);
@@ -85,13 +89,16 @@ export class JsonStream implements StreamCarrier, Disconnectable {
     else this.#read();
   }
 
-  /** The client has said everything. */
+  /** The client has half-closed the stream. */
   end(): void {
     this.#ended = true;
     if (this.#unread.length === 0) this.#inputEnded();
   }
 
-  /** One whole request. Of server streams only the first counts; nothing at all is an empty one. */
+  /**
+   * Handles one complete request. A server-streaming call uses only the first. Empty input is an
+   * empty request.
+   */
   request(json: Uint8Array): void {
     if (this.#inputOver || this.#call.over) return;
     const only = this.#method.kind === "server-stream";
@@ -107,7 +114,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
     this.#call.fail(error);
   }
 
-  /** Who has only closed one side is still told. */
+  /** A client that has only half-closed the connection still receives the error. */
   disconnected(): void {
     this.#call.fail(rpcError("canceled"));
   }
@@ -168,7 +175,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
     this.#unreadBytes = 0;
   }
 
-  /** A piece may hold thousands of requests: others get their turn in between. */
+  /** Parses requests, yielding periodically because one chunk may hold thousands. */
   #read(): void {
     const { clock } = this.#parts;
     const untilMs = clock.monotonicMs() + REQUESTS_TURN_MS;
@@ -221,14 +228,19 @@ export class JsonStream implements StreamCarrier, Disconnectable {
     this.#call.inputEnded();
   }
 
-  /** What cannot be read ends the requests of a client without a word, as in etcd, or the only request with one; what is too large ends the call. */
+  /**
+   * As in etcd, invalid JSON silently ends the input of a bidirectional stream, and fails a
+   * server-streaming call. A message that is too large always fails the call.
+   */
   #broken(error: unknown): void {
     this.#inputOver = true;
     if (this.#method.kind !== "server-stream" && EtcdError.is(error) && error.reason === "invalid-json") this.#call.inputEnded();
     else this.#call.fail(error);
   }
 
-  /** The splitter knows only that a text is too long, not what a message may have. */
+  /**
+   * The splitter knows only the JSON size limit, so convert its error to the message size error.
+   */
   #splitError(error: unknown): unknown {
     const { jsonBytes, messageBytes } = this.#parts.limits;
     if (!EtcdError.is(error) || error.reason === "invalid-json" || isRpcError(error, "request-too-large")) return error;

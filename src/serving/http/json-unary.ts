@@ -1,4 +1,7 @@
-/** Unary calls in JSON, whatever carries them: one text in, one answer out. The hot path of the HTTP side, so it avoids everything that can be avoided. */
+/**
+ * Unary JSON calls over any transport. This is the HTTP hot path, so it avoids all unnecessary
+ * work.
+ */
 import { isLarge, printJson, rpcError } from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
 import { RunningCall } from "../calls/running-call.ts";
@@ -7,25 +10,28 @@ import type { Disconnectable } from "./connections.ts";
 import type { GatewayParts } from "./gateway-parts.ts";
 import { type PrintedPieces, printLarge } from "./large-answers.ts";
 
-/** Answers longer than this are counted by estimate instead of being encoded once more. */
+/** The size of a longer response is estimated for the metrics, instead of encoding it again. */
 const EXACT_COUNT_CHARS_MAX = 1 << 20;
 
 export abstract class JsonUnaryCall extends RunningCall<GatewayParts> implements Disconnectable {
-  /** The call is over; that was its answer. */
+  /** Sends the response of the finished call. */
   protected abstract answer(text: string): void;
-  /** As {@link answer}, for a long one. */
+  /** Like {@link answer}, for a large response. */
   protected abstract answerPieces(printed: PrintedPieces): Promise<void>;
-  /** The call has a span if it is traced. */
+  /** Returns the call's span if it is traced. */
   protected abstract trace(): CallSpan | undefined;
   /** The service is about to be called. */
   protected abstract called(): void;
 
-  /** Does not wait for the service: whoever has only closed one side is answered at once, and nothing keeps the connection. */
+  /**
+   * Fails the call without waiting for the service. A client that has only half-closed gets the
+   * error immediately, and the connection can close.
+   */
   disconnected(): void {
     this.fail(rpcError("canceled"));
   }
 
-  /** Serves the request. `timeoutMs` from now the call fails. */
+  /** Serves the request, and fails the call after `timeoutMs`. */
   protected serve(json: Uint8Array, timeoutMs: number | undefined): void {
     try {
       const request = this.parts.requestOf(this, this.method, json);
@@ -62,7 +68,7 @@ export abstract class JsonUnaryCall extends RunningCall<GatewayParts> implements
     this.answer(text);
   };
 
-  /** A large answer must not hold up everybody else while it is printed. */
+  /** Serializes a large response in slices, so that it does not block the event loop. */
   async #succeedInSlices(response: object): Promise<void> {
     try {
       const printed = await printLarge(this.method.descriptor.response, response, () => this.over);

@@ -1,11 +1,11 @@
-/** Answers that are long: printed in pieces, so that heartbeats and other clients need not wait for them. */
+/** Serializes large responses in pieces, so that they do not delay heartbeats and other clients. */
 import type { ServerResponse } from "node:http";
 import { type MessageType, printPieces } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { MESSAGE_BYTES_MAX } from "../../base/message-limits.ts";
 import { nextTurn } from "../../base/next-turn-system.ts";
 
-/** Why the rest is not printed: nobody waits for it any more. */
+/** Aborts serialization when the response is no longer needed. */
 class Stopped extends Error {}
 
 /** A text and its length. */
@@ -15,7 +15,8 @@ export interface PrintedPieces {
 }
 
 /**
- * The same text as `printJson` gives, in pieces. `stop` is asked between them; undefined if it said yes.
+ * Returns the same text as `printJson`, in pieces. Calls `stop` between pieces, and returns
+ * undefined if it returns true.
  * @throws EtcdError (ResourceExhausted) if the text is longer than 2 GiB.
  */
 export async function printLarge(type: MessageType<object>, response: object, stop: () => boolean): Promise<PrintedPieces | undefined> {
@@ -39,7 +40,10 @@ export async function printLarge(type: MessageType<object>, response: object, st
   }
 }
 
-/** Writes the pieces of a body and ends the answer; waits where the client is slow. `waiting` is called whenever something was handed to the socket. */
+/**
+ * Writes the pieces of a body with backpressure and ends the response. Calls `waiting` before each
+ * wait for the socket to drain.
+ */
 export async function writePieces(res: ServerResponse, pieces: readonly string[], waiting: () => void): Promise<void> {
   for (const piece of pieces) {
     if (res.destroyed) return;

@@ -1,6 +1,7 @@
 /**
- * The app of `--listen-metrics-urls`: metrics and health for operators, without host check, CORS and gateway. The framework finds the route; nobody is in a hurry here, and it is loaded
- * only by members that have such a URL.
+ * The app for `--listen-metrics-urls`: metrics and health, without the host check, CORS or the
+ * gateway. fastify does the routing, because these requests are not latency-critical. Only members
+ * with such a URL load it.
  */
 import { fastify } from "fastify";
 import type { Clock } from "../../base/clock.ts";
@@ -24,7 +25,7 @@ export interface MetricsAppOptions {
 export async function buildMetricsApp(options: MetricsAppOptions): Promise<HttpApp> {
   const { metrics, clock, logger } = options;
   const framework = fastify({ logger: false, exposeHeadRoutes: false });
-  // No endpoint reads a body. One that the framework could not read would be refused for that.
+  // No endpoint reads a body, and fastify would reject a body that it cannot parse.
   framework.removeAllContentTypeParsers();
   framework.addContentTypeParser("*", (_request, _payload, done) => done(null));
   const route = (path: string, handler: Handler): void => {

@@ -1,6 +1,7 @@
 /**
- * Everything that is served over HTTP/1.1, over HTTP/2 as well: each request is one on a connection of its own inside of the process. So there is one way in which the JSON
- * gateway and the other endpoints treat requests, with one set of limits.
+ * Serves the HTTP/1.1 endpoints over HTTP/2 too. Each request is converted to HTTP/1.1 on its own
+ * in-process connection. The JSON gateway and the other endpoints therefore have one code path and
+ * one set of limits.
  */
 import { type ClientRequest, type IncomingMessage, request } from "node:http";
 import type { Duplex } from "node:stream";
@@ -21,10 +22,10 @@ import {
 import { endToEndHeaders, isHopByHop } from "./hop-by-hop.ts";
 import { innerConnection } from "./inner-socket.ts";
 
-/** With these a body is to be expected. */
+/** The methods that are expected to have a body. */
 const WITH_BODY: ReadonlySet<string> = new Set(["POST", "PUT", "PATCH"]);
 
-/** On one connection at a time. Each takes as much memory as a connection of its own. */
+/** The limit on concurrent requests per connection. Each uses as much memory as a connection. */
 const REQUESTS_MAX = 1000;
 
 export class HttpOverHttp2 {
@@ -101,11 +102,11 @@ class Http2Request implements CallHandler {
     const authority = fields.find(({ name }) => name === ":authority");
     const host = authority === undefined || others.some(({ name }) => name === "host") ? [] : ["host", authority.value];
     this.#headers = [
-      // One request, so that both directions may flow at the same time.
+      // One request per connection allows full duplex.
       ...["connection", "close"],
       ...host,
       ...others.flatMap(({ name, value }) => [name, value]),
-      // They may come in pieces here, and not there.
+      // HTTP/2 may split cookies across fields, but HTTP/1.1 may not.
       ...(cookies.length === 0 ? [] : ["cookie", cookies.join("; ")]),
     ];
     this.#hasLength = others.some(({ name }) => name === "content-length");
@@ -134,7 +135,7 @@ class Http2Request implements CallHandler {
   }
 
   closing(): void {
-    // The server of the other side ends it.
+    // The HTTP/1.1 server ends the request.
   }
 
   #begin(hasBody: boolean): void {
@@ -143,7 +144,7 @@ class Http2Request implements CallHandler {
     try {
       this.#request = request({ method: this.#method, path: this.#path, headers, createConnection: () => this.#client });
     } catch {
-      // HTTP/1.1 cannot say that.
+      // The request cannot be expressed in HTTP/1.1.
       this.#call.answer(400, []);
       this.#call.end();
       this.#client.destroy();

@@ -1,6 +1,7 @@
 /**
- * What a thread that serves clients cannot answer itself goes to the member's thread: the console, health, metrics. Each request is one on a connection of its own, so that the
- * client's next one can be answered here again.
+ * Relays the requests that a worker thread cannot serve (console, health, metrics) to the member's
+ * thread. Each request gets its own connection, so that the client's next request can be served
+ * here again.
  */
 import { type ClientRequest, type IncomingMessage, request, type ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
@@ -12,7 +13,7 @@ import { endToEndHeaders } from "./hop-by-hop.ts";
 import { innerConnection } from "./inner-socket.ts";
 import { factsOf } from "./relayed-connection.ts";
 
-/** Takes a connection to the other thread, with what is to be known of it there. */
+/** Passes a connection and its serialized socket details to the other thread. */
 export type RelayConnection = (connection: Duplex, facts: string) => void;
 
 export class Relay {
@@ -24,7 +25,7 @@ export class Relay {
     this.#clock = clock;
   }
 
-  /** All of it, for good: it may become a WebSocket. */
+  /** Relays the whole connection permanently, because it may become a WebSocket. */
   connection(socket: Duplex): void {
     this.#open(socket, factsOf(socket as TLSSocket));
   }
@@ -35,7 +36,7 @@ export class Relay {
     try {
       asked = request({ method: req.method, path: req.url, headers: headersToAsk(req, res), createConnection: () => client });
     } catch {
-      // Node reads some requests that it does not write.
+      // Node parses some requests that it refuses to send.
       req.resume();
       answerBadRequest(req, res);
       return;
@@ -43,10 +44,11 @@ export class Relay {
     this.connection(server);
     asked.on("response", (answer) => passBack(answer, connection, req, res));
     asked.on("error", () => void (res.writableEnded || res.destroy()));
-    // As if the client had closed its side over there: calls are cancelled, and what is answered anyway comes back.
+    // Propagate a half-close: calls are cancelled, and any response is still returned.
     connection.running({ disconnected: () => void (connection.gone ? client.destroy() : endAfter(asked, client)) });
     res.once("close", () => client.destroy());
-    // What the other side has not waited for is read all the same: the client's next request comes behind it.
+    // Drain any body that the other thread did not read, because the client's next request follows
+    // it.
     asked.once("close", () => req.unpipe(asked).resume());
     req.pipe(asked);
   }
@@ -55,9 +57,9 @@ export class Relay {
 function headersToAsk(req: IncomingMessage, res: ServerResponse): string[] {
   const { host, "transfer-encoding": encoding } = req.headers;
   return [
-    // Whether both directions of a stream flow at once depends on it.
+    // This header decides whether a stream is full duplex.
     ...["Connection", res.shouldKeepAlive ? "keep-alive" : "close"],
-    // HTTP/1.0 needs none.
+    // HTTP/1.0 requests may have no Host header.
     ...(host === undefined ? ["Host", ""] : []),
     ...endToEndHeaders(req.rawHeaders).flatMap(([name, value]) => (/^expect$/i.test(name) ? [] : [name, value])),
     ...(encoding === undefined ? [] : ["Transfer-Encoding", "chunked"]),
@@ -75,6 +77,6 @@ function passBack(answer: IncomingMessage, connection: Connection, req: Incoming
   res.writeHead(answer.statusCode ?? 500, endToEndHeaders(answer.rawHeaders).flat());
   answer.on("error", () => res.destroy());
   answer.pipe(res);
-  // A stream may be silent for ever; a whole answer has to be taken.
+  // A stream may be idle indefinitely, but the client must read a complete response in time.
   if (answer.headers["content-length"] !== undefined) answer.on("data", () => connection.awaitTaken());
 }

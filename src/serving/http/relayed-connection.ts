@@ -1,11 +1,11 @@
-/** A connection that another thread has accepted, as the app sees it that answers here. */
+/** Presents a connection that another thread accepted as a socket for the app in this thread. */
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import { innerConnection } from "./inner-socket.ts";
 
-/** What the other side asks a socket for. */
+/** The socket properties that the app reads. */
 interface ConnectionFacts {
   readonly encrypted: boolean;
   readonly authorized: boolean;
@@ -13,11 +13,11 @@ interface ConnectionFacts {
   readonly remotePort: number | undefined;
   readonly localAddress: string | undefined;
   readonly localPort: number | undefined;
-  /** Of the client's certificate. */
+  /** The subject of the client's certificate. */
   readonly subject: unknown;
 }
 
-/** `server` is for the app, `client` the end at which the client is. */
+/** Returns both ends: `server` for the app, and `client` for the relayed bytes. */
 export function relayedConnection(facts: string, clock: Clock): { readonly client: Duplex; readonly server: Socket } {
   const { subject, ...known } = JSON.parse(facts) as ConnectionFacts;
   const real = { ...known, getPeerCertificate: () => ({ subject }) };
@@ -25,7 +25,7 @@ export function relayedConnection(facts: string, clock: Clock): { readonly clien
   return { client, server: server as Socket };
 }
 
-/** What crosses of the real socket. */
+/** Serializes the real socket's properties for the other thread. */
 export function factsOf(socket: TLSSocket): string {
   const { encrypted, authorized, remoteAddress, remotePort, localAddress, localPort } = socket;
   const facts: ConnectionFacts = {

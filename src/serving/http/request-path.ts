@@ -1,6 +1,6 @@
 /**
- * Request targets by the rules of Go's net/http, whose request router clients of etcd see: escapes are decoded before the lookup, untidy paths are
- * redirected, broken escapes are refused.
+ * Parses request targets like Go's net/http, which etcd uses: escapes are decoded before routing,
+ * non-canonical paths are redirected, and invalid escapes are rejected.
  */
 
 export interface Target {
@@ -10,7 +10,7 @@ export interface Target {
   readonly escapedPath: string;
   /** What follows the question mark; undefined without one. */
   readonly query: string | undefined;
-  /** Of a target in absolute form (`http://host/path`), which then counts instead of the Host header. */
+  /** The host of an absolute-form target (`http://host/path`). It overrides the Host header. */
   readonly host: string | undefined;
 }
 
@@ -38,9 +38,12 @@ function decodePath(escaped: string): string | undefined {
   return escaped.replace(/%([0-9a-fA-F]{2})/g, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
 }
 
-/** The tidy form: one leading slash, no empty, `.` or `..` parts; a slash at the end stays. */
+/**
+ * The canonical path: one leading slash, and no empty, `.` or `..` segments. A trailing slash is
+ * kept.
+ */
 export function cleanPath(path: string): string {
-  // Nearly all paths are tidy already.
+  // Nearly all paths are already canonical.
   if (path.startsWith("/") && !path.includes("//") && !path.includes("/.")) return path;
   const parts: string[] = [];
   for (const part of path.split("/")) {
@@ -51,7 +54,7 @@ export function cleanPath(path: string): string {
   return path.endsWith("/") && clean !== "/" ? `${clean}/` : clean;
 }
 
-/** A path (one char per byte) as it stands in a Location header. */
+/** Escapes a path (one char per byte) for a Location header. */
 export function encodePath(path: string): string {
   return path.replace(/[^A-Za-z0-9\-_.~$&+,/:;=@]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`);
 }

@@ -1,6 +1,7 @@
 /**
- * The gateway over WebSockets, which is full duplex: each message of the client is (a part of) one JSON request, each line of the answer one text
- * message. Any gateway path may be called so; a unary one is answered by one message.
+ * The gateway over WebSockets, which are full duplex. Each client message is a JSON request or part
+ * of one, and each response line is one text message. Every gateway path supports this. A unary
+ * call responds with one message.
  */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
@@ -17,7 +18,7 @@ import { JsonStream, type StreamSink } from "./json-stream.ts";
 import { JsonUnaryCall } from "./json-unary.ts";
 import type { PrintedPieces } from "./large-answers.ts";
 
-/** Unsent bytes of a socket from which on its sender waits. */
+/** The unsent bytes at which the sender must wait. */
 const BUFFERED_BYTES_MAX = 256 * 1024;
 const BEARER = "Bearer";
 
@@ -31,14 +32,18 @@ export class WebSocketGateway {
       noServer: true,
       clientTracking: false,
       perMessageDeflate: false,
-      // The library ends connections on which some sixty pings come at once, as they do after a pause of either side.
+      // The library would close a connection that gets about sixty pings in a burst, which happens
+      // after either side was paused.
       autoPong: false,
       maxPayload: parts.limits.jsonBytes,
       handleProtocols: (_offered, request) => (offersBearer(request) ? BEARER : false),
     });
   }
 
-  /** Completes the handshake and serves the call; `attach` is given what to tell when the client goes away. `method` is undefined for an unknown path. */
+  /**
+   * Completes the handshake and serves the call. `attach` receives the object to notify when the
+   * client disconnects. `method` is undefined for an unknown path.
+   */
   upgrade(req: IncomingMessage, socket: Duplex, head: Buffer, method: Method | undefined, attach: (call: Disconnectable) => void): void {
     this.#server.handleUpgrade(req, socket, head, (ws) => {
       const wire = new Wire(ws);
@@ -46,7 +51,8 @@ export class WebSocketGateway {
       attach(call);
       const gone = (): void => call.disconnected();
       ws.on("close", gone);
-      // Broken frames, messages that are too long: the socket says so and closes by itself, but the call need not wait for that.
+      // On an invalid frame or oversized message, the socket reports the error and closes itself.
+      // The call need not wait for that.
       ws.on("error", gone);
     });
   }
@@ -66,7 +72,7 @@ function offersBearer(req: IncomingMessage): boolean {
   return req.headers["sec-websocket-protocol"]?.startsWith(BEARER) ?? false;
 }
 
-/** Of the request's headers only these count: the sub-protocol `Bearer, <token>` and the cookie `token`, which goes first. */
+/** Only two credentials are read: the cookie `token`, or else the subprotocol `Bearer, <token>`. */
 function callerOf(req: IncomingMessage): Caller {
   const protocol = req.headers["sec-websocket-protocol"];
   const at = protocol?.indexOf(`${BEARER},`) ?? -1;
@@ -93,12 +99,15 @@ function tokenCookie(cookies: string | undefined): string | undefined {
 
 const LINE_END = Buffer.from("\n");
 
-/** A WebSocket with back-pressure in both directions. */
+/** A WebSocket with backpressure in both directions. */
 class Wire {
   readonly #ws: WebSocket;
   #waiting: (() => void) | undefined;
   #buffered = false;
-  /** The last ping that was not answered because the client does not read. Those before it need no answer any more (RFC 6455 section 5.5.3). */
+  /**
+   * The last ping left without a pong because the client is not reading. Earlier pings need none
+   * (RFC 6455 section 5.5.3).
+   */
   #ping: Buffer | undefined;
 
   constructor(ws: WebSocket) {
@@ -211,7 +220,10 @@ class NoCall implements Disconnectable {
   }
 }
 
-/** A unary call. The first complete value is its request; etcd would wait for the end of the connection and then have nobody to answer to. */
+/**
+ * A unary call whose request is the first complete JSON value. etcd would wait for the connection
+ * to close, and could then no longer respond.
+ */
 class UnaryOverWebSocket extends JsonUnaryCall {
   readonly #wire: Wire;
   #begun = false;
@@ -241,7 +253,7 @@ class UnaryOverWebSocket extends JsonUnaryCall {
   }
 
   protected override called(): void {
-    // The wire tells when the client goes away.
+    // The WebSocket reports when the client disconnects.
   }
 
   protected override answer(text: string): void {

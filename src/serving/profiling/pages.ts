@@ -1,4 +1,7 @@
-/** `/debug/pprof/`: the paths, parameters and errors of Go's `net/http/pprof`, so that `go tool pprof` finds what it expects. */
+/**
+ * `/debug/pprof/`: the paths, parameters and errors of Go's `net/http/pprof`, so that `go tool
+ * pprof` finds what it expects.
+ */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Clock } from "../../base/clock.ts";
 import { answer, answerError, type FlatHeaders } from "../http/answers.ts";
@@ -7,9 +10,9 @@ import { type Profile, profileFile, profileText } from "./pprof.ts";
 import { Recorder, RecorderBusyError } from "./recorder.ts";
 import { namedSamples } from "./v8-profiles.ts";
 
-/** How long processor time is recorded when nobody says, in seconds. */
+/** The default duration of a CPU profile, in seconds. */
 const CPU_SECONDS = 30;
-/** The same for memory: whoever asks without a time does not expect to wait. */
+/** The default duration of a heap profile. It is short because callers do not expect to wait. */
 const HEAP_SECONDS = 2;
 const SECONDS_MAX = 600;
 
@@ -19,7 +22,7 @@ const HTML: FlatHeaders = ["Content-Type", "text/html; charset=utf-8", ...NO_SNI
 /** Tells `go tool pprof` that the text of an error is meant for its user. */
 const FROM_PPROF: FlatHeaders = ["X-Go-Pprof", "1"];
 
-/** What a client may ask for. Without `count` there is nothing to count. */
+/** The available profiles. `count` gives the number shown on the index page. */
 const PAGES: Readonly<Record<string, { readonly is: string; readonly count?: () => number }>> = {
   allocs: { is: `What is allocated while the profile is taken (seconds=N, otherwise ${HEAP_SECONDS}), whether or not it is still in use` },
   block: { is: "Always empty: nothing blocks on locks here" },
@@ -32,13 +35,13 @@ const PAGES: Readonly<Record<string, { readonly is: string; readonly count?: () 
     is: `What is allocated while the profile is taken and still in use at its end (seconds=N); without seconds also the sum of what was there before`,
   },
   mutex: { is: "Always empty: there are no locks" },
-  profile: { is: `Processor time of the main thread for seconds=N, otherwise ${CPU_SECONDS}` },
-  symbol: { is: "Knows no addresses: all profiles come with their names" },
-  threadcreate: { is: "Always empty: the runtime does not tell who starts its threads" },
+  profile: { is: `CPU time of the main thread for seconds=N, default ${CPU_SECONDS}` },
+  symbol: { is: "Always empty: profiles already include function names" },
+  threadcreate: { is: "Always empty: Node does not report thread creation" },
   trace: { is: "Not available: execution traces are Go's" },
 };
 
-/** A request that cannot be fulfilled as it is. */
+/** A request with invalid parameters. */
 class BadRequestError extends Error {}
 
 export class ProfilePages {
@@ -50,7 +53,10 @@ export class ProfilePages {
     this.#recorder = new Recorder(clock);
   }
 
-  /** Answers a request for `page`, which is what follows `/debug/pprof/`. A recording ends when the client is gone. */
+  /**
+   * Serves `page`, the part of the path after `/debug/pprof/`. Recording stops if the client
+   * disconnects.
+   */
   async serve(page: string, query: URLSearchParams, req: IncomingMessage, res: ServerResponse): Promise<void> {
     if (page === "") return answer(req, res, 200, HTML, indexPage());
     if (page === "cmdline") return answer(req, res, 200, TEXT, process.argv.join("\0"));
@@ -62,7 +68,7 @@ export class ProfilePages {
     Connection.of(req.socket)?.running({ disconnected: () => gone.abort() });
     try {
       const profile = await this.#take(page, query, gone.signal);
-      // Go gives processor time in this form only.
+      // As in Go, CPU profiles have no text format.
       if (page !== "profile" && isOn(query.get("debug"))) return answer(req, res, 200, TEXT, profileText(page, profile));
       const file = page !== "profile" && query.has("seconds") ? `${page}-delta` : page;
       const headers = ["Content-Disposition", `attachment; filename="${file}"`, "Content-Type", "application/octet-stream", ...NO_SNIFF];
@@ -89,7 +95,7 @@ export class ProfilePages {
   async #heap(seconds: number | undefined, signal: AbortSignal): Promise<Profile> {
     const profile = await this.#recorder.heap("inuse_space", seconds ?? HEAP_SECONDS, signal);
     if (seconds !== undefined) return profile;
-    // The engine remembers nothing of what was allocated before somebody asked; at least its sum belongs to the picture.
+    // V8 has no record of allocations made before sampling started, so add their total.
     const recorded = profile.samples.reduce((sum, { values }) => sum + (values[0] ?? 0), 0);
     const { heapUsed, external, arrayBuffers } = process.memoryUsage();
     const before = namedSamples([
@@ -105,7 +111,7 @@ function fail(req: IncomingMessage, res: ServerResponse, status: number, text: s
   answerError(req, res, status, text, FROM_PPROF);
 }
 
-/** As in Go, what is no number of seconds stands for the usual time. */
+/** As in Go, an invalid duration means the default. */
 function cpuSeconds(text: string | null): number {
   const seconds = /^\+?\d+$/.test(text ?? "") ? Number(text) : 0;
   return bounded(seconds === 0 ? CPU_SECONDS : seconds);

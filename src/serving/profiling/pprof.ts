@@ -1,4 +1,7 @@
-/** Profiles in the format that `go tool pprof` and its relatives read: gzipped protobuf, message `perftools.profiles.Profile`. */
+/**
+ * Profiles in the format that `go tool pprof` and its relatives read: gzipped protobuf, message
+ * `perftools.profiles.Profile`.
+ */
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { Writer } from "../../api/index.ts";
@@ -8,7 +11,7 @@ const compress = promisify(gzip);
 /** A function of a program. Its identity is its content: equal ones are written once. */
 export interface ProfiledFunction {
   readonly name: string;
-  /** As the engine calls it. */
+  /** The name that V8 reports. */
   readonly systemName: string;
   /** Path or URL; "" when there is none. */
   readonly file: string;
@@ -16,7 +19,7 @@ export interface ProfiledFunction {
   readonly line: number;
 }
 
-/** One place in a stack. */
+/** One stack frame. */
 export interface Frame {
   readonly function: ProfiledFunction;
   /** 0: unknown. */
@@ -28,7 +31,7 @@ export interface ValueType {
   readonly unit: string;
 }
 
-/** What was found in one place. */
+/** The values measured for one stack. */
 export interface Sample {
   /** The innermost first. */
   readonly stack: readonly Frame[];
@@ -52,7 +55,7 @@ export interface Profile {
 const VARINT = 0;
 const BYTES = 2;
 
-/** Gives each thing a number, from 1 on, in the order in which they come. */
+/** Numbers distinct values from 1, in order of first use. */
 class Numbered<T> {
   readonly all: T[] = [];
   readonly #numbers = new Map<string, number>();
@@ -84,7 +87,8 @@ export function encodeProfile(profile: Profile): Uint8Array {
   };
   const samples = profile.samples.map(({ stack, values }) => ({ values, stack: stack.map(placeOf) }));
 
-  // The writer works from the back to the front; the strings, which are known when all else is written, stand at the very front.
+  // The writer works back to front. The string table is complete only after everything else, so it
+  // ends up at the front.
   const writer = new Writer();
   const varint = (field: number, value: number): void => writer.number(field * 8 + VARINT, value);
   const message = (field: number, write: () => void): void => {
@@ -125,7 +129,8 @@ export function encodeProfile(profile: Profile): Uint8Array {
       varint(1, at + 1);
     }),
   );
-  // One mapping, which says that everything has its name already: readers then look for no binary and ask for no symbols.
+  // A single mapping marks all frames as symbolized, so that readers do not look for a binary or
+  // request symbols.
   message(3, () => {
     for (const has of [9, 8, 7]) writer.bool(has * 8 + VARINT, true);
     varint(5, text("node"));
@@ -149,7 +154,7 @@ export async function profileFile(profile: Profile): Promise<Uint8Array> {
   return await compress(encodeProfile(profile));
 }
 
-/** The profile for people, and for readers of the old text format: counts by stack, with the names below each. */
+/** The profile in the legacy text format: counts by stack, with the function names below each. */
 export function profileText(name: string, profile: Profile): string {
   const at = profile.types.length - 1;
   const total = profile.samples.reduce((sum, { values }) => sum + (values[at] ?? 0), 0);

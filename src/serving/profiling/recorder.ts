@@ -1,4 +1,4 @@
-/** Records what the engine of this thread does, for a while. Nothing is switched on before somebody asks, and all of it is off again afterwards. */
+/** Records V8 profiles of this thread. The profiler is enabled only while recording. */
 
 import type { HeapProfiler, Profiler } from "node:inspector";
 import type { Clock } from "../../base/clock.ts";
@@ -6,10 +6,13 @@ import { pause } from "../../base/waiting.ts";
 import type { Profile } from "./pprof.ts";
 import { cpuProfile, heapProfile, type Span } from "./v8-profiles.ts";
 
-/** Time between two looks at the stack, in microseconds; more in long profiles, so that the work at their end stays short. */
+/**
+ * The sampling interval in microseconds. Long profiles use a larger one, to limit the processing at
+ * the end.
+ */
 const CPU_INTERVAL_US = 1000;
 const CPU_SAMPLES_MAX = 60_000;
-/** One allocation of about so many bytes is looked at, as in Go. */
+/** One allocation is sampled per about this many bytes, as in Go. */
 const HEAP_INTERVAL_BYTES = 512 * 1024;
 
 /** Another profile is being recorded. */
@@ -25,7 +28,10 @@ export class Recorder {
     this.#clock = clock;
   }
 
-  /** Where time goes for `seconds`. @throws RecorderBusyError; the signal's reason when it is aborted meanwhile */
+  /**
+   * Records a CPU profile for `seconds`. @throws RecorderBusyError, or the signal's reason if it is
+   * aborted
+   */
   cpu(seconds: number, signal: AbortSignal): Promise<Profile> {
     const interval = Math.max(CPU_INTERVAL_US, Math.ceil((seconds * 1e6) / CPU_SAMPLES_MAX));
     return this.#record(async (post) => {
@@ -39,8 +45,9 @@ export class Recorder {
   }
 
   /**
-   * What is allocated for `seconds`: "alloc_space" all of it, "inuse_space" what is still there at the end. The engine then insists on collecting all garbage in one go,
-   * which holds everything up for about a second per 700 MB of heap. @throws as {@link cpu}
+   * Records allocations for `seconds`. "alloc_space" reports all of them, and "inuse_space" those
+   * still live at the end. V8 then forces a full garbage collection, which blocks the thread for
+   * about a second per 700 MB of heap. @throws as {@link cpu}
    */
   heap(type: "alloc_space" | "inuse_space", seconds: number, signal: AbortSignal): Promise<Profile> {
     return this.#record(async (post) => {
@@ -69,7 +76,7 @@ export class Recorder {
           (method, parameters) =>
             new Promise((resolve, reject) => {
               session.post(method, parameters, (error, answer) => {
-                // The engine's errors are plain objects.
+                // The inspector's errors are plain objects.
                 if (error === null) resolve(answer as never);
                 else reject(new Error(`${method}: ${error.message}`));
               });

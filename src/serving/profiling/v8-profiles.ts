@@ -1,4 +1,4 @@
-/** What the engine tells of time and memory, as profiles. */
+/** Converts V8's CPU and heap profiles to pprof profiles. */
 import { readFile } from "node:fs/promises";
 import type { HeapProfiler, Profiler } from "node:inspector";
 import { basename } from "node:path";
@@ -14,24 +14,24 @@ export interface Span {
 
 type CallFrame = Profiler.ProfileNode["callFrame"];
 
-/** Time in which the thread had nothing to do is no processor time. */
+/** Idle time is not CPU time. */
 const IDLE = "(idle)";
 /** Modules of the runtime stay recognisable. */
 const RUNTIME = "node:";
 /** What bundlers write above each module: its path. */
 const MODULE_MARK = /^\/\/ (?:\S*\/)?([\w.-]+\.[cm]?[jt]s)$/;
 
-/** Tells which module a line of a bundle comes from. */
+/** Maps a line of a bundle to its source module. */
 class Modules {
   readonly #byFile = new Map<string, readonly { readonly line: number; readonly name: string }[]>();
 
-  /** Looks into all files that `callFrames` name. */
+  /** Reads all files that `callFrames` name. */
   static async of(callFrames: Iterable<CallFrame>): Promise<Modules> {
     const modules = new Modules();
     for (const { url } of callFrames) {
       const file = fileOf(url);
       if (file === url || modules.#byFile.has(file)) continue;
-      // A file that is gone meanwhile is called by its own name.
+      // If the file is gone, its own name is used.
       const text = await readFile(file, "utf8").catch(() => "");
       const marks = text.split("\n").flatMap((content, at) => {
         const name = content.startsWith("//") ? MODULE_MARK.exec(content)?.[1] : undefined;
@@ -53,7 +53,8 @@ function fileOf(url: string): string {
 }
 
 /**
- * Functions are called `module.function`, as Go's are `package.function`: readers put those of one name together, and a program has many that are called `close`.
+ * Names functions `module.function`, like Go's `package.function`. Profile viewers merge functions
+ * with the same name, and many are called `close`.
  */
 function functionOf({ functionName, url, lineNumber }: CallFrame, modules: Modules): ProfiledFunction {
   const line = lineNumber + 1;
@@ -63,7 +64,10 @@ function functionOf({ functionName, url, lineNumber }: CallFrame, modules: Modul
   return { name: `${modules.nameOf(file, line).replace(/\.[cm]?[jt]s$/, "")}.${name}`, systemName: functionName, file, line };
 }
 
-/** Samples, and processor time in nanoseconds, by stack; the innermost place with its line, the others with the begin of their function. */
+/**
+ * Sample counts and CPU nanoseconds by stack. The innermost frame has its exact line, and the
+ * others have their function's first line.
+ */
 export async function cpuProfile(recorded: Profiler.Profile, intervalUs: number, { beganMs, durationMs }: Span): Promise<Profile> {
   const { nodes, samples: ids = [], timeDeltas = [], startTime, endTime } = recorded;
   const microseconds = new Map<number, number>();
@@ -157,7 +161,7 @@ function* callFramesOf(head: HeapProfiler.SamplingHeapProfileNode): Generator<Ca
   }
 }
 
-/** Numbers by name, each as a function of its own. */
+/** Turns named amounts into samples, each with its own pseudo-function. */
 export function namedSamples(amounts: Iterable<readonly [name: string, value: number]>): Sample[] {
   return Array.from(amounts, ([name, value]) => ({
     stack: [{ function: { name, systemName: name, file: "", line: 0 }, line: 0 }],

@@ -1,19 +1,22 @@
-/** Sends spans to a collector: one unary gRPC call at a time, over a connection without TLS that is made again when it broke. */
+/**
+ * Sends spans to a collector, one unary gRPC call at a time. The connection has no TLS and is
+ * re-established after a failure.
+ */
 import { SERVER_VERSION } from "../../api/versions.ts";
 import type { Clock } from "../../base/clock.ts";
 import { Deadline } from "../../base/waiting.ts";
 import { type Address, addressOf, Connection, type Failure, frameOf } from "../../grpc/index.ts";
 
 const PATH = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
-/** Requests come encoded, and of the answers only that there is one is of interest. */
+/** Requests are already encoded, and the content of responses is ignored. */
 const BYTES = { typeName: "message", encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
-/** Of an answer, which is a few bytes. */
+/** The size limit of a response, which is normally a few bytes. */
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
-/** A collector that does not say hello in this time is tried again with the next batch. */
+/** The connect timeout. The next batch tries again. */
 const CONNECT_MS = 5000;
 const DEFAULT_PORT = 4317;
 
-/** A batch was not taken. */
+/** The collector did not accept a batch. */
 export class ExportError extends Error {}
 
 export class Exporter {
@@ -34,7 +37,7 @@ export class Exporter {
 
   /** Resolves when the collector has taken `message`. @throws ExportError */
   async send(message: Uint8Array, timeoutMs: number): Promise<void> {
-    const late = (): ExportError => new ExportError(`no answer within ${timeoutMs} ms`);
+    const late = (): ExportError => new ExportError(`no response within ${timeoutMs} ms`);
     const deadline = new Deadline(this.#clock, timeoutMs, undefined, { expired: late, aborted: late });
     try {
       await deadline.race(this.#connection.connect());
@@ -42,7 +45,7 @@ export class Exporter {
       call.end(frameOf(BYTES, message));
       await call.only();
     } catch (error) {
-      // The collector may be gone without a word.
+      // The collector may have vanished without closing the connection.
       if (deadline.error !== undefined) this.#connection.probe();
       throw error;
     } finally {

@@ -1,4 +1,4 @@
-/** Distributed tracing. It is loaded when it is switched on. */
+/** Distributed tracing, loaded only when enabled. */
 import type { Tracer, TracerOptions } from "./tracer.ts";
 
 export type { Tracer, TracerOptions } from "./tracer.ts";

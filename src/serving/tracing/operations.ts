@@ -1,4 +1,4 @@
-/** What a call asks the member to do: the spans that etcd makes below those of calls, with their attributes. */
+/** The child spans that etcd creates for a call's operation, with their attributes. */
 
 import type {
   CompactionRequest,
@@ -57,7 +57,7 @@ describe(KvService.compact, "compact", (request: CompactionRequest) => ({ is_phy
 describe(LeaseService.leaseGrant, "lease_grant", (request: LeaseGrantRequest) => ({ id: request.id, ttl: request.ttl }));
 describe(LeaseService.leaseRevoke, "lease_revoke", (request: LeaseRevokeRequest) => ({ id: request.id }));
 
-/** Undefined for methods whose calls say everything. */
+/** Undefined for methods that have no child span. */
 export function operationOf(path: string, request: object): Operation | undefined {
   return DESCRIBED.get(path)?.(request);
 }

@@ -1,4 +1,7 @@
-/** Spans in OpenTelemetry's protocol: the message `opentelemetry.proto.collector.trace.v1.ExportTraceServiceRequest`. */
+/**
+ * Spans in OpenTelemetry's protocol: the message
+ * `opentelemetry.proto.collector.trace.v1.ExportTraceServiceRequest`.
+ */
 import { Writer } from "../../api/index.ts";
 import { type Attributes, type AttributeValue, type FinishedSpan, SpanKind } from "./span.ts";
 
@@ -10,11 +13,14 @@ const FIXED32 = 5;
 const LOW = 0xffff_ffffn;
 
 const STATUS_ERROR = 2;
-/** Whether the parent is in another process is known, and it is. */
+/** Span flags: it is known whether the parent is remote, and the parent is remote. */
 const HAS_REMOTE = 0x100;
 const IS_REMOTE = 0x200;
 
-/** Who made the spans: calls come from the gRPC skin, operations from the member behind it. The names are etcd's, because queries filter by them. */
+/**
+ * The instrumentation scopes of call spans and operation spans. They have etcd's names, because
+ * queries filter by them.
+ */
 const SCOPES: Readonly<Record<FinishedSpan["kind"], string>> = {
   [SpanKind.server]: "go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc",
   [SpanKind.internal]: "go.etcd.io/etcd",

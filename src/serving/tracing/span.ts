@@ -1,4 +1,4 @@
-/** What a trace is made of, and how callers hand theirs on (W3C Trace Context). */
+/** Span types and trace propagation (W3C Trace Context). */
 
 /** Where a call came in. */
 export interface ServerAddress {
@@ -6,7 +6,7 @@ export interface ServerAddress {
   readonly port: number;
 }
 
-/** Undefined for sockets of the file system, and for what is no socket. */
+/** Undefined for Unix sockets and for streams that are not sockets. */
 export function serverAddressOf(socket: object): ServerAddress | undefined {
   const { localAddress, localPort } = socket as { readonly localAddress?: string; readonly localPort?: number };
   return localAddress === undefined || localPort === undefined ? undefined : { address: localAddress, port: localPort };
@@ -16,18 +16,18 @@ export function serverAddressOf(socket: object): ServerAddress | undefined {
 export interface CallOrigin {
   readonly traceparent: string | undefined;
   readonly tracestate: string | undefined;
-  /** Undefined for sockets of the file system. */
+  /** Undefined for Unix sockets. */
   readonly server: ServerAddress | undefined;
 }
 
-/** A trace and one place in it. Ids are unsigned. */
+/** Identifies a span within a trace. Ids are unsigned. */
 export interface SpanContext {
   readonly traceHigh: bigint;
   readonly traceLow: bigint;
   readonly spanId: bigint;
   /** As in `traceparent`: {@link SAMPLED}, {@link RANDOM}. */
   readonly flags: number;
-  /** `tracestate`, handed on as it came. */
+  /** `tracestate`, propagated unchanged. */
   readonly state: string;
 }
 
@@ -50,16 +50,16 @@ export interface FinishedSpan {
   readonly startMs: number;
   readonly endMs: number;
   readonly attributes: Attributes;
-  /** The server's fault. */
+  /** Set for a server-side error. */
   readonly error: string | undefined;
 }
 
 const VERSION_0 = /^00-([0-9a-f]{32})-([0-9a-f]{16})-0([0-3])$/;
-/** Later versions may say more behind what is known. */
+/** Later versions may append fields. */
 const LATER_VERSION = /^(?!00|ff)[0-9a-f]{2}-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(?:-.*)?$/;
 const STATE = /^[\x20-\x7e]{1,512}$/;
 
-/** The place that a caller names; undefined when it names none, or none that is well-formed. */
+/** The caller's span context. Undefined if it is absent or malformed. */
 export function remoteContext(traceparent: string | undefined, tracestate: string | undefined): SpanContext | undefined {
   if (traceparent === undefined) return undefined;
   const [, trace = "", span = "", flags = ""] = VERSION_0.exec(traceparent) ?? LATER_VERSION.exec(traceparent) ?? [];

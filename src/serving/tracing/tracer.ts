@@ -1,6 +1,7 @@
 /**
- * Distributed tracing: a span for each call of a client, and one below it for what the call asked the member to do. Which calls are sampled is decided when they
- * begin; the others cost a look at their headers. Spans wait in a bounded queue and leave in batches.
+ * Distributed tracing. Each client call gets a span, with a child span for its operation. Sampling
+ * is decided when a call starts, so an unsampled call costs only a header check. Spans wait in a
+ * bounded queue and are exported in batches.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -28,11 +29,17 @@ const BATCH_MS = 5000;
 const EXPORT_MS = 10_000;
 /** How long a member that stops waits for the collector. */
 const CLOSE_MS = 2000;
-/** Two clocks read one after the other differ by this much without having been set, in ms. */
+/**
+ * How far two consecutive readings of the wall and monotonic clocks may differ without a clock
+ * change, in ms.
+ */
 const EPOCH_TOLERANCE_MS = 5;
 
 const RATE_MAX = 1_000_000;
-/** Traces are sampled by the upper 63 of the lower 64 bits of their id, so that all services choose the same ones. */
+/**
+ * Traces are sampled by the upper 63 of the lower 64 bits of their id, so that all services choose
+ * the same ones.
+ */
 const CHOICES = 2 ** 63;
 
 export interface TracerOptions {
@@ -41,7 +48,10 @@ export interface TracerOptions {
   readonly serviceName: string;
   /** "" when there is none. */
   readonly instanceId: string;
-  /** Traces per million, of those that begin here; traces of callers are continued if they are sampled. */
+  /**
+   * Samples per million, for traces that start here. A caller's trace is continued if it is
+   * sampled.
+   */
   readonly samplingRate: number;
   readonly clock: Clock;
   readonly random: Random;
@@ -51,7 +61,7 @@ export interface TracerOptions {
 export class Tracer {
   readonly #options: TracerOptions;
   readonly #resource: Attributes;
-  /** Ids are no secrets: the system is asked once. */
+  /** Ids are not secret, so they come from a PRNG that is seeded once. */
   readonly #ids: Random;
   readonly #exporter: Exporter;
   readonly #choicesBelow: bigint;
@@ -60,7 +70,7 @@ export class Tracer {
   #epochMs: number;
   #timer: Timer | undefined;
   #exporting: Promise<void> | undefined;
-  /** The collector did not take the last batch; said once. */
+  /** The last export failed. Used to log the failure only once. */
   #failing = false;
   #closed = false;
 
@@ -74,7 +84,10 @@ export class Tracer {
     this.#epochMs = clock.wallMs() - clock.monotonicMs();
   }
 
-  /** A call of the method at `path` (`/package.Service/Method`) begins. Undefined if nobody wants to see it. */
+  /**
+   * Starts a span for a call to `path` (`/package.Service/Method`). Returns undefined if the call
+   * is not sampled.
+   */
   begin(path: string, { traceparent, tracestate, server }: CallOrigin): CallSpan | undefined {
     if (this.#closed) return undefined;
     const { clock } = this.#options;
@@ -99,7 +112,7 @@ export class Tracer {
     return this.#ids.bits64();
   }
 
-  /** Takes a span that is over; drops it when too many wait. */
+  /** Queues a finished span, or drops it if the queue is full. */
   finished(span: FinishedSpan): void {
     if (this.#queue.length >= QUEUE_MAX) {
       this.#dropped += 1;
@@ -109,7 +122,7 @@ export class Tracer {
     this.#schedule();
   }
 
-  /** Sends what waits, for a moment at most, and forgets the rest. Idempotent. */
+  /** Exports the queued spans for a short time and drops the rest. Idempotent. */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
@@ -124,7 +137,10 @@ export class Tracer {
     this.#exporter.close();
   }
 
-  /** A full batch leaves at once, another one after a while; one at a time. */
+  /**
+   * Exports a full batch immediately and a partial one after a delay. Only one export runs at a
+   * time.
+   */
   #schedule(): void {
     if (this.#closed || this.#exporting !== undefined || this.#queue.length === 0) return;
     if (this.#queue.length >= BATCH_MAX) this.#export();
@@ -205,16 +221,16 @@ export class CallSpan {
     this.#startMs = startMs;
   }
 
-  /** The member is asked to carry out `request`. */
+  /** Records that the service was called with `request`. */
   called(request: object): void {
     this.#calledMs = this.#tracer.nowMs();
     this.#request = request;
   }
 
-  /** The call is over. To be called once. */
+  /** Ends the span. Call it once. */
   end(code: number, message: string): void {
     const endMs = this.#tracer.nowMs();
-    // What is wrong with a request is found before the member sets about it.
+    // An invalid request is rejected before its operation starts.
     const request = code === GrpcCode.InvalidArgument ? undefined : this.#request;
     const operation = request === undefined ? undefined : operationOf(this.#path, request);
     if (operation !== undefined) {

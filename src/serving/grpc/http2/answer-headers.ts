@@ -1,4 +1,7 @@
-/** The header blocks of answers. There are only a few different ones, so the table of the receiving side is used for exactly the three fields that always come. */
+/**
+ * Encodes response header blocks (HPACK). There are few distinct ones, so the client's dynamic
+ * table is used only for the three fields that every successful response has.
+ */
 import { latin1Bytes } from "../../../base/bytes.ts";
 import { percentEncoded } from "../status-message.ts";
 import { GRPC_CONTENT_TYPE } from "../transport.ts";
@@ -10,14 +13,20 @@ const STATUS_NAME = 8;
 const CONTENT_TYPE_NAME = 31;
 /** Entries of the static table. */
 const STATIC_ENTRIES = 61;
-/** What our three entries take in the table, with their overhead of 32 bytes each. */
+/** The size of our three table entries, including the overhead of 32 bytes each. */
 const TABLE_BYTES_NEEDED = 60 + 44 + 44;
-/** The size that the receiving side has for its table unless it says otherwise. */
+/** The client's table size unless its SETTINGS change it. */
 const TABLE_BYTES_DEFAULT = 4096;
 
-/** Of one connection. Blocks must be sent in the order in which they were made. Returned memory is not changed any more. */
+/**
+ * One per connection. Blocks must be sent in the order in which they were created. Returned buffers
+ * are never modified.
+ */
 export class AnswerHeaders {
-  /** How many of our fields are in the table: 0, 1 (content type) or 3 (and the trailers of a success). */
+  /**
+   * How many of our fields are in the table: 0, 1 (content type) or 3 (and the trailers of a
+   * success).
+   */
   #entries = 0;
   #indexing = true;
   #size = TABLE_BYTES_DEFAULT;
@@ -37,13 +46,13 @@ export class AnswerHeaders {
     this.#plainHeaders = undefined;
     this.#plainTrailers = undefined;
     if (this.#announceSmallest < TABLE_BYTES_NEEDED) {
-      // Too small to be of use: from now on without.
+      // The table is too small to be useful, so stop indexing.
       this.#indexing = false;
       this.#entries = 0;
     }
   }
 
-  /** Of an answer that begins. */
+  /** The initial headers of a response. */
   headers(contentType: string, encoding: string | undefined): Uint8Array {
     if (encoding !== undefined || contentType !== GRPC_CONTENT_TYPE) {
       const block = [...this.#start(), STATUS_200, ...literal(CONTENT_TYPE_NAME, contentType)];
@@ -67,7 +76,7 @@ export class AnswerHeaders {
     return block;
   }
 
-  /** Of a success. */
+  /** The trailers of a successful response. */
   okTrailers(): Uint8Array {
     if (this.#plainTrailers !== undefined) return this.#plainTrailers;
     const start = this.#start();
@@ -88,19 +97,19 @@ export class AnswerHeaders {
     return Uint8Array.from([...this.#start(), ...statusFields(code, message)]);
   }
 
-  /** Of an answer that is nothing but a status. */
+  /** The headers of a response that has only a status. */
   trailersOnly(httpStatus: number, contentType: string, code: number, message: string): Uint8Array {
     const status = httpStatus === 200 ? [STATUS_200] : literal(STATUS_NAME, String(httpStatus));
     return Uint8Array.from([...this.#start(), ...status, ...literal(CONTENT_TYPE_NAME, contentType), ...statusFields(code, message)]);
   }
 
-  /** Of an answer that is no gRPC's. */
+  /** The headers of a non-gRPC response. */
   others(status: number, fields: readonly (readonly [name: string, value: string])[]): Uint8Array {
     const first = status === 200 ? [STATUS_200] : literal(STATUS_NAME, String(status));
     return Uint8Array.from([...this.#start(), ...first, ...fields.flatMap(([name, value]) => literalNamed(name, value))]);
   }
 
-  /** What has to come first in a block: changes of the table's size, the smallest in between included. */
+  /** The table size updates that must start a block, including the smallest intermediate size. */
   #start(): number[] {
     if (this.#announce === undefined) return [];
     const start = this.#announceSmallest < this.#announce ? integer(this.#announceSmallest, 5, 0x20) : [];
@@ -115,7 +124,7 @@ function statusFields(code: number, message: string): number[] {
   return [...literalNamed("grpc-status", String(code)), ...literalNamed("grpc-message", percentEncoded(message))];
 }
 
-/** A field that does not go into the table, its name taken from the static one. */
+/** A literal field without indexing, with its name from the static table. */
 function literal(nameIndex: number, value: string): number[] {
   return [...integer(nameIndex, 4, 0), ...text(value)];
 }

@@ -1,6 +1,7 @@
 /**
- * One connection of HTTP/2 (RFC 9113), server side, as far as gRPC needs it: no push, no priorities, no upgrade. Keeps the streams and what the client may send on
- * them. Only what breaks the protocol ends it; what costs more than it is worth is read more slowly.
+ * The server side of one HTTP/2 connection (RFC 9113), as far as gRPC needs it: no push, no
+ * priorities, no upgrade. It tracks the streams and their flow-control windows. Only a protocol
+ * violation ends the connection. A client that floods it with useless frames is rate limited.
  */
 
 import type { Duplex } from "node:stream";
@@ -25,18 +26,21 @@ import { Sender, type SenderOwner } from "./sender.ts";
 import type { SlabPool } from "./slab-pool.ts";
 import { Stream, type StreamHost } from "./stream.ts";
 
-/** Bytes that a client may send on all streams together before we have seen them. */
+/** The connection's receive window, shared by all streams. */
 const RECEIVE_WINDOW_BYTES = 8 * 1024 * 1024;
-/** Streams that we ended before the client did: what it still sends on them is no offence. */
+/**
+ * How many streams to remember that we closed before the client did. Late frames on them are not
+ * errors.
+ */
 const REMEMBERED_RESETS_MAX = 1024;
-/** How long a connection that we end may take to read why. */
+/** How long a client gets to read the GOAWAY before its socket is destroyed. */
 const LINGER_MS = 1000;
 const PING_BYTES = 8;
-/** DATA with less than this in it, and not the last, is next to nothing. */
+/** A non-final DATA frame smaller than this counts against the rate limit. */
 const SMALL_DATA_BYTES = 64;
-/** Frames between two looks at the clock. */
+/** The number of frames between two clock checks. */
 const FRAMES_PER_LOOK = 8;
-/** Looking at so many streams costs as much as the smallest frame. */
+/** Visiting this many streams costs as much as the smallest frame. */
 const STREAMS_PER_COST = 16;
 
 export interface ConnectionOptions {
@@ -47,7 +51,7 @@ export interface ConnectionOptions {
   readonly turns: ReadingTurns;
   readonly slabs: SlabPool;
   readonly onBug: (error: unknown) => void;
-  /** The socket is closed and every call told. */
+  /** Called when the socket is closed and every call has been notified. */
   readonly onClosed: (connection: Connection) => void;
 }
 
@@ -59,24 +63,27 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   readonly #streamsMax: number;
   #lastStreamId = 0;
   readonly #endedByUs = new Set<number>();
-  /** Nothing is read any more; the socket is on its way out. */
+  /** The socket is closing, and nothing more is read. */
   #dead = false;
   #closed = false;
-  /** New calls are not taken any more; ids above this were never seen. */
+  /** Set once new calls are no longer accepted. Streams with higher ids are ignored. */
   #drainFrom: number | undefined;
   #linger: Timer | undefined;
 
   // Reading.
   readonly #frames: FrameReader;
   readonly #pace: Pace;
-  /** Undefined: any ping is answered. */
+  /** Undefined if pings are not limited. */
   readonly #pings: PingRule | undefined;
-  /** What came and has to wait: for a turn, for a client that goes too fast, or until it reads. Nothing more is taken from the socket meanwhile. */
+  /**
+   * Received bytes that wait for a time slice, for the rate limit, or for the client to read. The
+   * socket is paused meanwhile.
+   */
   #unread: Uint8Array | undefined;
   #rest: Timer | undefined;
-  /** It waits until the client reads. */
+  /** Reading is paused until the client reads its responses. */
   #stalled = false;
-  /** Monotonic ms at which others are to have their turn. */
+  /** The end of the current time slice, in monotonic ms. */
   #untilMs = 0;
   #framesSeen = 0;
   nowMs: number;
@@ -84,7 +91,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   readonly #fields: RequestFields;
   readonly #decoder: HpackDecoder;
   readonly #pieces: HeaderPieces;
-  /** The stream of a header block that is not complete; 0: none. */
+  /** The stream with an incomplete header block, or 0. */
   #blockStream = 0;
   #blockFlags = 0;
   #blockTaken = 0;
@@ -93,7 +100,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   #awaitingSince: number | undefined;
   readonly #heldBack: HeldBack;
 
-  // Keeping alive.
+  // Keepalive.
   #lastReadMs: number;
   #askedMs: number | undefined;
 
@@ -127,9 +134,12 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     return this.#streams.size;
   }
 
-  // -- its end -----------------------------------------------------------------------------------------------------------------------------
+  // -- closing --
 
-  /** Takes no new calls, ends those that do not end by themselves, and closes the connection when the last has ended. */
+  /**
+   * Stops accepting calls, ends those that would not end by themselves, and closes the connection
+   * after the last one.
+   */
   drain(): void {
     if (this.#dead || this.#drainFrom !== undefined) return;
     this.#drainFrom = this.#lastStreamId;
@@ -139,18 +149,20 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#endWhenDrained();
   }
 
-  /** At once. */
+  /** Closes the connection immediately. */
   destroy(): void {
     this.#dead = true;
     this.#socket.destroy();
   }
 
-  /** Looks at what takes too long. Called about once a second, and not when this process itself has stood still. */
+  /**
+   * Checks the timeouts. Called about once a second, but not right after this process was paused.
+   */
   sweep(nowMs: number): void {
     const { limits } = this.#options;
     if (this.#dead) return;
     if (this.#unread !== undefined) {
-      // It is we who do not read.
+      // We have paused reading, so the silence is not the client's fault.
       this.#lastReadMs = nowMs;
       if (this.#awaitingSince !== undefined) this.#awaitingSince = nowMs;
     }
@@ -190,11 +202,11 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#end();
   }
 
-  /** Lets the client read what was sent, but not for long. */
+  /** Gives the client a short time to read what was sent. */
   #end(): void {
     this.#dead = true;
     this.#socket.end();
-    // What still comes is thrown away.
+    // Discard further input.
     this.#unread = undefined;
     this.#socket.resume();
     this.#linger ??= this.#options.clock.timer(LINGER_MS, () => this.#socket.destroy());
@@ -206,7 +218,10 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#end();
   }
 
-  /** The client has closed its side: without WINDOW_UPDATE and RST_STREAM there is no HTTP/2. */
+  /**
+   * The client has half-closed the socket. HTTP/2 cannot continue without its WINDOW_UPDATE and
+   * RST_STREAM frames.
+   */
   #ended(): void {
     this.#socket.destroy();
   }
@@ -231,7 +246,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     for (const stream of streams) stream.drop();
   }
 
-  // -- reading -----------------------------------------------------------------------------------------------------------------------------
+  // -- reading --
 
   #read(chunk: Uint8Array): void {
     if (this.#dead) return;
@@ -351,7 +366,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
 
   #onData(bytes: Uint8Array, from: number, length: number, flags: number, streamId: number): void {
     if (streamId === 0) throw protocolError("DATA on the connection");
-    // Padding counts against the windows, but is nobody's.
+    // Padding counts against the windows, but is not delivered.
     this.#recvWindow -= length;
     if (this.#recvWindow < 0) throw new ConnectionError(H2Code.FLOW_CONTROL_ERROR, "more data than the connection's window");
     if (this.#recvWindow < RECEIVE_WINDOW_BYTES / 2) {
@@ -410,7 +425,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     if (at > to) throw protocolError("more padding than frame");
     this.#fields.reset();
     if ((flags & FrameFlag.END_HEADERS) !== 0) {
-      // Decoded in any case, because the tables of both sides must stay in step.
+      // Always decode the block, to keep the HPACK tables of both sides in sync.
       this.#decoder.decode(bytes, at, to);
       this.#onBlock((flags & FrameFlag.END_STREAM) !== 0, streamId);
       return;
@@ -423,7 +438,8 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
 
   #onContinuation(bytes: Uint8Array, at: number, length: number, flags: number): void {
     if (length < SMALL_DATA_BYTES) this.#pace.spend(Cost.frame);
-    // As with etcd: a list that is too long is refused, and the connection ends when there is more of it.
+    // As in etcd, a header list that is too long is rejected, and the connection ends if it
+    // continues.
     if (this.#fields.tooLarge) throw new ConnectionError(H2Code.ENHANCE_YOUR_CALM, "header list too large");
     this.#takePiece(bytes, at, at + length);
     if ((flags & FrameFlag.END_HEADERS) === 0) return;
@@ -439,7 +455,10 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     if (!this.#accountBlock(this.#pieces.heldBytes)) throw new ConnectionError(H2Code.ENHANCE_YOUR_CALM, "out of memory for requests");
   }
 
-  /** What is kept of a header block that is not complete. False, and nothing changes, if that is more than there is. */
+  /**
+   * Charges an incomplete header block to the receive budget. Returns false, without any change, if
+   * it does not fit.
+   */
   #accountBlock(bytes: number): boolean {
     if (!this.#options.budget.take(bytes - this.#blockTaken)) return false;
     this.#blockTaken = bytes;
@@ -452,7 +471,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
       this.#onTrailers(streamId, end);
       return;
     }
-    // Streams skipped over are closed by that.
+    // This implicitly closes any skipped stream ids.
     this.#lastStreamId = streamId;
     if (this.#drainFrom !== undefined) {
       this.#remember(streamId);
@@ -480,7 +499,9 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     if (end) this.#handOver(stream, EMPTY_BYTES, 0, 0, true);
   }
 
-  /** Headers on a stream that has some already: the request's trailers, of which gRPC has none. */
+  /**
+   * Handles a second header block on a stream. These are request trailers, which gRPC does not use.
+   */
   #onTrailers(streamId: number, end: boolean): void {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
@@ -496,7 +517,9 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     }
   }
 
-  /** Gives a piece of a request to its call, or keeps it while the client does not read what was answered. */
+  /**
+   * Passes request data to its call, or defers it while the client is not reading its responses.
+   */
   #handOver(stream: Stream, bytes: Uint8Array, at: number, to: number, end: boolean): void {
     const hold = this.#sender.congested || (this.#heldBack.calls > 0 && stream.handler?.answersAtOnce === true);
     const first = hold && !stream.holds;
@@ -566,7 +589,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     if (setting === Setting.HEADER_TABLE_SIZE) this.#sender.setTableSize(value);
     else if (setting === Setting.ENABLE_PUSH && value > 1) throw protocolError("ENABLE_PUSH is 0 or 1");
     else if (setting === Setting.MAX_FRAME_SIZE && (value < FRAME_BYTES_MAX || value > 0xffffff)) {
-      // Ours are never larger than the least that everybody accepts.
+      // The value is only validated. Our frames never exceed the minimum that all peers accept.
       throw protocolError("MAX_FRAME_SIZE out of range");
     }
   }
@@ -584,14 +607,14 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     }
   }
 
-  // -- streams -----------------------------------------------------------------------------------------------------------------------------
+  // -- streams --
 
   /** True for streams that were never opened. */
   #isIdle(streamId: number): boolean {
     return streamId > this.#lastStreamId || streamId % 2 === 0;
   }
 
-  /** Something on a stream was wrong in a way that concerns nobody else. */
+  /** Handles an error that affects only one stream. */
   #streamError(streamId: number, code: H2Code): void {
     const stream = this.#streams.get(streamId);
     if (stream !== undefined) {
@@ -611,7 +634,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#drop(stream);
   }
 
-  /** The stream has ended before its answer. */
+  /** Drops a stream that ended before its response. */
   #drop(stream: Stream): void {
     this.#streams.delete(stream.id);
     this.#sender.forget(stream);
@@ -653,7 +676,7 @@ function protocolError(message: string): ConnectionError {
   return new ConnectionError(H2Code.PROTOCOL_ERROR, message);
 }
 
-/** A client that breaks off is no event: "close" follows. */
+/** A client disconnect is not worth logging. "close" follows. */
 function ignoreError(): void {
   return;
 }

@@ -14,7 +14,7 @@ export const H2Code = {
 } as const;
 export type H2Code = (typeof H2Code)[keyof typeof H2Code];
 
-/** The peer broke the protocol in a way that ends the whole connection. Never leaves the transport. */
+/** A protocol violation that ends the whole connection. It never leaves the transport. */
 export class ConnectionError extends Error {
   readonly code: H2Code;
 

@@ -3,11 +3,16 @@ import { ConnectionError, H2Code } from "./errors.ts";
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, PREFACE } from "./frame.ts";
 
 export interface FrameSink {
-  /** One whole frame, its payload at `bytes[at, at + length)`. False: no more for now. */
+  /**
+   * Receives a complete frame with its payload at `bytes[at, at + length)`. Returns false to pause.
+   */
   frame(bytes: Uint8Array, at: number, length: number, type: number, flags: number, streamId: number): boolean;
 }
 
-/** Cuts what comes on a connection into frames. Those that lie in one chunk are not copied; one that arrives in pieces is collected in memory of its own. */
+/**
+ * Splits a connection's bytes into frames. A frame within one chunk is not copied. A frame that
+ * spans chunks is assembled in its own buffer.
+ */
 export class FrameReader {
   readonly #sink: FrameSink;
   #prefaceSeen = 0;
@@ -20,7 +25,10 @@ export class FrameReader {
     this.#sink = sink;
   }
 
-  /** Returns where it stopped: at the end of the chunk, or behind the frame after which the sink wanted no more. The chunk's memory is not used again. */
+  /**
+   * Returns the offset at which it stopped: the end of the chunk, or the end of the frame at which
+   * the sink paused. The caller must not reuse the chunk's memory.
+   */
   read(chunk: Uint8Array): number {
     const end = chunk.length;
     let at = this.#prefaceSeen < PREFACE.length ? this.#readPreface(chunk) : 0;
@@ -54,7 +62,10 @@ export class FrameReader {
     return at;
   }
 
-  /** Begins, or goes on with, a frame that is not all in one chunk. Returns where the chunk goes on behind it, and whether the sink wants more. */
+  /**
+   * Starts or continues a frame that spans chunks. Returns the next offset in the chunk, and
+   * whether the sink wants more.
+   */
   #readSplit(chunk: Uint8Array, from: number): [at: number, goesOn: boolean] {
     let at = from;
     if (this.#payload === undefined) {

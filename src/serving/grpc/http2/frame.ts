@@ -1,4 +1,4 @@
-/** Numbers of HTTP/2 frames (RFC 9113). */
+/** HTTP/2 frame constants (RFC 9113). */
 export const FrameType = {
   DATA: 0,
   HEADERS: 1,
@@ -24,9 +24,9 @@ export const Setting = {
 } as const;
 
 export const FRAME_HEADER_BYTES = 9;
-/** Payload of a frame in either direction: what everybody has to accept, and all that we accept. */
+/** The maximum frame payload in both directions. It is the minimum that every peer must accept. */
 export const FRAME_BYTES_MAX = 16_384;
-/** Window of a stream, and of the connection, before anything is said about it. */
+/** The initial flow-control window of a stream and of the connection. */
 export const WINDOW_BYTES_DEFAULT = 65_535;
 export const WINDOW_BYTES_MAX = 0x7fffffff;
 export const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");

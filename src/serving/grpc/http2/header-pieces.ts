@@ -3,26 +3,29 @@ import { broken, type HpackDecoder } from "./hpack.ts";
 import { HuffmanText, huffmanRoom } from "./huffman.ts";
 
 const NOTHING = new Uint8Array(0);
-/** What texts are given first, and is kept for the next; a length alone must not make anybody allocate. */
+/**
+ * The initial size of the reused string buffer. A declared length alone must not cause a larger
+ * allocation.
+ */
 const TEXT_BYTES_MIN = 4096;
 
 /**
- * A header block that comes in several frames. Its fields are decoded as they come, so that a long block is never work in one piece, and nothing is kept of it but the
- * text of which a part is missing.
+ * Decodes a header block that spans several frames. Fields are decoded incrementally, so a long
+ * block never blocks the event loop, and only the incomplete string is buffered.
  */
 export class HeaderPieces {
   readonly #decoder: HpackDecoder;
   readonly #textBytesMax: number;
   readonly #huffman = new HuffmanText();
   #first = true;
-  /** What comes next: a field, or a text of one. */
+  /** What is expected next: a field, or its name or value string. */
   #stage: "field" | "name" | "value" = "field";
   #insert = false;
   #name = "";
   /** The bytes of an integer that is not complete. */
   #cutOff = NOTHING;
 
-  /** The text under way: how many of its bytes are missing, and what there is of it. */
+  /** The current string: the number of missing bytes, and the part received so far. */
   #missing = 0;
   #isHuffman = false;
   #text = NOTHING;
@@ -34,7 +37,7 @@ export class HeaderPieces {
     this.#textBytesMax = textBytesMax;
   }
 
-  /** Memory that is taken by what is not complete. */
+  /** The memory held by the incomplete string. */
   get heldBytes(): number {
     return this.#missing > 0 ? this.#text.byteLength : 0;
   }
@@ -69,7 +72,7 @@ export class HeaderPieces {
     }
   }
 
-  /** The block was complete. */
+  /** Call this at the end of the block. */
   end(): void {
     if (this.#stage !== "field" || this.#cutOff.byteLength > 0) throw broken("cut off");
     this.#first = true;
@@ -98,7 +101,7 @@ export class HeaderPieces {
     if (length === 0) this.#endText();
   }
 
-  /** Returns where the text ends, or the piece. */
+  /** Returns the offset at which the string or the input ends. */
   #take(bytes: Uint8Array, from: number, end: number): number {
     const to = Math.min(end, from + this.#missing);
     this.#grow(this.#isHuffman ? huffmanRoom(to - from) : to - from);
@@ -137,13 +140,16 @@ export class HeaderPieces {
   }
 }
 
-/** An integer with a prefix of so many bits (RFC 7541 section 5.1), and where it ends; -1 if it is cut off. */
+/**
+ * An integer with a prefix of so many bits (RFC 7541 section 5.1), and where it ends; -1 if it is
+ * cut off.
+ */
 function integerIn(bytes: Uint8Array, from: number, end: number, prefixBits: number): [value: number, next: number] {
   const mask = (1 << prefixBits) - 1;
   let value = (bytes[from] as number) & mask;
   if (value < mask) return [value, from + 1];
   let at = from + 1;
-  // Four more bytes reach beyond every length and index that can be right.
+  // Four more bytes are enough for any valid length or index.
   for (let unit = 1; unit <= 0x200000; unit *= 128) {
     if (at === end) return [0, -1];
     const byte = bytes[at++] as number;

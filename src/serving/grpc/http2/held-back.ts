@@ -2,30 +2,37 @@ import type { Clock, Timer } from "../../../base/clock.ts";
 import type { ReadingTurns, TurnTaker } from "./reading-turns.ts";
 import type { Stream } from "./stream.ts";
 
-/** Calls that are begun at first. */
+/** The initial number of deferred calls that may run concurrently. */
 const AT_WORK_MIN = 4;
-/** Calls may wait for something that only later ones bring: so many more are begun after each pause of this length. */
+/**
+ * A running call may depend on a later one, so more calls are started after each interval of this
+ * length.
+ */
 const PATIENCE_MS = 100;
-/** With less than this unsent no answers pile up: another call may be at work. */
+/** With less unsent data than this, responses are not piling up, and one more call may run. */
 const LITTLE_BYTES = 1024 * 1024;
 
 export interface HeldBackOptions {
   readonly clock: Clock;
   readonly turns: ReadingTurns;
-  /** The client reads. */
+  /** True while the client is reading its responses. */
   readonly mayBegin: () => boolean;
 }
 
 /**
- * Requests that came while their client did not read what was answered. When it reads again they are begun in their order, a few at a time: each answer may be as large
- * as those that were not read.
+ * Backpressure: requests that arrived while the client was not reading its responses. When the
+ * client reads again, they are started in order and a few at a time, because each response may be
+ * as large as the unread ones.
  */
 export class HeldBack implements TurnTaker {
   readonly #options: HeldBackOptions;
   #calls: Stream[] = [];
-  /** Of `#calls`: those before it have begun. */
+  /** The index in `#calls` of the first call that has not started. */
   #next = 0;
-  /** What goes on with calls whose answers follow the client's pace anyway. */
+  /**
+   * Streams whose calls need no concurrency limit, such as streaming calls, which have their own
+   * backpressure.
+   */
   #others: Stream[] = [];
   #atWork = 0;
   #atWorkMax = AT_WORK_MIN;
@@ -36,17 +43,17 @@ export class HeldBack implements TurnTaker {
     this.#options = options;
   }
 
-  /** Whole calls that wait. */
+  /** The number of deferred calls that have not started. */
   get calls(): number {
     return this.#calls.length - this.#next;
   }
 
-  /** Something of the stream's request is kept there. */
+  /** Adds a stream that has buffered request data. */
   add(stream: Stream): void {
     (stream.handler?.answersAtOnce === true ? this.#calls : this.#others).push(stream);
   }
 
-  /** Something may have changed that lets more begin. */
+  /** Schedules more calls if they can start now. */
   wake(): void {
     if (this.#awaitsTurn || (this.#others.length === 0 && (this.calls === 0 || this.#atWork >= this.#atWorkMax))) return;
     if (!this.#options.mayBegin()) return;
@@ -82,7 +89,10 @@ export class HeldBack implements TurnTaker {
     this.wake();
   }
 
-  /** One of those that were begun here is over, while so much of all answers is unsent. */
+  /**
+   * Reports that a call started here has ended. `unsentBytes` is the connection's total of unsent
+   * data.
+   */
   ended(unsentBytes: number): void {
     this.#atWork -= 1;
     if (unsentBytes < LITTLE_BYTES) this.#atWorkMax += 1;

@@ -111,7 +111,10 @@ describe("the table", () => {
   });
 });
 
-/** A second, slow way to the same code: the codes one by one, from nothing but the decoder's answers to short inputs. */
+/**
+ * A second, slow way to the same code: the codes one by one, from nothing but the decoder's answers
+ * to short inputs.
+ */
 function encode(codes: readonly (readonly [code: bigint, bits: number])[], symbols: readonly number[]): Buffer {
   let bits = "";
   for (const symbol of symbols) {

@@ -3,11 +3,14 @@ import { keyStringIn as latin1TextIn } from "../../../base/bytes.ts";
 import { ConnectionError, H2Code } from "./errors.ts";
 import { HuffmanText, huffmanRoom } from "./huffman.ts";
 
-/** What a table entry counts beside its texts (RFC 7541 section 4.1). */
+/** The size of a table entry in addition to its strings (RFC 7541 section 4.1). */
 const ENTRY_OVERHEAD_BYTES = 32;
 /** The size that the peer may use for its table: the protocol's default, which we do not change. */
 export const TABLE_BYTES_MAX = 4096;
-/** Ring of the table: as many entries as fit into its size at most, rounded up to a power of two. */
+/**
+ * The capacity of the table's ring buffer: the most entries that can fit, rounded up to a power of
+ * two.
+ */
 const RING = 128;
 
 /** One field of a header block. Texts have one char per byte. */
@@ -16,7 +19,10 @@ export class HeaderField {
   readonly value: string;
   /** What the field counts in the table and in the header list, in bytes. */
   readonly size: number;
-  /** What {@link HeaderSink.kindOf} says of the name; found out once per table entry instead of once per request. */
+  /**
+   * The result of {@link HeaderSink.kindOf}, computed once per table entry instead of once per
+   * request.
+   */
   readonly kind: number;
 
   constructor(name: string, value: string, kind: number) {
@@ -28,7 +34,7 @@ export class HeaderField {
 }
 
 export interface HeaderSink {
-  /** What the field is, in the sink's own numbers. */
+  /** Classifies the field with a number that the sink defines. */
   kindOf(name: string, value: string): number;
   field(field: HeaderField): void;
 }
@@ -46,8 +52,8 @@ const STATIC_FIELDS: readonly (readonly [name: string, value?: string])[] = [
 ];
 
 /**
- * Decodes the header blocks of one connection, in order. What breaks the code throws {@link ConnectionError}: the table is then out of step and nothing that
- * follows could be understood.
+ * Decodes the header blocks of one connection, in order. Invalid input throws
+ * {@link ConnectionError}, because the table is then out of sync and no later block can be decoded.
  */
 export class HpackDecoder {
   readonly #sink: HeaderSink;
@@ -99,7 +105,7 @@ export class HpackDecoder {
     this.#block = NOTHING;
   }
 
-  // -- the representations of a field (RFC 7541 section 6), also for blocks that are read in another way ------------------------------------
+  // -- field representations (RFC 7541 section 6), also used by the incremental decoder --
 
   indexed(index: number): void {
     this.#sink.field(this.#entry(index));
@@ -124,7 +130,7 @@ export class HpackDecoder {
     return this.#entry(index).name;
   }
 
-  // ----------------------------------------------------------------------------------------------------------------------------------------
+  // -- internals --
 
   #entry(index: number): HeaderField {
     if (index === 0) throw broken("index 0");
@@ -140,7 +146,7 @@ export class HpackDecoder {
 
   #insert(field: HeaderField): void {
     if (field.size > this.#bytesMax) {
-      // By the rules not an error: the table is empty afterwards.
+      // Not an error under the RFC. The table becomes empty.
       this.#evict(0);
       return;
     }
@@ -165,7 +171,7 @@ export class HpackDecoder {
     const mask = (1 << prefixBits) - 1;
     let value = (this.#block[this.#at++] as number) & mask;
     if (value < mask) return value;
-    // Four more bytes reach beyond every length and index that can be right.
+    // Four more bytes are enough for any valid length or index.
     for (let unit = 1; unit <= 0x200000; unit *= 128) {
       if (this.#at >= this.#end) throw broken("cut off");
       const byte = this.#block[this.#at++] as number;
@@ -187,7 +193,7 @@ export class HpackDecoder {
     let scratch = this.#scratch;
     if (scratch.byteLength < room) {
       scratch = new Uint8Array(Math.max(256, room));
-      // A large one is for once.
+      // Do not keep a large buffer.
       if (room <= TABLE_BYTES_MAX) this.#scratch = scratch;
     }
     let decoded = this.#huffman.push(this.#block, from, from + length, scratch, 0);

@@ -1,4 +1,7 @@
-/** The transport that is served: HTTP/2 of our own on whatever carries bytes. docs/internals/adr/0005-http2-for-grpc.md says why. */
+/**
+ * The default transport: our own HTTP/2 over any byte stream. docs/internals/adr/0005-http2-for-grpc.md
+ * explains why.
+ */
 
 import type { Timer } from "../../../base/clock.ts";
 import { settlesWithin } from "../../../base/waiting.ts";
@@ -7,7 +10,7 @@ import { Connection, type ConnectionOptions } from "./connection.ts";
 import { ReadingTurns } from "./reading-turns.ts";
 import { SlabPool } from "./slab-pool.ts";
 
-/** How often connections are looked at, at least. */
+/** The maximum interval between timeout checks. */
 const SWEEP_MS = 1000;
 const SWEEP_MS_MIN = 10;
 
@@ -28,7 +31,7 @@ export function createHttp2Transport(options: TransportOptions): GrpcTransport {
   };
   const sweep = (): void => {
     const nowMs = clock.monotonicMs();
-    // After a pause of the process nobody is late before what came meanwhile was read.
+    // After a pause of the process, skip the timeout checks until pending input has been read.
     if (nowMs - dueMs < sweepMs) for (const connection of connections) connection.sweep(nowMs);
     sweeper = connections.size > 0 ? sweepLater() : undefined;
   };

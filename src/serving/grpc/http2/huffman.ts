@@ -1,8 +1,12 @@
-/** The Huffman code of HPACK (RFC 7541 appendix B), decoding only: what this side sends is never longer for being plain. */
+/**
+ * The Huffman code of HPACK (RFC 7541 appendix B). Only decoding is needed, because this server
+ * sends plain strings.
+ */
 
 /**
- * Code lengths by byte value. The code is canonical (within one length the codes count upward by byte value), so the lengths are the whole code; the end
- * marker has the last of the 30-bit codes, all ones.
+ * Code lengths by byte value. The code is canonical (within one length the codes count upward by
+ * byte value), so the lengths are the whole code; the end marker has the last of the 30-bit codes,
+ * all ones.
  */
 // biome-ignore format: a table
 const CODE_BITS: readonly number[] = [
@@ -19,8 +23,9 @@ const CODE_BITS_MAX = 30;
 const END_MARKER = 256;
 
 /**
- * Nodes of 256 branches, one per next byte of input. A branch is 0 (no code), a node to go on with (its number shifted by 16), or an end: the symbol plus one in
- * the low nine bits, and how many of the eight bits belong to the code in the next four.
+ * A lookup tree whose nodes have 256 branches, one per input byte. A branch is 0 (invalid), a child
+ * node (its number shifted left by 16), or a leaf. A leaf has the symbol plus one in the low nine
+ * bits, and the number of input bits that it consumes in the next four.
  */
 let nodes: Int32Array | undefined;
 
@@ -50,7 +55,7 @@ function build(): Int32Array {
   return Int32Array.from(made);
 }
 
-/** One text, which may come in pieces. */
+/** Decodes one string, which may arrive in pieces. */
 export class HuffmanText {
   #node = 0;
   /** Bits not yet used, in the low end of `#held`. */
@@ -60,8 +65,8 @@ export class HuffmanText {
   #pending = 0;
 
   /**
-   * Decodes `bytes[from, to)` into `out`, from `at` on, and returns where the text ends now; -1 if it is no such code. `out` must have room for eight fifths of the
-   * input, and two bytes.
+   * Decodes `bytes[from, to)` into `out` at `at`. Returns the new end of the output, or -1 for an
+   * invalid code. `out` needs space for 8/5 of the input plus two bytes.
    */
   push(bytes: Uint8Array, from: number, to: number, out: Uint8Array, at: number): number {
     nodes ??= build();
@@ -97,7 +102,10 @@ export class HuffmanText {
     return length;
   }
 
-  /** The same for the end of the text, after which the object can be used again. -1 also for padding of a whole byte or more, or that is not all ones. */
+  /**
+   * Like `push`, for the end of the string. The object can then be reused. Also returns -1 if the
+   * padding is a whole byte or more, or is not all ones.
+   */
   end(out: Uint8Array, at: number): number {
     const table = nodes as Int32Array;
     let length = at;
@@ -125,7 +133,7 @@ export class HuffmanText {
   }
 }
 
-/** Room that decoding so many bytes may need. */
+/** The most space that decoding `bytes` bytes can need. */
 export function huffmanRoom(bytes: number): number {
   return Math.ceil((bytes * 8) / 5) + 2;
 }

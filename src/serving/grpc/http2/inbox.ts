@@ -6,10 +6,13 @@ interface Piece {
   filled: number;
 }
 
-/** Bytes of a request that the call does not take yet. Small pieces are put together: a byte in a frame of its own must not cost us a hundred. */
+/**
+ * Buffers request bytes that the call cannot accept yet. Small pieces are coalesced, so that a
+ * one-byte frame does not cost a hundred bytes of memory.
+ */
 export class Inbox {
   readonly #pieces: Piece[] = [];
-  /** Memory that is taken. */
+  /** The allocated memory. */
   bytes = 0;
 
   get empty(): boolean {
@@ -22,7 +25,7 @@ export class Inbox {
     if (length === 0) return;
     let last = this.#pieces.at(-1);
     if (last === undefined || length > last.memory.byteLength - last.filled) {
-      // The first is as large as what came; who sends more of the kind gets more room at a time.
+      // The first buffer fits the data exactly. Later buffers grow geometrically.
       const room = last === undefined ? length : Math.max(length, Math.min(SHARED_BYTES_MAX, 2 * last.memory.byteLength));
       last = { memory: new Uint8Array(room), filled: 0 };
       this.#pieces.push(last);

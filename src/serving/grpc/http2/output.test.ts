@@ -12,7 +12,10 @@ import { SlabPool } from "./slab-pool.ts";
 
 const TURNS = 100;
 
-/** Sends frames of all sizes in many turns, as a connection does: as long as there is room. Returns what they were. */
+/**
+ * Sends frames of all sizes in many turns, as a connection does: as long as there is room. Returns
+ * what they were.
+ */
 async function send(output: Output, random: Random): Promise<Buffer> {
   const sent: Buffer[] = [];
   for (let turn = 0; turn < TURNS; turn += 1) {
@@ -27,7 +30,10 @@ async function send(output: Output, random: Random): Promise<Buffer> {
   return Buffer.concat(sent);
 }
 
-/** Both ends of a new connection, by a socket file: the system holds less of what is on its way there. */
+/**
+ * Both ends of a new connection, by a socket file: the system holds less of what is on its way
+ * there.
+ */
 async function connected(server: Server, path: string): Promise<[near: Socket, far: Socket]> {
   const far = connect(path);
   const [near] = (await once(server, "connection")) as [Socket];

@@ -7,48 +7,52 @@ import { FRAME_HEADER_BYTES } from "./frame.ts";
 import type { SlabPool } from "./slab-pool.ts";
 
 const SLAB_BYTES = 16_384;
-/** Up to here a loop copies faster than the platform. */
+/** Up to this size a loop copies faster than `set`. */
 const SHORT_BYTES = 16;
 /** Frames from this length on are laid out in memory that all connections share. */
 const LARGE_FRAME_BYTES = 4096;
 /**
- * Bytes that may wait for the socket before streams have to. Small, because what is handed over cannot be overtaken any more, and what a watch has to say must not
- * wait behind megabytes of somebody's range.
+ * The unsent bytes at which streams must wait. It is small because buffered frames cannot be
+ * reordered, and a watch event must not wait for megabytes of another call's range response.
  */
 const ROOM_BYTES = 256 * 1024;
 
-/** A slab of the pool that is full, and the number of the write that took the last of it. */
+/** A full slab from the pool, and the number of the last write that uses it. */
 interface Leaving {
   readonly slab: Uint8Array;
   readonly write: number;
 }
 
 /**
- * Frames on their way out. All frames of one turn of the event loop, of however many streams, leave in one write: they are laid out one behind the other in a slab
- * of memory, and what lies there is handed to the socket at the end of the turn. The slab goes on being filled behind that, and from its beginning when the socket has
- * written everything. Streams that are no sockets of the system may keep what they are given: their slabs are never used again.
+ * Buffers outgoing frames. The frames of all streams in one event-loop iteration are laid out
+ * consecutively in a slab and sent in one write at the end of the iteration. Later frames continue
+ * in the same slab, which is reused from its start once the socket has written everything. A Duplex
+ * that is not a real socket may retain the buffers it receives, so its slabs are never reused.
  */
 export class Output {
   readonly #socket: Duplex;
   readonly #direct: DirectWriter;
   readonly #pool: SlabPool;
   readonly #flushed: () => void;
-  /** What was written is told in order, and then its memory is free. Never again after an error, which can overtake what is under way. */
+  /**
+   * True while write callbacks arrive in order and mean that the memory is free. Permanently false
+   * after an error, whose callback can overtake pending writes.
+   */
   #reuses: boolean;
   #slab: Uint8Array | undefined;
   #from = 0;
   #at = 0;
-  /** The slab of this connection, which small frames are laid out in; the present one, or waiting to be it again. */
+  /** This connection's own slab, for small frames. It is not always the current slab. */
   #own: Uint8Array | undefined;
   #full: Uint8Array[] = [];
   #fullBytes = 0;
   readonly #leaving: Leaving[] = [];
-  /** Writes that the socket was given, and those that it has done. */
+  /** The number of writes issued and completed. */
   #writes = 0;
   #written = 0;
   #scheduled = false;
 
-  /** `flushed` is called after each hand-over. */
+  /** `flushed` is called after each flush. */
   constructor(socket: Duplex, pool: SlabPool, flushed: () => void) {
     this.#socket = socket;
     this.#direct = new DirectWriter(socket);
@@ -57,7 +61,10 @@ export class Output {
     this.#reuses = socket instanceof Socket;
   }
 
-  /** Bytes that may still be added before streams have to wait; may be negative. Control frames need not ask. */
+  /**
+   * The bytes that may be added before streams must wait. May be negative. Control frames ignore
+   * it.
+   */
   get room(): number {
     return ROOM_BYTES - this.#fullBytes - (this.#at - this.#from) - this.#socket.writableLength;
   }
@@ -67,7 +74,7 @@ export class Output {
     return this.#fullBytes + (this.#at - this.#from) + this.#socket.writableLength;
   }
 
-  /** A whole frame. */
+  /** Adds a complete frame. */
   frame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
     const at = this.header(payload.length, type, flags, streamId);
     const { slab } = this;
@@ -76,13 +83,15 @@ export class Output {
     else slab.set(payload, at);
   }
 
-  /** The same, but it waits for the next hand-over, which the caller has to see to if nothing else does. */
+  /** Like `frame`, but does not schedule a flush. The caller must ensure that one happens. */
   frameWithNext(type: number, flags: number, streamId: number, payload: Uint8Array): void {
     const at = this.#layOut(payload.length, type, flags, streamId);
     this.slab.set(payload, at);
   }
 
-  /** Makes room for a frame and writes its header. Returns where in {@link slab} the payload has to be put. */
+  /**
+   * Reserves space for a frame and writes its header. Returns the payload's offset in {@link slab}.
+   */
   header(length: number, type: number, flags: number, streamId: number): number {
     if (!this.#scheduled) {
       this.#scheduled = true;
@@ -91,7 +100,10 @@ export class Output {
     return this.#layOut(length, type, flags, streamId);
   }
 
-  /** Ticks come before promises, unless a promise asks for them: what the requests that were just read are answered with shall leave in the same write. */
+  /**
+   * Ticks run before promises unless a promise schedules them. Scheduling from a promise lets the
+   * responses to the requests just read share this write.
+   */
   readonly #flushSoon = (): void => process.nextTick(flush, this);
 
   #layOut(length: number, type: number, flags: number, streamId: number): number {
@@ -110,7 +122,7 @@ export class Output {
     return at + FRAME_HEADER_BYTES;
   }
 
-  /** Where the payload of the last {@link header} goes. */
+  /** The buffer for the payload of the last {@link header}. */
   get slab(): Uint8Array {
     return this.#slab as Uint8Array;
   }
@@ -150,7 +162,7 @@ export class Output {
     this.#flushed();
   }
 
-  /** Gives the memory back that waits for further frames. */
+  /** Releases the idle buffers. */
   release(): void {
     if (this.#at !== this.#from || this.#full.length > 0) return;
     this.#slab = undefined;

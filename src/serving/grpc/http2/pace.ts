@@ -1,24 +1,25 @@
 /**
- * How fast a client may send what is no request: frames that cost us time and help nobody (CVE-2019-9512 and its kin), and calls that are taken back as soon as they
- * were made (CVE-2023-44487). Whoever is faster is read more slowly; its calls live on, as they do with etcd. The unit is about what the smallest frame costs, half a
- * microsecond, so that such a client has a few hundredths of the thread's time.
+ * Rate limits the frames of a connection that cost CPU time without being requests: frame floods
+ * (CVE-2019-9512 and related) and rapid resets (CVE-2023-44487). A client over the limit is read
+ * more slowly, and its calls continue, as with etcd. One unit is about the cost of the smallest
+ * frame, half a microsecond, which limits such a client to a few percent of the thread.
  */
 const CREDIT_MAX = 50_000;
 const CREDIT_PER_MS = 100;
-/** Data that went out earns this much: clients answer it with windows and pings. */
+/** The credit for each DATA frame sent, because clients respond with window updates and pings. */
 const CREDIT_PER_DATA = 4;
 
-/** How long a client rests that has used up its credit. */
+/** How long reading pauses when a client has used up its credit. */
 export const REST_MS = 10;
 
 export const Cost = {
-  /** PRIORITY, unknown types, DATA with next to nothing in it, WINDOW_UPDATE, frames for streams that are no more. */
+  /** PRIORITY, unknown types, nearly empty DATA, WINDOW_UPDATE, and frames for closed streams. */
   frame: 1,
-  /** PING: wants an answer. */
+  /** PING, which needs a response. */
   ping: 2,
-  /** SETTINGS: wants an answer, and may make us look at every stream. */
+  /** SETTINGS, which needs a response and may affect every stream. */
   settings: 20,
-  /** A call that was taken back, or that we had to reset: somebody may have begun to work for it. */
+  /** A call that the client cancelled or that we reset. Work on it may already have started. */
   reset: 20,
 } as const;
 
@@ -38,10 +39,10 @@ export class Pace {
     this.#credit -= cost;
   }
 
-  /** So many frames of data went out meanwhile. */
+  /** Adds credit for the elapsed time and for the DATA frames sent meanwhile. */
   elapsed(nowMs: number, dataFrames: number): void {
     const earned = (nowMs - this.#sinceMs) * CREDIT_PER_MS + dataFrames * CREDIT_PER_DATA;
-    // Whole, so that the code which reads frames is not compiled anew when it first is less than full.
+    // Keep it an integer, so that V8 does not deoptimize the frame reader at the first fraction.
     this.#credit = Math.min(CREDIT_MAX, Math.round(this.#credit + earned));
     this.#sinceMs = nowMs;
   }

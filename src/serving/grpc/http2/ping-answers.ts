@@ -1,17 +1,24 @@
 /**
- * When pings are answered. gRPC's clients send one behind each answer that they get, to find out whether their windows are too small for the line. For a lone caller that is
- * a second exchange beside each call, and wakes both sides once more.
+ * Decides when to acknowledge pings. gRPC clients send a ping after each response to estimate
+ * whether their windows are too small for the link. For a sequential client, that adds a second
+ * round trip to each call and wakes both sides again.
  */
 import { equalBytes } from "../../../base/bytes.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { FrameFlag, FrameType } from "./frame.ts";
 import type { Output } from "./output.ts";
 
-/** How long an answer may wait for another frame to go with. */
+/** How long an acknowledgement may wait to share a write with another frame. */
 const COMPANY_MS = 5;
-/** What Go's client puts into those pings, and into no others. It sends the next one only when this is answered. */
+/**
+ * The payload that Go's client uses only for these probes. It sends the next probe only after the
+ * acknowledgement.
+ */
 const GO_PROBE = Uint8Array.of(2, 4, 16, 16, 9, 14, 7, 7);
-/** Its probe is held so long, or until so much data has followed it: half of the smallest window. Below two thirds of one it changes nothing. */
+/**
+ * The acknowledgement of a Go probe is delayed this long, or until PROBE_BYTES of data have been
+ * sent. That is half the smallest window, and the client changes nothing below two thirds.
+ */
 const PROBE_MS = 100;
 const PROBE_BYTES = 32_768;
 
@@ -19,9 +26,9 @@ export class PingAnswers {
   readonly #output: Output;
   readonly #clock: Clock;
   #companyTimer: Timer | undefined;
-  /** While a probe is held. */
+  /** Set while a probe's acknowledgement is delayed. */
   #probeTimer: Timer | undefined;
-  /** Of data, since the last probe was answered. */
+  /** The data sent since the last probe was acknowledged. */
   #sentBytes = 0;
 
   constructor(output: Output, clock: Clock) {
@@ -43,7 +50,7 @@ export class PingAnswers {
     });
   }
 
-  /** A frame with so much data is about to be laid out. */
+  /** Call this before writing a DATA frame of that size. */
   beforeData(bytes: number): void {
     if (this.#sentBytes < PROBE_BYTES) this.#sentBytes += bytes;
     else if (this.#probeTimer !== undefined) this.#releaseProbe();

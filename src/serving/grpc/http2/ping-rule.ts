@@ -1,11 +1,12 @@
-/** Pings that come too soon and are let pass. */
+/** The number of early pings that are tolerated. */
 const STRIKES_MAX = 2;
 /** Shortest interval between pings of a client that has no calls open. */
 const IDLE_PING_MS = 7_200_000;
 
 /**
- * gRPC's rule: pings too soon are strikes, unless something was sent since the last one (then the client measures how fast that goes; those of Go and Java send such a
- * ping after every answer).
+ * gRPC's keepalive enforcement: an early ping is a strike, unless the server has sent something
+ * since the last ping. In that case the client is measuring bandwidth, as the Go and Java clients
+ * do after every response.
  */
 export class PingRule {
   readonly #minTimeMs: number;
@@ -17,7 +18,7 @@ export class PingRule {
     this.#minTimeMs = minTimeMs;
   }
 
-  /** A ping came. False if that was one too many. */
+  /** Records a ping. Returns false if it exceeds the limit. */
   allows(nowMs: number, hasStreams: boolean, sentSince: boolean): boolean {
     const sinceMs = nowMs - this.#lastMs;
     this.#lastMs = nowMs;

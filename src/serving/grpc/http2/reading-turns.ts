@@ -1,35 +1,46 @@
 import type { Clock } from "../../../base/clock.ts";
 
-/** How long requests are read in one turn of the event loop, over all connections. Timers, other members and answers come in between. */
+/**
+ * How long requests are read per event-loop iteration, across all connections. Timers, peer
+ * messages and responses run in between.
+ */
 const TURN_MS = 20;
-/** How much of that one connection may take. */
+/** The time slice of one connection. */
 const SHARE_MS = 5;
-/** What is read in so short a time is not counted: to hear of the end of a turn costs a lone caller as much as a tenth of its request. */
+/**
+ * Reads within this interval are not tracked. Scheduling the end of an iteration would add about 10
+ * % to a sequential client's request.
+ */
 const UNCOUNTED_MS = 2;
 
 export interface TurnTaker {
-  /** Goes on reading, at most until that time (monotonic ms). */
+  /** Continues reading until `untilMs` (monotonic) at the latest. */
   takeTurn(untilMs: number): void;
 }
 
 /**
- * Shares the thread among connections that have much to say: nobody is read for longer than its share, and whoever does not get through goes on in the next turn of
- * the event loop, behind those who waited longer. One caller that sends thousands of requests at once is served like that, and nobody notices it.
+ * Shares the thread fairly among busy connections. Each connection is read for at most one time
+ * slice. If it has more data, it continues in the next event-loop iteration, after the connections
+ * that have waited longer. A client that sends thousands of requests in a burst therefore does not
+ * delay the others.
  */
 export class ReadingTurns {
   readonly #clock: Clock;
   #waiting: TurnTaker[] = [];
-  /** Monotonic ms at which the present turn has had its time. */
+  /** The end of the read budget of this event-loop iteration, in monotonic ms. */
   #endsMs = 0;
   #underWay = false;
-  /** Since when nothing was counted, monotonic ms. */
+  /** The start of the untracked interval, in monotonic ms. */
   #uncountedFromMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Something was received at `nowMs`: how long it may be read. Not later than `nowMs`: not at all, {@link wait} for a turn. */
+  /**
+   * Returns until when data received at `nowMs` may be read. If that is not after `nowMs`, the
+   * caller must {@link wait}.
+   */
   untilMs(nowMs: number): number {
     if (!this.#underWay) {
       if (nowMs - this.#uncountedFromMs < UNCOUNTED_MS) return nowMs + SHARE_MS;
@@ -39,7 +50,7 @@ export class ReadingTurns {
     return Math.min(this.#endsMs, nowMs + SHARE_MS);
   }
 
-  /** Gives the taker a turn, once. */
+  /** Queues the reader for one time slice. */
   wait(taker: TurnTaker): void {
     this.#waiting.push(taker);
     if (!this.#underWay) this.#begin(this.#clock.monotonicMs());
@@ -60,7 +71,7 @@ export class ReadingTurns {
     this.#waiting = [];
     for (let i = 0; i < takers.length; i++) {
       if (nowMs >= this.#endsMs) {
-        // Before those who have had their share in this turn and want more.
+        // These go before the readers that already had a slice in this iteration.
         this.#waiting = takers.slice(i).concat(this.#waiting);
         return;
       }

@@ -1,4 +1,7 @@
-/** Collects the fields of one header block and judges whether they are a well-formed request (RFC 9113 section 8). */
+/**
+ * Collects the fields of one header block and checks that they form a valid request (RFC 9113
+ * section 8).
+ */
 import type { ServerAddress } from "../../tracing/span.ts";
 import type { OpenCall, PeerIdentity, RequestHead } from "../transport.ts";
 import type { HeaderField, HeaderSink } from "./hpack.ts";
@@ -40,7 +43,7 @@ const KINDS = new Map<string, number>([
   ["content-length", Kind.contentLength],
   ["traceparent", Kind.traceparent],
   ["tracestate", Kind.tracestate],
-  // Of one connection only: forbidden in HTTP/2.
+  // Connection-specific headers are forbidden in HTTP/2.
   ["connection", Kind.bad],
   ["proxy-connection", Kind.bad],
   ["keep-alive", Kind.bad],
@@ -53,7 +56,7 @@ const NAME = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
 const CONTROL = /[^\t\x20-\x7e\x80-\xff]/;
 const DIGITS = /^\d{1,15}$/;
 
-/** One per connection, used again for each block. */
+/** One per connection, reused for each block. */
 export class RequestFields implements HeaderSink, RequestHead {
   readonly commonName: string | undefined;
   readonly remote: string | undefined;
@@ -78,7 +81,7 @@ export class RequestFields implements HeaderSink, RequestHead {
 
   #scheme = false;
   #authority = false;
-  /** A field that is no pseudo field was seen. */
+  /** A regular (non-pseudo) field was seen. */
   #regular = false;
   #pseudo = false;
   #malformed = false;
@@ -92,7 +95,7 @@ export class RequestFields implements HeaderSink, RequestHead {
     this.others = peer.others;
   }
 
-  /** Before each block. */
+  /** Call this before each block. */
   reset(): void {
     this.method = "";
     this.path = "";
@@ -143,12 +146,13 @@ export class RequestFields implements HeaderSink, RequestHead {
 
   field(field: HeaderField): void {
     this.#bytes += field.size;
-    // What is too large is only counted.
+    // Over the limit, fields are only counted.
     if (this.#bytes > this.#bytesMax) return;
     const { kind, value } = field;
     this.fields?.push(field);
     if (kind >= Kind.contentType) this.#regular = true;
-    // Of several fields of one name the first counts, as with etcd; a second pseudo field is an error.
+    // As in etcd, the first of several fields with the same name wins. A repeated pseudo field is
+    // an error.
     switch (kind) {
       case Kind.other:
         this.#regular = true;

@@ -11,36 +11,46 @@ import { PingAnswers } from "./ping-answers.ts";
 import type { SlabPool } from "./slab-pool.ts";
 import type { Stream } from "./stream.ts";
 
-/** Unsent answers from which on the client does not read, until half of them are gone. */
+/**
+ * With this much unsent response data, the connection is congested until half of it has been sent.
+ */
 const CONGESTED_BYTES = 16 * 1024 * 1024;
-/** Frames that are no data do not wait for room. With this much of them on its way the client is not read any more until it reads. */
+/**
+ * Control frames do not wait for buffer space. With this much pending, we stop reading from the
+ * client until it reads.
+ */
 const UNREAD_BYTES_MAX = 1024 * 1024;
 const DEBUG_BYTES_MAX = 256;
 
 export interface SenderOwner {
-  /** Something was sent: {@link Sender.congested} or {@link Sender.unread} may be over. */
+  /**
+   * Called after data was sent. {@link Sender.congested} or {@link Sender.unread} may now be false.
+   */
   relieved(): void;
 }
 
-/** What one connection sends: lays frames out, and shares windows and socket among the streams in turn. */
+/**
+ * The sending side of a connection. It builds frames, and shares the flow-control window and the
+ * socket among the streams round-robin.
+ */
 export class Sender {
   readonly #owner: SenderOwner;
   readonly #output: Output;
   readonly #pings: PingAnswers;
   readonly #answers = new AnswerHeaders();
-  /** Bytes of data that the client lets us send on all streams together. */
+  /** The connection's send window. */
   window = WINDOW_BYTES_DEFAULT;
-  /** And on a new one. */
+  /** The initial send window of a new stream. */
   initialWindow = WINDOW_BYTES_DEFAULT;
   /** Unsent data on all streams. */
   queuedBytes = 0;
-  /** So many answers wait that no more requests should be begun. */
+  /** True while so much response data is queued that no more requests should start. */
   congested = false;
-  /** Headers or data went out since this was last made false. */
+  /** Headers or data were sent since this was last reset. */
   answered = false;
-  /** How many frames of data went out since this was last made 0. */
+  /** The number of DATA frames sent since this was last reset. */
   dataFrames = 0;
-  /** Streams that have something to send, in turn: the first of a ring of them. */
+  /** The head of the circular list of streams that have data to send. */
   #firstWaiting: Stream | undefined;
   #pumping = false;
   #pumpScheduled = false;
@@ -53,17 +63,17 @@ export class Sender {
     socket.on("drain", () => this.pump());
   }
 
-  /** Frames for the client lie about because it does not read. */
+  /** True while too many frames are pending because the client is not reading. */
   get unread(): boolean {
     return this.#output.pending > UNREAD_BYTES_MAX;
   }
 
-  /** Bytes that may be handed over at once. */
+  /** The bytes that the output buffer accepts now. */
   get room(): number {
     return this.#output.room;
   }
 
-  /** Data can leave at once, and no stream waits for its turn. */
+  /** True when data can be sent immediately and no stream is waiting. */
   get free(): boolean {
     return !this.#closed && this.#firstWaiting === undefined && this.window > 0 && this.#output.room > 0;
   }
@@ -72,21 +82,21 @@ export class Sender {
     this.#output.flush();
   }
 
-  /** Gives the memory back that waits for further frames. */
+  /** Releases the idle buffers. */
   release(): void {
     this.#output.release();
   }
 
-  /** No more data; frames about the connection itself still go. */
+  /** Stops sending data. Connection-level frames are still sent. */
   close(): void {
     this.#closed = true;
     this.#pings.close();
     this.#firstWaiting = undefined;
   }
 
-  // -- answers -----------------------------------------------------------------------------------------------------------------------------
+  // -- responses --
 
-  /** Headers, one message and trailers at once. */
+  /** Sends headers, one message and trailers together. */
   unary(stream: Stream, frame: Uint8Array): void {
     this.headers(stream);
     this.data(stream.id, frame);
@@ -97,13 +107,13 @@ export class Sender {
     this.#block(stream.id, this.#answers.headers(stream.contentType, stream.encoding), 0);
   }
 
-  /** A frame of data. */
+  /** Sends a DATA frame. */
   data(streamId: number, bytes: Uint8Array): void {
     const at = this.beginData(streamId, bytes.length);
     this.slab.set(bytes, at);
   }
 
-  /** The same in pieces: returns where in {@link slab} its bytes have to be put. */
+  /** Starts a DATA frame. Returns the payload's offset in {@link slab}. */
   beginData(streamId: number, length: number): number {
     this.answered = true;
     this.dataFrames += 1;
@@ -123,12 +133,12 @@ export class Sender {
     this.#block(stream.id, this.#answers.trailersOnly(httpStatus, stream.contentType, code, message), FrameFlag.END_STREAM);
   }
 
-  /** The beginning of an answer that is no gRPC's. */
+  /** Sends the headers of a non-gRPC response. */
   othersHeaders(streamId: number, status: number, fields: readonly (readonly [name: string, value: string])[]): void {
     this.#block(streamId, this.#answers.others(status, fields), 0);
   }
 
-  /** The end of data without trailers. */
+  /** Ends a stream without trailers. */
   endData(streamId: number): void {
     this.answered = true;
     this.#output.header(0, FrameType.DATA, FrameFlag.END_STREAM, streamId);
@@ -147,7 +157,7 @@ export class Sender {
     }
   }
 
-  // -- about streams and the connection ----------------------------------------------------------------------------------------------------
+  // -- control frames --
 
   frame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
     this.#output.frame(type, flags, streamId, payload);
@@ -189,16 +199,16 @@ export class Sender {
     });
   }
 
-  // -- what the client allows --------------------------------------------------------------------------------------------------------------
+  // -- flow control and settings --
 
-  /** The client takes that many further bytes on all streams together. */
+  /** Increases the connection's send window. */
   widen(bytes: number): void {
     this.window += bytes;
     if (this.window > WINDOW_BYTES_MAX) throw new ConnectionError(H2Code.FLOW_CONTROL_ERROR, "window too large");
     this.pump();
   }
 
-  /** The client has changed what it takes on each stream at first; that holds for the streams that are open, too. */
+  /** Applies the client's new initial stream window, which also affects open streams. */
   setInitialWindow(bytes: number, streams: Iterable<Stream>): void {
     const change = bytes - this.initialWindow;
     if (change === 0) return;
@@ -211,21 +221,21 @@ export class Sender {
     this.pump();
   }
 
-  /** The client has set the size of its table of headers. */
+  /** Applies the client's HPACK table size. */
   setTableSize(bytes: number): void {
     this.#answers.setTableSize(bytes);
   }
 
-  // -- streams in turn ---------------------------------------------------------------------------------------------------------------------
+  // -- round-robin scheduling --
 
-  /** The stream has something to send: it gets its turn. */
+  /** Schedules a stream that has data to send. */
   enqueue(stream: Stream): void {
     if (this.queuedBytes > CONGESTED_BYTES) this.congested = true;
     if (stream.sendable) this.#putWaiting(stream);
     this.pump();
   }
 
-  /** The stream has ended, or was taken back. */
+  /** Removes the stream from the schedule. */
   forget(stream: Stream): void {
     const { nextWaiting: next, previousWaiting: previous } = stream;
     if (next === undefined || previous === undefined) return;
@@ -239,7 +249,7 @@ export class Sender {
     stream.previousWaiting = undefined;
   }
 
-  /** Gives each stream that has something to send a frame in turn, as long as the windows and the socket take it. */
+  /** Sends one frame per waiting stream, round-robin, while the windows and the socket allow it. */
   pump(): void {
     if (this.#pumping || this.#closed) return;
     this.#pumping = true;
@@ -255,7 +265,7 @@ export class Sender {
     this.#owner.relieved();
   }
 
-  /** At the end of the ring. */
+  /** Appends the stream to the circular list. */
   #putWaiting(stream: Stream): void {
     if (stream.nextWaiting !== undefined) return;
     const first = this.#firstWaiting;
@@ -272,7 +282,10 @@ export class Sender {
     first.previousWaiting = stream;
   }
 
-  /** What the socket took at once makes room without any event to tell so. Others get their turn in between. */
+  /**
+   * A synchronous write frees buffer space without an event, so continue in the next event-loop
+   * iteration.
+   */
   #afterFlush(): void {
     if (this.#firstWaiting === undefined || this.#pumpScheduled || this.window <= 0) return;
     this.#pumpScheduled = true;

@@ -3,12 +3,13 @@ import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES } from "./frame.ts";
 
 /** Holds eight of the largest frames. */
 const LARGE_SLAB_BYTES = 8 * (FRAME_HEADER_BYTES + FRAME_BYTES_MAX);
-/** 4 MiB: what sixteen connections have on their way at once. */
+/** 4 MiB, enough for the pending output of sixteen connections. */
 const FREE_MAX = 32;
 
 /**
- * Memory that large answers pass through on their way to a socket, shared by all connections of a transport. Fresh memory for each would lie outside of the runtime's
- * heap, of which every few dozen megabytes bring about a full garbage collection.
+ * Reusable buffers for large responses, shared by all connections of a transport. New buffers would
+ * be allocated outside the V8 heap, and every few dozen megabytes of those trigger a full garbage
+ * collection.
  */
 export class SlabPool {
   readonly #free: Uint8Array[] = [];
@@ -17,7 +18,7 @@ export class SlabPool {
     return this.#free.pop() ?? allocateBytes(LARGE_SLAB_BYTES);
   }
 
-  /** Nobody may read or write it any more. */
+  /** Returns a slab to the pool. It must not be read or written afterwards. */
   give(slab: Uint8Array): void {
     if (this.#free.length < FREE_MAX) this.#free.push(slab);
   }

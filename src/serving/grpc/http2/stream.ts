@@ -5,18 +5,20 @@ import { FRAME_BYTES_MAX, WINDOW_BYTES_DEFAULT } from "./frame.ts";
 import { Inbox } from "./inbox.ts";
 import type { Sender } from "./sender.ts";
 
-/** Bytes of one stream that may wait to be sent before its call is asked to hold back. */
+/** The unsent bytes of one stream at which its call gets backpressure. */
 const QUEUE_BYTES_MAX = 65_536;
-/** A stream whose window for the client has shrunk below this is given more. */
+/** The receive window is replenished when it falls below this. */
 const WINDOW_LOW_BYTES = 32_768;
 
 /** What a stream needs of its connection. */
 export interface StreamHost {
-  /** Monotonic ms, as of the last bytes that came. */
+  /** When the last bytes were received, in monotonic ms. */
   readonly nowMs: number;
   takeInbox(bytes: number): boolean;
   giveInbox(bytes: number): void;
-  /** Our side is through with it; `resetByUs`: before the client was. */
+  /**
+   * Removes a stream that we have closed. `resetByUs` means that the client had not closed it yet.
+   */
   remove(stream: Stream, resetByUs: boolean): void;
 }
 
@@ -26,11 +28,12 @@ interface Ending {
   readonly resetCode: H2Code;
 }
 
-/** Of an answer that is no gRPC's: there are no trailers. */
+/** The ending of a non-gRPC response, which has no trailers. */
 const WITHOUT_TRAILERS: Ending = { code: 0, message: "", resetCode: H2Code.NO_ERROR };
 
 /**
- * One stream of HTTP/2, which is one call. Nothing but fields and the rules of one stream; the connection reads and writes the frames.
+ * One HTTP/2 stream, which carries one call. It holds the stream's state and rules. The connection
+ * reads and writes the frames.
  */
 export class Stream implements GrpcCall {
   readonly id: number;
@@ -40,7 +43,7 @@ export class Stream implements GrpcCall {
   handler: CallHandler | undefined;
   contentType = "application/grpc";
   encoding: string | undefined;
-  /** Bytes of the request that were announced and did not come yet; -1 if nothing was announced. */
+  /** The request bytes still expected by `content-length`, or -1 without that header. */
   contentLeft: number;
 
   /** Bytes that the client may still send. */
@@ -53,24 +56,27 @@ export class Stream implements GrpcCall {
   localClosed = false;
   private headersSent = false;
 
-  /** Unsent data, the first of it from `queueAt` on. */
+  /** Unsent data. The first buffer starts at `queueAt`. */
   private queue: Uint8Array[] | undefined;
   private queueAt = 0;
   queuedBytes = 0;
-  /** What ends the answer, behind the data. */
+  /** The status to send after the data. */
   private ending: Ending | undefined;
-  /** The handler was told to wait. */
+  /** The handler has received backpressure and waits for `drained`. */
   private blocked = false;
   private left: (() => void) | undefined;
-  /** Its neighbours in the ring of streams that have something to send; undefined while it is not in there. The ring belongs to the connection. */
+  /**
+   * Links in the sender's circular list of streams with data to send. Undefined while the stream is
+   * not in it.
+   */
   nextWaiting: Stream | undefined;
   previousWaiting: Stream | undefined;
 
   paused = false;
-  /** What came while nothing was handed over. */
+  /** Request data that has not been delivered to the call yet. */
   private inbox: Inbox | undefined;
   private endHeld = false;
-  /** Its request had to wait until the client read on. */
+  /** The request was deferred until the client resumed reading. */
   heldBack = false;
 
   constructor(host: StreamHost, sender: Sender, id: number, contentLength: number) {
@@ -82,7 +88,7 @@ export class Stream implements GrpcCall {
     this.openedMs = host.nowMs;
   }
 
-  // -- for the call ----------------------------------------------------------------------------------------------------------------------
+  // -- called by the call --
 
   setAnswer(contentType: string, encoding: string | undefined): void {
     this.contentType = contentType;
@@ -120,7 +126,10 @@ export class Stream implements GrpcCall {
     return this.queued(rest.length);
   }
 
-  /** Sends as much as windows and socket take from where it lies, unless somebody waits for them already. Returns how much. */
+  /**
+   * Sends directly from `frame` as much as the windows and the socket allow, unless other streams
+   * are waiting. Returns the bytes sent.
+   */
   private sendNow(frame: Uint8Array): number {
     const { sender } = this;
     let at = 0;
@@ -155,7 +164,7 @@ export class Stream implements GrpcCall {
     else this.left = fn;
   }
 
-  /** So much more waits. False: that is enough. */
+  /** Accounts for newly queued bytes. Returns false if the caller should wait. */
   private queued(bytes: number): boolean {
     const { sender } = this;
     this.queuedBytes += bytes;
@@ -165,7 +174,7 @@ export class Stream implements GrpcCall {
     return !this.blocked;
   }
 
-  /** Whether that much can leave at once, in one frame; then the windows are that much smaller. */
+  /** Whether `bytes` can be sent immediately in one frame. If so, deducts them from the windows. */
   private fits(bytes: number): boolean {
     const { sender } = this;
     if (this.queuedBytes > 0 || bytes > FRAME_BYTES_MAX || bytes > this.sendWindow || bytes > sender.window || sender.room <= 0)
@@ -224,13 +233,13 @@ export class Stream implements GrpcCall {
     if (!this.paused) return;
     this.paused = false;
     this.deliverInbox();
-    // Paused with the last byte that the client could send, the call would wait for ever.
+    // If the stream was paused with an exhausted window, the call would otherwise wait forever.
     this.widen();
   }
 
-  // -- for the connection: what comes ----------------------------------------------------------------------------------------------------
+  // -- called by the connection: receiving --
 
-  /** Hands over a piece of the request, or keeps it. False if there is no memory to keep it in. */
+  /** Delivers or buffers request data. Returns false if the receive budget is exhausted. */
   receive(bytes: Uint8Array, from: number, to: number, end: boolean, hold: boolean): boolean {
     if (this.paused || hold || this.inbox !== undefined) {
       this.inbox ??= new Inbox();
@@ -245,19 +254,19 @@ export class Stream implements GrpcCall {
     this.deliver(bytes, from, to);
     if (!end || this.localClosed) return true;
     if (this.paused) {
-      // Paused by what it was just given.
+      // The data just delivered made the call pause.
       this.inbox = new Inbox();
       this.endHeld = true;
     } else this.handler?.ended();
     return true;
   }
 
-  /** Something came and was not handed over. */
+  /** True while received data has not been delivered. */
   get holds(): boolean {
     return this.inbox !== undefined;
   }
 
-  /** Hands over what was kept, as far as the call takes it. */
+  /** Delivers buffered data until the call pauses. */
   deliverInbox(): void {
     const { inbox } = this;
     if (inbox === undefined) return;
@@ -284,14 +293,16 @@ export class Stream implements GrpcCall {
     if (!told) this.handler?.gone();
   }
 
-  // -- for the connection: what goes -----------------------------------------------------------------------------------------------------
+  // -- called by the connection: sending --
 
-  /** True while there are bytes that the window of the stream lets through, or an end behind no bytes. */
+  /** True while data is queued and the stream's window is open. */
   get sendable(): boolean {
     return this.queuedBytes > 0 && this.sendWindow > 0;
   }
 
-  /** Sends one frame's worth; the stream is {@link sendable}, and the connection's window is open. */
+  /**
+   * Sends one frame's worth; the stream is {@link sendable}, and the connection's window is open.
+   */
   sendSome(): void {
     const { sender } = this;
     let left = Math.min(this.queuedBytes, this.sendWindow, sender.window, FRAME_BYTES_MAX);
@@ -321,14 +332,14 @@ export class Stream implements GrpcCall {
     }
   }
 
-  // ----------------------------------------------------------------------------------------------------------------------------------------
+  // -- internals --
 
   private deliver(bytes: Uint8Array, from: number, to: number): void {
     if (to > from) this.handler?.data(bytes, from, to);
     this.widen();
   }
 
-  /** Lets the client send more when it has little room left. */
+  /** Replenishes the receive window when it is low. */
   private widen(): void {
     if (!this.remoteClosed && !this.localClosed && !this.paused && this.recvWindow < WINDOW_LOW_BYTES) {
       const more = WINDOW_BYTES_DEFAULT - this.recvWindow;
@@ -348,7 +359,7 @@ export class Stream implements GrpcCall {
     } else this.close({ code, message, resetCode });
   }
 
-  /** Behind all data. */
+  /** Ends the stream after all data has been sent. */
   private close(ending: Ending): void {
     if (ending === WITHOUT_TRAILERS) this.sender.endData(this.id);
     else this.sender.trailers(this, ending.code, ending.message);
@@ -358,7 +369,7 @@ export class Stream implements GrpcCall {
   private closeLocal(resetCode: H2Code): void {
     this.localClosed = true;
     const cut = !this.remoteClosed;
-    // The answer is complete: what the client would still say interests nobody.
+    // The response is complete, so the rest of the request is not needed.
     if (cut) this.sender.reset(this.id, resetCode);
     this.forget();
     this.host.remove(this, cut);
