@@ -87,7 +87,9 @@ function opened([key, value]: BackendRow): Uint8Array {
 }
 
 export function switchRow({ enabled, revision }: AuthSwitch): BackendRow {
-  assert(Number.isSafeInteger(revision) && revision >= FIRST_AUTH_REVISION, "the auth revision is not a positive safe integer", { revision });
+  assert(Number.isSafeInteger(revision) && revision >= FIRST_AUTH_REVISION, "the auth revision is not a positive safe integer", {
+    revision,
+  });
   const content = new Uint8Array(SWITCH_BYTES);
   const view = new DataView(content.buffer);
   content[0] = enabled ? 1 : 0;
@@ -122,7 +124,8 @@ export function readAuthRows(rows: Iterable<BackendRow>): AuthImage {
     if (key[0] !== RowSpace.auth || name === undefined) throw new CorruptAuthRowError("a row has an invalid key");
     switch (key[1]) {
       case SWITCH: {
-        if (content.length !== SWITCH_BYTES || name !== "") throw new CorruptAuthRowError("the row that enables authentication is malformed");
+        if (content.length !== SWITCH_BYTES || name !== "")
+          throw new CorruptAuthRowError("the row that enables authentication is malformed");
         const view = new DataView(content.buffer, content.byteOffset, content.byteLength);
         enabled = content[0] === 1;
         revision = view.getUint32(1) * TWO_32 + view.getUint32(5);

@@ -1,7 +1,8 @@
 /**
  * The RBAC state: users, roles, their permissions, and whether authentication is enabled. It is
- * replicated: only applied entries change it, and it is equal on every member. docs/reference/semantics.md
- * has the rules. Tokens are local to each member (simple-tokens.ts, jwt-tokens.ts).
+ * replicated: only applied entries change it, and it is equal on every member.
+ * docs/reference/semantics.md has the rules. Tokens are local to each member (simple-tokens.ts,
+ * jwt-tokens.ts).
  */
 import {
   type AuthRoleGrantPermissionRequest,

@@ -1,8 +1,8 @@
 /**
- * Checks the permissions that a request needs (docs/reference/semantics.md): those for every key that it
- * names or discloses. In a transaction this covers both branches at any depth, whether or not they
- * run. Each function throws if a check fails. Those that check a lease's keys are generators,
- * because there may be very many keys.
+ * Checks the permissions that a request needs (docs/reference/semantics.md): those for every key
+ * that it names or discloses. In a transaction this covers both branches at any depth, whether or
+ * not they run. Each function throws if a check fails. Those that check a lease's keys are
+ * generators, because there may be very many keys.
  */
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../api/index.ts";
 import { EMPTY_BYTES, type KeyString } from "../base/bytes.ts";

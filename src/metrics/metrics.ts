@@ -127,10 +127,7 @@ export class ServerMetrics {
   readonly hasLeader = this.#gauge("etcd_server_has_leader", "1 when this member knows a leader.");
   readonly isLeader = this.#gauge("etcd_server_is_leader", "1 when this member is the leader.");
   readonly isLearner = this.#gauge("etcd_server_is_learner", "1 when this member is a learner.");
-  readonly leaderChanges = this.#counter(
-    "etcd_server_leader_changes_seen_total",
-    "Leader changes seen, including the first leader.",
-  );
+  readonly leaderChanges = this.#counter("etcd_server_leader_changes_seen_total", "Leader changes seen, including the first leader.");
   readonly learnerPromoteSuccesses = this.#counter("etcd_server_learner_promote_successes", "Learners promoted through this member.");
   readonly learnerPromoteFailures = this.#counters("etcd_server_learner_promote_failures", "Refused promotions.", ["Reason"]);
   readonly heartbeatSendFailures = this.#counter(
@@ -146,10 +143,7 @@ export class ServerMetrics {
   readonly proposalsPending = this.#gauge("etcd_server_proposals_pending", "Proposals that wait for their result.");
   readonly proposalsFailed = this.#counter("etcd_server_proposals_failed_total", "Proposals that were rejected or timed out.");
   readonly slowApplies = this.#counter("etcd_server_slow_apply_total", "Applies slower than the warning duration.");
-  readonly slowReadIndexes = this.#counter(
-    "etcd_server_slow_read_indexes_total",
-    "ReadIndex responses that were stale or timed out.",
-  );
+  readonly slowReadIndexes = this.#counter("etcd_server_slow_read_indexes_total", "ReadIndex responses that were stale or timed out.");
   readonly readIndexesFailed = this.#counter("etcd_server_read_indexes_failed_total", "ReadIndex requests that failed.");
   readonly quotaBytes = this.#gauge(
     "etcd_server_quota_backend_bytes",
@@ -308,7 +302,10 @@ export class ServerMetrics {
 
   // --- the gRPC proxy; 0 in a member ---
   readonly proxyCacheHits = this.#gauge("etcd_grpc_proxy_cache_hits_total", "Serializable reads served from the proxy's cache.");
-  readonly proxyCacheMisses = this.#gauge("etcd_grpc_proxy_cache_misses_total", "Serializable reads that the proxy forwarded to the cluster.");
+  readonly proxyCacheMisses = this.#gauge(
+    "etcd_grpc_proxy_cache_misses_total",
+    "Serializable reads that the proxy forwarded to the cluster.",
+  );
   readonly proxyCacheKeys = this.#gauge("etcd_grpc_proxy_cache_keys_total", "Responses in the proxy's cache.");
   readonly proxyEventsCoalesced = this.#counter(
     "etcd_grpc_proxy_events_coalescing_total",
@@ -328,7 +325,9 @@ export class ServerMetrics {
   readonly #peerSentBytes = this.#counters("etcd_network_peer_sent_bytes_total", "Bytes sent to a peer.", ["To"]);
   readonly #peerReceivedBytes = this.#counters("etcd_network_peer_received_bytes_total", "Bytes received from a peer.", ["From"]);
   readonly #peerSentFailures = this.#counters("etcd_network_peer_sent_failures_total", "Messages to a peer that were dropped.", ["To"]);
-  readonly #peerReceivedFailures = this.#counters("etcd_network_peer_received_failures_total", "Peer messages that were rejected.", ["From"]);
+  readonly #peerReceivedFailures = this.#counters("etcd_network_peer_received_failures_total", "Peer messages that were rejected.", [
+    "From",
+  ]);
   readonly #peerRoundTrip = this.#histograms("etcd_network_peer_round_trip_time_seconds", "Round trip to a peer.", B7, ["To"]);
   readonly #activePeers = this.#gauges("etcd_network_active_peers", "1 while the connection to that peer is up.", ["Local", "Remote"]);
   readonly #disconnectedPeers = this.#counters("etcd_network_disconnected_peers_total", "Lost connections to a peer.", ["Local", "Remote"]);

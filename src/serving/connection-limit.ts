@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 
 /** A listener that can pause accepting connections. */
-export interface Door {
+export interface PausableListener {
   pause(): void;
   resume(): void;
 }
@@ -11,7 +11,7 @@ export interface Door {
  * connection closes.
  */
 export class ConnectionLimit {
-  readonly #doors = new Set<Door>();
+  readonly #listeners = new Set<PausableListener>();
   readonly #onChange: () => void;
   #max: number;
   #open = 0;
@@ -36,16 +36,16 @@ export class ConnectionLimit {
 
   set max(max: number) {
     this.#max = max;
-    this.#tellDoors();
+    this.#updateListeners();
   }
 
-  add(door: Door): void {
-    this.#doors.add(door);
-    if (this.full) door.pause();
+  add(listener: PausableListener): void {
+    this.#listeners.add(listener);
+    if (this.full) listener.pause();
   }
 
-  remove(door: Door): void {
-    this.#doors.delete(door);
+  remove(listener: PausableListener): void {
+    this.#listeners.delete(listener);
   }
 
   /** A connection was accepted; it counts until it is closed. */
@@ -53,17 +53,17 @@ export class ConnectionLimit {
     this.#open += 1;
     socket.once("close", () => {
       this.#open -= 1;
-      this.#tellDoors();
+      this.#updateListeners();
     });
-    if (this.full) this.#tellDoors();
+    if (this.full) this.#updateListeners();
     this.#onChange();
   }
 
-  #tellDoors(): void {
+  #updateListeners(): void {
     const { full } = this;
-    for (const door of this.#doors) {
-      if (full) door.pause();
-      else door.resume();
+    for (const listener of this.#listeners) {
+      if (full) listener.pause();
+      else listener.resume();
     }
   }
 }

@@ -10,4 +10,12 @@ export {
 export { type LogHole, type LogPiece, type LogPieces, loadEntries, type PlacedEntry, readPieces } from "./pieces.ts";
 export { LOCK_NAME } from "./segment.ts";
 export { readSnapshotFile, writeSnapshotFile } from "./snapshot-file.ts";
-export { Wal, type WalAppend, type WalContents, type WalCreateOptions, type WalFace, type WalMetadata, type WalOptions } from "./wal.ts";
+export {
+  Wal,
+  type WalAppend,
+  type WalContents,
+  type WalCreateOptions,
+  type WalMetadata,
+  type WalOptions,
+  type WriteAheadLog,
+} from "./wal.ts";

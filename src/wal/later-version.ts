@@ -10,7 +10,7 @@ const RECORDS_MIN = 2;
  * newer, so this requires several records of the newer version and none of ours.
  * @throws WalVersionError
  */
-export async function refuseLaterVersion(reader: SegmentReader): Promise<void> {
+export async function rejectLaterVersion(reader: SegmentReader): Promise<void> {
   const bytes = await reader.read(0, LOOKED_AT_BYTES);
   const records = new Map<number, number>();
   for (let at = 0; at + 4 <= bytes.length; at += 8) {

@@ -9,7 +9,7 @@
 import type { Disk } from "../base/disk.ts";
 import type { LogIndex, Term } from "../base/ids.ts";
 import type { Entry, EntryType, HardState, SnapshotMetadata } from "../raft/entry.ts";
-import { refuseLaterVersion } from "./later-version.ts";
+import { rejectLaterVersion } from "./later-version.ts";
 import {
   decodeHead,
   decodeHeader,
@@ -87,7 +87,7 @@ export async function readPieces(disk: Disk, directory: string, owner: WalMetada
   for (const segment of segments) {
     const reader = await SegmentReader.open(disk, directory, segment.name);
     try {
-      await refuseLaterVersion(reader);
+      await rejectLaterVersion(reader);
       await scan.segment(`${directory}/${segment.name}`, segment, reader, segment === segments.at(-1));
     } finally {
       await reader.close();

@@ -1,6 +1,6 @@
 /**
- * Encodes and decodes WAL records. docs/internals/formats.md documents the layout byte by byte, so update
- * both together.
+ * Encodes and decodes WAL records. docs/internals/formats.md documents the layout byte by byte, so
+ * update both together.
  *
  * A record is a 64-byte header, a payload, and 1 to 8 bytes of padding whose last byte is not zero.
  * The header holds its own position (segment and offset), the checksum of the previous record (the
@@ -387,8 +387,8 @@ export function decodeHead(payload: Uint8Array): SegmentHead {
 
 /**
  * Passes each item of a group's payload to `visitor`, in order. Entry data are views of `payload`.
- * Never allocates more than the payload's size, even for corrupt lengths (docs/internals/failure-catalogue.md: BW10).
- * Throws {@link MalformedError}.
+ * Never allocates more than the payload's size, even for corrupt lengths
+ * (docs/internals/failure-catalogue.md: BW10). Throws {@link MalformedError}.
  */
 export function decodeItems(header: RecordHeader, payload: Uint8Array, visitor: ItemVisitor): void {
   let at = 0;

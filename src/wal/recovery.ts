@@ -1,7 +1,7 @@
 import type { Disk } from "../base/disk.ts";
 import type { Logger } from "../base/logger.ts";
 import { WalCorruptError, type WalDamage, WalMissingError } from "./errors.ts";
-import { refuseLaterVersion } from "./later-version.ts";
+import { rejectLaterVersion } from "./later-version.ts";
 import {
   decodeHead,
   decodeHeader,
@@ -193,7 +193,7 @@ async function readHead(reader: SegmentReader, segment: SegmentName): Promise<He
   try {
     return await parseHead(reader, segment);
   } catch (error) {
-    await refuseLaterVersion(reader);
+    await rejectLaterVersion(reader);
     throw error;
   }
 }
@@ -234,7 +234,8 @@ interface Chain {
 async function readSegment(reader: SegmentReader, segment: SegmentName, head: Head, earlier: Replay | undefined): Promise<Chain> {
   const last = { index: head.header.lastIndex, term: head.header.lastTerm };
   const replay = earlier ?? new Replay(head.head, last);
-  if (replay.lastIndex !== last.index) throw corrupt("inconsistent", segment, 0, replay, `the segment does not continue the log: it starts after index ${last.index}`);
+  if (replay.lastIndex !== last.index)
+    throw corrupt("inconsistent", segment, 0, replay, `the segment does not continue the log: it starts after index ${last.index}`);
   let end = recordBytes(head.header.payloadBytes);
   let crc = head.header.crc;
   let type: RecordType = "head";

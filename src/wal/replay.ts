@@ -77,7 +77,8 @@ export class Replay implements ItemVisitor {
   }
 
   snapshotMarker(snapshot: SnapshotMetadata, replacesLog: boolean): void {
-    if (snapshot.index <= this.snapshot.index) throw new MalformedError(`snapshot marker ${snapshot.index} is not newer than marker ${this.snapshot.index}`);
+    if (snapshot.index <= this.snapshot.index)
+      throw new MalformedError(`snapshot marker ${snapshot.index} is not newer than marker ${this.snapshot.index}`);
     if (replacesLog) {
       if (snapshot.index <= this.hardState.commit) throw new MalformedError(`snapshot ${snapshot.index} replaces committed entries`);
       this.#entries.length = 0;

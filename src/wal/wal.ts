@@ -4,7 +4,8 @@
  * Group commit: all appends that are queued during one fsync become one record, one write and one
  * fsync. There is no timer, so the group size follows the load. A group is atomic across a crash,
  * and no group is written until the previous fsync has returned. repair.ts relies on both
- * properties and explains which corruption is detected. docs/internals/formats.md describes the layout.
+ * properties and explains which corruption is detected. docs/internals/formats.md describes the
+ * layout.
  *
  * A segment consists of durable zeros before it gets its final name. The next segment is
  * preallocated under a temporary name (next-segment.ts).
@@ -18,6 +19,7 @@ import { NO_MEMBER } from "../base/ids.ts";
 import { type Logger, silentLogger } from "../base/logger.ts";
 import type { Entry, HardState, SnapshotMetadata } from "../raft/entry.ts";
 import { WalClosedError, WalExistsError, WalFailedError } from "./errors.ts";
+import { InlineSyncPolicy, type SyncPlace } from "./inline-sync-policy.ts";
 import { closeQuietly, FILL_BYTES, FILL_ZEROS, NextSegment } from "./next-segment.ts";
 import {
   BLOCK_BYTES,
@@ -37,7 +39,6 @@ import {
 import { type Recovered, readOwner, recover } from "./recovery.ts";
 import { NO_HARD_STATE, NO_SNAPSHOT } from "./replay.ts";
 import { type SegmentName, segmentBytesAt, segmentName, sortSegments, temporaryName } from "./segment.ts";
-import { SyncPace, type SyncPlace } from "./sync-pace.ts";
 import { TermRuns } from "./term-runs.ts";
 
 export interface WalMetadata {
@@ -79,7 +80,7 @@ export interface WalContents {
   readonly repaired?: { readonly segment: string; readonly offset: number; readonly droppedBytes: number };
 }
 
-export interface WalFace {
+export interface WriteAheadLog {
   /**
    * Queues one append. All appends queued during an fsync form the next group, which takes one
    * write and one fdatasync.
@@ -178,7 +179,7 @@ interface Active {
   dirty: boolean;
 }
 
-export class Wal implements WalFace {
+export class Wal implements WriteAheadLog {
   readonly metadata: WalMetadata;
   bytesWritten = 0;
   queuedBytes = 0;
@@ -189,7 +190,7 @@ export class Wal implements WalFace {
   readonly #clock: Clock | undefined;
   readonly #onSyncMs: ((ms: number) => void) | undefined;
   readonly #onWriteMs: ((ms: number) => void) | undefined;
-  readonly #pace: SyncPace;
+  readonly #syncPolicy: InlineSyncPolicy;
   readonly #mayBlock: () => boolean;
   readonly #seed: number;
   readonly #encoder = new RecordEncoder();
@@ -233,7 +234,7 @@ export class Wal implements WalFace {
     this.#clock = options.clock;
     this.#onSyncMs = options.onSyncMs;
     this.#onWriteMs = options.onWriteMs;
-    this.#pace = new SyncPace(options.inlineSyncMs ?? 0);
+    this.#syncPolicy = new InlineSyncPolicy(options.inlineSyncMs ?? 0);
     this.#mayBlock = options.mayBlock ?? (() => true);
     this.#seed = logSeed(state.metadata.clusterId, state.metadata.memberId);
     this.#hardState = state.hardState;
@@ -473,7 +474,7 @@ export class Wal implements WalFace {
         const mustSync = this.#active.dirty && group.some(needsSync);
         // Only the first group of a run may block. Later ones would delay the responses for earlier
         // groups.
-        const isInline = isFirst && this.#pace.isQuick && payloadBytes <= INLINE_GROUP_BYTES_MAX && this.#mayBlock();
+        const isInline = isFirst && this.#syncPolicy.allowsInline && payloadBytes <= INLINE_GROUP_BYTES_MAX && this.#mayBlock();
         isFirst = false;
         const synced = mustSync && !isInline ? this.#sync() : undefined;
         // Run the previous group's callbacks during the fsync. Their appends join the next group.
@@ -611,15 +612,15 @@ export class Wal implements WalFace {
   }
 
   #wasSynced(active: Active, startMs: number, where: SyncPlace): void {
-    this.#tellSync(startMs, where);
+    this.#reportSync(startMs, where);
     active.dirty = false;
     this.#synced = { segment: active.segment.sequence, offset: active.offset };
   }
 
-  #tellSync(startMs: number, where: SyncPlace): void {
+  #reportSync(startMs: number, where: SyncPlace): void {
     if (this.#clock === undefined) return;
     const tookMs = this.#clock.monotonicMs() - startMs;
-    this.#pace.took(tookMs, where);
+    this.#syncPolicy.record(tookMs, where);
     this.#onSyncMs?.(tookMs);
     if (tookMs > SLOW_SYNC_MS) this.#logger.warn({ tookMs, expectedMs: SLOW_SYNC_MS }, "slow fdatasync");
   }
@@ -662,7 +663,7 @@ export class Wal implements WalFace {
     next.file.writeNow(0, bytes);
     const startMs = this.#clock?.monotonicMs() ?? 0;
     await next.file.sync();
-    this.#tellSync(startMs, "pool");
+    this.#reportSync(startMs, "pool");
     await this.#disk.rename(`${this.#directory}/${next.name}`, `${this.#directory}/${segment.name}`);
     await this.#disk.syncDirectory(this.#directory);
     const oldSynced = this.#synced;

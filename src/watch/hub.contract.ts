@@ -30,7 +30,7 @@ export interface WatchHubOptions {
   readonly onLagging?: () => void;
 }
 
-export interface WatchHubFace {
+export interface WatchHubInterface {
   /**
    * Reports all events of one applied revision. Synchronous and cheap: each event is encoded once
    * for all watchers.
@@ -53,7 +53,7 @@ export interface WatchHubFace {
    * serving.
    */
   readonly taps: Omit<Taps, "notify" | "skipTo">;
-  openStream(onReadable: () => void): WatchStreamFace;
+  openStream(onReadable: () => void): WatchStreamInterface;
   /**
    * Switches to the store of an installed snapshot. Each watcher continues at its exact position,
    * or is cancelled as compacted.
@@ -78,11 +78,11 @@ export interface WatchHubFace {
 }
 
 /**
- * A response's header has only `revision` (0 where docs/reference/semantics.md says so). The service replaces
- * it with a header that has the ids and the term. Headers, event lists and events are shared
- * between responses and must not be modified.
+ * A response's header has only `revision` (0 where docs/reference/semantics.md says so). The
+ * service replaces it with a header that has the ids and the term. Headers, event lists and events
+ * are shared between responses and must not be modified.
  */
-export interface WatchStreamFace {
+export interface WatchStreamInterface {
   /**
    * The response arrives through `take`, before any event of that watcher. A rejection has watchId
    * -1 and both `created` and `canceled` set.

@@ -18,11 +18,11 @@ import { EtcdError } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
 import { inSteps, STEP_ITEMS, type Steps } from "../base/steps.ts";
 import type { ManyEvents, MvccEvent } from "../mvcc/index.ts";
+import { type Portion, portionOf } from "./backpressure.ts";
 import { HistoryBatch, previousMissing, RecentRevisions } from "./catch-up.ts";
-import type { WatchHubFace, WatchHubOptions, WatchSource } from "./hub.contract.ts";
+import { DeliveryQueue } from "./delivery-queue.ts";
+import type { WatchHubInterface, WatchHubOptions, WatchSource } from "./hub.contract.ts";
 import { type Bucket, WatchIndex } from "./interval-tree.ts";
-import { Notices } from "./notices.ts";
-import { type Portion, portionOf } from "./portion.ts";
 import { headerOf } from "./progress.ts";
 import { type Selection, Selections } from "./selection.ts";
 import { type StreamHost, WatchStream } from "./stream.ts";
@@ -62,7 +62,7 @@ const SLICE_WORK = 2000;
  */
 const PREVIOUS_NOW_MAX = 32;
 
-export class WatchHub implements WatchHubFace {
+export class WatchHub implements WatchHubInterface {
   readonly taps: Taps;
   readonly #options: WatchHubOptions;
   #source: WatchSource;
@@ -83,7 +83,7 @@ export class WatchHub implements WatchHubFace {
   #pendingEvents = 0;
   #eventsTotal = 0;
   #closed = false;
-  readonly #notices = new Notices();
+  readonly #deliveries = new DeliveryQueue();
   #isHandingOut = false;
   /** Streams that requested progress while a revision was being delivered. */
   readonly #progressAsked = new Set<WatchStream>();
@@ -105,11 +105,11 @@ export class WatchHub implements WatchHubFace {
   notify(revision: Revision, events: readonly MvccEvent[]): void {
     if (this.#closed) return;
     this.taps.notify(revision, events);
-    if (this.#notices.settled === undefined) {
+    if (this.#deliveries.settled === undefined) {
       const more = this.#notify(revision, events);
-      if (more !== undefined) this.#notices.extend(this.#withoutProgress(more));
+      if (more !== undefined) this.#deliveries.extend(this.#withoutProgress(more));
     } else {
-      this.#notices.add(() => {
+      this.#deliveries.add(() => {
         const more = this.#notify(revision, events);
         return more === undefined ? undefined : this.#withoutProgress(more);
       });
@@ -118,15 +118,15 @@ export class WatchHub implements WatchHubFace {
 
   notifyMany(revision: Revision, events: ManyEvents): Promise<void> {
     if (this.#closed) return Promise.resolve();
-    assert(this.#notices.settled === undefined, "notifyMany was called during another delivery");
+    assert(this.#deliveries.settled === undefined, "notifyMany was called during another delivery");
     this.taps.skipTo(revision);
-    const done = this.#withoutProgress(this.#tellOfMany(revision, events));
-    this.#notices.extend(done);
+    const done = this.#withoutProgress(this.#markLagging(revision, events));
+    this.#deliveries.extend(done);
     return done;
   }
 
   get settled(): Promise<void> | undefined {
-    return this.#notices.settled;
+    return this.#deliveries.settled;
   }
 
   /**
@@ -166,7 +166,7 @@ export class WatchHub implements WatchHubFace {
   /**
    * Marks the affected watchers as lagging. They then read the events from the store in batches.
    */
-  async #tellOfMany(revision: Revision, events: ManyEvents): Promise<void> {
+  async #markLagging(revision: Revision, events: ManyEvents): Promise<void> {
     assert(revision === this.#notified + 1 && events.length > 0, "a revision was notified twice or out of order", { revision });
     this.#notified = revision;
     this.#recent.clear(revision + 1);
@@ -198,8 +198,11 @@ export class WatchHub implements WatchHubFace {
   }
 
   restore(source: WatchSource): void {
-    assert(this.#notices.settled === undefined, "a snapshot was installed during a delivery");
-    assert(source.revision >= this.#notified, "a snapshot is older than the last notified revision", { from: this.#notified, to: source.revision });
+    assert(this.#deliveries.settled === undefined, "a snapshot was installed during a delivery");
+    assert(source.revision >= this.#notified, "a snapshot is older than the last notified revision", {
+      from: this.#notified,
+      to: source.revision,
+    });
     const everyoneHas = this.#notified;
     this.#source = source;
     this.#generation += 1;
@@ -229,7 +232,7 @@ export class WatchHub implements WatchHubFace {
     return stream;
   }
 
-  get stats(): WatchHubFace["stats"] {
+  get stats(): WatchHubInterface["stats"] {
     return {
       streams: this.#streams.size,
       watchers: this.#index.size,

@@ -2,7 +2,7 @@ import type { ResponseHeader, WatchResponse } from "../api/index.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { EtcdError } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
-import { FanOutPace } from "./fan-out-pace.ts";
+import { FanOutThrottle } from "./fan-out-throttle.ts";
 import type { WatchStream } from "./stream.ts";
 
 const TAKE_BYTES = 1024 * 1024;
@@ -17,7 +17,7 @@ export class WatchReader {
   readonly #stream: ReadStream;
   readonly #header: (revision: Revision) => ResponseHeader;
   readonly #clock: Clock | undefined;
-  readonly #pace = new FanOutPace();
+  readonly #throttle = new FanOutThrottle();
   /** The throttling pause. No responses are taken until it fires. */
   #rest: Timer | undefined;
   #wake: (() => void) | undefined;
@@ -25,7 +25,7 @@ export class WatchReader {
 
   /**
    * `header` returns the full header for responses of a revision. With a clock, the stream is
-   * throttled by {@link FanOutPace}.
+   * throttled by {@link FanOutThrottle}.
    */
   constructor(stream: ReadStream, header: (revision: Revision) => ResponseHeader, clock?: Clock) {
     this.#clock = clock;
@@ -81,7 +81,7 @@ export class WatchReader {
   }
 
   #restIfDue(taken: readonly WatchResponse[], clock: Clock): void {
-    const restMs = this.#pace.restAfter(taken, clock.monotonicMs());
+    const restMs = this.#throttle.pauseAfter(taken, clock.monotonicMs());
     // A pause would only delay responses that are already queued.
     if (restMs === 0 || !this.#stream.nothingUnread) return;
     this.#rest = clock.timer(restMs, () => {

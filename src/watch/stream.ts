@@ -5,9 +5,9 @@ import type { Revision } from "../base/ids.ts";
 import { endOf } from "../base/range-end.ts";
 import { atOnce } from "../base/steps.ts";
 import { EventsAnswer } from "./answer.ts";
+import { fragmentsOf, isTooLarge, type Piece } from "./backpressure.ts";
 import { varintBytes } from "./encoded-size.ts";
-import type { WatchStreamFace } from "./hub.contract.ts";
-import { fragmentsOf, isTooLarge, type Piece } from "./portion.ts";
+import type { WatchStreamInterface } from "./hub.contract.ts";
 import { headerOf, isCaughtUp, NO_WATCH_ID, periodEnds, response } from "./progress.ts";
 import type { Selection } from "./selection.ts";
 import type { SharedEvent } from "./watch-event.ts";
@@ -67,7 +67,7 @@ export interface StreamHost {
 }
 
 /** One client's stream: its watchers and its queue of unread responses. */
-export class WatchStream implements WatchStreamFace {
+export class WatchStream implements WatchStreamInterface {
   readonly #host: StreamHost;
   readonly #onReadable: () => void;
   readonly #watchers = new Map<bigint, Watcher>();

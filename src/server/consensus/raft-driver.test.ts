@@ -6,7 +6,7 @@ import type { LogIndex, MemberId } from "../../base/ids.ts";
 import { seededRandom } from "../../base/random.ts";
 import type { PeerTransport } from "../../peer/index.ts";
 import { EMPTY_CONF, type Message, RawNode } from "../../raft/index.ts";
-import type { WalAppend, WalFace } from "../../wal/index.ts";
+import type { WalAppend, WriteAheadLog } from "../../wal/index.ts";
 import { RaftDriver } from "./raft-driver.ts";
 import { ServerStorage } from "./raft-storage.ts";
 
@@ -49,12 +49,12 @@ class Half {
       wallMs: () => 0,
       timer: () => ({ cancel: () => undefined }),
     };
-    const wal: Partial<WalFace> = { append: (append, done) => void this.appends.push({ append, done }) };
+    const wal: Partial<WriteAheadLog> = { append: (append, done) => void this.appends.push({ append, done }) };
     const transport: Partial<PeerTransport> = { send: (messages) => void this.sent.push(...messages) };
     this.driver = new RaftDriver({
       raft,
       storage,
-      wal: wal as WalFace,
+      wal: wal as WriteAheadLog,
       transport: transport as PeerTransport,
       clock,
       defer: (fn) => void this.#deferred.push(fn),

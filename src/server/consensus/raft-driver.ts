@@ -23,7 +23,7 @@ import type {
   Snapshot,
   SoftState,
 } from "../../raft/index.ts";
-import type { WalFace } from "../../wal/index.ts";
+import type { WriteAheadLog } from "../../wal/index.ts";
 import type { ServerStorage } from "./raft-storage.ts";
 
 export interface RaftDriverHooks {
@@ -51,7 +51,7 @@ export interface RaftDriverHooks {
 export interface RaftDriverOptions {
   readonly raft: RawNode;
   readonly storage: ServerStorage;
-  readonly wal: WalFace;
+  readonly wal: WriteAheadLog;
   readonly transport: PeerTransport;
   readonly clock: Clock;
   readonly defer: (fn: () => void) => void;
@@ -77,7 +77,7 @@ interface Held {
 export class RaftDriver {
   readonly #raft: RawNode;
   readonly #storage: ServerStorage;
-  readonly #wal: WalFace;
+  readonly #wal: WriteAheadLog;
   readonly #transport: PeerTransport;
   readonly #clock: Clock;
   readonly #defer: (fn: () => void) => void;

@@ -13,7 +13,7 @@ import { hexId } from "../../base/ids.ts";
 import { settlesWithin } from "../../base/waiting.ts";
 import type { PeerTransport, SnapshotInfo } from "../../peer/index.ts";
 import type { SnapshotMetadata, SnapshotRequest } from "../../raft/index.ts";
-import type { WalFace } from "../../wal/index.ts";
+import type { WriteAheadLog } from "../../wal/index.ts";
 import type { ServerConfig, ServerPorts } from "../config.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
@@ -36,7 +36,7 @@ import { decideSwap, finishSwap, removeSpools } from "./swap.ts";
 export interface SnapshotsOptions {
   readonly config: ServerConfig;
   readonly ports: ServerPorts;
-  readonly wal: WalFace;
+  readonly wal: WriteAheadLog;
   readonly clusterId: ClusterId;
   readonly storage: ServerStorage;
   readonly transport: PeerTransport;

@@ -11,7 +11,7 @@ import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
 import { hexId, NO_MEMBER } from "../../base/ids.ts";
 import type { PeerAddress } from "../../peer/index.ts";
 import { type Entry, encodeConfChange, type HardState, type SnapshotMetadata } from "../../raft/index.ts";
-import { Wal, type WalAppend, type WalContents, type WalFace, type WalOptions } from "../../wal/index.ts";
+import { Wal, type WalAppend, type WalContents, type WalOptions, type WriteAheadLog } from "../../wal/index.ts";
 import type { ServerConfig, ServerPorts } from "../config.ts";
 import { ServerStorage } from "../consensus/raft-storage.ts";
 import { FOUNDING_TERM, type History } from "../history/history.ts";
@@ -64,7 +64,7 @@ export interface BootstrapOptions {
 interface Begun {
   readonly memberId: MemberId;
   readonly clusterId: ClusterId;
-  readonly wal: WalFace;
+  readonly wal: WriteAheadLog;
   readonly storage: ServerStorage;
   readonly state: State;
   readonly backend: Backend;
@@ -348,7 +348,7 @@ async function beginAnew(options: BootstrapOptions, marker: HealMarker): Promise
   const aside = await setAside(ports.disk, places, marker.attempt);
   ports.logger.warn({ places: aside }, "set the damaged data aside; nothing deletes it");
   const { backend, state } = await openFresh(options);
-  let wal: WalFace | undefined;
+  let wal: WriteAheadLog | undefined;
   try {
     wal = await createWal(options, marker.identity);
     await writeHealMarker(ports.disk, places.member, { ...marker, phase: "healing" });
@@ -390,7 +390,7 @@ async function goOnHealing(options: BootstrapOptions, marker: HealMarker | "unre
 
 async function bootedToHeal(
   options: BootstrapOptions,
-  parts: { wal: WalFace; storage: ServerStorage; backend: Backend; state: State },
+  parts: { wal: WriteAheadLog; storage: ServerStorage; backend: Backend; state: State },
   marker: HealMarker,
 ): Promise<Begun> {
   const { memberId, clusterId } = marker.identity;
@@ -428,7 +428,7 @@ export async function finishHealing(config: ServerConfig, { disk }: ServerPorts)
 /** Everybody but this member leaves, behind what is committed. Returns the index from which on it is alone; 0 when it is already. */
 async function forceNewCluster(
   options: BootstrapOptions,
-  opened: { wal: WalFace; storage: ServerStorage; state: State; memberId: MemberId },
+  opened: { wal: WriteAheadLog; storage: ServerStorage; state: State; memberId: MemberId },
 ): Promise<LogIndex> {
   const { config, ports } = options;
   const { wal, storage, state, memberId } = opened;
@@ -466,7 +466,7 @@ function isUntouched({ hardState, snapshot, entries }: WalContents): boolean {
 
 async function foundAgain(
   options: BootstrapOptions,
-  opened: { wal: WalFace; contents: WalContents; backend: Backend; state: State },
+  opened: { wal: WriteAheadLog; contents: WalContents; backend: Backend; state: State },
 ): Promise<Begun> {
   const members = configuredMembers(options.config);
   const own = ownEntry(options.config, members);
@@ -491,7 +491,7 @@ async function foundAgain(
   };
 }
 
-function appendToWal(wal: WalFace, append: WalAppend): Promise<void> {
+function appendToWal(wal: WriteAheadLog, append: WalAppend): Promise<void> {
   return new Promise((resolve, reject) => {
     wal.append(append, (error) => (error === undefined ? resolve() : reject(error)));
   });
@@ -559,7 +559,7 @@ async function createNew(options: BootstrapOptions): Promise<Begun> {
   }
   const metadata = { memberId: own.id, clusterId };
   const { backend, state } = await openFresh(options);
-  let wal: WalFace | undefined;
+  let wal: WriteAheadLog | undefined;
   try {
     wal = await createWal(options, metadata);
     const storage = await beginLog(wal, members);
@@ -576,7 +576,7 @@ async function createNew(options: BootstrapOptions): Promise<Begun> {
 }
 
 /** The log of a new cluster begins with its members, one configuration change each, committed from the start: equal on all of them. */
-async function beginLog(wal: WalFace, members: readonly MemberRecord[]): Promise<ServerStorage> {
+async function beginLog(wal: WriteAheadLog, members: readonly MemberRecord[]): Promise<ServerStorage> {
   const sorted = [...members].sort((a, b) => (a.id < b.id ? -1 : 1));
   const entries: Entry[] = sorted.map((member, at) => ({
     term: 1,
@@ -640,7 +640,7 @@ async function join(options: BootstrapOptions): Promise<Begun> {
   }
 }
 
-async function createWal(options: BootstrapOptions, metadata: { memberId: MemberId; clusterId: ClusterId }): Promise<WalFace> {
+async function createWal(options: BootstrapOptions, metadata: { memberId: MemberId; clusterId: ClusterId }): Promise<WriteAheadLog> {
   const { config, ports } = options;
   if (config.inMemory) return new MemoryWal(ports.defer);
   await ports.disk.makeDirectory(config.walDirectory);

@@ -1,7 +1,7 @@
-import type { WalAppend, WalFace } from "../../wal/index.ts";
+import type { WalAppend, WriteAheadLog } from "../../wal/index.ts";
 
 /** The log of a member that keeps nothing: appends are "durable" in the next turn of the event loop. For `inMemory` members only. */
-export class MemoryWal implements WalFace {
+export class MemoryWal implements WriteAheadLog {
   readonly bytesWritten = 0;
   readonly queuedBytes = 0;
   readonly #defer: (fn: () => void) => void;

@@ -12,7 +12,7 @@ import type { GrpcParts } from "./parts.ts";
 import type { CallHandler, GrpcCall, RequestHead } from "./transport.ts";
 
 /** The number of requests between two clock checks. */
-const REQUESTS_PER_LOOK = 16;
+const REQUESTS_PER_CLOCK_CHECK = 16;
 /** More events than this are encoded in pieces: one revision can have a million. */
 const EVENTS_AT_ONCE = 2000;
 
@@ -184,7 +184,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
         requests += 1;
         // Nearly always there is one.
         if (requests === 2) untilMs = clock.monotonicMs() + REQUESTS_TURN_MS;
-        const late = requests % REQUESTS_PER_LOOK === 0 && clock.monotonicMs() >= untilMs;
+        const late = requests % REQUESTS_PER_CLOCK_CHECK === 0 && clock.monotonicMs() >= untilMs;
         if (this.#call.full || late) {
           this.#hold(bytes, at, to);
           if (late) setImmediate(() => this.#call.full || this.readOn());

@@ -12,7 +12,7 @@ import type { GatewayLimits } from "./gateway-limits.ts";
 
 export class GatewayParts extends CallParts {
   readonly limits: GatewayLimits;
-  readonly heavyWork = new TurnQueue();
+  readonly heavyWork = new SlowJobQueue();
 
   constructor(options: CallPartsOptions & { limits: GatewayLimits }) {
     super(options);
@@ -65,7 +65,7 @@ function isStringTooLong(error: unknown): boolean {
  * Runs one slow job (milliseconds) per event-loop iteration, so that timers and sockets run in
  * between.
  */
-class TurnQueue {
+class SlowJobQueue {
   readonly #jobs: (() => void)[] = [];
 
   /** Bounded by its users: one job per connection. */

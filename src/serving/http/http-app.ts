@@ -98,11 +98,11 @@ export function buildHttpApp(options: HttpAppOptions): HttpApp {
   const all = options.enableGateway || options.console !== undefined ? gatewayOf(options) : undefined;
   const gateway = options.enableGateway ? all : undefined;
   const access = new AccessControl(options);
-  const door =
+  const consoleRouter =
     options.console === undefined || all === undefined
       ? undefined
       : new ConsoleRouter({ ...options, ...options.console, anyOrigin: options.enableGateway && access.anyOrigin, gateway: all });
-  const app = new App({ access, gateway, console: door, clock, logger, limits: options.limits });
+  const app = new App({ access, gateway, console: consoleRouter, clock, logger, limits: options.limits });
   const health = { health: services.health, metrics, clock, logger, requestTimeoutMs: options.requestTimeoutMs };
   addHealth(app, health);
   app.route("/version", (req, res) => answerVersion(services.health, req, res));
@@ -315,13 +315,13 @@ class App implements HttpApp {
   }
 
   /** Returns false if the request is not for the console. It is then served as usual. */
-  #serveConsole(door: ConsoleRouter, connection: Connection, req: IncomingMessage, res: ServerResponse): boolean {
+  #serveConsole(consoleRouter: ConsoleRouter, connection: Connection, req: IncomingMessage, res: ServerResponse): boolean {
     const target = parseTarget(req.url ?? "");
     if (target === undefined || cleanPath(target.escapedPath) !== target.escapedPath) return false;
     const path = consolePath(target.path);
-    if (path === undefined || !door.takes(path, req)) return false;
+    if (path === undefined || !consoleRouter.takes(path, req)) return false;
     if (this.#access?.admit(req, res, false, target.host) === false) req.resume();
-    else this.#run(() => door.serve(path, connection, req, res), req, res);
+    else this.#run(() => consoleRouter.serve(path, connection, req, res), req, res);
     return true;
   }
 

@@ -136,7 +136,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
   }
 
   readOn(): void {
-    if (this.#paused && !this.#scheduled && !this.#heldBack) this.#read();
+    if (this.#paused && !this.#scheduled && !this.#backpressured) this.#read();
   }
 
   finish(reason: EtcdError | undefined): void {
@@ -154,7 +154,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
     this.#resume();
   }
 
-  get #heldBack(): boolean {
+  get #backpressured(): boolean {
     return this.#clientIsSlow || this.#call.full;
   }
 
@@ -180,7 +180,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
     const { clock } = this.#parts;
     const untilMs = clock.monotonicMs() + REQUESTS_TURN_MS;
     for (let piece = this.#unread[0]; piece !== undefined; piece = this.#unread[0]) {
-      if (this.#heldBack) {
+      if (this.#backpressured) {
         this.#pause();
         return;
       }
@@ -198,7 +198,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
       }
     }
     if (this.#ended) this.#inputEnded();
-    if (this.#heldBack && !this.#inputOver) this.#pause();
+    if (this.#backpressured && !this.#inputOver) this.#pause();
     else this.#resume();
   }
 

@@ -12,15 +12,15 @@ import { PassingMap } from "../../../base/passing-map.ts";
 import { readChunks } from "../../../base/socket-system.ts";
 import type { OpenCall, PeerIdentity, ReceiveBudget, TransportLimits } from "../transport.ts";
 import { STREAMS_MAX, UNLIMITED_STREAMS } from "../transport.ts";
+import { DeferredRequests } from "./deferred-requests.ts";
 import { ConnectionError, H2Code } from "./errors.ts";
 import { FRAME_BYTES_MAX, FrameFlag, FrameType, Setting, WINDOW_BYTES_DEFAULT, WINDOW_BYTES_MAX } from "./frame.ts";
+import { Cost, FrameRateLimiter, REST_MS } from "./frame-rate-limiter.ts";
 import { FrameReader, type FrameSink, uint31 } from "./frame-reader.ts";
 import { HeaderPieces } from "./header-pieces.ts";
-import { HeldBack } from "./held-back.ts";
 import { HpackDecoder } from "./hpack.ts";
-import { Cost, Pace, REST_MS } from "./pace.ts";
 import { PingRule } from "./ping-rule.ts";
-import type { ReadingTurns, TurnTaker } from "./reading-turns.ts";
+import type { ReadScheduler, ScheduledReader } from "./read-scheduler.ts";
 import { RequestFields } from "./request-fields.ts";
 import { Sender, type SenderOwner } from "./sender.ts";
 import type { SlabPool } from "./slab-pool.ts";
@@ -39,7 +39,7 @@ const PING_BYTES = 8;
 /** A non-final DATA frame smaller than this counts against the rate limit. */
 const SMALL_DATA_BYTES = 64;
 /** The number of frames between two clock checks. */
-const FRAMES_PER_LOOK = 8;
+const FRAMES_PER_CLOCK_CHECK = 8;
 /** Visiting this many streams costs as much as the smallest frame. */
 const STREAMS_PER_COST = 16;
 
@@ -48,14 +48,14 @@ export interface ConnectionOptions {
   readonly clock: Clock;
   readonly limits: TransportLimits;
   readonly budget: ReceiveBudget;
-  readonly turns: ReadingTurns;
+  readonly scheduler: ReadScheduler;
   readonly slabs: SlabPool;
   readonly onBug: (error: unknown) => void;
   /** Called when the socket is closed and every call has been notified. */
   readonly onClosed: (connection: Connection) => void;
 }
 
-export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker {
+export class Connection implements StreamHost, SenderOwner, FrameSink, ScheduledReader {
   readonly #options: ConnectionOptions;
   readonly #socket: Duplex;
   readonly #sender: Sender;
@@ -72,7 +72,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
 
   // Reading.
   readonly #frames: FrameReader;
-  readonly #pace: Pace;
+  readonly #rateLimiter: FrameRateLimiter;
   /** Undefined if pings are not limited. */
   readonly #pings: PingRule | undefined;
   /**
@@ -98,7 +98,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   #recvWindow = WINDOW_BYTES_DEFAULT;
   /** Since when the preface or the rest of a header block is awaited. */
   #awaitingSince: number | undefined;
-  readonly #heldBack: HeldBack;
+  readonly #deferred: DeferredRequests;
 
   // Keepalive.
   #lastReadMs: number;
@@ -113,9 +113,9 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#awaitingSince = this.nowMs;
     this.#sender = new Sender(socket, options.slabs, clock, this);
     this.#frames = new FrameReader(this);
-    this.#pace = new Pace(this.nowMs);
+    this.#rateLimiter = new FrameRateLimiter(this.nowMs);
     this.#pings = peer.pingsFreely === true ? undefined : new PingRule(limits.keepaliveMinTimeMs);
-    this.#heldBack = new HeldBack({ clock, turns: options.turns, mayBegin: () => !this.#sender.congested && !this.#dead });
+    this.#deferred = new DeferredRequests({ clock, scheduler: options.scheduler, mayBegin: () => !this.#sender.congested && !this.#dead });
     this.#fields = new RequestFields(limits.headerListBytesMax, peer);
     this.#decoder = new HpackDecoder(this.#fields);
     this.#pieces = new HeaderPieces(this.#decoder, limits.headerListBytesMax);
@@ -232,7 +232,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     this.#dead = true;
     this.#linger?.cancel();
     this.#rest?.cancel();
-    this.#heldBack.close();
+    this.#deferred.close();
     this.#unread = undefined;
     this.#accountBlock(0);
     this.#dropStreams();
@@ -251,11 +251,11 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   #read(chunk: Uint8Array): void {
     if (this.#dead) return;
     this.#lastReadMs = this.#options.clock.monotonicMs();
-    if (this.#unread === undefined) this.#readFrames(chunk, this.#lastReadMs, this.#options.turns.untilMs(this.#lastReadMs));
+    if (this.#unread === undefined) this.#readFrames(chunk, this.#lastReadMs, this.#options.scheduler.untilMs(this.#lastReadMs));
     else this.#unread = plainBytes(concatBytes([this.#unread, chunk]));
   }
 
-  takeTurn(untilMs: number): void {
+  runSlice(untilMs: number): void {
     const chunk = this.#unread;
     if (this.#dead || chunk === undefined) return;
     this.#unread = undefined;
@@ -266,7 +266,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   #readFrames(chunk: Uint8Array, nowMs: number, untilMs: number): void {
     this.nowMs = nowMs;
     this.#untilMs = untilMs;
-    this.#pace.elapsed(nowMs, this.#sender.dataFrames);
+    this.#rateLimiter.elapsed(nowMs, this.#sender.dataFrames);
     this.#sender.dataFrames = 0;
     let at = 0;
     if (nowMs < untilMs) {
@@ -283,15 +283,15 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
       }
     }
     if (this.#dead) return;
-    if (this.#pace.tooFast) {
+    if (this.#rateLimiter.tooFast) {
       this.#stop(chunk, at);
-      this.#rest = this.#options.clock.timer(REST_MS, () => this.#options.turns.wait(this));
+      this.#rest = this.#options.clock.timer(REST_MS, () => this.#options.scheduler.wait(this));
     } else if (this.#sender.unread) {
       this.#stalled = true;
       this.#stop(chunk, at);
     } else if (at < chunk.length) {
       this.#stop(chunk, at);
-      this.#options.turns.wait(this);
+      this.#options.scheduler.wait(this);
     }
   }
 
@@ -303,9 +303,9 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   relieved(): void {
     if (this.#stalled && !this.#sender.unread) {
       this.#stalled = false;
-      this.#options.turns.wait(this);
+      this.#options.scheduler.wait(this);
     }
-    this.#heldBack.wake();
+    this.#deferred.wake();
   }
 
   frame(bytes: Uint8Array, at: number, length: number, type: number, flags: number, streamId: number): boolean {
@@ -318,9 +318,9 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
       throw protocolError("a header block has to be completed first");
     }
     this.#take(bytes, at, length, type, flags, streamId);
-    if (this.#dead || this.#pace.tooFast) return false;
+    if (this.#dead || this.#rateLimiter.tooFast) return false;
     this.#framesSeen += 1;
-    return this.#framesSeen % FRAMES_PER_LOOK !== 0 || (!this.#sender.unread && this.#options.clock.monotonicMs() < this.#untilMs);
+    return this.#framesSeen % FRAMES_PER_CLOCK_CHECK !== 0 || (!this.#sender.unread && this.#options.clock.monotonicMs() < this.#untilMs);
   }
 
   #take(bytes: Uint8Array, at: number, length: number, type: number, flags: number, streamId: number): void {
@@ -349,18 +349,18 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
         return;
       case FrameType.PRIORITY:
         if (streamId === 0) throw protocolError("PRIORITY on the connection");
-        this.#pace.spend(Cost.frame);
+        this.#rateLimiter.spend(Cost.frame);
         if (length !== 5) this.#streamError(streamId, H2Code.FRAME_SIZE_ERROR);
         else if (uint31(bytes, at) === streamId) this.#streamError(streamId, H2Code.PROTOCOL_ERROR);
         return;
       case FrameType.GOAWAY:
         if (streamId !== 0) throw protocolError("GOAWAY on a stream");
-        this.#pace.spend(Cost.frame);
+        this.#rateLimiter.spend(Cost.frame);
         return;
       case FrameType.PUSH_PROMISE:
         throw protocolError("clients do not push");
       default:
-        this.#pace.spend(Cost.frame);
+        this.#rateLimiter.spend(Cost.frame);
     }
   }
 
@@ -387,7 +387,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
       return;
     }
     const end = (flags & FrameFlag.END_STREAM) !== 0;
-    if (to - at < SMALL_DATA_BYTES && !end) this.#pace.spend(Cost.frame);
+    if (to - at < SMALL_DATA_BYTES && !end) this.#rateLimiter.spend(Cost.frame);
     stream.recvWindow -= length;
     if (stream.remoteClosed) this.#resetStream(stream, H2Code.STREAM_CLOSED);
     else if (stream.recvWindow < 0) this.#resetStream(stream, H2Code.FLOW_CONTROL_ERROR);
@@ -406,7 +406,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
 
   #onDataForNobody(streamId: number): void {
     if (this.#isIdle(streamId)) throw protocolError("DATA on a stream that was not opened");
-    this.#pace.spend(Cost.frame);
+    this.#rateLimiter.spend(Cost.frame);
     if (!this.#endedByUs.has(streamId)) this.#sender.reset(streamId, H2Code.STREAM_CLOSED);
   }
 
@@ -437,7 +437,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   }
 
   #onContinuation(bytes: Uint8Array, at: number, length: number, flags: number): void {
-    if (length < SMALL_DATA_BYTES) this.#pace.spend(Cost.frame);
+    if (length < SMALL_DATA_BYTES) this.#rateLimiter.spend(Cost.frame);
     // As in etcd, a header list that is too long is rejected, and the connection ends if it
     // continues.
     if (this.#fields.tooLarge) throw new ConnectionError(H2Code.ENHANCE_YOUR_CALM, "header list too large");
@@ -474,7 +474,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     // This implicitly closes any skipped stream ids.
     this.#lastStreamId = streamId;
     if (this.#drainFrom !== undefined) {
-      this.#remember(streamId);
+      this.#recordEndedByUs(streamId);
       return;
     }
     const fields = this.#fields;
@@ -505,7 +505,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   #onTrailers(streamId: number, end: boolean): void {
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
-      if (this.#endedByUs.has(streamId)) this.#pace.spend(Cost.frame);
+      if (this.#endedByUs.has(streamId)) this.#rateLimiter.spend(Cost.frame);
       else throw new ConnectionError(H2Code.STREAM_CLOSED, "HEADERS on a closed stream");
       return;
     }
@@ -521,10 +521,10 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
    * Passes request data to its call, or defers it while the client is not reading its responses.
    */
   #handOver(stream: Stream, bytes: Uint8Array, at: number, to: number, end: boolean): void {
-    const hold = this.#sender.congested || (this.#heldBack.calls > 0 && stream.handler?.answersAtOnce === true);
+    const hold = this.#sender.congested || (this.#deferred.calls > 0 && stream.handler?.answersAtOnce === true);
     const first = hold && !stream.holds;
     if (!stream.receive(bytes, at, to, end, hold)) this.#resetStream(stream, H2Code.ENHANCE_YOUR_CALM);
-    else if (first) this.#heldBack.add(stream);
+    else if (first) this.#deferred.add(stream);
   }
 
   #onReset(length: number, streamId: number): void {
@@ -532,17 +532,17 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     if (this.#isIdle(streamId)) throw protocolError("RST_STREAM on a stream that was not opened");
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
-      this.#pace.spend(Cost.frame);
+      this.#rateLimiter.spend(Cost.frame);
       return;
     }
-    this.#pace.spend(Cost.reset);
+    this.#rateLimiter.spend(Cost.reset);
     this.#drop(stream);
   }
 
   #onWindowUpdate(bytes: Uint8Array, at: number, length: number, streamId: number): void {
     if (length !== 4) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "WINDOW_UPDATE of another length than 4");
     const more = uint31(bytes, at);
-    this.#pace.spend(Cost.frame);
+    this.#rateLimiter.spend(Cost.frame);
     if (streamId === 0) {
       if (more === 0) throw protocolError("WINDOW_UPDATE of 0");
       this.#sender.widen(more);
@@ -566,11 +566,11 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
     if (streamId !== 0) throw protocolError("SETTINGS on a stream");
     if ((flags & FrameFlag.ACK) !== 0) {
       if (length !== 0) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "SETTINGS acknowledged with settings");
-      this.#pace.spend(Cost.frame);
+      this.#rateLimiter.spend(Cost.frame);
       return;
     }
     if (length % 6 !== 0) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "SETTINGS of an odd length");
-    this.#pace.spend(Cost.settings + this.#streams.size / STREAMS_PER_COST);
+    this.#rateLimiter.spend(Cost.settings + this.#streams.size / STREAMS_PER_COST);
     // Of several values for one thing only the last has an effect, which may concern every stream.
     let initialWindow = this.#sender.initialWindow;
     for (let at = from; at < from + length; at += 6) {
@@ -597,7 +597,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
   #onPing(bytes: Uint8Array, at: number, length: number, flags: number, streamId: number): void {
     if (streamId !== 0) throw protocolError("PING on a stream");
     if (length !== PING_BYTES) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "PING of another length than 8");
-    this.#pace.spend(Cost.ping);
+    this.#rateLimiter.spend(Cost.ping);
     if ((flags & FrameFlag.ACK) !== 0) return;
     this.#sender.answerPing(bytes.subarray(at, at + PING_BYTES));
     const sentSince = this.#sender.answered;
@@ -622,15 +622,15 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
       return;
     }
     this.#sender.reset(streamId, code);
-    this.#remember(streamId);
-    this.#pace.spend(Cost.reset);
+    this.#recordEndedByUs(streamId);
+    this.#rateLimiter.spend(Cost.reset);
   }
 
   #resetStream(stream: Stream, code: H2Code): void {
     if (!this.#streams.has(stream.id)) return;
     this.#sender.reset(stream.id, code);
-    this.#remember(stream.id);
-    this.#pace.spend(Cost.reset);
+    this.#recordEndedByUs(stream.id);
+    this.#rateLimiter.spend(Cost.reset);
     this.#drop(stream);
   }
 
@@ -644,16 +644,16 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, TurnTaker
 
   remove(stream: Stream, endedByUs: boolean): void {
     this.#streams.delete(stream.id);
-    if (endedByUs) this.#remember(stream.id);
+    if (endedByUs) this.#recordEndedByUs(stream.id);
     this.#over(stream);
   }
 
   #over(stream: Stream): void {
-    if (stream.heldBack) this.#heldBack.ended(this.#sender.queuedBytes);
+    if (stream.wasDeferred) this.#deferred.ended(this.#sender.queuedBytes);
     if (this.#drainFrom !== undefined) this.#endWhenDrained();
   }
 
-  #remember(streamId: number): void {
+  #recordEndedByUs(streamId: number): void {
     const known = this.#endedByUs;
     known.add(streamId);
     if (known.size <= REMEMBERED_RESETS_MAX) return;

@@ -1,13 +1,13 @@
 /**
- * The default transport: our own HTTP/2 over any byte stream. docs/internals/adr/0005-http2-for-grpc.md
- * explains why.
+ * The default transport: our own HTTP/2 over any byte stream.
+ * docs/internals/adr/0005-http2-for-grpc.md explains why.
  */
 
 import type { Timer } from "../../../base/clock.ts";
 import { settlesWithin } from "../../../base/waiting.ts";
 import type { GrpcTransport, TransportOptions } from "../transport.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
-import { ReadingTurns } from "./reading-turns.ts";
+import { ReadScheduler } from "./read-scheduler.ts";
 import { SlabPool } from "./slab-pool.ts";
 
 /** The maximum interval between timeout checks. */
@@ -41,7 +41,7 @@ export function createHttp2Transport(options: TransportOptions): GrpcTransport {
     clock,
     limits,
     budget: options.budget,
-    turns: new ReadingTurns(clock),
+    scheduler: new ReadScheduler(clock),
     slabs: new SlabPool(),
     onBug: options.onBug,
     onClosed: (connection) => {

@@ -77,7 +77,7 @@ export class Stream implements GrpcCall {
   private inbox: Inbox | undefined;
   private endHeld = false;
   /** The request was deferred until the client resumed reading. */
-  heldBack = false;
+  wasDeferred = false;
 
   constructor(host: StreamHost, sender: Sender, id: number, contentLength: number) {
     this.host = host;

@@ -23,7 +23,7 @@ export const Cost = {
   reset: 20,
 } as const;
 
-export class Pace {
+export class FrameRateLimiter {
   #credit = CREDIT_MAX;
   #sinceMs: number;
 

@@ -21,7 +21,7 @@ const DEBT_OF_STALLS_MAX = 10_000;
 
 export type SyncPlace = "inline" | "pool";
 
-export class SyncPace {
+export class InlineSyncPolicy {
   readonly #limitMs: number;
   #balanceMs: number;
 
@@ -31,11 +31,11 @@ export class SyncPace {
     this.#balanceMs = -DEBT_USUAL * limitMs;
   }
 
-  get isQuick(): boolean {
+  get allowsInline(): boolean {
     return this.#balanceMs > 0;
   }
 
-  took(ms: number, where: SyncPlace): void {
+  record(ms: number, where: SyncPlace): void {
     const limitMs = this.#limitMs;
     const isStall = ms > CREDIT_MAX * limitMs;
     if (where === "pool" && ms > limitMs && !isStall) return;

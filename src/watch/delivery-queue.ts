@@ -1,7 +1,7 @@
 /**
  * Delivers revisions in order. While one takes several event-loop iterations, later ones wait here.
  */
-export class Notices {
+export class DeliveryQueue {
   readonly #waiting: (() => Promise<void> | undefined)[] = [];
   #settled: Promise<void> | undefined;
 

@@ -13,9 +13,9 @@ const SHARE_MS = 5;
  */
 const UNCOUNTED_MS = 2;
 
-export interface TurnTaker {
+export interface ScheduledReader {
   /** Continues reading until `untilMs` (monotonic) at the latest. */
-  takeTurn(untilMs: number): void;
+  runSlice(untilMs: number): void;
 }
 
 /**
@@ -24,9 +24,9 @@ export interface TurnTaker {
  * that have waited longer. A client that sends thousands of requests in a burst therefore does not
  * delay the others.
  */
-export class ReadingTurns {
+export class ReadScheduler {
   readonly #clock: Clock;
-  #waiting: TurnTaker[] = [];
+  #waiting: ScheduledReader[] = [];
   /** The end of the read budget of this event-loop iteration, in monotonic ms. */
   #endsMs = 0;
   #underWay = false;
@@ -51,8 +51,8 @@ export class ReadingTurns {
   }
 
   /** Queues the reader for one time slice. */
-  wait(taker: TurnTaker): void {
-    this.#waiting.push(taker);
+  wait(reader: ScheduledReader): void {
+    this.#waiting.push(reader);
     if (!this.#underWay) this.#begin(this.#clock.monotonicMs());
   }
 
@@ -67,15 +67,15 @@ export class ReadingTurns {
     if (this.#waiting.length === 0) return;
     let nowMs = this.#clock.monotonicMs();
     this.#begin(nowMs);
-    const takers = this.#waiting;
+    const readers = this.#waiting;
     this.#waiting = [];
-    for (let i = 0; i < takers.length; i++) {
+    for (let i = 0; i < readers.length; i++) {
       if (nowMs >= this.#endsMs) {
         // These go before the readers that already had a slice in this iteration.
-        this.#waiting = takers.slice(i).concat(this.#waiting);
+        this.#waiting = readers.slice(i).concat(this.#waiting);
         return;
       }
-      (takers[i] as TurnTaker).takeTurn(Math.min(this.#endsMs, nowMs + SHARE_MS));
+      (readers[i] as ScheduledReader).runSlice(Math.min(this.#endsMs, nowMs + SHARE_MS));
       nowMs = this.#clock.monotonicMs();
     }
   };

@@ -16,12 +16,12 @@ const CREDIT_MS = 100;
 /** The longest delay that throttling adds to an event. */
 const REST_MS_MAX = 25;
 
-export class FanOutPace {
+export class FanOutThrottle {
   /** The time at which the cost of all sent responses is paid off. */
   #paidMs = Number.NEGATIVE_INFINITY;
 
   /** Accounts for responses just taken from the stream. Returns how long to pause, or 0. */
-  restAfter(responses: readonly WatchResponse[], nowMs: number): number {
+  pauseAfter(responses: readonly WatchResponse[], nowMs: number): number {
     const repeats = repeatsIn(responses);
     if (repeats < REPEATS_MIN) return 0;
     this.#paidMs = Math.min(nowMs + REST_MS_MAX, Math.max(this.#paidMs, nowMs - CREDIT_MS) + repeats * REPEAT_MS);

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../../../base/clock.ts";
-import type { ReadingTurns, TurnTaker } from "./reading-turns.ts";
+import type { ReadScheduler, ScheduledReader } from "./read-scheduler.ts";
 import type { Stream } from "./stream.ts";
 
 /** The initial number of deferred calls that may run concurrently. */
@@ -12,9 +12,9 @@ const PATIENCE_MS = 100;
 /** With less unsent data than this, responses are not piling up, and one more call may run. */
 const LITTLE_BYTES = 1024 * 1024;
 
-export interface HeldBackOptions {
+export interface DeferredRequestsOptions {
   readonly clock: Clock;
-  readonly turns: ReadingTurns;
+  readonly scheduler: ReadScheduler;
   /** True while the client is reading its responses. */
   readonly mayBegin: () => boolean;
 }
@@ -24,8 +24,8 @@ export interface HeldBackOptions {
  * client reads again, they are started in order and a few at a time, because each response may be
  * as large as the unread ones.
  */
-export class HeldBack implements TurnTaker {
-  readonly #options: HeldBackOptions;
+export class DeferredRequests implements ScheduledReader {
+  readonly #options: DeferredRequestsOptions;
   #calls: Stream[] = [];
   /** The index in `#calls` of the first call that has not started. */
   #next = 0;
@@ -37,9 +37,9 @@ export class HeldBack implements TurnTaker {
   #atWork = 0;
   #atWorkMax = AT_WORK_MIN;
   #patience: Timer | undefined;
-  #awaitsTurn = false;
+  #scheduled = false;
 
-  constructor(options: HeldBackOptions) {
+  constructor(options: DeferredRequestsOptions) {
     this.#options = options;
   }
 
@@ -55,15 +55,15 @@ export class HeldBack implements TurnTaker {
 
   /** Schedules more calls if they can start now. */
   wake(): void {
-    if (this.#awaitsTurn || (this.#others.length === 0 && (this.calls === 0 || this.#atWork >= this.#atWorkMax))) return;
+    if (this.#scheduled || (this.#others.length === 0 && (this.calls === 0 || this.#atWork >= this.#atWorkMax))) return;
     if (!this.#options.mayBegin()) return;
-    this.#awaitsTurn = true;
-    this.#options.turns.wait(this);
+    this.#scheduled = true;
+    this.#options.scheduler.wait(this);
   }
 
-  takeTurn(untilMs: number): void {
+  runSlice(untilMs: number): void {
     const { clock, mayBegin } = this.#options;
-    this.#awaitsTurn = false;
+    this.#scheduled = false;
     const others = this.#others;
     this.#others = [];
     for (const stream of others) stream.deliverInbox();
@@ -71,7 +71,7 @@ export class HeldBack implements TurnTaker {
       const stream = this.#calls[this.#next++] as Stream;
       if (stream.localClosed) continue;
       this.#atWork += 1;
-      stream.heldBack = true;
+      stream.wasDeferred = true;
       stream.deliverInbox();
     }
     if (this.calls === 0) {

@@ -5,7 +5,7 @@ import { appended, entry, TEST_METADATA } from "../../test/support/wal-model.ts"
 import { Wal } from "./index.ts";
 
 /** A log on a disk whose syncs take as long as the test says. */
-async function paced(inlineSyncMs: number) {
+async function walWithTimedSyncs(inlineSyncMs: number) {
   const clock = new StepClock();
   const disk = new ModelDisk();
   const syncs = { ms: 0.1, inline: 0, failure: undefined as Error | undefined };
@@ -41,7 +41,7 @@ async function paced(inlineSyncMs: number) {
 }
 
 test("small groups are synced inline once the disk has shown that it is quick", async () => {
-  const { append } = await paced(1);
+  const { append } = await walWithTimedSyncs(1);
   expect(await append(10)).toBe(0);
   await append(20);
   expect(await append(10)).toBe(10);
@@ -52,13 +52,13 @@ test.each([
   ["nobody asked for it", 0, 0],
   ["the disk is slow", 1, 1.5],
 ])("nothing is where %s", async (_, limitMs, syncMs) => {
-  const { syncs, append } = await paced(limitMs);
+  const { syncs, append } = await walWithTimedSyncs(limitMs);
   syncs.ms = syncMs;
   expect(await append(100)).toBe(0);
 });
 
 test("a disk that stalls holds up the thread once, and is trusted again when it has made up for it", async () => {
-  const { syncs, append } = await paced(1);
+  const { syncs, append } = await walWithTimedSyncs(1);
   await append(300);
   syncs.ms = 50;
   expect(await append(3)).toBe(1);
@@ -68,7 +68,7 @@ test("a disk that stalls holds up the thread once, and is trusted again when it 
 });
 
 test("a long time of slow syncs is soon forgotten", async () => {
-  const { syncs, append } = await paced(1);
+  const { syncs, append } = await walWithTimedSyncs(1);
   syncs.ms = 5;
   await append(300);
   syncs.ms = 0.1;
@@ -76,7 +76,7 @@ test("a long time of slow syncs is soon forgotten", async () => {
 });
 
 test("where only some syncs are quick, the thread waits for no more than those have earned", async () => {
-  const { syncs, append } = await paced(1);
+  const { syncs, append } = await walWithTimedSyncs(1);
   let waitedMs = 0;
   for (let n = 0; n < 400; n += 1) {
     syncs.ms = n % 2 === 0 ? 0.1 : 4;
@@ -87,7 +87,7 @@ test("where only some syncs are quick, the thread waits for no more than those h
 });
 
 test("BW19: an inline sync that fails is not acknowledged, and not tried again", async () => {
-  const { syncs, append } = await paced(1);
+  const { syncs, append } = await walWithTimedSyncs(1);
   await append(30);
   syncs.failure = new Error("EIO");
   await expect(append(1)).rejects.toMatchObject({ cause: syncs.failure });
