@@ -1,3 +1,4 @@
+/** The write-ahead log (WAL), its salvage reader, and small files that are replaced atomically. */
 export {
   WalClosedError,
   WalCorruptError,

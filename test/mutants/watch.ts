@@ -43,7 +43,7 @@ export const WATCH_MUTANTS: readonly Mutant[] = [
         from: "else if (eventCount === 0 && waits !== undefined && !watcher.stream.nothingUnread) this.#setAside(watcher);",
         to: "",
       },
-      { file: HUB, from: "// A slow reader. This revision and what follows will come from the store, so nothing is lost.", to: "return;" },
+      { file: HUB, from: "// ones from the store, so nothing is lost.", to: "return;" },
     ],
   },
   {

@@ -287,7 +287,7 @@ export async function durableLog(machine: Machine): Promise<WalContents | undefi
 /** One directory with these files; `undefined` for none. */
 function readOnlyDisk(files: ReadonlyMap<string, Uint8Array> | undefined): Disk {
   const refuse = (): never => {
-    throw new Error("this disk is only read");
+    throw new Error("this disk is read-only");
   };
   return {
     list: async () => (files === undefined ? undefined : [...files.keys()].sort()),
