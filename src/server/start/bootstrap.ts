@@ -235,7 +235,10 @@ async function restart(options: BootstrapOptions, known: Identity | undefined): 
     // One that joined and has heard nothing yet still knows whom it was to join.
     const members = applied.length > 0 ? applied : (known?.members ?? []);
     rejectForeignData(config, members, memberId);
-    rejectGrownInitialCluster(config, initialMembers(config), { members, hasRemovedMembers: state.membership.removedIds().length > 0 });
+    // After a crash the store can lag behind the log, and list only some of the members.
+    if (!contents.entries.some(({ index, type }) => type === "conf-change" && index > state.appliedIndex)) {
+      rejectGrownInitialCluster(config, initialMembers(config), { members, hasRemovedMembers: state.membership.removedIds().length > 0 });
+    }
     const { storage, marker } = restoreLog(contents, state, config);
     if (marker !== undefined) await appendToWal(wal, { entries: [], snapshot: marker, mustSync: true });
     const isFounder = storage.term(storage.lastIndex()) === FOUNDING_TERM && state.membership.get(memberId) !== undefined;
