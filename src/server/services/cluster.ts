@@ -59,7 +59,14 @@ export function createClusterService(core: ClusterCore): ClusterService {
   async function memberRemove(request: api.MemberRemoveRequest, context: CallContext): Promise<api.MemberRemoveResponse> {
     core.admit(context);
     const id = request.id as MemberId;
-    await checkChange(context, () => checkRemove(core, id, context));
+    let isConclusive = false;
+    const check = async (): Promise<void> => {
+      isConclusive = await checkRemove(core, id, context);
+    };
+    await checkChange(context, check);
+    // This member may have been cut off during the check. Now it has reached a quorum.
+    if (!isConclusive) await check();
+    if (!isConclusive && core.config.strictReconfigCheck) throw rpcError("unhealthy-cluster");
     refuseNobody(id);
     const members = await core.proposeMemberChange({ action: "remove", member: bare(id) }, context);
     return api.MemberRemoveResponse.create({ header: core.header(0), members: members.map(toMessage) });

@@ -25,7 +25,8 @@ const HEALTH_MS = 5000;
 /** How long a connected peer may take to report its status. */
 const PROBE_MS = 2000;
 
-type Condition = "healthy" | "healing" | "unavailable";
+/** A `reconnected` member votes, but has not been connected for long enough to count as healthy. */
+type Condition = "healthy" | "reconnected" | "healing" | "unavailable";
 
 /** @throws not-enough-started-members, unhealthy-cluster */
 export async function checkAdd(core: ReconfigurationCore, isLearner: boolean, context: CallContext): Promise<void> {
@@ -38,11 +39,16 @@ export async function checkAdd(core: ReconfigurationCore, isLearner: boolean, co
   if (voters.length > 1 && count(await probeAll(core, voters, context), "healthy") < needed) throw rpcError("unhealthy-cluster");
 }
 
-/** @throws not-enough-started-members, unhealthy-cluster */
-export async function checkRemove(core: ReconfigurationCore, id: MemberId, context: CallContext): Promise<void> {
+/**
+ * Resolves to false if too few of the remaining voters responded to form a quorum. A silent voter
+ * may be healing, so the check is then inconclusive.
+ *
+ * @throws not-enough-started-members, unhealthy-cluster
+ */
+export async function checkRemove(core: ReconfigurationCore, id: MemberId, context: CallContext): Promise<boolean> {
   const { membership } = core.state;
   // An unknown id is rejected when the change is applied. A learner may always leave.
-  if (membership.get(id)?.isLearner !== false) return;
+  if (membership.get(id)?.isLearner !== false) return true;
   const remaining = membership.voters().filter((member) => member.id !== id);
   const needed = quorum(remaining.length);
   const { strictReconfigCheck } = core.config;
@@ -52,6 +58,7 @@ export async function checkRemove(core: ReconfigurationCore, id: MemberId, conte
   // Removing a member that is not connected takes nothing from the quorum.
   const isConnected = core.activeSince(id) !== undefined;
   if (strictReconfigCheck && isConnected && count(conditions, "healthy") < needed) throw rpcError("unhealthy-cluster");
+  return count(conditions, "healthy") + count(conditions, "reconnected") >= needed;
 }
 
 /** @throws not-enough-started-members, learner-not-ready, unhealthy-cluster */
@@ -92,7 +99,7 @@ async function probe(core: ReconfigurationCore, id: MemberId, context: CallConte
   } finally {
     deadline.done();
   }
-  return core.clock.monotonicMs() - since >= HEALTH_MS ? "healthy" : "unavailable";
+  return core.clock.monotonicMs() - since >= HEALTH_MS ? "healthy" : "reconnected";
 }
 
 function count(conditions: readonly Condition[], wanted: Condition): number {
