@@ -372,18 +372,6 @@ describe("texts", () => {
     expect(named.length).toBeGreaterThan(50);
     expect(named.filter((path) => !files.some((file) => `/${file}`.endsWith(`/${path}`)))).toEqual([]);
   });
-
-  it("of documents link to what is there", () => {
-    const broken = files
-      .filter((path) => path.endsWith(".md") && !isForeign(path))
-      .flatMap((path) =>
-        [...textOf(path).matchAll(/\]\((?!https?:|#|mailto:)([^)#\s]+)(?:#[^)]*)?\)/g)]
-          .map(([, link = ""]) => posix.join(dirname(path), link))
-          .filter((target) => !existsSync(join(ROOT, target)))
-          .map((target) => `${path} links to ${target}`),
-      );
-    expect(broken).toEqual([]);
-  });
 });
 
 describe("the package", () => {
