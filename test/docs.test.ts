@@ -1,13 +1,14 @@
 /** The manual's generated pages are current, and its links lead somewhere. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { expect, it } from "vitest";
 import { GENERATED_PAGES, type GeneratedPage, generate, pathOf } from "../scripts/gen-docs.ts";
 import { ROOT } from "./support/built.ts";
-import { filesIn } from "./support/known-good.ts";
 
-const MANUAL = ["README.md", "CONTRIBUTING.md", "SECURITY.md", ...filesIn("docs").filter((path) => path.endsWith(".md"))];
-const PAGES = [...MANUAL, "examples/README.md", "test/conformance/README.md"];
+const MANUAL = readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" })
+  .filter((path) => path.endsWith(".md"))
+  .map((path) => `docs/${path}`);
+const PAGES = [...MANUAL, "README.md", "CONTRIBUTING.md", "SECURITY.md", "examples/README.md", "test/conformance/README.md"];
 
 function proseOf(page: string): string {
   return readFileSync(join(ROOT, page), "utf8").replace(/^ *```.*?^ *```$/gms, "");

@@ -1,5 +1,5 @@
 # Three members: kubectl apply -n NAMESPACE -k deploy/kubernetes/three
-# The secret holdfast-tls has to be there before; docs/operations/install.md says with which names.
+# The secret holdfast-tls has to be there before; docs/operations/kubernetes.md lists its names.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
