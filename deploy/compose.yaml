@@ -1,7 +1,7 @@
 # Three members on one host: docker compose -f deploy/compose.yaml up -d
 # Clients on the host reach them at 127.0.0.1:2379, :22379 and :32379. A member whose volume was removed joins again by itself.
 x-member: &member
-  image: ${HOLDFAST_IMAGE:-holdfast:0.1.0}
+  image: ${HOLDFAST_IMAGE:-holdfast:0.3.0}
   entrypoint: [/usr/local/bin/etcd, join, "http://n1:2380,http://n2:2380,http://n3:2380"]
   cap_drop: [ALL]
   read_only: true
