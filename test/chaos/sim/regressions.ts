@@ -28,6 +28,8 @@ export function readRegression(name: string): Regression {
 export function storeRegression(regression: Regression): string {
   mkdirSync(DIRECTORY, { recursive: true });
   const path = join(DIRECTORY, `${regression.check.toLowerCase()}-seed-${regression.plan.seed}.json`);
-  writeFileSync(path, `${JSON.stringify(regression, undefined, 2)}\n`);
+  // A stack trace would put this machine's paths into the repository.
+  const [message] = regression.message.split("\n");
+  writeFileSync(path, `${JSON.stringify({ ...regression, message }, undefined, 2)}\n`);
   return path;
 }
