@@ -304,6 +304,7 @@ export class Server {
       raft,
       history: booted.history,
       save: (history) => booted.identity?.setHistory(history),
+      rememberFork: (finding) => booted.identity?.setFork(finding),
       isLeader: () => this.#driver.isLeader,
       state: () => this.#state,
       onStateLost: (reason) => this.#onStateLost(reason),

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { systemClock } from "../../src/base/clock-system.ts";
 import { systemDisk } from "../../src/base/disk-system.ts";
-import { silentLogger } from "../../src/base/logger.ts";
+import { type Logger, silentLogger } from "../../src/base/logger.ts";
 import type { EtcdConfig } from "../../src/embed/config.ts";
 import { restoreSnapshot } from "../../src/embed/offline.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
@@ -17,6 +17,7 @@ import { eventually } from "../support/waiting.ts";
 
 const ABC = ["a", "b", "c"];
 const urlOf = (name: string): string => `http://${name}.test:2380`;
+const flagFor = (names: readonly string[]): string => names.map((name) => `${name}=${urlOf(name)}`).join();
 
 let cluster: TestCluster;
 afterEach(() => cluster.close());
@@ -65,7 +66,7 @@ async function restore(name: string, backup: string): Promise<void> {
   const settings = {
     name,
     dataDir: cluster.directory(name),
-    initialCluster: ABC.map((one) => `${one}=${urlOf(one)}`).join(),
+    initialCluster: flagFor(ABC),
     initialClusterToken: "etcd-cluster",
     initialAdvertisePeerUrls: [urlOf(name)],
     ...{ skipHashCheck: false, bumpRevision: 0, markCompacted: false, logger: silentLogger },
@@ -104,6 +105,12 @@ async function expectOtherHistory(name: string, value: string): Promise<void> {
   await forced.ready;
   expect(await get(forced, "key")).toBe(value);
   await cluster.stop(name);
+}
+
+function recordingLogger(): { logger: Logger; warnings: string[] } {
+  const warnings: string[] = [];
+  const logger: Logger = { ...silentLogger, warn: (_, message) => void warnings.push(message), child: () => logger };
+  return { logger, warnings };
 }
 
 const followerOf = async (): Promise<string> => {
@@ -201,6 +208,71 @@ describe("two histories", () => {
   });
 });
 
+describe("the founder of a cluster that has grown", () => {
+  /** `a` keeps the flags of a single-node cluster, as the first node does with kubeadm. */
+  async function grow(): Promise<void> {
+    for (const [at, name] of ["b", "c"].entries()) {
+      const request = api.MemberAddRequest.create({ peerUrls: [urlOf(name)] });
+      await cluster.member("a").services.cluster.memberAdd(request, {});
+      const initialCluster = flagFor(ABC.slice(0, at + 2));
+      await (await cluster.start(name, { initialCluster, initialClusterState: "existing" })).ready;
+    }
+    await write("new");
+  }
+
+  async function expectStopsForGood(): Promise<void> {
+    await write("newer");
+    const founder = await startUnseen("a");
+    const failure = await eventually("the founder stops", () => Promise.race([founder.failed, undefined]));
+    expect(failure).toMatchObject({ failure: "other-history", message: expect.stringContaining("only voter") });
+    await cluster.stop("a");
+    await expect(cluster.start("a")).rejects.toThrow(/^history mismatch: .*only voter/);
+    await write("newest");
+    await stop(ABC);
+    await (await cluster.start("a", { forceNewCluster: true })).ready;
+    await cluster.stop("a");
+    await startReady(["a"]);
+  }
+
+  /** The peers redial only after the founder has elected itself. */
+  async function expectForkEnds(): Promise<void> {
+    await stop(["b", "c"]);
+    await startReady(["a"]);
+    await cluster.stop("a");
+    await startReady(["b", "c"]);
+    await expectStopsForGood();
+  }
+
+  test("stops when it was wiped and has founded the cluster again", async () => {
+    cluster = await startCluster(["a"], { strictReconfigCheck: false });
+    await grow();
+    await wipe("a");
+    await expectForkEnds();
+  });
+
+  inFull("stops when it was rolled back to the time when it was alone", async () => {
+    cluster = await startCluster(["a"], { strictReconfigCheck: false });
+    const rollBack = await takeDiskSnapshot("a");
+    await grow();
+    await rollBack();
+    await expectForkEnds();
+  });
+
+  test("starts with all members in its flags when a crash left the additions unapplied", async () => {
+    cluster = await startCluster(["a"], { strictReconfigCheck: false });
+    const store = join(cluster.directory("a"), "member/snap/db");
+    await cluster.stop("a");
+    cpSync(store, cluster.directory("store"), { recursive: true });
+    await startReady(["a"]);
+    await grow();
+    await cluster.stop("a");
+    rmSync(store, { recursive: true });
+    cpSync(cluster.directory("store"), store, { recursive: true });
+    await (await cluster.start("a", { initialCluster: flagFor(ABC) })).ready;
+    expect(await eventually("a read", () => get(cluster.member("a"), "key"))).toBe("new");
+  });
+});
+
 describe("lost state", () => {
   test("a member that was rolled back heals without a restart, and counts again", async () => {
     await begin();
@@ -208,7 +280,9 @@ describe("lost state", () => {
     const rollBack = await takeDiskSnapshot(name);
     await write("new");
     await rollBack();
-    await startReady([name]);
+    const { logger, warnings } = recordingLogger();
+    await (await startUnseen(name, { logger })).ready;
+    expect(warnings).not.toContain("failed to publish local member to cluster");
     expect(await get(cluster.member(name), "key", { serializable: true })).toBe("new");
     expect(existsSync(join(cluster.directory(name), "member/healing"))).toBe(false);
     await cluster.stop((await cluster.leader()).name);

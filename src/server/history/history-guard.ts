@@ -29,6 +29,8 @@ export interface HistoryGuardOptions extends Omit<OwnHistoryOptions, "log"> {
    * This member has lost acknowledged state. It must be in quarantine or stopped when this returns.
    */
   onStateLost(reason: string): void;
+  /** Stores the finding, so that the next start is rejected with it. */
+  rememberFork(finding: string): void;
   onFatal(error: ServerFailedError): void;
 }
 
@@ -105,6 +107,10 @@ export class HistoryGuard {
     const { raft } = this.#options;
     const peer = this.#note(message.from, text);
     const relation = this.#relationTo(message.from, peer);
+    if (message.type === "heartbeat" && (relation === "other" || message.term >= raft.term) && this.#leadsAsOnlyVoter()) {
+      this.#onForked(message.from);
+      return undefined;
+    }
     if (relation === "other") {
       if (message.type === "heartbeat") this.#onOtherLeader(message.term);
       return undefined;
@@ -148,6 +154,7 @@ export class HistoryGuard {
     }
     const strangers: MemberId[] = [];
     for (const [id, peer] of this.#peers) {
+      if (state().membership.isRemoved(id)) continue;
       // A peer without any data heals or stops by itself.
       if (this.#relationTo(id, peer) === "other" && !isBlank(peer.stamp?.history)) strangers.push(id);
     }
@@ -209,6 +216,29 @@ export class HistoryGuard {
     this.#rollback.reset(0);
     this.#own.forgetUnlessSettled();
     this.#options.onStateLost(reason);
+  }
+
+  #leadsAsOnlyVoter(): boolean {
+    const { isLeader, state, memberId } = this.#options;
+    return (
+      isLeader() &&
+      state()
+        .membership.voters()
+        .every(({ id }) => id === memberId)
+    );
+  }
+
+  /**
+   * Within one history, no other member can lead in the only voter's term or a later one without
+   * its vote. So this member was wiped, restored or rolled back after its cluster had grown. It
+   * needs no peer to serve clients, so it would serve again after each restart until it is dialled.
+   */
+  #onForked(leader: MemberId): void {
+    const finding =
+      `this member is the only voter by its own data, but member ${hexId(leader)} leads a larger cluster that includes it, ` +
+      "so writes that this member has accepted alone are not in that cluster";
+    this.#options.rememberFork(finding);
+    this.#stop(finding);
   }
 
   /**

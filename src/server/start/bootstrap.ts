@@ -138,6 +138,7 @@ async function bootFromDirectory(options: BootstrapOptions): Promise<Begun> {
   const marker = await readHealMarker(ports.disk, memberDirectory(config));
   const known = await readIdentity(ports.disk, memberDirectory(config), ports.logger);
   if (marker !== undefined) return goOnHealing(options, marker, known);
+  if (known?.fork !== undefined && !config.forceNewCluster) throw new BootstrapError(otherHistoryText(known.fork, known.memberId));
   const hasLog = await Wal.exists(ports.disk, config.walDirectory);
   if (!hasLog && known === undefined) {
     // The variable stands in a unit from the first start on: there is nothing yet that could be forced.

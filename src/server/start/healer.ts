@@ -51,7 +51,7 @@ export class Healer {
   #nextPeer = 0;
   #notBeforeMs = 0;
   #reportedMs = Number.NEGATIVE_INFINITY;
-  #lastRefusal = "nobody has been asked yet";
+  #lastRefusal: string | undefined;
 
   constructor(options: HealerOptions) {
     this.#options = options;
@@ -88,7 +88,8 @@ export class Healer {
       this.#report(now, { leader: hexId(admitted.leader), "applied-index": driver.status().applied, "healed-at-index": admitted.fence });
       return;
     }
-    this.#report(now, { error: this.#lastRefusal, advice: ADVICE });
+    // The advice is drastic, so it is logged only after an attempt has failed.
+    this.#report(now, this.#lastRefusal === undefined ? {} : { error: this.#lastRefusal, advice: ADVICE });
     if (!this.#asking && now >= this.#notBeforeMs) this.#ask(now);
   }
 

@@ -18,6 +18,8 @@ export interface Identity {
   readonly members: readonly MemberRecord[];
   /** Absent when it is unknown. */
   readonly history?: History | undefined;
+  /** Why this member must not serve from its data again (history/history-guard.ts). */
+  readonly fork?: string | undefined;
 }
 
 export const IDENTITY_FILE = "identity";
@@ -32,23 +34,26 @@ export interface IdentityJson {
     readonly isLearner: boolean;
   }[];
   readonly history?: History | undefined;
+  readonly fork?: string | undefined;
 }
 
-export function identityToJson({ memberId, clusterId, members, history }: Identity): IdentityJson {
+export function identityToJson({ memberId, clusterId, members, history, fork }: Identity): IdentityJson {
   return {
     memberId: hexId(memberId),
     clusterId: hexId(clusterId),
     members: members.map(({ id, name, peerUrls, isLearner }) => ({ id: hexId(id), name, peerUrls, isLearner })),
     history,
+    fork,
   };
 }
 
-export function identityFromJson({ memberId, clusterId, members, history }: IdentityJson): Identity {
+export function identityFromJson({ memberId, clusterId, members, history, fork }: IdentityJson): Identity {
   return {
     memberId: idFromHex(memberId),
     clusterId: idFromHex(clusterId) as bigint as ClusterId,
     members: members.map(({ id, name, peerUrls, isLearner }) => ({ id: idFromHex(id), name, peerUrls, clientUrls: [], isLearner })),
     history,
+    fork,
   };
 }
 
@@ -95,6 +100,11 @@ export class IdentityFile {
 
   setHistory(history: History | undefined): void {
     this.#identity = { ...this.#identity, history };
+    this.#writing ??= this.#write();
+  }
+
+  setFork(fork: string): void {
+    this.#identity = { ...this.#identity, fork };
     this.#writing ??= this.#write();
   }
 

@@ -51,6 +51,8 @@ export class Joining {
 
   #onCaughtUp: (() => void) | undefined;
   #joined: Promise<void> | undefined;
+  /** Ends the wait for the request that is under way. */
+  #publishAgain: () => void = () => undefined;
 
   constructor(options: JoiningOptions) {
     this.#options = options;
@@ -71,8 +73,13 @@ export class Joining {
     this.#onCaughtUp = undefined;
   }
 
-  /** Resolves when the cluster knows this member's name and client URLs. @throws why the member ended */
+  /**
+   * Resolves when the cluster knows this member's name and client URLs. It is called again after
+   * healing, whose snapshot may have covered the request that is under way.
+   * @throws why the member ended
+   */
   join(): Promise<void> {
+    this.#publishAgain();
     this.#joined ??= this.#join();
     return this.#joined;
   }
@@ -133,8 +140,10 @@ export class Joining {
       try {
         const answer = proposals.submit(request, {});
         if (request.id !== 0n) this.#asked.add(request.id);
-        await Promise.race([answer, this.#known]);
-        return;
+        const again = new Promise<"again">((resolve) => {
+          this.#publishAgain = () => resolve("again");
+        });
+        if ((await Promise.race([answer, this.#known, again])) !== "again") return;
       } catch (error) {
         this.#throwIfStopped();
         logger.warn({ error: String(error) }, "failed to publish local member to cluster");

@@ -27,7 +27,7 @@ function sameUrls(urls: readonly string[], { initialAdvertisePeerUrls: own }: Se
  * they are a majority of it. Both clusters would then serve the same clients.
  *
  * Only the plain case is rejected: the list names every current member and the cluster never
- * shrank. Stale flags after removals, a restore or `--force-new-cluster` stay harmless.
+ * shrank. Stale flags after removals or `--force-new-cluster` stay harmless.
  */
 export function rejectGrownInitialCluster(
   config: ServerConfig,
@@ -49,8 +49,9 @@ export function rejectGrownInitialCluster(
 /** What to do with a member that has lost acknowledged state and is not healed automatically. */
 export function replacementAdvice(memberId: MemberId): string {
   return (
-    `Remove it from the cluster ("member remove ${hexId(memberId)}"), add it again, and start it with an empty data directory and ` +
-    "--initial-cluster-state existing. If the other members have no quorum without it, start one of them with --force-new-cluster instead"
+    `Remove it from the cluster ("member remove ${hexId(memberId)}"), add it again, and start it with an empty data directory, ` +
+    'the --initial-cluster that "member add" prints, and --initial-cluster-state existing. ' +
+    "If the other members have no quorum without it, start one of them with --force-new-cluster instead"
   );
 }
 
