@@ -26,6 +26,7 @@ export const STAMP_BYTES_MAX = 1024;
 export const DUPLICATE_STATUS = 409;
 
 export const CLUSTER_MISMATCH = "cluster ID mismatch";
+export const ADDRESSEE_MISMATCH = "to field mismatch";
 
 /** Oldest server version that may talk to this one. */
 export const MIN_CLUSTER_VERSION = "3.0.0";
@@ -73,7 +74,7 @@ export function checkHandshake(
 ): HandshakeOutcome {
   if (!offers(headers.upgrade, protocol) || !versionsFit(headers, self.serverVersion)) return refusal(412, "incompatible version");
   if (headerText(headers, "x-etcd-cluster-id") !== hexId(self.clusterId)) return refusal(412, CLUSTER_MISMATCH);
-  if (headerText(headers, "x-raft-to") !== hexId(self.memberId)) return refusal(412, "to field mismatch");
+  if (headerText(headers, "x-raft-to") !== hexId(self.memberId)) return refusal(412, ADDRESSEE_MISMATCH);
   const from = parseMemberId(headerText(headers, "x-server-from"));
   if (from === undefined) return refusal(404, "invalid from");
   if (isRemoved(from)) return refusal(410, "removed member");

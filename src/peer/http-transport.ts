@@ -27,12 +27,14 @@ import { sendSnapshotToEtcd } from "./etcd/snapshot-out.ts";
 import { fetchVersion } from "./fetch-members.ts";
 import { FramedSocket } from "./framed-socket.ts";
 import {
+  ADDRESSEE_MISMATCH,
   BAD_CERTIFICATE_ANSWER,
   CLUSTER_MISMATCH,
   checkHandshake,
   DUPLICATE_STATUS,
   headerText,
   INSTANCE_HEADER,
+  parseMemberId,
   parsePeerUrl,
   parsePeerUrls,
   RAFT_PATH,
@@ -477,6 +479,8 @@ class HttpTransport implements HttpPeerTransport {
       context.observer.receiveFailed?.(undefined);
       this.#warnRefused(context, request, outcome.text);
       if (outcome.text === CLUSTER_MISMATCH) handlers.onOtherCluster?.(parsePeerUrls(headerText(request.headers, "x-peerurls")));
+      const sender = outcome.text === ADDRESSEE_MISMATCH ? parseMemberId(headerText(request.headers, "x-server-from")) : undefined;
+      if (sender !== undefined) handlers.onMisaddressed?.(sender, senderOf(request.headers).stamp);
       this.#refuse(socket, outcome.status, outcome.text);
       return;
     }

@@ -80,6 +80,8 @@ export interface PeerHandlers {
   stampFor?(peer: MemberId): string;
   /** The stamp of a peer that has just connected, or whose stamp has changed. */
   onStamp?(from: MemberId, stamp: string | undefined): void;
+  /** A peer with this cluster's id expected another member at this address, and was rejected. */
+  onMisaddressed?(from: MemberId, stamp: string | undefined): void;
   /** A peer has found that another process answers at this member's address. */
   onDuplicate?(finding: string): void;
   onMessage(message: Message, stamp?: string): void;

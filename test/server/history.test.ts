@@ -13,6 +13,7 @@ import { MemoryNetwork } from "../../src/peer/index.ts";
 import { IdentityFile, readIdentity } from "../../src/server/start/identity-file.ts";
 import { inFull } from "../support/amounts.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
+import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
 
 const ABC = ["a", "b", "c"];
@@ -139,6 +140,27 @@ describe("two histories", () => {
     await write("4");
   });
 
+  test("a survivor that has replaced a founder stops too, although the others dial the founder's id", async () => {
+    const port = await freePorts(3);
+    const socketOf = (name: string): string => `http://127.0.0.1:${port + ABC.indexOf(name)}`;
+    const initialCluster = ABC.map((name) => `${name}=${socketOf(name)}`).join();
+    cluster = await startCluster(ABC, { strictReconfigCheck: false, transport: undefined, initialCluster }, (name) => ({
+      listenPeerUrls: [socketOf(name)],
+      initialAdvertisePeerUrls: socketOf(name),
+    }));
+    const id = cluster.member("c").server.memberId;
+    await wipe("c");
+    await write("old");
+    const { cluster: members } = cluster.member("a").services;
+    await members.memberRemove(api.MemberRemoveRequest.create({ id }), {});
+    await members.memberAdd(api.MemberAddRequest.create({ peerUrls: [socketOf("c")] }), {});
+    await (await cluster.start("c", { initialClusterState: "existing" })).ready;
+    await cluster.stop("c");
+    await Promise.all(["a", "b"].map(wipe));
+    await Promise.all(["a", "b"].map(async (name) => (await cluster.start(name)).ready));
+    expect(await (await cluster.start("c")).failed).toMatchObject({ failure: "other-history" });
+  });
+
   inFull("members restored from one backup form a cluster; one from another backup, or from an earlier restore, stops", async () => {
     await begin();
     const first = await saveBackup("first");
@@ -223,8 +245,7 @@ describe("the founder of a cluster that has grown", () => {
   async function expectStopsForGood(): Promise<void> {
     await write("newer");
     const founder = await startUnseen("a");
-    const failure = await eventually("the founder stops", () => Promise.race([founder.failed, undefined]));
-    expect(failure).toMatchObject({ failure: "other-history", message: expect.stringContaining("only voter") });
+    expect(await founder.failed).toMatchObject({ failure: "other-history", message: expect.stringContaining("only voter") });
     await cluster.stop("a");
     await expect(cluster.start("a")).rejects.toThrow(/^history mismatch: .*only voter/);
     await write("newest");
@@ -258,7 +279,7 @@ describe("the founder of a cluster that has grown", () => {
     await expectForkEnds();
   });
 
-  test("starts with all members in its flags when a crash left the additions unapplied", async () => {
+  inFull("starts with all members in its flags when a crash left the additions unapplied", async () => {
     cluster = await startCluster(["a"], { strictReconfigCheck: false });
     const store = join(cluster.directory("a"), "member/snap/db");
     await cluster.stop("a");

@@ -104,6 +104,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     memberId: options.memberId,
     stampFor: (peer) => guard.stampFor(peer),
     onStamp: (from, stamp) => void guard.admitsPeer(from, stamp),
+    onMisaddressed: (from, stamp) => guard.onMisaddressed(from, stamp),
     onMessage: (received, stamp) => {
       const message = options.takesPart() ? guard.admit(received, stamp) : undefined;
       if (message === undefined) return;

@@ -11,7 +11,7 @@ import { hexId, type LogIndex, type MemberId, type Term } from "../../base/ids.t
 import type { Logger } from "../../base/logger.ts";
 import type { Message, RawNode } from "../../raft/index.ts";
 import { ServerFailedError } from "../server-failed.ts";
-import { otherHistoryText, RESTORED_BESIDE_RUNNING, replacementAdvice } from "../start/start-checks.ts";
+import { otherHistoryText, RESTORED_BESIDE_RUNNING, strangerAdvice } from "../start/start-checks.ts";
 import type { State } from "../state/state.ts";
 import { assumesSharedRequest, compareHistories, firstConflict, hasCommitted, type Relation } from "./compare.ts";
 import { EMPTY_ORIGIN, type Fingerprint, type History, historyText, isPristine, parseStamp, type Stamp } from "./history.ts";
@@ -100,6 +100,15 @@ export class HistoryGuard {
    */
   admitsPeer(from: MemberId, text: string | undefined): boolean {
     return this.#relationTo(from, this.#note(from, text)) !== "other";
+  }
+
+  /**
+   * Founders that have founded their cluster again do not know the id of a member that has replaced
+   * one of them. Their stamps reach it only this way, and `published` is about its predecessor.
+   */
+  onMisaddressed(from: MemberId, text: string | undefined): void {
+    const stamp = text === undefined ? undefined : parseStamp(text);
+    if (stamp !== undefined) this.#note(from, JSON.stringify({ ...stamp, published: undefined } satisfies Stamp));
   }
 
   /** The message as raft may have it, or undefined. */
@@ -270,7 +279,7 @@ export class HistoryGuard {
     for (const id of strangers) {
       const fields = { "remote-peer-id": hexId(id), "remote-history": historyText(this.#peers.get(id)?.stamp?.history) };
       logger.error(
-        { ...fields, "local-history": historyText(own), advice: replacementAdvice(id) },
+        { ...fields, "local-history": historyText(own), advice: strangerAdvice(id) },
         "ignoring a member that has another history; it was restored, founded again or rolled back separately",
       );
     }

@@ -55,6 +55,14 @@ export function replacementAdvice(memberId: MemberId): string {
   );
 }
 
+/** The member of another history may be the only one with the right data. */
+export function strangerAdvice(memberId: MemberId): string {
+  return (
+    "Check which side has the right data. If that member has, stop this cluster and start that member with --force-new-cluster. " +
+    `If this cluster has: ${replacementAdvice(memberId)}`
+  );
+}
+
 /** The message begins with etcd's text. */
 export function alreadyBootstrapped(memberId: MemberId): BootstrapError {
   return new BootstrapError(
