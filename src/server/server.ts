@@ -34,7 +34,7 @@ import { RequestIdGenerator } from "./consensus/request-id.ts";
 import type { ConsoleCertificates, ConsoleMemory, ConsoleService } from "./console/console.contract.ts";
 import type { History } from "./history/history.ts";
 import { HistoryGuard } from "./history/history-guard.ts";
-import { knownMembers, whyLossIsFinal } from "./history/lost-state.ts";
+import { isOnlyVoter, knownMembers, whyLossIsFinal } from "./history/lost-state.ts";
 import type { ServerObserver } from "./observer.ts";
 import { type FailureReason, ServerFailedError } from "./server-failed.ts";
 import { Access } from "./services/access.ts";
@@ -729,6 +729,7 @@ export class Server {
     const members = knownMembers(memberId, this.#state.membership.list(), this.#booted.peers);
     const refusal = whyLossIsFinal(memberId, members, this.#transport);
     if (refusal !== undefined) {
+      if (isOnlyVoter(memberId, members)) this.#booted.identity?.setFork(reason);
       this.#fail(new ServerFailedError("state-lost", `this member has lost data or was rolled back: ${reason}. ${refusal}`));
       return;
     }

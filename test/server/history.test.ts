@@ -140,7 +140,7 @@ describe("two histories", () => {
     await write("4");
   });
 
-  test("a survivor that has replaced a founder stops too, although the others dial the founder's id", async () => {
+  inFull("a survivor that has replaced a founder stops too, although the others dial the founder's id", async () => {
     const port = await freePorts(3);
     const socketOf = (name: string): string => `http://127.0.0.1:${port + ABC.indexOf(name)}`;
     const initialCluster = ABC.map((name) => `${name}=${socketOf(name)}`).join();
@@ -269,6 +269,24 @@ describe("the founder of a cluster that has grown", () => {
     await grow();
     await wipe("a");
     await expectForkEnds();
+  });
+
+  test("stays stopped when a peer reaches it before it has elected itself", async () => {
+    cluster = await startCluster(["a"], { strictReconfigCheck: false });
+    await grow();
+    await wipe("a");
+    const transport = cluster.network.transport();
+    const start = transport.start.bind(transport);
+    transport.start = async (handlers) => {
+      await start(handlers);
+      const { memberId, history } = cluster.member("b").server;
+      handlers.onStamp?.(memberId, JSON.stringify({ history, published: "urls" }));
+    };
+    const { failure, message } = await (await cluster.start("a", { transport })).failed;
+    expect(failure).toBe("state-lost");
+    expect(message).not.toContain("start it again");
+    await cluster.stop("a");
+    await expect(cluster.start("a")).rejects.toThrow(/^history mismatch: .*its log is empty/);
   });
 
   inFull("stops when it was rolled back to the time when it was alone", async () => {

@@ -14,12 +14,18 @@ export function knownMembers(memberId: MemberId, applied: readonly MemberRecord[
   return [{ id: memberId, urls: [] }, ...peers].map(({ id, urls }) => ({ id, name: "", peerUrls: urls, clientUrls: [], isLearner: false }));
 }
 
+/** Such a member needs no peer to serve clients, so a restart would hide its loss. */
+export function isOnlyVoter(memberId: MemberId, members: readonly MemberRecord[]): boolean {
+  return members.every(({ id, isLearner }) => isLearner !== (id === memberId));
+}
+
 /** Why the others cannot heal it, with what to do; undefined when they can. */
 export function whyLossIsFinal(
   memberId: MemberId,
   members: readonly MemberRecord[],
   transport: Pick<PeerTransport, "kindOf">,
 ): string | undefined {
+  if (isOnlyVoter(memberId, members)) return `It knows no other voter that could heal it. ${replacementAdvice(memberId)}`;
   if (!isHealable({ memberId, members })) {
     return (
       "The other voters are no quorum without it, so they cannot heal it. If it was only rolled back, start it again after the leader " +
