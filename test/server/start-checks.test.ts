@@ -1,5 +1,6 @@
 /** Mistakes that are detected at the start, with members that have no client URLs. */
 import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import type { EtcdConfig } from "../../src/embed/config.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
@@ -30,6 +31,20 @@ test("editing initialCluster from one member to three is rejected by all three",
   const again = await cluster.start("a", { ...THREE, initialClusterState: "existing" });
   await again.ready;
   expect(await get(again, "key")).toBe("1");
+});
+
+test("data that was restored, taken over or upgraded starts with a stale initialCluster", async () => {
+  cluster = await startCluster(["a"], NO_CLIENT_URLS);
+  await put(cluster.member("a"), "key", "1");
+  await cluster.stop("a");
+  // Such data has no record of the flags with which it last ran.
+  rmSync(join(cluster.directory("a"), "member", "identity"));
+  for (let start = 0; start < 2; start++) {
+    const again = await cluster.start("a", THREE);
+    await again.ready;
+    expect(await get(again, "key")).toBe("1");
+    await cluster.stop("a");
+  }
 });
 
 test("a restarted member in memory heals if the others are a quorum, and is rejected otherwise", async () => {

@@ -238,7 +238,11 @@ async function restart(options: BootstrapOptions, known: Identity | undefined): 
     rejectForeignData(config, members, memberId);
     // After a crash the store can lag behind the log, and list only some of the members.
     if (!contents.entries.some(({ index, type }) => type === "conf-change" && index > state.appliedIndex)) {
-      rejectGrownInitialCluster(config, initialMembers(config), { members, hasRemovedMembers: state.membership.removedIds().length > 0 });
+      rejectGrownInitialCluster(config, initialMembers(config), {
+        members,
+        hasRemovedMembers: state.membership.removedIds().length > 0,
+        initialClusterSize: known?.initialClusterSize,
+      });
     }
     const { storage, marker } = restoreLog(contents, state, config);
     if (marker !== undefined) await appendToWal(wal, { entries: [], snapshot: marker, mustSync: true });
@@ -309,7 +313,13 @@ async function keepIdentity(
 ): Promise<IdentityFile | undefined> {
   const { config, ports } = options;
   if (config.inMemory) return undefined;
-  const file = new IdentityFile(ports.disk, memberDirectory(config), ports.logger, identity, written);
+  const file = new IdentityFile(
+    ports.disk,
+    memberDirectory(config),
+    ports.logger,
+    { ...identity, initialClusterSize: config.initialCluster.length },
+    written,
+  );
   if (identity.members.length > 0) file.update(identity.members);
   await file.settled();
   return file;

@@ -20,6 +20,8 @@ export interface Identity {
   readonly history?: History | undefined;
   /** Why this member must not serve from its data again (history/history-guard.ts). */
   readonly fork?: string | undefined;
+  /** How many members `--initial-cluster` named at the last start. */
+  readonly initialClusterSize?: number | undefined;
 }
 
 export const IDENTITY_FILE = "identity";
@@ -35,25 +37,28 @@ export interface IdentityJson {
   }[];
   readonly history?: History | undefined;
   readonly fork?: string | undefined;
+  readonly initialClusterSize?: number | undefined;
 }
 
-export function identityToJson({ memberId, clusterId, members, history, fork }: Identity): IdentityJson {
+export function identityToJson({ memberId, clusterId, members, history, fork, initialClusterSize }: Identity): IdentityJson {
   return {
     memberId: hexId(memberId),
     clusterId: hexId(clusterId),
     members: members.map(({ id, name, peerUrls, isLearner }) => ({ id: hexId(id), name, peerUrls, isLearner })),
     history,
     fork,
+    initialClusterSize,
   };
 }
 
-export function identityFromJson({ memberId, clusterId, members, history, fork }: IdentityJson): Identity {
+export function identityFromJson({ memberId, clusterId, members, history, fork, initialClusterSize }: IdentityJson): Identity {
   return {
     memberId: idFromHex(memberId),
     clusterId: idFromHex(clusterId) as bigint as ClusterId,
     members: members.map(({ id, name, peerUrls, isLearner }) => ({ id: idFromHex(id), name, peerUrls, clientUrls: [], isLearner })),
     history,
     fork,
+    initialClusterSize,
   };
 }
 

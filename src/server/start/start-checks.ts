@@ -26,15 +26,21 @@ function sameUrls(urls: readonly string[], { initialAdvertisePeerUrls: own }: Se
  * A restart ignores `initial-cluster`, so members added to that list found a second cluster if
  * they are a majority of it. Both clusters would then serve the same clients.
  *
- * Only the plain case is rejected: the list names every current member and the cluster never
- * shrank. Stale flags after removals or `--force-new-cluster` stay harmless.
+ * Only the plain case is rejected: the list has grown since the last start, it names every current
+ * member, and the cluster never shrank. Stale flags after removals, `--force-new-cluster` or a
+ * restore stay harmless.
  */
 export function rejectGrownInitialCluster(
   config: ServerConfig,
   configured: readonly Pick<MemberRecord, "id" | "name">[],
-  stored: { readonly members: readonly MemberRecord[]; readonly hasRemovedMembers: boolean },
+  stored: {
+    readonly members: readonly MemberRecord[];
+    readonly hasRemovedMembers: boolean;
+    readonly initialClusterSize: number | undefined;
+  },
 ): void {
-  const { members, hasRemovedMembers } = stored;
+  const { members, hasRemovedMembers, initialClusterSize } = stored;
+  if (initialClusterSize === undefined || configured.length <= initialClusterSize) return;
   if (config.initialClusterState !== "new" || config.forceNewCluster || hasRemovedMembers || members.length === 0) return;
   const added = configured.filter((one) => !members.some(({ id, name }) => id === one.id || name === one.name));
   if (configured.length - added.length < members.length || added.length <= configured.length / 2) return;
