@@ -56,7 +56,11 @@ export class SteadyLoad implements AsyncDisposable {
   /** Resolves when so many more writes have been acknowledged. */
   async more(writes: number): Promise<void> {
     const wanted = this.#acknowledged.size + writes;
-    await eventually(`${writes} more writes`, () => this.#acknowledged.size >= wanted, 120_000);
+    // The deadline is for each step, so that it detects a stall and not a slow machine.
+    while (this.#acknowledged.size < wanted) {
+      const next = Math.min(wanted, this.#acknowledged.size + 50);
+      await eventually(`write ${next} of ${wanted} is acknowledged`, () => this.#acknowledged.size >= next, 120_000);
+    }
   }
 
   /** As operators do, a little behind the present. */

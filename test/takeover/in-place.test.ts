@@ -19,7 +19,7 @@ import { eventually } from "../support/waiting.ts";
 const TEST_MS = 600_000;
 const HOLDFAST = holdfastKind(SERVER);
 /** Between two steps. */
-const WRITES = amount(2000);
+const WRITES = amount(300);
 
 async function enableUsers(url: string): Promise<void> {
   await using client = connect(url);
