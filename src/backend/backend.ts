@@ -1,32 +1,34 @@
 /**
- * The backend port: an ordered, atomic key-value store that holds the state machine's rows as a rebuildable view of the WAL.
- * Keys compare as unsigned bytes. Two implementations, `level.ts` and `memory.ts`, pass one contract suite (test/support/backend.contract.ts).
+ * The backend interface: an ordered, atomic key-value store that holds the state machine's rows as
+ * a rebuildable view of the WAL. Keys compare as unsigned bytes. Two implementations, `level.ts`
+ * and `memory.ts`, pass one contract suite (test/support/backend.contract.ts).
  *
- * Durability: a batch is atomic and ordered (a crash keeps a prefix of the batches), but nothing is synced until `checkpoint`.
- * After any write error the backend is poisoned: every call fails with BackendFailedError until it is closed and opened again
- * (catalogue BW14, BW15).
+ * Durability: batches are atomic and ordered (a crash keeps a prefix of them), but nothing is
+ * fsynced until `checkpoint`. After any write error the backend is poisoned: every call fails with
+ * BackendFailedError until it is closed and reopened (catalogue BW14, BW15).
  */
 export interface Backend {
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
   /** Blocks the thread (about 9 us in level). For a few keys on the synchronous apply path only. */
   getSync(key: Uint8Array): Uint8Array | undefined;
-  /** Answers in the order of `keys`; each as of some moment of the call. */
+  /** Returns the values in the order of `keys`, each as of some moment during the call. */
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
   /**
-   * A cheaper way to many rows of puts, by their main and sub revisions. It may miss any of them, and may find one that was removed; the caller checks their sums, and
-   * asks `getMany` for the rest. Left out where there is none.
+   * An optional fast path for reading many put rows by main and sub revision. It may miss rows or
+   * return removed ones. The caller verifies the checksums and reads the rest with `getMany`.
    */
   findPuts?(mains: readonly number[], subs: readonly number[]): Promise<(Uint8Array | undefined)[]>;
   /**
-   * An ordered walk over [gte, lt), to be read in slices, each as of some moment of its reading: what is written or removed meanwhile may be seen or not. There is
-   * no lasting view of the store (`views.ts` says why); who needs one keeps rows from being removed (`StateCopy`), as revisions never change.
+   * Iterates over [gte, lt) in slices. Concurrent writes and deletions may or may not be seen,
+   * because there are no long-lived snapshots (`views.ts` explains why). Revisions are immutable,
+   * so a caller that needs a stable view only has to block their removal (`StateCopy`).
    */
   iterate(range: BackendRange): BackendIterator;
   /** Atomic. Resolves when the write is in the store (in the OS for `level`), not when it is on disk. Calls must not overlap. */
   write(batch: BackendBatch): Promise<void>;
   /** Resolves when everything written before the call survives power loss. */
   checkpoint(): Promise<void>;
-  /** Rewrites the store compactly; content unchanged. Reads and writes go on. */
+  /** Rewrites the store compactly without changing its content. Reads and writes continue. */
   defragment(): Promise<void>;
   /**
    * Compares the store's files with their checksums, and yields the number of bytes after each

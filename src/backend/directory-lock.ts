@@ -1,6 +1,7 @@
 /**
- * Who may use a member's directories: one at a time, whatever the process, the container or the path that leads there. Each directory has a file `lock/LOCK` in it, and
- * the lock is on the file, so that the kernel sees through links and mounts.
+ * Gives one user at a time access to a member's directories, across processes, containers and
+ * paths. The lock is on the file `lock/LOCK` in each directory, so symlinks and mounts cannot
+ * bypass it.
  */
 
 import { closeSync, constants, existsSync, fstatSync, mkdirSync, openSync, realpathSync, rmdirSync, statSync, unlinkSync } from "node:fs";
@@ -12,26 +13,30 @@ import { lockByLevel } from "./level-lock.ts";
 import { isOnOwnDisk } from "./own-disk.ts";
 
 export interface DirectoryLock {
-  /** Cheap, to be asked with each sync of the log. Throws DirectoryLostError when somebody else may use the directories by now */
+  /** Throws DirectoryLostError if the lock has been lost. Cheap enough for every WAL fsync. */
   confirm(): void;
-  /** For so long after a `confirm` began nobody else reads or writes there, also if the lock is lost meanwhile. Left out: there is no such time. */
+  /**
+   * For this long after a `confirm` starts, no other process uses the directories, even if the lock
+   * is lost meanwhile. Absent if there is no such guarantee.
+   */
   readonly graceMs?: number;
   close(): Promise<void>;
 }
 
-/** Whoever has taken a lock waits this long for one who may have lost it just before. */
+/** A new holder waits this long for a previous holder that may have just lost the lock. */
 const GRACE_MS = 25;
 
 export interface MemberDirectories {
   /** The whole data directory, which holds `member`. */
   readonly data: string;
-  /** May lie elsewhere; undefined for work on the store alone. */
+  /** May be outside the data directory. Undefined when only the store is used. */
   readonly log: string | undefined;
 }
 
 /**
- * Held until `close`, or until the process ends. `files` are those of {@link systemFileLocks}. Throws DataDirectoryLockedError when somebody else uses them, and has
- * made nothing then; or the system's error.
+ * The lock is held until `close` or process exit. `files` comes from {@link systemFileLocks}.
+ * Throws DataDirectoryLockedError, having created nothing, if the directories are in use. May also
+ * throw a system error.
  */
 export async function lockDirectories({ data, log }: MemberDirectories, files: FileLocks | undefined): Promise<DirectoryLock> {
   const held: HeldLock[] = [];
@@ -46,11 +51,15 @@ export async function lockDirectories({ data, log }: MemberDirectories, files: F
     throw error;
   }
   if (wereThere) await waitOutGrace();
-  // The clock of a machine that is suspended stands still, while another machine's goes on.
+  // No grace on a shared file system: a suspended machine's clock stops while another's keeps
+  // running.
   return new AllOf(held, data, directories.every(isOnOwnDisk) ? GRACE_MS : 0);
 }
 
-/** For tools that only read a log, and may have no right to more. Others may read it, too. @throws as {@link lockDirectories} */
+/**
+ * A shared lock, for tools that only read a log and may lack write permission. @throws as
+ * {@link lockDirectories}
+ */
 export async function lockForReading(log: string, files: FileLocks | undefined): Promise<DirectoryLock> {
   const held: HeldLock[] = [];
   try {
@@ -82,7 +91,7 @@ class AllOf implements DirectoryLock {
   readonly graceMs: number;
   readonly #held: readonly HeldLock[];
   readonly #what: string;
-  /** For good: whatever is found later, somebody may have been there meanwhile. */
+  /** Permanent once set, because another process may have used the directories meanwhile. */
   #end: unknown;
   #closing: Promise<void> | undefined;
 
@@ -119,8 +128,9 @@ function lockOf(data: string): string {
 }
 
 /**
- * The locks of other members in whose data directories these lie. Guests share them; the owner, who moves and deletes what it finds there, is not to come while they
- * stay. A data directory below another one is no guest, unless it is below `member`, which is all that a member touches.
+ * The locks of other members whose data directories contain these directories. They are taken as
+ * shared locks, to keep out the owner, which moves and deletes files there. A nested data directory
+ * counts only if it is under `member`, the only part that a member touches.
  */
 function membersAround(data: string | undefined, log: string | undefined): string[] {
   const own = data === undefined ? undefined : realPathOf(data);
@@ -144,7 +154,7 @@ function isSameDirectory(a: string, b: string): boolean {
   return one !== undefined && one.ino === other?.ino && one.dev === other.dev;
 }
 
-/** Also of what does not exist yet. */
+/** Also works for a path that does not exist yet. */
 function realPathOf(path: string): string {
   if (existsSync(path) || dirname(path) === path) return realpathSync(path);
   return join(realPathOf(dirname(path)), basename(path));
@@ -171,7 +181,7 @@ async function lockDirectory(directory: string, kind: "exclusive" | "shared", fi
       if (isUnknownKind(error)) return lockByLevel(directory);
       throw error;
     }
-    // Deleted after it was opened: the lock is on a file that nobody else will find.
+    // The file was deleted after it was opened, so its lock excludes no other process. Retry.
     closeSync(descriptor);
   }
 }
@@ -182,7 +192,7 @@ function removeEmpty(directory: string, last: string): void {
     try {
       rmdirSync(at);
     } catch {
-      // Somebody has put something there meanwhile.
+      // Another process has created a file there meanwhile.
       return;
     }
     if (at === last) return;
@@ -209,7 +219,7 @@ class HeldFile implements HeldLock {
     ({ dev: this.#device, ino: this.#inode } = fstatSync(facts.descriptor));
   }
 
-  /** Whoever comes next will meet this very file. */
+  /** True if the path still leads to the locked file. */
   isInPlace(): boolean {
     const found = statSync(this.#facts.path, { throwIfNoEntry: false });
     return found !== undefined && found.ino === this.#inode && found.dev === this.#device;
@@ -218,7 +228,7 @@ class HeldFile implements HeldLock {
   confirm(): void {
     const { directory, descriptor, kind, files } = this.#facts;
     if (!this.isInPlace()) throw new DirectoryLostError(directory, "its lock was deleted or replaced, or the directory moved");
-    // A file server may have forgotten the lock, and given it to somebody else.
+    // A file server may have dropped the lock and granted it to another client.
     if (!files.tryLock(descriptor, kind)) throw new DirectoryLostError(directory, "somebody else has its lock");
   }
 

@@ -48,7 +48,7 @@ export class DataDirectoryLockedError extends EtcdError {
   }
 }
 
-/** The member's directories may be somebody else's by now: it must not write there, nor promise anything, any more. */
+/** The directory lock was lost. The member must stop writing and acknowledge nothing more. */
 export class DirectoryLostError extends EtcdError {
   readonly directory: string;
 

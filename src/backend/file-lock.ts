@@ -1,7 +1,7 @@
 /**
- * Locks of whole files that the kernel keeps for the open file (F_OFD_SETLK on Linux, which is what etcd takes, flock on macOS). Node has none, and those that LevelDB
- * takes belong to the process: it loses them with the first descriptor of that file that anybody in it closes, a copier of directories for instance. The two kinds
- * exclude each other.
+ * Whole-file locks that belong to the open file (F_OFD_SETLK on Linux, as in etcd; flock on macOS).
+ * Node has none. LevelDB's locks belong to the process, which loses them when it closes any
+ * descriptor of the file, for example while copying a directory. The two kinds exclude each other.
  */
 import { requireAddon } from "../base/require-system.ts";
 
@@ -14,7 +14,10 @@ interface Native {
 }
 
 export interface FileLocks {
-  /** False when another open file has the lock. Asked again for a lock that is held, it tells whether it still is. Throws the system's error */
+  /**
+   * False if another open file holds the lock. Calling it again checks that a lock is still held.
+   * Throws system errors.
+   */
   tryLock(fd: number, kind: "exclusive" | "shared"): boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A store of a directory that must stay as it is: on a medium that can only be read, of another owner, or the last thing that somebody has. LevelDB cannot open a
- * store without writing, so it gets a directory of its own.
+ * Opens a store whose directory must not change: it is read-only, has another owner, or is the last
+ * copy. LevelDB cannot open a store without writing, so it gets a separate directory.
  */
 import { copyFile, mkdir, readdir, symlink } from "node:fs/promises";
 import { join, resolve } from "node:path";
@@ -13,13 +13,16 @@ import { readWrites } from "./level-files.ts";
 import { TABLE } from "./level-format.ts";
 import { RowSpace } from "./row-spaces.ts";
 
-/** Recent rows, and which tables count. Not the lock and the texts for people. */
+/** The files to copy: the logs and the manifest, but not the lock or the text logs. */
 const SMALL = /^(CURRENT|MANIFEST-\d+|\d+\.log)$/;
 
 /**
- * Opens what is in `directory` in the new directory `copy`, which takes what is written from then on; it is the caller's to remove when the store is closed. LevelDB never
- * changes a table, so links do for them; but with a damaged list of its files it may take a name for free that is not, and write to it. So the links have the ending that
- * tables had in earlier versions: it reads those, too, and never makes one.
+ * Opens the store in `directory` through the new directory `copy`, which receives all writes. The
+ * caller removes `copy` after closing the store.
+ *
+ * Tables are immutable, so they are linked. With a damaged manifest, however, LevelDB may reuse a
+ * table's name and write through the link. The links therefore use the legacy `.sst` extension,
+ * which LevelDB reads but never creates.
  * @throws BackendCorruptError for a damaged store; as LevelBackend.open
  */
 export async function openCopy(directory: string, copy: string): Promise<LevelBackend> {
@@ -35,13 +38,13 @@ export async function openCopy(directory: string, copy: string): Promise<LevelBa
   try {
     const backend = await LevelBackend.open({ directory: copy });
     const left = await readdir(copy);
-    // The files that count have numbers below that of the log that it has begun now.
+    // Every live table has a lower number than the log that LevelDB has just started.
     const newest = Math.max(...left.filter((name) => name.endsWith(".log")).map(numberOf));
     if (!left.some((name) => name.endsWith(".sst") && numberOf(name) >= newest)) return backend;
     await backend.close();
   } catch (error) {
     if (!(error instanceof BackendCorruptError)) throw error;
-    // LevelDB's own words are the innermost cause. The copy is nobody's concern.
+    // LevelDB's message is the innermost cause. Remove the temporary path from it.
     const { cause, message } = error.cause as Error;
     throw new BackendCorruptError(new Error((cause instanceof Error ? cause.message : message).replaceAll(`${copy}/`, "")));
   }
@@ -53,8 +56,9 @@ function numberOf(name: string): number {
 }
 
 /**
- * Opens a new store in `copy` with all that can still be read in the files of the one in `directory`, whether LevelDB would count them or not: rows may be missing then,
- * and removed ones may be back. @throws as LevelBackend.open
+ * Builds a new store in `copy` from everything readable in the files of `directory`, whether or not
+ * the manifest lists them. Rows may be missing, and removed rows may reappear. @throws as
+ * LevelBackend.open
  */
 export async function recoverCopy(directory: string, copy: string): Promise<LevelBackend> {
   const target = await LevelBackend.open({ directory: copy });
@@ -67,7 +71,7 @@ export async function recoverCopy(directory: string, copy: string): Promise<Leve
   }
 }
 
-/** The files are in no order, so it takes the numbers of the writes to know which of them count. */
+/** The files are unordered, so sequence numbers decide which write of a key wins. */
 async function recover(directory: string, target: Backend): Promise<void> {
   const deletions = new Map<KeyString, number>();
   await readWrites(directory, async (writes) => {

@@ -26,7 +26,7 @@ import { logRecords } from "./level-log.ts";
 /** One write to a key. */
 export interface LevelWrite {
   readonly key: Uint8Array;
-  /** Of several writes to a key the one with the highest number counts. */
+  /** Of several writes to a key, the one with the highest sequence number wins. */
   readonly sequence: number;
   /** Undefined for a deletion. */
   readonly value: Uint8Array | undefined;
@@ -42,8 +42,8 @@ async function filesIn(directory: string): Promise<string[]> {
 }
 
 /**
- * All writes that can still be read, in no order of keys, a block at a time. Those of a damaged block come as they are, as far as they have a form: whoever stored the
- * rows can tell which of them are intact. @throws the system's error
+ * Reports all readable writes, unordered, a block at a time. Writes from a damaged block are
+ * included if they parse, and the caller must verify them. @throws the system's error
  */
 export async function readWrites(directory: string, onWrites: (writes: readonly LevelWrite[]) => Promise<void>): Promise<void> {
   for (const name of await filesIn(directory)) {
@@ -76,7 +76,8 @@ async function readTable(path: string, onWrites: (writes: readonly LevelWrite[])
     if (!index.isIntact) {
       for (const block of blocksIn(await read(0, size))) {
         const writes = writesIn(block);
-        // What follows the rows is about the table: names of filters, then its index, whose keys are those of rows.
+        // The data blocks are followed by metadata: filter names, then the index, whose keys look
+        // like rows.
         if (writes[0] === undefined || latin1Text(writes[0].key).startsWith("filter.")) break;
         await onWrites(writes);
       }
@@ -90,12 +91,15 @@ async function readTable(path: string, onWrites: (writes: readonly LevelWrite[])
   }
 }
 
-/** Records that are damaged, and batches of which a part is, are passed over. */
+/** Skips damaged records and the batches that contain them. */
 async function readLog(path: string, onWrites: (writes: readonly LevelWrite[]) => Promise<void>): Promise<void> {
   for (const batch of logRecords(await readFile(path))) if (batch !== undefined) await onWrites(writesOf(batch));
 }
 
-/** The blocks of a table without an index, up to the first damaged one: a block ends where its checksum stands. */
+/**
+ * The blocks of a table without an index, up to the first damaged one. A block ends where a
+ * matching checksum is found.
+ */
 function* blocksIn(table: Uint8Array): Generator<Uint8Array> {
   let from = 0;
   let sum = 0;

@@ -9,11 +9,11 @@ export const FOOTER_BYTES = 48;
 export const FOOTER_END = 0xdb477524;
 /** The four bytes before them. */
 export const FOOTER_MAGIC = 0x8b80fb57;
-/** Compression and checksum behind each block. */
+/** The compression type and checksum after each block. */
 export const TRAILER_BYTES = 5;
-/** Behind a key of a table: the kind of the write and its number. */
+/** The suffix of a key in a table: the write's type and sequence number. */
 export const KEY_END_BYTES = 8;
-/** The kind of write that is no deletion. */
+/** The write type of a put. */
 export const VALUE = 1;
 
 export interface Handle {
@@ -57,8 +57,8 @@ export function uint32(bytes: Uint8Array, at: number): number {
 }
 
 /**
- * Keys and values of a block. A key is told by what it shares with the one before it, but for a few whose places stand at the end: from each of them on damage before it
- * does not matter.
+ * The keys and values of a block. Keys are prefix-compressed except at the restart points listed at
+ * the block's end, so reading can resume at each restart point after damage.
  */
 export function* entriesOf(block: Uint8Array): Generator<readonly [Uint8Array, Uint8Array]> {
   const count = block.length < 4 ? 0 : uint32(block, block.length - 4);
@@ -90,7 +90,7 @@ export function maskedSum(bytes: Uint8Array, from: number, to: number): number {
   return masked(crc32c(bytes, 0, from, to));
 }
 
-/** LevelDB turns its sums a little, because they are often part of what is summed up again. */
+/** LevelDB masks its CRCs, because they are often part of data that is checksummed again. */
 export function masked(sum: number): number {
   return (((sum >>> 15) | (sum << 17)) + 0xa282ead8) >>> 0;
 }

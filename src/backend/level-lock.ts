@@ -1,6 +1,7 @@
 /**
- * The lock of an empty LevelDB store, for machines on which {@link systemFileLocks} has nothing to offer. It belongs to the process, which loses it as soon as it closes
- * any descriptor of the file: so nobody opens it twice here, and `confirm` asks the kernel whether it is still there.
+ * Fallback for platforms without {@link systemFileLocks}: the lock of an empty LevelDB store. The
+ * process loses it on closing any descriptor of the file. So this module never opens the file
+ * twice, and `confirm` checks with the kernel that the lock is still held.
  */
 import { readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { mkdir, readdir, rm } from "node:fs/promises";
@@ -11,8 +12,9 @@ import { LOCK_FILE } from "./file-lock.ts";
 import { LevelBackend } from "./level.ts";
 
 /**
- * Real paths. LevelDB knows as much, but finds out by opening the file, and lets go of the lock by closing it. One set for the whole process, in which this code may be more than
- * once: the package has it as a program of its own and as modules.
+ * The real paths of held locks. LevelDB tracks them too, but its check opens and closes the file,
+ * which releases the lock. The set is global because a process may load this code twice, bundled
+ * and as modules.
  */
 const HELD = Symbol.for("holdfast.directories-held-by-level");
 const shared = globalThis as { [HELD]?: Set<string> };
@@ -49,7 +51,8 @@ async function openEmpty(directory: string): Promise<LevelBackend> {
     return await LevelBackend.open({ directory });
   } catch (error) {
     if (!(error instanceof BackendCorruptError)) throw error;
-    // A power loss may leave any of its files empty (docs/internals/failure-catalogue.md: BW18), and none of them is worth anything.
+    // A power loss may leave any of these files empty, and they hold no data
+    // (docs/internals/failure-catalogue.md: BW18).
     for (const name of await readdir(directory)) {
       if (name !== LOCK_FILE) await rm(join(directory, name), { recursive: true, force: true });
     }
@@ -57,7 +60,7 @@ async function openEmpty(directory: string): Promise<LevelBackend> {
   }
 }
 
-/** LevelDB's own; undefined where the system does not tell. */
+/** LevelDB's descriptor of the file; undefined if the platform does not expose it. */
 function descriptorOf(path: string): string | undefined {
   if (process.platform !== "linux") return undefined;
   return readdirSync("/proc/self/fd").find((name) => {

@@ -1,6 +1,7 @@
 /**
- * Some rows of LevelDB, by an iterator of their own. Its native side keeps a copy of what it read last, and room for as many rows, until a full garbage collection, of
- * which the runtime sees no need: left to itself, a walk over a store would end with all of it in memory.
+ * Reads one slice of rows with a short-lived LevelDB iterator. The native iterator keeps a copy of
+ * its last read, and capacity for as many rows, until a full garbage collection. The runtime does
+ * not see that memory, so a naive scan would end with the whole store in memory.
  */
 import type { Level } from "level";
 import { EMPTY_BYTES } from "../base/bytes.ts";
@@ -8,9 +9,9 @@ import type { BackendRange, BackendRow } from "./backend.ts";
 
 const SLICE_BYTES = 512 << 10;
 const SLICE_ROWS = 4000;
-/** Rows per job of the thread pool. Their room stays behind: 64 bytes each. */
+/** Rows per thread pool job. The iterator retains 64 bytes for each. */
 const JOB_ROWS = 256;
-/** So much is not worth another job. */
+/** A retained copy up to this size is not worth another job to free. */
 const LEFT_BYTES_MAX = 8 << 10;
 
 interface RowIterator {
@@ -56,7 +57,10 @@ export async function readSlice(
   }
 }
 
-/** Only a read drops it, and one that is aborted in time makes no other; else it keeps one row. At its end an iterator does not even begin one, so it is put back to a row. */
+/**
+ * Frees the iterator's copy. Only a read does that. A read that is aborted in time copies nothing,
+ * and otherwise one row. An exhausted iterator starts no read, so it first seeks back to a row.
+ */
 async function dropCopy(iterator: RowIterator, key: Uint8Array, end: AbortController): Promise<void> {
   iterator.seek(key);
   const read = iterator.nextv(1);

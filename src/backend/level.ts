@@ -1,15 +1,21 @@
 /**
  * The backend on LevelDB, through `level`.
  *
- * Durability. Writes go to LevelDB's log without a sync; `checkpoint` makes them durable. A synced write would not do: it syncs the present
- * log file only, and rows of an older log, whose memtable is still being written out, stay behind. But a compaction, of whatever range,
- * first makes LevelDB write out the memtable and waits until its table is synced and entered in the synced manifest (db_impl.cc:
- * CompactRange calls TEST_CompactMemTable before it looks at the range; version_set.cc: LogAndApply syncs directory and manifest). It
- * does not report errors, though; a synced write behind it does, because LevelDB refuses writes after a failed table.
+ * Durability. Writes go to LevelDB's log without fsync, and `checkpoint` makes them durable. A sync
+ * write is not enough: it fsyncs only the current log file, and misses an older log whose memtable
+ * is still being flushed. `checkpoint` therefore takes two steps:
+ * 1. Compact an empty range. This flushes the memtable and waits until its table and the manifest
+ *    are fsynced (db_impl.cc: CompactRange calls TEST_CompactMemTable before it looks at the range;
+ *    version_set.cc: LogAndApply fsyncs the directory and the manifest).
+ * 2. Make a sync write. The compaction reports no errors, but LevelDB rejects writes after a failed
+ *    flush.
  *
- * Settings, measured (test/bench/backend.bench.ts): compression off, which reads a third faster for a fifth of the CPU time of writing, at
- * the cost of disk space; tables of up to 8 MiB (table-size.ts), so that a
- * store of some gigabytes stays below the limit of open files; the write buffer as it is (4 MiB), larger ones made the slowest writes slower.
+ * Settings, chosen by measurement (test/bench/backend.bench.ts):
+ * - No compression: reads are a third faster and writes take a fifth of the CPU time, at the cost
+ *   of disk space.
+ * - Tables of up to 8 MiB (table-size.ts), so that a store of several gigabytes stays below the
+ *   open file limit.
+ * - The default write buffer (4 MiB). Larger ones increased the worst write latency.
  */
 
 import { mkdir, open, readdir, stat } from "node:fs/promises";
@@ -39,19 +45,20 @@ const OPTIONS = { ...ENCODINGS, compression: false } as const;
 /** Keys per job of the thread pool, so that neither it nor the conversion on this thread takes long. */
 const GET_SLICE = 1000;
 const DEFRAGMENT_SLICE_BYTES = 64 << 20;
-/** Rows of a batch that are handed over in one turn of the event loop: about 2 ms. */
+/** Rows of a batch passed to LevelDB per event-loop iteration: about 2 ms. */
 const WRITE_SLICE_ROWS = 2000;
-/** A batch keeps the memory that it has needed: beyond this another takes its place. */
+/** A reused batch keeps its peak memory, so it is replaced beyond this size. */
 const KEPT_BATCH_BYTES_MAX = 4 << 20;
-/** An option that the universal face of `level` does not know. */
+/** An option missing from the cross-platform types of `level`. */
 const SYNC: object = { sync: true };
-/** In front of every key of ours, and behind: no row space begins with 0 or 0xff. */
+/** Bounds before and after all row keys: no row space begins with 0 or 0xff. */
 const BEFORE_KEYS: Uint8Array = Uint8Array.of(0);
 const END_OF_KEYS: Uint8Array = new Uint8Array(16).fill(0xff);
 
 /**
- * A chained batch as `abstract-level` describes it to those who implement it. Through its public face it can be written once, and its copy of all rows then stays
- * in memory, unknown to the runtime, until the next full garbage collection.
+ * The implementer's interface of an `abstract-level` chained batch. Through the public interface a
+ * batch can be written only once, and its native copy of the rows then stays in memory, invisible
+ * to the runtime, until the next full garbage collection.
  */
 interface NativeBatch {
   _put(key: Uint8Array, value: Uint8Array): void;
@@ -61,7 +68,7 @@ interface NativeBatch {
   close(): Promise<void>;
 }
 
-/** What is used of `level`, and what it gives on Node beyond its typed, universal face. */
+/** The parts of `level` that are used, including Node-only methods that its types lack. */
 export interface LevelStore extends Pick<Level<Uint8Array, Uint8Array>, "get" | "getSync" | "getMany" | "iterator" | "del" | "close"> {
   batch(): NativeBatch;
   compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
@@ -74,7 +81,7 @@ export interface LevelBackendOptions {
   readonly directory: string;
   /** For a store that stays open in a process which may close other descriptors of its lock; see store-lock.ts. */
   readonly files?: FileLocks | undefined;
-  /** Size of a table, from 1 MiB. By default as the room on the disk allows: table-size.ts. */
+  /** Table size, at least 1 MiB. The default depends on disk space: see table-size.ts. */
   readonly tableBytes?: number | undefined;
 }
 
@@ -89,7 +96,10 @@ export class LevelBackend implements Backend {
   #writing = false;
   /** Empty, between two writes. */
   #spareBatch: NativeBatch | undefined;
-  /** Right behind the last row of the last batch, and never a row: no key of ours goes on with 0xff where another one ends. */
+  /**
+   * A key just after the last row of the last batch. It is never a row, because no row key is
+   * another one followed by 0xff.
+   */
   #behindLastRow = BEFORE_KEYS;
   #closing: Promise<void> | undefined;
   readonly #unlock: (() => void) | undefined;
@@ -112,12 +122,12 @@ export class LevelBackend implements Backend {
     await mkdir(directory, { recursive: true, mode: 0o700 });
     await checkStore(directory);
     const tableBytes = options.tableBytes ?? tableBytesFor(await roomIn(directory));
-    // Not for members in memory: a dozen files and native code.
+    // Loaded lazily: in-memory members do not need its dozen files and native code.
     const { Level: Store } = await import("level");
     const db = new Store<Uint8Array, Uint8Array>(directory, { ...OPTIONS, maxFileSize: tableBytes });
     try {
       await db.open();
-      // LevelDB syncs its own directory with each manifest, but not the directory's name.
+      // LevelDB fsyncs its own directory with each manifest, but not the parent directory.
       await syncDirectory(dirname(directory));
     } catch (error) {
       await db.close();
@@ -142,7 +152,7 @@ export class LevelBackend implements Backend {
     return backend;
   }
 
-  /** Writes rows once more whose versions a compaction could part: see split-rows.ts. */
+  /** Rewrites rows whose versions a compaction could separate: see split-rows.ts. */
   async #mend(): Promise<void> {
     const operations: BackendOperation[] = [];
     for (const key of splitRows(this.#db.getProperty("leveldb.sstables"))) {
@@ -204,7 +214,7 @@ export class LevelBackend implements Backend {
     }
   }
 
-  /** Atomic. Alone, if a row is removed, or one that may be there is written: see views.ts. */
+  /** Atomic. Excludes reads if it deletes or may overwrite a row: see views.ts. */
   async #change(operations: Iterable<BackendOperation>): Promise<void> {
     // Half the cost per row of an array batch on this thread.
     const batch = this.#spareBatch ?? this.#db.batch();
@@ -225,7 +235,7 @@ export class LevelBackend implements Backend {
       if (rows % WRITE_SLICE_ROWS === 0) await nextTurn();
     }
     const write = (): Promise<void> => {
-      // The native side does not ask whether the store is still open.
+      // The native code does not check that the store is still open.
       this.#assertUsable();
       return batch._write({});
     };
@@ -315,8 +325,9 @@ export class LevelBackend implements Backend {
   }
 
   /**
-   * A synced write that changes nothing, as what is deleted is no row: it tells whether the memtable really got out. It lies where the next rows are expected, because
-   * a table is merged with all others that lie between its first key and its last. Reads need not wait for it: no row is there that could come back.
+   * Deletes a nonexistent key with fsync, which fails if the memtable flush failed. The key is
+   * where the next rows are expected, because a table is merged with all tables that its key range
+   * overlaps. Reads need not wait, since there is no row that could reappear.
    */
   async #proveWritable(): Promise<void> {
     await this.#db.del(this.#behindLastRow, SYNC);
@@ -347,7 +358,7 @@ export class LevelBackend implements Backend {
     return this.#failure;
   }
 
-  /** LevelDB reads nothing more for us: the next damaged block might abort the process. */
+  /** Stops all further reads, because the next damaged block might abort the process. */
   #damaged(error: BackendCorruptError): Error {
     if (this.#failure !== undefined) return this.#failure;
     this.#failure = error;
@@ -363,7 +374,7 @@ export class LevelBackend implements Backend {
   }
 }
 
-/** Goes on behind the last row each time, with a short-lived iterator of LevelDB. */
+/** Resumes after the last row for each slice, with a short-lived LevelDB iterator. */
 class LevelBackendIterator implements BackendIterator {
   readonly #slice: (range: BackendRange, limit: number) => Promise<BackendRow[]>;
   /** What was not read yet; undefined at the end. */
@@ -420,7 +431,10 @@ class LevelBackendIterator implements BackendIterator {
   }
 }
 
-/** The directory was made before, so what is not there is one of the store's own files: damage (docs/internals/failure-catalogue.md: BW18), in contrast to a disk that fails. */
+/**
+ * The directory already exists, so ENOENT means that a store file is missing. That is corruption
+ * rather than a disk failure (docs/internals/failure-catalogue.md: BW18).
+ */
 function lacksFile(error: unknown): boolean {
   return error instanceof Error && error.cause instanceof Error && /No such file or directory/.test(error.cause.message);
 }

@@ -65,7 +65,7 @@ export class MemoryTree {
     return { root: this.#root };
   }
 
-  /** As a snapshot, but only until the next change: for reading at once. */
+  /** Like a snapshot, but valid only until the next change. */
   get now(): TreeSnapshot {
     return { root: this.#root };
   }
@@ -225,7 +225,7 @@ export function treeGet(root: TreeNode, key: KeyString): Uint8Array | undefined 
   return node.keys[at] === key ? node.values[at] : undefined;
 }
 
-/** A place in a snapshot; moves either way. */
+/** A bidirectional cursor over a snapshot. */
 export class TreeCursor {
   readonly #root: TreeNode;
   #path: { readonly node: Inner; at: number }[] = [];

@@ -19,17 +19,18 @@ type Changes = readonly (readonly [KeyString, Uint8Array | undefined])[];
 
 interface Journal {
   readonly changes: Changes;
-  /** What it led to, once somebody asked: copies of a storage then have the same tree after the same loss. */
+  /** The resulting version, cached so that copies of a storage share a tree after the same loss. */
   after: Version | undefined;
 }
 
 const JOURNALS_MAX = 64;
-/** Rows of a batch that are written in one turn of the event loop: about 2 ms. */
+/** Rows of a batch written per event-loop iteration: about 2 ms. */
 const WRITE_SLICE_ROWS = 2000;
 
 /**
- * What a {@link MemoryBackend} leaves behind: open another one on it after a crash. A process that dies loses nothing; after `powerLoss` a
- * prefix of the batches since the last checkpoint is left, as LevelDB promises.
+ * The simulated disk of a {@link MemoryBackend}: open another backend on it after a crash. A
+ * process crash loses nothing. `powerLoss` keeps a prefix of the batches since the last checkpoint,
+ * as LevelDB guarantees.
  */
 export class MemoryStorage {
   /** @internal */ tree = new MemoryTree();
@@ -74,7 +75,7 @@ export class MemoryStorage {
     const journals = this.#journals;
     journals.push({ changes, after: undefined });
     if (journals.length <= JOURNALS_MAX) return;
-    // Every other state in between is forgotten; what was written is not.
+    // Merge adjacent journals. This drops intermediate states but no writes.
     this.#journals = [];
     for (let i = 0; i < journals.length; i += 2) {
       const first = journals[i] as Journal;
@@ -121,8 +122,8 @@ export class MemoryBackend implements Backend {
   #writing = false;
 
   /**
-   * With a `storage` each write is kept until the next checkpoint, because a crash may undo it; without one nothing outlives this object.
-   * `turn` resolves in a later turn of the event loop.
+   * With a `storage`, each write is journaled until the next checkpoint, because a crash may undo
+   * it. Without one, nothing outlives this object. `turn` resolves in a later event-loop iteration.
    */
   constructor(storage?: MemoryStorage, turn: () => Promise<void> = nextTurn) {
     assert(storage?.holder === undefined, "the storage is in use");
@@ -165,7 +166,7 @@ export class MemoryBackend implements Backend {
     }
     this.#writing = true;
     const isLong = batch.operations.length > WRITE_SLICE_ROWS;
-    // Nobody may see a part of it.
+    // A long batch is applied to a copy, so that reads never see part of it.
     const tree = isLong ? MemoryTree.of(this.#tree.snapshot(), this.#tree) : this.#tree;
     const changes: [KeyString, Uint8Array | undefined][] | undefined = storage === undefined ? undefined : [];
     let rows = 0;
@@ -181,7 +182,7 @@ export class MemoryBackend implements Backend {
     }
     if (isLong) this.#tree.become(tree);
     if (changes !== undefined) storage?.written(changes);
-    // Also for a short one, so that a caller's mistake shows with this backend too.
+    // Yield for short batches too, so that overlapping writes are also detected with this backend.
     await Promise.resolve();
     this.#writing = false;
   }

@@ -1,6 +1,6 @@
 import { statfsSync } from "node:fs";
 
-/** Linux's numbers for file systems that one machine has to itself. */
+/** Linux's magic numbers of local file systems. */
 const UNSHARED = {
   ext: 0xef53,
   xfs: 0x58465342,
@@ -11,7 +11,7 @@ const UNSHARED = {
   overlay: 0x794c7630,
 };
 
-/** False for a file server's directory, and wherever that cannot be told. */
+/** False for a network file system, and when the type is unknown. */
 export function isOnOwnDisk(path: string): boolean {
   try {
     return process.platform === "linux" && Object.values(UNSHARED).includes(statfsSync(path).type);

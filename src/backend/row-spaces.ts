@@ -1,10 +1,12 @@
 /**
- * The first byte of every row's key says which part of the state it belongs to. One place, so that no two parts collide and so that a
- * snapshot can be cut out of the store by ranges. Layout of the rest: docs/internals/formats.md.
+ * The first byte of a row's key selects its part of the state. The bytes are defined in one place
+ * so that parts cannot collide and a snapshot can be read by ranges. For the rest of the layout,
+ * see docs/internals/formats.md.
  *
- * The order matters. LevelDB merges a new table with all older ones that its keys span, and writes both again. New revisions are the largest of
- * theirs, so tables of nothing but them lie side by side and are never merged, if no other row gets in the way: what is rarely written lies before the
- * revisions, and what is written with every batch, its link, among them.
+ * The order matters. LevelDB merges a new table with every older table that its keys overlap, and
+ * rewrites them all. New revisions always sort last in their space, so tables that hold only
+ * revisions never overlap. Rarely written rows therefore sort before the revisions, and the link
+ * row of each batch sorts among them.
  */
 import { readUint64, writeUint32, writeUint64 } from "../base/big-endian.ts";
 import type { Revision } from "../base/ids.ts";
@@ -12,7 +14,7 @@ import type { Revision } from "../base/ids.ts";
 export const RowSpace = {
   /** MVCC revisions: src/mvcc. Between them the links of the batches: src/server/state/backend-writer.ts. */
   revision: 0x6b, // "k"
-  /** Leases: src/lease. Behind the revisions, because some come and go all the time. */
+  /** Leases: src/lease. After the revisions, because they change constantly. */
   lease: 0x6c, // "l"
   /** Members, removed members: src/server/state/membership.ts. */
   member: 0x50, // "P", peers
@@ -28,8 +30,8 @@ const LINK_KEY_BYTES = 22;
 const LINK_MARK = 0x78; // "x"
 
 /**
- * The key of the link that batch `sequence` ends with: behind all changes up to `revision`, the newest one when the batch is written, and before all later ones.
- * So links lie in the order of their batches.
+ * The key of the link row that ends batch `sequence`. It sorts after all changes up to `revision`,
+ * the newest one in the batch, and before all later ones. Links are thus in batch order.
  */
 export function linkKey(revision: Revision, sequence: number): Uint8Array {
   const key = new Uint8Array(LINK_KEY_BYTES);

@@ -1,7 +1,7 @@
 /**
- * Stores of earlier builds may have tables that end between two versions of a row (views.ts): the newer one at the end of a table, the older one at the beginning of
- * its neighbour. That is harmless until a compaction takes one of them away. LevelDB tells the first and the last key of each table; writing such a row once more, as
- * it is now, puts a version above both.
+ * In stores written by earlier builds, two versions of a row may be split across adjacent tables
+ * (views.ts). That is harmless until a compaction moves only one of the tables. LevelDB reports the
+ * first and last key of each table, and rewriting such a row supersedes both versions.
  */
 import { latin1Bytes } from "../base/bytes.ts";
 
@@ -10,7 +10,7 @@ const LEVEL = /^--- level (\d+) ---$/;
 const TABLE = /^ \d+:\d+\['(.*)' @ \d+ : \d \.\. '(.*)' @ \d+ : \d\]$/;
 const ESCAPED = /\\x([0-9a-f]{2})/g;
 
-/** Keys of rows whose versions lie in two tables, from LevelDB's property `leveldb.sstables`. */
+/** The keys of rows split across two tables, from LevelDB's property `leveldb.sstables`. */
 export function splitRows(tables: string): Uint8Array[] {
   const keys: Uint8Array[] = [];
   let isSorted = false;
@@ -18,7 +18,7 @@ export function splitRows(tables: string): Uint8Array[] {
   for (const line of tables.split("\n")) {
     const level = LEVEL.exec(line)?.[1];
     if (level !== undefined) {
-      // Those of level 0 are asked from the newest on, whatever they hold.
+      // Level 0 is safe, because its tables are always searched newest first.
       isSorted = level !== "0";
       last = undefined;
     }
@@ -30,7 +30,10 @@ export function splitRows(tables: string): Uint8Array[] {
   return keys;
 }
 
-/** What is no printable character is written as `\x0a`; a key that holds that very text is taken for another one, and writing that again does no harm either. */
+/**
+ * Unprintable bytes appear as `\x0a`. A key that contains such text literally is misread as another
+ * key, and rewriting that one is harmless.
+ */
 function keyOf(text: string): Uint8Array {
   return latin1Bytes(text.replace(ESCAPED, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16))));
 }

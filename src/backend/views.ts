@@ -1,20 +1,26 @@
 /**
- * Keeps reads of LevelDB and changes of its rows apart, because of a bug in LevelDB 1.20 (google/leveldb#320), on which `level` stands.
+ * Keeps reads and row overwrites or deletions from overlapping, to avoid a bug in LevelDB 1.20
+ * (google/leveldb#320), which `level` uses.
  *
- * The bug. LevelDB keeps a row's older version beside the newer one (or beside the mark that deletes it) as long as a snapshot may need it. A compaction that
- * writes both may end a table between them (db_impl.cc, DoCompactionWork: a table ends behind any entry), and a later one may take the table with the newer
- * version to the next level and leave the other behind (version_set.cc, SetupOtherInputs: only level 0 looks for neighbours). Levels are asked from above, so
- * the older version is what is found from then on: a deleted row is back, or an old value; and once the mark has reached the lowest level with that row's
- * range it is dropped, and nothing remembers the deletion.
+ * The bug. LevelDB keeps a row's older version next to the newer version or deletion marker while a
+ * snapshot may need it. A compaction that writes both may end a table between them (db_impl.cc,
+ * DoCompactionWork). A later compaction may move only the table with the newer version to the next
+ * level (version_set.cc, SetupOtherInputs: only level 0 includes neighbours). Levels are searched
+ * from the top, so reads then find the older version: a deleted row or an old value reappears. Once
+ * the deletion marker reaches the lowest level it is dropped, and the deletion is lost for good.
  *
- * The condition. Both versions are written only if the oldest snapshot that is open when the compaction begins is older than the newer version
- * (`last_sequence_for_key <= smallest_snapshot` drops the other one). Every read but `getSync` takes a snapshot: `get` and `getMany` until they have ended,
- * an iterator until it is closed.
+ * The condition. Both versions are written only if a snapshot older than the newer version is open
+ * when the compaction begins (`last_sequence_for_key <= smallest_snapshot` drops the older one).
+ * Every read except `getSync` takes a snapshot: `get` and `getMany` until they finish, an iterator
+ * until it is closed.
  *
- * The invariant, held here: while a row that was there is removed or written again, no read is under way, and none begins until that is in the store. Then
- * every snapshot is at least as new as every such change, and of no row are two versions ever kept. Rows that are written for the first time need none of
- * this, so usual batches and reads do not meet. Reads are short (an iterator is opened anew for each slice), and a change waits for those under way only:
- * nobody waits for long, and nobody for ever.
+ * The invariant. While an existing row is deleted or overwritten, no read is in progress, and none
+ * starts until the write completes. Every snapshot is then at least as new as every such change, so
+ * LevelDB never keeps two versions of a row.
+ *
+ * New rows need no exclusion, so ordinary batches do not block reads. Reads are short (each slice
+ * opens a new iterator) and a change waits only for reads already in progress, so neither side
+ * starves.
  */
 import { assert } from "../base/assert.ts";
 
@@ -31,9 +37,9 @@ export class Views {
     return this.#open === 0;
   }
 
-  /** Runs `read` as soon as no rows are being changed. It must have let go of its snapshot when it settles. */
+  /** Runs `read` once no change is in progress. It must release its snapshot before it settles. */
   async during<T>(read: () => Promise<T>): Promise<T> {
-    // Whoever wakes it has counted it: the next change comes behind those that waited for this one.
+    // The finishing change counts this read as open, so the next change waits for it.
     if (this.#changing) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#open += 1;
     try {

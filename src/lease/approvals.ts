@@ -1,18 +1,19 @@
 /**
- * Who is known to be allowed to write every key of a lease: whoever attaches a key to it or renews it must be, and looking at a million keys for each renewal would
- * hold up everybody. What was found out once stays true for the same rights until a key comes that they do not cover.
+ * Caches which permission sets may write every key of a lease. Attaching a key and sending a
+ * keep-alive both require that, and checking a million keys per keep-alive would block the member.
+ * A cached result stays valid until a key is attached that the permissions do not cover.
  */
 import type { KeyString } from "../base/bytes.ts";
 
-/** Rights that never change. */
+/** An immutable set of permissions. */
 export interface KeyGuard {
   mayWriteKey(key: KeyString): boolean;
 }
 
-/** Of the last ones that asked. */
+/** Only the most recently added guards are cached. */
 const KNOWN_MAX = 8;
 
-/** One look at all keys. */
+/** One permission check of all keys. */
 export interface Inspection {
   isOver: boolean;
 }
@@ -25,8 +26,9 @@ export class Approvals {
   }
 
   /**
-   * From now on new keys are looked at when they come. The caller looks at those that are there, and sets `isOver` when all are right: that counts unless a key has come
-   * that is not. Several may look at a time.
+   * Starts checking new keys as they are attached. The caller checks the existing keys and sets
+   * `isOver` if all are permitted. The result is discarded if a forbidden key is attached
+   * meanwhile. Several callers may check concurrently.
    */
   begin(guard: KeyGuard): Inspection {
     const inspection = this.#known.get(guard) ?? { isOver: false };

@@ -6,9 +6,9 @@ const NONE = -1;
 const OUTSIDE = -2;
 
 /**
- * When to replicate the remaining time of which lease, by the slots of the leases. All leases have one interval and time does not run
- * backwards, so whatever is (re)scheduled is always the last: a doubly linked list in order of the due times, with everything in O(1),
- * also a renewal.
+ * Schedules lease checkpoints by slot. All leases share one interval and time is monotonic, so a
+ * (re)scheduled slot is always due last. A doubly linked list ordered by due time therefore makes
+ * every operation O(1), including a keep-alive.
  */
 export class CheckpointSchedule {
   readonly intervalMs: number;

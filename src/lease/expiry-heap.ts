@@ -4,14 +4,17 @@ const CAPACITY_START = 64;
 const OUTSIDE = -1;
 
 /**
- * A binary min-heap of deadlines over small integers ("slots"). A slot's deadline in the heap may be earlier than its real one: whoever
- * renews it need not move it, but looks again when it comes up. It must never be later than the real one. Typed arrays, because the
- * objects of a million leases made at a leader change would keep the collector, and so the heartbeats, busy for a second.
+ * A binary min-heap of deadlines over small integers ("slots"). A slot's deadline in the heap may
+ * be earlier than its real one, but never later. A keep-alive therefore need not move the slot: the
+ * lessor rechecks it when it reaches the top.
+ *
+ * Uses typed arrays because allocating objects for a million leases at a leader change would stall
+ * heartbeats for a second of garbage collection.
  */
 export class ExpiryHeap {
   /** Slots in heap order; the first #size count. */
   #slots = new Int32Array(CAPACITY_START);
-  /** Parallel to #slots, so that sifting compares numbers which lie side by side. */
+  /** Parallel to #slots, so that sifting compares adjacent numbers. */
   #dueMs = new Float64Array(CAPACITY_START);
   /** Per slot its index in #slots, or OUTSIDE. */
   #places = new Int32Array(CAPACITY_START).fill(OUTSIDE);
@@ -76,12 +79,12 @@ export class ExpiryHeap {
     else this.#siftDown(place);
   }
 
-  /** Makes room for slots below `slots` at once. */
+  /** Preallocates the slots below `slots`. */
   reserve(slots: number): void {
     if (slots > this.#slots.length) this.#grow(slots);
   }
 
-  /** For tests: every parent is due before its children, every slot knows its place. */
+  /** For tests: checks the heap order and the index of every slot. */
   check(): void {
     for (let place = 0; place < this.#size; place += 1) {
       assert(this.#places[this.#slots[place] as number] === place, "a slot knows its place");

@@ -1,4 +1,4 @@
-/** Leases: which exist, which keys hang on them, and, on the leader, when they end. */
+/** Leases, their attached keys and, on the leader, their expiry. */
 export type { Approvals, KeyGuard } from "./approvals.ts";
 export {
   CorruptLeaseRowError,

@@ -13,9 +13,9 @@ export class Lease {
   remainingTtlSeconds: number;
   /** Attached keys. Most leases hold one key, and a set costs more than the whole lease. */
   keys: KeyString | LargeMap<KeyString, undefined> | undefined = undefined;
-  /** Once somebody asked for them. */
+  /** Created on first use. */
   approvals: Approvals | undefined = undefined;
-  /** Where its clock is. Means something only if the clocks say that this slot is this lease's. */
+  /** The slot in `LeaseClocks`. Valid only if `LeaseClocks.has` is true for this lease. */
   slot = -1;
 
   constructor(id: LeaseId, ttlSeconds: number, remainingTtlSeconds: number) {
@@ -27,12 +27,15 @@ export class Lease {
 
 /** The leader's clocks of all leases: columns indexed by slot. */
 export class LeaseClocks {
-  /** Every used slot, by a time at or before its end, or, once offered, by the time of the next offer. */
+  /**
+   * All used slots, keyed by a time at or before their expiry. Once a lease has been offered for
+   * revocation, its key is the time of the next offer.
+   */
   readonly heap = new ExpiryHeap();
   readonly leases: (Lease | undefined)[] = [];
-  /** From here on the lease is over: never offered before, never renewed after. */
+  /** The expiry time. A lease is never offered for revocation before it or renewed after it. */
   #expiryMs = new Float64Array(64);
-  /** A checkpoint is in the lease or on its way through the log: a renewal must be followed by a clearing one. */
+  /** Set if a checkpoint is applied or proposed. A keep-alive must then clear the checkpoint. */
   #clearNeeded = new Uint8Array(64);
   readonly #free: number[] = [];
   /** Made by the first `checkpointsDue` of this leadership. */

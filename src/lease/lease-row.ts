@@ -36,7 +36,7 @@ export class CorruptLeaseRowError extends EtcdError {
   }
 }
 
-/** Where the rows of all leases lie; fits the backend's `iterate`. */
+/** The key range of all lease rows, for the backend's `iterate`. */
 export const LEASE_ROWS: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {
   gte: Uint8Array.of(RowSpace.lease),
   lt: Uint8Array.of(RowSpace.lease + 1),
@@ -56,7 +56,7 @@ export function encodeLeaseRow(row: LeaseRow): Uint8Array {
   const view = new DataView(value.buffer);
   value[0] = VALUE_VERSION;
   setSeconds(view, 1, row.ttlSeconds);
-  // Cut as the lessor cuts it: a checkpoint comes out of the log.
+  // Clamped as in the lessor, because a checkpoint from the log may be out of range.
   setSeconds(view, 9, Math.min(Math.max(row.remainingTtlSeconds, 0), row.ttlSeconds));
   view.setUint32(CHECKED_BYTES, checksum(leaseRowKey(row.id), value));
   return value;

@@ -1,4 +1,7 @@
-/** The face of the lessor: which leases exist, which keys hang on them, and, on the leader only, when they end. `lessor.ts` implements it. */
+/**
+ * The lessor's interface: leases, their attached keys and, on the leader only, their expiry.
+ * `lessor.ts` implements it.
+ */
 import type { KeyString } from "../base/bytes.ts";
 import type { LeaseId } from "../base/ids.ts";
 import type { Slicer } from "../base/slicer.ts";
@@ -17,22 +20,24 @@ export interface LessorFace {
   exists(id: LeaseId): boolean;
   /** Keys attached, ascending; throws lease-not-found. */
   keysOf(id: LeaseId): readonly KeyString[];
-  /** The same for many: those of the moment of the first step. Much slower while {@link detaching}. */
+  /** `keysOf` in steps, as of the first step. Much slower while {@link detaching}. */
   keysInSteps(id: LeaseId): Steps<readonly KeyString[]>;
-  /** How many are attached; 0 for an unknown lease. */
+  /** The number of attached keys; 0 for an unknown lease. */
   keyCountOf(id: LeaseId): number;
-  /** The same without copy and order, for walking at once; nothing for an unknown lease. */
+  /**
+   * The attached keys, unordered and not copied: iterate synchronously. Empty for an unknown lease.
+   */
   attachedKeys(id: LeaseId): Iterable<KeyString>;
   /** Removes the lease and all its attachments. */
   revoke(id: LeaseId): void;
-  /** Removes the lease alone: its keys, which are gone, follow by `detachGone`. */
+  /** Removes only the lease. The caller detaches its deleted keys with `detachGone`. */
   drop(id: LeaseId): void;
   /**
-   * Detaches those of many keys that `isGone` says are gone, in slices; all of them count as detached from the call on. The applier begins nothing else before the
-   * promise has resolved.
+   * Detaches, in slices, the keys for which `isGone` is true. They all count as detached as soon as
+   * this is called. The applier must start nothing else until the promise resolves.
    */
   detachGone(keys: Iterable<KeyString>, isGone: (key: KeyString) => boolean, slicer: Slicer): Promise<void>;
-  /** While keys are being detached in slices. */
+  /** Defined while `detachGone` is running. */
   readonly detaching: Promise<void> | undefined;
   /** Moves `key` to `id`; NO_LEASE detaches. */
   attach(key: KeyString, id: LeaseId): void;
@@ -42,11 +47,11 @@ export interface LessorFace {
   grantedTtl(id: LeaseId): number | undefined;
   /** All ids: on a primary soonest expiry first, else ascending. */
   ids(): readonly LeaseId[];
-  /** The same for many: those of the moment of the first step. */
+  /** `ids` in steps, as of the first step. */
   idsInSteps(): Steps<readonly LeaseId[]>;
-  /** For a walk that may pause: leases that come or go meanwhile may be met or not. */
+  /** For an iteration that may pause. Leases granted or revoked meanwhile may or may not appear. */
   unorderedIds(): Iterable<LeaseId>;
-  /** Who may write all keys of the lease, if it has so many that looking at them takes time. */
+  /** The lease's permission cache. Undefined if it has too few keys to need one. */
   approvalsOf(id: LeaseId): Approvals | undefined;
   readonly size: number;
 

@@ -1,10 +1,14 @@
 /**
- * The lessor. Which leases exist and which keys hang on them is replicated: only the applier changes it, and it is equal on every member.
- * When leases end is known to the leader alone: the clocks exist between `promote` and `demote` and nowhere else, so that a follower can
- * neither expire a lease nor pays for heaps. Rules of etcd's server/lease/lessor.go; deliberate differences:
- * - `remainingTtl` never exceeds the granted TTL, although a new leader waits an election timeout longer (promise L7).
- * - The spreading after a leader change keeps the exact bound of 750 expiries in any second.
- * - A renewal that races a checkpoint on its way through the log also asks for a clearing checkpoint (promise L2).
+ * The lessor. Leases and their attached keys are replicated state: only the applier changes them,
+ * and they are equal on every member. Only the leader tracks expiry. The clocks exist only between
+ * `promote` and `demote`, so a follower cannot expire a lease and does not pay for the heaps.
+ *
+ * Follows etcd's server/lease/lessor.go, with these deliberate differences:
+ * - `remainingTtl` never exceeds the granted TTL, although a new leader waits an election timeout
+ *   longer (promise L7).
+ * - After a leader change, expiries are spread to an exact bound of 750 in any second.
+ * - A keep-alive that races an uncommitted checkpoint also requests a clearing checkpoint (promise
+ *   L2).
  */
 import { LeaseExistsError, LeaseNotFoundError, rpcError } from "../api/index.ts";
 import { assert, verify } from "../base/assert.ts";
@@ -18,15 +22,15 @@ import { Lease, LeaseClocks, scheduleCheckpoint, scheduleOf } from "./lease-cloc
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "./lease-row.ts";
 import type { LeaseCheckpointItem, LessorFace } from "./lessor.contract.ts";
 
-/** From this many leases on, a new leader spreads their ends. */
+/** With at least this many leases, a new leader spreads out their expiries. */
 const SPREAD_FROM_LEASES = 1000;
-/** Three quarters of the rate at which the leader revokes, so that ends which were piled up never use all of it. */
+/** Three quarters of the leader's revocation rate, so that a backlog never uses all of it. */
 const EXPIRIES_PER_SECOND_MAX = 750;
 
-/** Looking at fewer keys costs less than remembering that it was done. */
+/** Checking fewer keys is cheaper than caching the result. */
 const APPROVALS_FROM_KEYS = 1000;
 
-/** Keys between two looks at the clock. */
+/** Keys detached between two clock checks. */
 const DETACH_KEYS = 512;
 
 const NO_KEYS: readonly KeyString[] = [];
@@ -46,12 +50,15 @@ export class Lessor implements LessorFace {
   readonly #leases = new LargeMap<LeaseId, Lease>(hashOfId);
   /** Invariant (I19): key k is here with lease l exactly when l.keys holds k and l is in #leases. */
   readonly #leaseOf = new LargeMap<KeyString, Lease>(hashOfText);
-  /** While keys are detached one by one that went together: those of which this is true count as detached already. */
+  /** Set during `detachGone`. Keys for which it is true already count as detached. */
   #isGone: ((key: KeyString) => boolean) | undefined;
   #detaching: Promise<void> | undefined;
   /** Present exactly while this lessor is primary; then it has a slot for every lease. */
   #clocks: LeaseClocks | undefined;
-  /** The latest time seen: callers take their times apart, but a lease that was over once must stay over. */
+  /**
+   * The latest time seen. Callers read the clock separately, and an expired lease must stay
+   * expired.
+   */
   #nowMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LessorOptions) {
@@ -63,7 +70,8 @@ export class Lessor implements LessorFace {
 
   grant(id: LeaseId, ttlSeconds: number, nowMs: number): number {
     if (ttlSeconds > LEASE_TTL_SECONDS_MAX) throw rpcError("lease-ttl-too-large");
-    // 0 means "no lease" everywhere; the proposer replaces it by a generated id. Refused, not asserted: it comes from the log.
+    // 0 means "no lease", and the proposer replaces it with a generated id. It is rejected rather
+    // than asserted because it comes from the log.
     if (id === NO_LEASE) throw new LeaseNotFoundError({ lease: id });
     if (this.#leases.has(id)) throw new LeaseExistsError({ lease: id });
     const granted = Math.max(ttlSeconds, this.#minTtlSeconds);
@@ -92,7 +100,7 @@ export class Lessor implements LessorFace {
   *keysInSteps(id: LeaseId): Steps<readonly KeyString[]> {
     const { keys } = this.#find(id);
     if (keys === undefined || typeof keys === "string") return [...this.attachedKeys(id)];
-    // All at one moment, whatever is attached and detached before the next step.
+    // Copies the keys in one step, so later attachments and detachments have no effect.
     const all = this.#isGone === undefined ? keys.allKeys() : [...this.attachedKeys(id)];
     return yield* sortedInSteps(all, (a, b) => (a < b ? -1 : a > b ? 1 : 0));
   }
@@ -187,7 +195,7 @@ export class Lessor implements LessorFace {
   *idsInSteps(): Steps<readonly LeaseId[]> {
     const clocks = this.#clocks;
     const byId = (a: Lease, b: Lease): number => (a.id < b.id ? -1 : 1);
-    // Ends that are moved meanwhile make their leases stand somewhere else, no more.
+    // An expiry that changes during the sort affects only the position of its lease.
     const compare = clocks === undefined ? byId : (a: Lease, b: Lease) => clocks.expiryMs(a.slot) - clocks.expiryMs(b.slot) || byId(a, b);
     return yield* mapInSteps(yield* sortedInSteps(this.#leases.allValues(), compare), ({ id }) => id);
   }
@@ -219,8 +227,9 @@ export class Lessor implements LessorFace {
   }
 
   /**
-   * Forgets everything and takes over what was stored: at start and after a snapshot was installed. The lessor is not primary afterwards.
-   * `attachments` are the stored keys that name a lease; more can follow through `attach`, so that a large store is read in slices.
+   * Replaces all state with the stored rows, at start and after a snapshot is installed. The lessor
+   * is not primary afterwards. `attachments` are the stored keys that have a lease. More can follow
+   * through `attach`, so that a large store can be read in slices.
    */
   restore(rows: Iterable<LeaseRow>, attachments: Iterable<readonly [KeyString, LeaseId]>): void {
     atOnce(this.restoreInSteps(rows, attachments));
@@ -267,7 +276,8 @@ export class Lessor implements LessorFace {
       for (const lease of byRemaining.get(seconds) as Lease[]) {
         let expiryMs = unspreadMs;
         if (spread && clocks.leases.length >= EXPIRIES_PER_SECOND_MAX) {
-          // Slots are given out in order of the ends: a second after the end of the one 750 places back, or later.
+          // Slots are assigned in expiry order. Expire at least a second after the lease 750 slots
+          // earlier.
           expiryMs = Math.max(expiryMs, clocks.expiryMs(clocks.leases.length - EXPIRIES_PER_SECOND_MAX) + 1000);
         }
         const slot = clocks.add(lease, expiryMs, lease.remainingTtlSeconds > 0);
@@ -283,8 +293,9 @@ export class Lessor implements LessorFace {
   }
 
   /**
-   * The new deadline counts at once. With `checkpointed` the caller must replicate `{ id, remainingTtlSeconds: 0 }` and answer the client
-   * only when that is applied and the lease still exists: otherwise the next leader would count from the old checkpoint.
+   * The new deadline takes effect immediately. If `checkpointed` is set, the caller must replicate
+   * `{ id, remainingTtlSeconds: 0 }` and respond only once that is applied and the lease still
+   * exists. Otherwise the next leader would count from the old checkpoint.
    */
   renew(
     id: LeaseId,
@@ -300,7 +311,8 @@ export class Lessor implements LessorFace {
     if (clocks.expiryMs(slot) <= now) return EXPIRED;
     const expiryMs = now + lease.ttlSeconds * 1000;
     clocks.setExpiry(slot, expiryMs);
-    // Usually the deadline moves away and the heap finds out later. Only after a leader change, which grants more than the TTL, can it come closer.
+    // The deadline usually moves later, which the heap handles lazily. It can move earlier only
+    // after a leader change, which grants more than the TTL.
     if (clocks.heap.dueMs(slot) > expiryMs) clocks.heap.move(slot, expiryMs);
     scheduleCheckpoint(clocks, slot, now);
     const checkpointed = lease.remainingTtlSeconds > 0 || clocks.clearNeeded(slot);

@@ -1,11 +1,11 @@
 /**
- * What one answer may hold. A transaction of 128 ranges over everything would need more memory than there is; etcd's ends, too, when its answer is longer than a gRPC
- * message can be.
+ * Limits the size of one response. A transaction with 128 ranges over all keys would exhaust
+ * memory. etcd also fails a response that exceeds the gRPC message limit.
  */
 import { answerTooLarge } from "../api/index.ts";
 import { MESSAGE_BYTES_MAX } from "../base/message-limits.ts";
 
-/** What a pair takes in memory besides its bytes. */
+/** Memory overhead per key-value. */
 export const PAIR_OVERHEAD_BYTES = 160;
 
 export class AnswerBudget {
@@ -16,7 +16,7 @@ export class AnswerBudget {
     this.#max = max;
   }
 
-  /** @throws answer-too-large when there is no room for so many more */
+  /** @throws answer-too-large if these bytes exceed the budget */
   take(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes > this.#max) throw answerTooLarge(this.#bytes, this.#max);

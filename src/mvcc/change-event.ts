@@ -5,7 +5,9 @@ import type { RevisionPosition } from "./revision.ts";
 import type { StoredPair } from "./row.ts";
 import type { ExecutedEvent } from "./types.ts";
 
-/** A change as the store reports it. The message is made when somebody asks for it: without watchers nobody does. */
+/**
+ * A change reported by the store. Its KeyValue message is built lazily, as only watchers need it.
+ */
 export class ChangeEvent implements ExecutedEvent {
   readonly key: KeyString;
   readonly revision: Revision;

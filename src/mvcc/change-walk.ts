@@ -1,4 +1,7 @@
-/** Changes lie among the links of the server's batches (see `linkKey`). Whoever reads rows in order of revisions reads them here. */
+/**
+ * Iterates over rows in revision order. Change rows are interleaved with the link rows of the
+ * server's batches (see `linkKey`), so every ordered scan must go through this module.
+ */
 import type { Backend, BackendIterator, BackendRange, BackendRow } from "../backend/backend.ts";
 import { isLinkKey } from "../backend/row-spaces.ts";
 import { RowCorruptError } from "./errors.ts";
@@ -53,7 +56,7 @@ export function walkUnchecked(backend: Backend, range: BackendRange, onLink?: Li
       for (;;) {
         const slice = await rows.next(limit, bytesMax);
         const changes = changesOf(slice, onLink);
-        // Nothing would mean the end.
+        // An empty slice would signal the end.
         if (changes.length > 0 || slice.length === 0) return changes;
       }
     },

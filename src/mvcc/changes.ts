@@ -1,6 +1,7 @@
 /**
- * The changes of one revision that a request made in many turns. A request may delete a million keys, and as many objects that live for a second would cost more
- * than deleting them: of the keys that a range deletes there is only the list of what was before, and events and rows are made from it when somebody asks for them.
+ * The changes of one revision whose request runs over many event-loop iterations. A request may
+ * delete a million keys, and an object per key would cost more than the deletion. A range deletion
+ * therefore keeps only a list of the previous positions, and builds events and rows on demand.
  */
 import type { BackendBatch, BackendOperation, BackendOperations } from "../backend/backend.ts";
 import { ByteArena } from "../base/byte-arena.ts";
@@ -23,7 +24,7 @@ export class DeletedKeys {
   readonly #index: TreeIndex;
   readonly #main: number;
   readonly #firstSub: number;
-  /** What was before, of each. Grows while the operation goes on. */
+  /** The previous position of each key. Grows while the operation runs. */
   readonly #before: PositionList;
 
   constructor(index: TreeIndex, main: number, firstSub: number, before: PositionList) {
@@ -59,7 +60,7 @@ export class DeletedKeys {
 }
 
 interface Part {
-  /** Of its first change. */
+  /** The sub revision of its first change. */
   readonly sub: number;
   readonly changes: ChangeEvent[] | DeletedKeys;
 }
@@ -136,12 +137,12 @@ export class ManyRows implements BackendBatch {
     this.#bytes += key.length;
   }
 
-  /** The list may grow as long as nothing else is added; tell of each key with {@link deleted}. */
+  /** The list may grow until something else is added. Report each key with {@link deleted}. */
   addDeleted(keys: DeletedKeys): void {
     this.#parts.push(keys);
   }
 
-  /** One more key has come to the last list. Returns the bytes of its row's value. */
+  /** Accounts for a key added to the last list. Returns the size of its row's value. */
   deleted(key: KeyString): number {
     const bytes = tombstoneBytes(key);
     this.#bytes += TOMBSTONE_KEY_BYTES + bytes;

@@ -44,8 +44,10 @@ export function checkDeleteRange(request: DeleteRangeRequest): void {
 }
 
 /**
- * `opsMax` is the limit on operations per transaction. `amongEtcd`: what etcd takes although its members can end by it, and again at each start, is refused, too: a put of a key
- * that a delete with an open end covers. Alone, our members can do it. @throws too-many-ops, errors of the operations, key-not-found, duplicate-key
+ * `opsMax` is the limit on operations per transaction. Set `amongEtcd` in a mixed cluster to also
+ * reject a put of a key covered by an open-ended delete. etcd accepts such a request, but it can
+ * crash etcd members, and again at each restart. holdfast members execute it safely.
+ * @throws too-many-ops, errors of the operations, key-not-found, duplicate-key
  */
 export function checkTxn(request: TxnRequest, opsMax: number, amongEtcd = false): void {
   checkShape(request, opsMax, 1);
@@ -72,7 +74,7 @@ function checkOp(op: RequestOp, opsMax: number, depth: number): void {
   else if (op.requestPut !== undefined) checkPut(op.requestPut);
   else if (op.requestDeleteRange !== undefined) checkDeleteRange(op.requestDeleteRange);
   else if (op.requestTxn !== undefined) checkShape(op.requestTxn, opsMax, depth + 1);
-  // Sic: an operation without content is answered with this text.
+  // etcd returns this error for an empty operation.
   else throw rpcError("key-not-found");
 }
 

@@ -1,10 +1,13 @@
 /**
- * Compaction (docs/reference/semantics.md). The logical part, in `MvccStore.compact`, takes effect at once: reads below fail. The physical part here
- * removes rows and index entries that no read can see any more, in slices, in order of revisions, and hashes all rows on the way, as the
- * reference does. It may lag behind, stop and go on after a restart; nothing that can be observed depends on it but the size.
+ * Compaction (docs/reference/semantics.md). The logical part, `MvccStore.compact`, takes effect
+ * immediately: reads below the revision fail. The physical part, here, removes the rows and index
+ * entries that no read can see. It works in slices in revision order, and hashes all rows as it
+ * goes, as etcd does. It may lag, stop and resume after a restart. Only the store's size depends on
+ * its progress.
  *
- * Two marks in the store say where it stands: the revision of the newest compaction asked for, and of the newest one finished. After a
- * restart the difference is work to be done. The first one also keeps the revision from going back, whatever rows are left (BV1).
+ * Two stored marks record the newest requested and the newest finished compaction. If they differ
+ * after a restart, the work resumes. The first mark also keeps the store's revision from
+ * decreasing, whichever rows remain (BV1).
  */
 import type { BackendBatch } from "../backend/backend.ts";
 import { RowSpace } from "../backend/row-spaces.ts";
@@ -59,7 +62,9 @@ interface Job {
   readonly revision: Revision;
   /** The compaction before; -1 for none. */
   readonly previous: Revision;
-  /** Undefined for a job that goes on after a restart: the rows already removed are missing from it. */
+  /**
+   * Undefined for a job resumed after a restart, because it cannot hash the rows already removed.
+   */
   readonly hash: HistoryHash | undefined;
   /** The next row to look at. */
   main: number;
@@ -82,12 +87,12 @@ export interface CompactorOptions {
   readonly bump: Revision;
   readonly nowMs: () => number;
   readonly yieldNow: () => Promise<void>;
-  /** True for the link of a batch that nobody needs any more. */
+  /** True for a batch link that is no longer needed. */
   readonly isSpent: (linkKey: Uint8Array) => boolean;
 }
 
 export class Compactor {
-  /** What the last slice removed, and for how long it held everything up at its end. For metrics. */
+  /** For metrics: the rows that the last slice removed, and how long its final step blocked. */
   readonly last = { rows: 0, pauseMs: 0 };
   readonly #options: CompactorOptions;
   readonly #jobs: Job[] = [];
@@ -158,7 +163,7 @@ export class Compactor {
     } finally {
       await walk.close();
     }
-    // Nothing waits from here on: everything goes into one batch, together with what the index then says.
+    // No awaits from here on, so that the batch and the index change atomically.
     const startMs = nowMs();
     const target = batch();
     let removedBytes = 0;
@@ -175,7 +180,7 @@ export class Compactor {
     return removedBytes;
   }
 
-  /** Hashes one row and notes whether it is to go. */
+  /** Hashes one row and records whether to remove it. */
   #look(job: Job, key: Uint8Array, value: Uint8Array, doomed: Doomed[]): void {
     const { index, rows } = this.#options;
     const { reader } = rows;
@@ -185,7 +190,7 @@ export class Compactor {
     reader.read(value, main, sub, tombstone);
     const name = reader.keyString(value);
     const kept = index.isKept(name, main, sub, job.revision);
-    // Of what the compaction before left, only what this one leaves; of newer changes, all.
+    // Hash all changes after the previous compaction, and older ones only if this one keeps them.
     if (job.hash !== undefined && (kept || main > job.previous)) {
       job.hash.add(main, sub, tombstone, value, CHECKSUM_BYTES);
     }

@@ -9,7 +9,7 @@ import type { StoredPair } from "./row.ts";
 import { LOAD_CHUNK_ROWS, type Rows } from "./rows.ts";
 import type { TreeIndex } from "./tree-index.ts";
 
-/** True if the target stands in the row and not in the index. */
+/** True if the target is stored in the row rather than in the index. */
 function needsRow(compare: Compare): boolean {
   return compare.target === CompareTarget.VALUE || compare.target === CompareTarget.LEASE;
 }
@@ -25,12 +25,15 @@ function relation(result: number, order: number): boolean {
     case CompareResult.NOT_EQUAL:
       return order !== 0;
     default:
-      // Sic: an unknown relation holds.
+      // As in etcd, an unknown relation holds.
       return true;
   }
 }
 
-/** Stored against given. What the oneof does not hold counts as 0 or empty; an unknown target as equal. `pair` only for VALUE and LEASE. */
+/**
+ * Orders the stored value against the given one. An unset oneof field counts as 0 or empty, and an
+ * unknown target as equal. `pair` is needed only for VALUE and LEASE.
+ */
 function order(compare: Compare, main: number, create: number, version: number, pair: StoredPair | undefined): number {
   switch (compare.target) {
     case CompareTarget.VERSION:
@@ -56,7 +59,10 @@ function holdsForNone(compare: Compare): boolean {
   return compare.target !== CompareTarget.VALUE && relation(compare.result, order(compare, 0, 0, 0, undefined));
 }
 
-/** Whether one compare holds at `revision`. Undefined if that takes the disk or long, unless `load` is set. */
+/**
+ * Whether one compare holds at `revision`. Undefined if evaluating it needs the disk or would be
+ * slow, unless `load` is set.
+ */
 function holdsNow(index: TreeIndex, rows: Rows, compare: Compare, revision: number, load: boolean): boolean | undefined {
   const from = keyStringOf(compare.key);
   const byRow = needsRow(compare);
@@ -87,7 +93,10 @@ function holdsNow(index: TreeIndex, rows: Rows, compare: Compare, revision: numb
   return seen || holdsForNone(compare);
 }
 
-/** Whether all compares hold at `revision`. Undefined if that takes the disk or long, unless `load` is set. */
+/**
+ * Whether all compares hold at `revision`. Undefined if evaluating them needs the disk or would be
+ * slow, unless `load` is set.
+ */
 export function allHoldNow(
   index: TreeIndex,
   rows: Rows,
@@ -102,7 +111,10 @@ export function allHoldNow(
   return true;
 }
 
-/** The same in slices. The revision must be pinned. Those of one range look at its keys together: a hundred looks at everything would hold up all writes for as long. */
+/**
+ * `allHoldNow` in slices. The revision must be pinned. Compares over the same range share one scan,
+ * because a hundred full scans would block all writes for that long.
+ */
 export async function allHold(
   index: TreeIndex,
   rows: Rows,
@@ -201,7 +213,7 @@ export function decide(request: TxnRequest, holds: (compares: readonly Compare[]
   return path;
 }
 
-/** The same where looking takes long. */
+/** `decide` for compares that are evaluated in slices. */
 export async function decideLater(request: TxnRequest, holds: (compares: readonly Compare[]) => Promise<boolean>): Promise<boolean[]> {
   const path: boolean[] = [];
   const visit = async (txn: TxnRequest): Promise<void> => {

@@ -18,9 +18,10 @@ export class RowCorruptError extends EtcdError {
 }
 
 /**
- * A committed request could not be executed on this member although it is valid: a row that it needs cannot be read. Other members may well
- * have executed it, so this one's state is behind the log or half changed, and the instance has to stop. Not an EtcdError, on purpose:
- * nobody may take it for an answer and go on.
+ * This member could not execute a valid committed request because a row is unreadable. Other
+ * members may have executed it, so the local state is stale or half changed, and the instance must
+ * stop. This is deliberately not an EtcdError, so that no caller treats it as a response and
+ * continues.
  */
 export class ExecutionFailedError extends Error {
   constructor(cause: unknown) {
@@ -29,7 +30,7 @@ export class ExecutionFailedError extends Error {
   }
 }
 
-/** What to throw for an error of the execution: refusals as they are, everything else as ExecutionFailedError. */
+/** Passes request rejections through and wraps every other error in ExecutionFailedError. */
 export function executionError(error: unknown): unknown {
   return error instanceof RpcError ? error : new ExecutionFailedError(error);
 }

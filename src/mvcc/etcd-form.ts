@@ -11,7 +11,7 @@ import { RowCorruptError } from "./errors.ts";
 import { hashedKey, isRowKey, isTombstoneKey, mainOf, rowKeyIn, SUB_MAX, subOf, tombstoneKeyIn } from "./revision.ts";
 import { CHECKSUM_BYTES, RowReader, sealRow } from "./row.ts";
 
-/** Where the rows of all revisions lie; fits the backend's `iterate`. */
+/** The key range of all revision rows, for the backend's `iterate`. */
 export const REVISION_ROWS: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {
   gte: Uint8Array.of(RowSpace.revision),
   lt: Uint8Array.of(RowSpace.revision + 1),
@@ -36,7 +36,7 @@ export function revisionKey(main: Revision, sub: number, tombstone: boolean): Ui
   return hashedKey(new Uint8Array(TOMBSTONE_KEY_BYTES), main, sub, tombstone);
 }
 
-/** A revision key taken apart; undefined for bytes that are none. */
+/** Parses a revision key. Undefined if the bytes are not one. */
 export function parseRevisionKey(key: Uint8Array): { main: Revision; sub: number; tombstone: boolean } | undefined {
   const tombstone = key.length === TOMBSTONE_KEY_BYTES && key[REVISION_KEY_BYTES] === TOMBSTONE_MARK;
   if ((key.length !== REVISION_KEY_BYTES && !tombstone) || key[8] !== SEPARATOR) return undefined;
@@ -77,7 +77,7 @@ export class EtcdRows {
     this.#reader.readMessage(value, 0, value.length, main, sub, tombstone);
   }
 
-  /** etcd's pair as a row of ours. Copies. @throws as `checkEtcd` */
+  /** Converts etcd's key and value to a holdfast row, by copying. @throws as `checkEtcd` */
   fromEtcd(key: Uint8Array, value: Uint8Array): readonly [Uint8Array, Uint8Array] {
     this.checkEtcd(key, value);
     const { main, sub, tombstone } = this;

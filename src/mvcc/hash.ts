@@ -16,10 +16,10 @@ export interface RevisionHash {
 }
 
 const START = crc32c(utf8Bytes("key"));
-/** Hashes that compactions computed and that are answered for exactly their revision. */
+/** How many compaction hashes are kept. Each is returned for exactly its revision. */
 const KEPT_HASHES_MAX = 10;
 
-/** A hash in the making. */
+/** Computes a hash incrementally. */
 export class HistoryHash {
   #sum = START;
   readonly #key = new Uint8Array(18);

@@ -1,7 +1,8 @@
 /**
- * All that the store held at one moment and can still be asked for, for a copy that takes its time. Revisions never change, so nothing is kept twice: what a
- * later compaction would remove stays until the view is closed, and what came later is left out. It shows the rows that a finished compaction leaves, however
- * far that one has come, and none that the index does not know.
+ * A point-in-time view of the store and its history, for slow copies such as snapshots. Revisions
+ * are immutable, so nothing is duplicated: later compactions wait until the view is closed, and
+ * later revisions are left out. The view shows the rows that remain once the current compaction has
+ * finished, regardless of its progress, and no row that the index lacks.
  */
 import type { BackendIterator, BackendRow } from "../backend/backend.ts";
 import { assert } from "../base/assert.ts";
@@ -19,7 +20,7 @@ export class HistoryView {
   #revision: Revision = 0;
   #open = true;
 
-  /** From now on no compaction behind `compacted`, the newest one, removes anything. */
+  /** Blocks physical compaction past `compacted`, the newest compacted revision. */
   constructor(parts: HistoryParts, readers: Readers, compacted: Revision) {
     this.#parts = parts;
     this.#readers = readers;
@@ -38,8 +39,9 @@ export class HistoryView {
   }
 
   /**
-   * Shows the store as it is in the backend now, where `compacted` is the newest compaction asked for. To be called once, between two writes, when the backend has
-   * all that was applied before the view was made.
+   * Fixes the view at the backend's current state, in which `compacted` is the newest requested
+   * compaction. Call it once, between two writes, after the backend has everything that was applied
+   * before the view was created.
    */
   settle(compacted: Revision): void {
     assert(this.#open && this.#revision === 0, "a view is settled once");
@@ -50,7 +52,10 @@ export class HistoryView {
     this.#revision = this.#parts.rows.recent.writtenUpTo;
   }
 
-  /** The rows, from the key `from` on. An empty slice is the end. Of what it shows the caller checks whether it is as it was written. @throws RowCorruptError */
+  /**
+   * The rows from the key `from` on. An empty slice marks the end. The caller verifies the
+   * checksums of the returned rows. @throws RowCorruptError
+   */
   rows(from: Uint8Array = rowKeyFrom(0)): BackendIterator {
     assert(this.#open && this.#revision > 0, "an open, settled view is read");
     const { index } = this.#parts;
@@ -61,7 +66,7 @@ export class HistoryView {
       if (main > compacted) return true;
       const sub = subOf(key);
       if (index.isKept(keyIn(value), main, sub, compacted)) return true;
-      // Or its key was altered.
+      // Verify the row before skipping it: its key may be corrupt.
       reader.read(value, main, sub, isTombstoneKey(key));
       return false;
     };

@@ -17,7 +17,7 @@ import type { MvccEvent } from "./types.ts";
 /** Rows and bytes per read from the backend. */
 const READ_ROWS = 512;
 const READ_BYTES = 1024 * 1024;
-/** Events of one revision between two looks at the clock. */
+/** Events of one revision processed between two clock checks. */
 const EVENTS = 512;
 /** Leaves per step when looking for any living key at a past revision. */
 const COUNT_LEAVES = 64;
@@ -220,7 +220,9 @@ async function areMoreVisible(index: TreeIndex, revision: Revision, count: numbe
   return false;
 }
 
-/** How many keys revision `main` deleted and put again: its new keys that were there right before it. */
+/**
+ * Counts the keys that revision `main` deleted and put again: new keys that existed just before it.
+ */
 async function countReborn({ index, rows }: HistoryParts, main: Revision, slicer: Slicer): Promise<number> {
   const { reader, recent } = rows;
   let count = 0;

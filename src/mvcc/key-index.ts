@@ -44,7 +44,10 @@ export function staysAtCompaction(main: number, version: number, revision: numbe
   return version !== 0 || main === revision;
 }
 
-/** What a compaction at `revision` leaves of the history of a key whose newest change is above `revision`; undefined for nothing. */
+/**
+ * The history that remains after a compaction at `revision`, for a key whose newest change is above
+ * `revision`. Undefined if none remains.
+ */
 export function pruneHistory(history: KeyHistory, revision: number): KeyHistory | undefined {
   const at = findChange(history, revision);
   if (at < 0) return history;

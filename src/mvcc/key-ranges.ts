@@ -7,9 +7,9 @@ interface Run {
 }
 
 /**
- * A growing set of key ranges that answers whether a key lies in one of them. Sorted runs whose lengths halve from one to the next, so
- * that adding n ranges costs n log n in all and a question costs a search in each of log n runs: one request may hold a hundred
- * thousand deletes in nested transactions.
+ * A growing set of key ranges with a membership test. One request may hold a hundred thousand
+ * deletes in nested transactions. The set is kept as sorted runs of halving lengths, so adding n
+ * ranges costs O(n log n) and a lookup searches log n runs.
  */
 export class KeyRanges {
   #runs: Run[] = [];

@@ -1,4 +1,4 @@
-/** What the index knows of the changes of keys, newest and earlier ones, for those who ask for the past: by key, by range, by time. Each function does one slice. */
+/** History queries on the index: by key, by range and by revision. Each function does one slice. */
 import type { KeyString } from "../base/bytes.ts";
 import { QUAD } from "./key-index.ts";
 import { childSlot, firstKey, keyAt, type Leaf, lowerBound, MAIN, type Node, PLACE, VERSION } from "./tree-node.ts";
@@ -11,7 +11,7 @@ export interface KnownChange {
   readonly sub: number;
   readonly create: number;
   readonly version: number;
-  /** Where the pair may lie in the range cache; 0 or absent: nowhere. */
+  /** The key-value's possible place in the range cache; 0 or absent for none. */
   readonly place?: number;
 }
 
@@ -21,7 +21,7 @@ export interface Span {
   readonly upTo: number;
 }
 
-/** All changes of the key at `slot`, newest first, until `visit` says that it has enough by returning true. */
+/** Visits the changes of the key at `slot`, newest first, until `visit` returns true. */
 export function eachChange(
   leaf: Leaf,
   slot: number,
@@ -43,7 +43,7 @@ function isNewer({ base, columns }: Leaf, slot: number, after: number): boolean 
   return (columns[base + MAIN + slot * QUAD] as number) > after;
 }
 
-/** How many changes of the key at `slot` are not what it is now. */
+/** Counts the old versions and deletions of the key at `slot`. */
 export function oldVersionsAt({ base, columns, histories }: Leaf, slot: number): number {
   const isDeleted = columns[base + slot * QUAD + VERSION] === 0;
   return (histories?.[slot]?.length ?? 0) / QUAD + (isDeleted ? 1 : 0);
@@ -53,11 +53,14 @@ export function oldVersionsAt({ base, columns, histories }: Leaf, slot: number):
 export interface DeletedKey {
   /** The revision that deleted it. */
   readonly deleted: number;
-  /** What it was right before. */
+  /** The last version before the deletion. */
   readonly last: KnownChange;
 }
 
-/** Appends the keys that are deleted at `span.upTo` and were there after `span.after`, `max` at most. Returns where to go on. */
+/**
+ * Appends up to `max` keys that are deleted at `span.upTo` and existed after `span.after`. Returns
+ * the key to resume from.
+ */
 export function deletedKeys(
   root: Node,
   from: KeyString,
@@ -83,7 +86,7 @@ export function deletedKeys(
           deleted = main;
           return undefined;
         }
-        // Deleted and put again by the same transaction, before it was deleted for good: nobody ever saw that.
+        // The deleting transaction itself put this version, so it was never visible.
         if (main === deleted) return undefined;
         if (version !== 0) into.push({ deleted, last: { key: keyAt(leaf, slot), main, sub, create, version, place } });
         return true;
@@ -94,7 +97,10 @@ export function deletedKeys(
   return stopped ?? next;
 }
 
-/** Counts the changes of the span into `bars`, each `width` revisions wide. Returns where to go on. */
+/**
+ * Counts the span's changes into `bars`, each `width` revisions wide. Returns the key to resume
+ * from.
+ */
 export function countChanges(
   root: Node,
   from: KeyString,
@@ -123,12 +129,12 @@ export function countChanges(
 /** The changes of one revision, as far as they are listed. */
 export interface ChangedTogether {
   readonly main: number;
-  /** All of them. */
+  /** The total, including changes that are not listed. */
   count: number;
   readonly changes: KnownChange[];
 }
 
-/** The newest changes of a span, and down to where they are all. */
+/** The newest changes of a span, and the revision down to which they are complete. */
 export interface Newest {
   /** Newest first, each in the order of the transaction. */
   readonly groups: readonly ChangedTogether[];
@@ -153,12 +159,12 @@ function later(from: KeyString, leaf: Leaf): KeyString {
   return first !== undefined && first > from ? first : from;
 }
 
-/** Looked at before what was found is good enough. */
+/** The probe settles for its result after examining this many changes. */
 const PROBED_CHANGES = 4096;
-/** A leaf of which little is new is passed as quickly as so many changes are looked at. */
+/** The cost of scanning a mostly unchanged leaf, in changes examined. */
 const LEAF_WORK = 8;
 
-/** So many of the greatest numbers given. */
+/** Keeps the `max` greatest numbers added. */
 class Greatest {
   readonly #max: number;
   /** Ascending. */
@@ -168,7 +174,7 @@ class Greatest {
     this.#max = max;
   }
 
-  /** Undefined while there are not so many. */
+  /** Undefined until `max` numbers have been added. */
   get least(): number | undefined {
     return this.#numbers.length < this.#max ? undefined : this.#numbers[0];
   }
@@ -183,8 +189,9 @@ class Greatest {
 }
 
 /**
- * Finds the newest changes of a span without passing by the others: the nodes of the tree know how new they are. It gives a revision after which there are `changesMax`
- * of them for certain; if there are not so many, or not soon, an earlier one.
+ * Finds the newest changes of a span without a full scan, using the newest revision that each tree
+ * node records. The result is a revision that at least `changesMax` changes follow. If there are
+ * fewer, or the work budget runs out, it is an earlier revision.
  */
 export class NewestProbe {
   readonly #from: KeyString;
@@ -204,7 +211,8 @@ export class NewestProbe {
   }
 
   after(root: Node): number {
-    // What leaves say of themselves tells where it is worth looking. They may say too much, so there may be less than expected.
+    // Each leaf's `lastMain` shows where to search. It may be too high, so the search may find
+    // fewer changes than expected.
     const { after, upTo } = this.#span;
     const ofLeaves = new Greatest(this.#changesMax + Math.ceil(this.#changesMax / 4));
     this.#look(root, ({ lastMain }) => this.#seen(ofLeaves, lastMain <= upTo ? lastMain : 0));
@@ -215,7 +223,7 @@ export class NewestProbe {
     return this.#after;
   }
 
-  /** Gives how many changes it has found. */
+  /** Returns the number of changes found. */
   #gather(root: Node): number {
     this.#found = [];
     this.#left = PROBED_CHANGES;
@@ -224,7 +232,9 @@ export class NewestProbe {
     return this.#found.length;
   }
 
-  /** All changes after that revision, and some before; undefined if there were too many to be looked at. */
+  /**
+   * All changes after the probed revision, and some before. Undefined if the work budget ran out.
+   */
   get found(): readonly KnownChange[] | undefined {
     return this.#left > 0 ? this.#found : undefined;
   }
@@ -260,7 +270,9 @@ export class NewestProbe {
     }
   }
 
-  /** Apart from the loop over the slots, which would otherwise allocate for each of them what this closure sees. */
+  /**
+   * Separate from the loop over slots, which would otherwise allocate a closure context per slot.
+   */
   #gatherAt(newest: Greatest, leaf: Leaf, slot: number): void {
     eachChange(leaf, slot, (main, sub, create, version, place) => {
       this.#left -= 1;
@@ -281,10 +293,13 @@ export class NewestChanges {
   readonly #revisions = new Map<number, ChangedTogether>();
   #after: number;
   #count = 0;
-  /** From so many on it is worth looking for what is not needed any more. */
+  /** Old revisions are dropped once this many changes are held. */
   #forgetFrom: number;
 
-  /** @param after revisions at or below it are not wanted, as is known already; @param listedMax of one revision. */
+  /**
+   * @param after revisions at or below it are already known to be too old
+   * @param listedMax the most changes to list per revision
+   */
   constructor(span: Span, after: number, changesMax: number, listedMax: number) {
     this.#span = span;
     this.#changesMax = changesMax;
@@ -293,7 +308,7 @@ export class NewestChanges {
     this.#forgetFrom = 4 * changesMax;
   }
 
-  /** One slice of a range. Returns where to go on. */
+  /** Scans one slice of a range. Returns the key to resume from. */
   look(root: Node, from: KeyString, to: KeyString | undefined, leavesMax: number): KeyString | undefined {
     const { upTo } = this.#span;
     let next: KeyString | undefined = from;
@@ -342,7 +357,7 @@ export class NewestChanges {
     if (this.#count >= this.#forgetFrom) this.#forgetOld();
   }
 
-  /** Only revisions that are older than enough others. */
+  /** Drops revisions that are older than `changesMax` other changes. */
   #forgetOld(): void {
     let count = 0;
     let kept = 0;
@@ -354,7 +369,7 @@ export class NewestChanges {
       count += (this.#revisions.get(main) as ChangedTogether).count;
       kept = main;
     }
-    // What is left is whole, so whatever is older need not be looked at any more.
+    // The remaining revisions are complete, so older ones can be skipped from now on.
     if (count >= this.#changesMax) this.#after = Math.max(this.#after, kept - 1);
     this.#count = count;
     this.#forgetFrom = 2 * count + 4 * this.#changesMax;

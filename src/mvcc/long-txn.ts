@@ -1,6 +1,7 @@
 /**
- * Executing a write request that touches so many keys that one turn of the event loop is not enough. It does the same as `WriteTxn`, piece by piece, at a revision
- * that nobody reads before the store is told that it is complete: index and rows keep the past, so everybody else sees the state as it was.
+ * Executes a write request that touches too many keys for one event-loop iteration. It does the
+ * same as `WriteTxn`, in slices, at a revision that stays invisible until the store commits it. The
+ * index and rows keep history, so concurrent reads see the previous state.
  */
 import {
   type DeleteRangeRequest,
@@ -27,14 +28,14 @@ import { NEWEST } from "./tree-index.ts";
 import type { LeaseView } from "./types.ts";
 import { emptyResponseOp, rowBytes, WriteTxn, type WriteTxnParts } from "./write-txn.ts";
 
-/** Keys that are deleted without a look at the clock. */
+/** Keys deleted between two clock checks. */
 const DELETE_KEYS = 512;
 
 export class LongTxn extends WriteTxn {
   readonly changes = new ManyChanges();
   readonly rows: ManyRows;
   readonly #slicer: Slicer;
-  /** Somebody waits for what it read, too. */
+  /** True if a client is waiting for the response, so reads must be executed too. */
   #isAnswered: boolean;
   readonly #budget: AnswerBudget;
   /** Why the answer is not complete. */
@@ -100,7 +101,10 @@ export class LongTxn extends WriteTxn {
     return response ?? { header: responseHeader(this.revision), kvs: [], more: false, count: 0 };
   }
 
-  /** Undefined when the answer is too large: the changes are made all the same, on every member, but nobody waits for it any more. */
+  /**
+   * Undefined if the response is too large. Every member still applies the changes, but the rest of
+   * the response is not built.
+   */
   async #readMany(request: RangeRequest, revision: number, headerRevision: number): Promise<RangeResponse | undefined> {
     const { index, rows } = this.parts;
     try {
@@ -144,7 +148,7 @@ export class LongTxn extends WriteTxn {
     }
   }
 
-  /** The list that is to get what was before each deletion. */
+  /** Returns the list that receives the previous position of each deleted key. */
   #beginDeleting(): PositionList {
     const before = new PositionList();
     const deleted = new DeletedKeys(this.parts.index, this.before + 1, this.count, before);
@@ -154,7 +158,7 @@ export class LongTxn extends WriteTxn {
     return before;
   }
 
-  /** The list has grown. */
+  /** Accounts for the keys newly added to `before`. */
   #deleted(before: PositionList): void {
     for (; this.#listed < before.length; this.#listed += 1) {
       this.count += 1;

@@ -1,6 +1,7 @@
 /**
- * Looking around in the store as people do: by place in a list, by part of a key, into the past of keys. Everything is seen at one revision, and nothing that is to be seen is
- * removed before the look is closed, which should be soon: compactions wait for it. No step takes longer than looking at a few thousand keys; `turn` is awaited between them.
+ * Browses the store for the console: by rank, by substring and through key history. All queries see
+ * one revision. Compactions wait until the browser is closed, so close it soon. Each step examines
+ * at most a few thousand keys, and `turn` is awaited between steps.
  */
 import type { KeyString } from "../base/bytes.ts";
 import type { Revision } from "../base/ids.ts";
@@ -26,36 +27,36 @@ import { keyAt, type Leaf } from "./tree-node.ts";
 import { eachWith, type Part } from "./tree-search.ts";
 import { type Seek, seekKey, walkLeaves } from "./tree-walks.ts";
 
-/** Looked into without a pause: 1,024 keys at most, and about a tenth of a millisecond. */
+/** Leaves scanned per step: at most 1,024 keys, about 0.1 ms. */
 const LEAVES = 8;
 const KEYS = 1024;
-/** Searched without a pause: a megabyte at most, and some forty kilobytes as a rule. */
+/** Leaves searched per step: at most a megabyte, typically 40 kB. */
 const SEARCHED_LEAVES = 16;
-/** Of which only the lengths of histories are looked at, and as a rule nothing. */
+/** Leaves counted per step. Counting reads only history lengths, and usually not even those. */
 const COUNTED_LEAVES = 32;
-/** Loaded together: each may be as large as a request. */
+/** Rows loaded together. Each may be as large as a request. */
 const ROWS = 16;
 
-/** Undefined: the next step may follow at once. */
+/** Returns undefined if the next step may run immediately. */
 export type Turn = () => Promise<void> | undefined;
 
 export interface LookOptions {
   readonly revision: Revision;
   readonly compacted: Revision;
-  /** Gives way if it is time, and throws when it is enough. */
+  /** Yields to the event loop when due, and throws to abort the query. */
   readonly turn: Turn;
 }
 
-/** As far as a search has come. */
+/** The partial result of a search. */
 export interface Found {
   readonly keys: readonly KeyString[];
-  /** Where to go on; undefined when everything was looked at. */
+  /** The key to resume from; undefined when the search is complete. */
   readonly next: KeyString | undefined;
 }
 
 export class Look {
   readonly revision: Revision;
-  /** Of what is older, only what was there at it can be seen. */
+  /** Older changes are visible only if they were current at this revision. */
   readonly compacted: Revision;
   readonly #parts: HistoryParts;
   readonly #readers: Readers;
@@ -90,7 +91,7 @@ export class Look {
     return count;
   }
 
-  /** The same at the newest revision, at once: to tell how far some work has come. */
+  /** Counts synchronously at the newest revision, for progress reports. */
   countNow(from: KeyString, to: KeyString): number {
     return this.#parts.index.count(from, endIn(to));
   }
@@ -126,7 +127,10 @@ export class Look {
     }));
   }
 
-  /** Keys of [from, to) that have this part, `max` at most, as many as are found until `enough` is true; something is always looked at, so that it gets on. */
+  /**
+   * Finds up to `max` keys of [from, to) that contain `part`, until `enough` returns true. Always
+   * scans at least one slice, so that it makes progress.
+   */
   async search(from: KeyString, to: KeyString, part: Part, max: number, enough: () => boolean): Promise<Found> {
     const { index } = this.#parts;
     const keys: KeyString[] = [];
@@ -149,7 +153,7 @@ export class Look {
     return { keys, next };
   }
 
-  /** What is known of one key: newest first. What a compaction has taken is left out, whether it has come there or not. */
+  /** The history of one key, newest first. Omits compacted changes even if not yet removed. */
   history(key: KeyString): readonly KnownChange[] {
     const { index } = this.#parts;
     const changes: KnownChange[] = [];
@@ -165,12 +169,12 @@ export class Look {
     return changes;
   }
 
-  /** The key as it is; undefined if it is not there. */
+  /** The key's current version; undefined if it does not exist. */
   find(key: KeyString): KnownChange | undefined {
     return this.#findAt(key, this.revision);
   }
 
-  /** What the key was right before that revision; undefined if it was not there, or nobody knows any more. */
+  /** The key's version just before `revision`; undefined if it did not exist or is compacted. */
   before(key: KeyString, revision: Revision): KnownChange | undefined {
     return revision <= this.compacted ? undefined : this.#findAt(key, revision - 1);
   }
@@ -182,7 +186,7 @@ export class Look {
     return { key, main, sub, create, version, place };
   }
 
-  /** How many changes of [from, to) are kept that are not what a key is now: old versions, and deletions. */
+  /** Counts the old versions and deletions kept in [from, to). */
   async oldVersions(from: KeyString, to: KeyString): Promise<number> {
     let count = 0;
     const countIn = (leaf: Leaf, begin: number, end: number): undefined => {
@@ -210,7 +214,10 @@ export class Look {
     return { keys, next };
   }
 
-  /** The newest revisions that changed something in [from, to): as many as have `max` changes together, each whole, but no more than `listed` changes of it. */
+  /**
+   * The newest revisions that changed [from, to): enough whole revisions to total `max` changes.
+   * Lists at most `listed` changes of each.
+   */
   async changes(from: KeyString, to: KeyString, span: Span, max: number, listed: number): Promise<Newest> {
     const within = this.#within(span);
     const recent = newestRecent(this.#parts.rows.recent, [from, endIn(to)], within, max, listed);
@@ -225,7 +232,7 @@ export class Look {
     return { groups, reached };
   }
 
-  /** How many changes of [from, to) fell where: each number stands for `width` revisions. */
+  /** A histogram of the changes in [from, to). Each bucket covers `width` revisions. */
   async activity(from: KeyString, to: KeyString, span: Span, width: number): Promise<number[]> {
     const within = this.#within(span);
     const bars = new Array<number>(Math.ceil((within.upTo - within.after) / width)).fill(0);
@@ -233,7 +240,10 @@ export class Look {
     return bars;
   }
 
-  /** Shows the pairs that were put at these positions, in their order; undefined where there is none any more. They are not kept in memory. @throws RowCorruptError */
+  /**
+   * Visits the key-values at these positions in order, with undefined for removed ones. Does not
+   * cache them. @throws RowCorruptError
+   */
   async pairs(
     positions: readonly Pick<KnownChange, "main" | "sub" | "place">[],
     visit: (pair: StoredPair | undefined, at: number) => void,
@@ -251,7 +261,10 @@ export class Look {
     }
   }
 
-  /** `slice` says where to go on. A walk has thousands of them, so one that need not give way makes no promise. */
+  /**
+   * `slice` returns the key to resume from. A scan has thousands of slices, so it creates a promise
+   * only when it must yield.
+   */
   async #inSlices(from: KeyString, slice: (from: KeyString) => KeyString | undefined): Promise<void> {
     for (let next: KeyString | undefined = from; next !== undefined; ) {
       next = slice(next);
@@ -266,7 +279,7 @@ export class Look {
   }
 }
 
-/** As the index takes it: it need not look for an end that no key reaches. */
+/** Maps an open end to undefined, which saves the index from searching for it. */
 function endIn(to: KeyString): KeyString | undefined {
   return to === OPEN_END ? undefined : to;
 }

@@ -3,10 +3,13 @@ import type { ChangeEvent } from "./change-event.ts";
 import type { ChangedTogether, KnownChange, Newest, Span } from "./known-changes.ts";
 import type { RecentChanges } from "./recent-changes.ts";
 
-/** Events that are looked through in one go. */
+/** The most events scanned in one call. */
 const RECENT_EVENTS = 1024;
 
-/** What `NewestChanges` gathers, without a way through the index: on a busy store the changes that are still in memory are enough. Undefined if they are not. */
+/**
+ * Computes the result of `NewestChanges` from the recent changes in memory, without the index. On a
+ * busy store they suffice. Returns undefined if they do not.
+ */
 export function newestRecent(
   recent: Pick<RecentChanges, "events">,
   [from, to]: readonly [KeyString, KeyString | undefined],

@@ -1,4 +1,7 @@
-/** Opening a store: everything that it keeps in memory is read back from its rows, or from an index that was saved and the rows behind it. */
+/**
+ * Opens a store: rebuilds its in-memory state from all rows, or from a saved index and the rows
+ * written after it.
+ */
 import type { KeyString } from "../base/bytes.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
 import { hashOfText, LargeMap } from "../base/large-map.ts";
@@ -25,10 +28,10 @@ export const FIRST_REVISION = 1;
 /** Rows and bytes per read from the backend. */
 const OPEN_ROWS = 2048;
 const OPEN_BYTES = 4 * 1024 * 1024;
-/** Rows between two looks at the clock. */
+/** Rows processed between two clock checks. */
 const OPEN_SLICE_ROWS = 128;
 
-/** What the rows say. */
+/** The state rebuilt from the rows. */
 export interface Opened {
   readonly index: TreeIndex;
   readonly wire: WireCache;
@@ -51,7 +54,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   const bump = bumpMark.decode(await backend.get(bumpMark.key));
   const slicer = new Slicer(options);
   const { saved } = options;
-  // Removed rows are in it.
+  // The saved index would still list rows that have been removed.
   if (saved !== undefined && (saved.compacted !== compactRevision || saved.compacted !== compactFinished))
     throw new SavedIndexError("is from before a compaction");
   const list = new RowList();
@@ -87,7 +90,8 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
         const key = reader.keyString(value);
         const isLater = index.restore(key, main, sub, reader.create, reader.version);
         if (!tombstone) index.placed(wire.add(value.subarray(CHECKSUM_BYTES), main));
-        // Of each key the newest change at or below it is left, and no deletion below it.
+        // A finished compaction leaves only each key's newest change at or below its revision, and
+        // no deletion below it.
         if (main <= compactFinished && (isLater || (tombstone && main < compactFinished))) isCompacted = false;
         if (attachments !== undefined) {
           if (reader.lease !== NO_LEASE) attachments.set(key, reader.lease as LeaseId);
@@ -112,7 +116,8 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   }
   // A compaction may have removed the newest rows; its revision was reached all the same (BV1).
   revision = Math.max(revision, compactRevision);
-  // Rows came back that were removed (src/backend/views.ts), in a store of an earlier build: they are removed again.
+  // In a store written by an earlier build, removed rows can reappear (src/backend/views.ts). Mark
+  // the compaction as unfinished so that they are removed again.
   return {
     index,
     wire,

@@ -1,19 +1,20 @@
 import type { KeyString } from "../base/bytes.ts";
 
 const NO_COLUMNS = new Float64Array(0);
-/** Pairs that are copied without a look at the clock: some 0.2 ms of work. */
+/** Key-values copied between two clock checks: about 0.2 ms of work. */
 export const PLACES_MAX = 1024;
 
 /**
- * A stretch of a range, in the order of its keys: for each pair its place in the `WireCache`, or a gap where it has none. One list is used again and again, and holds
- * numbers only, so that a range makes no object for each of its pairs.
+ * Part of a range, in key order. For each key-value it holds the place in the `WireCache`, or a gap
+ * if it is not cached. The list is reused and holds only numbers, so a range allocates no object
+ * per key-value.
  */
 export class PlaceList {
   length = 0;
   readonly places = new Float64Array(PLACES_MAX);
   /** The revision that each was put at. */
   readonly mains = new Float64Array(PLACES_MAX);
-  /** Where the index keeps each place. Good until the index changes. */
+  /** Where the index stores each place. Valid until the index changes. */
   readonly columns: Float64Array[] = [];
   readonly cells = new Int32Array(PLACES_MAX);
   /** What is missing: index in the list, key and position, side by side. */
@@ -24,7 +25,7 @@ export class PlaceList {
   /** How many fit. */
   lengthMax = PLACES_MAX;
 
-  /** Empties the list, for at most so many. */
+  /** Empties the list and sets its capacity. */
   begin(lengthMax: number): void {
     this.length = 0;
     this.lengthMax = Math.min(PLACES_MAX, lengthMax);
@@ -48,7 +49,7 @@ export class PlaceList {
     this.length = at + 1;
   }
 
-  /** They have moved together, to `place` and those behind it. */
+  /** Updates the index after the entries have moved to consecutive places starting at `place`. */
   moved(place: number): void {
     for (let i = 0; i < this.length; i += 1) (this.columns[i] as Float64Array)[this.cells[i] as number] = place + i;
   }

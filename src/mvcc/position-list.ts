@@ -29,7 +29,7 @@ export class PositionList {
     return this.#length;
   }
 
-  /** `place` is where the pair lies in the range cache, if it does. */
+  /** `place` is the key-value's place in the range cache, or 0. */
   push(key: KeyString, main: number, sub: number, create: number, version: number, place = 0): void {
     if ((this.#length & CHUNK_MASK) === 0 && this.#length > 0) {
       this.#last = newChunk();

@@ -1,4 +1,7 @@
-/** What executing write requests will read: found out beforehand, so that the rows that memory lacks are loaded together and nobody blocks on the disk. */
+/**
+ * Predicts which rows write requests will read and loads the uncached ones together, so that
+ * execution does not block on the disk.
+ */
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../api/index.ts";
 import { keyStringOf } from "../base/bytes.ts";
 import type { Revision } from "../base/ids.ts";
@@ -22,7 +25,10 @@ export class Needs {
   readonly #compacted: Revision;
   readonly #mains: number[] = [];
   readonly #subs: number[] = [];
-  /** Of the pairs in the range cache. They are copied out of it, for it may need the room before the group has been executed. */
+  /**
+   * Places in the range cache. These key-values are copied out, because the cache may evict them
+   * before the group is executed.
+   */
   readonly #places: number[] = [];
 
   constructor(index: TreeIndex, rows: Rows, revision: Revision, compacted: Revision) {
@@ -64,7 +70,7 @@ export class Needs {
       else if (requestTxn !== undefined) this.addTxn(requestTxn);
       else if (requestRange !== undefined) {
         const { revision } = requestRange;
-        // What will be refused reads nothing.
+        // A request that will be rejected reads nothing.
         if (revision > this.#revision || (revision !== 0 && revision < this.#compacted)) continue;
         new RangeRead(this.#index, this.#rows, requestRange, revision > 0 ? revision : NEWEST).needs(this.#mains, this.#subs, this.#places);
       }
@@ -106,7 +112,7 @@ async function loadAndPin(
     const to = Math.min(from + LOAD_CHUNK_ROWS, mains.length);
     const loaded = await rows.tryLoadMany(mains.slice(from, to), subs.slice(from, to), true, places.slice(from, to));
     for (let i = from; i < to; i += 1) {
-      // Gone by now: a compaction has passed it, and txn will refuse to read it.
+      // If the row has been compacted meanwhile, the transaction will reject the read.
       const pair = loaded[i - from];
       if (pair === undefined) continue;
       const main = mains[i] as number;

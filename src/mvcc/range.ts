@@ -1,7 +1,8 @@
 /**
- * Range reads (docs/reference/semantics.md): one algorithm in steps, driven at once for small and transactional reads, and in slices for
- * everything else. The order of the steps is etcd's: read, filter by revisions, sort, cut to the limit, strip values. What the steps
- * need is mostly in the index, so values are loaded last and only for the answer; a sort by value is the exception.
+ * Range reads (docs/reference/semantics.md). One stepwise algorithm runs synchronously for small
+ * and transactional reads, and in slices for all others. The steps are in etcd's order: read,
+ * filter by revision, sort, apply the limit, strip values. They mostly need only the index, so
+ * values are loaded last and only for the response, except when sorting by value.
  */
 
 import { type KeyValue, type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "../api/index.ts";
@@ -23,9 +24,9 @@ const WALK_KEYS = 2048;
 const COUNT_LEAVES = 64;
 /** Comparisons per step of a sliced sort; those of values are slow. */
 const SORT_STEPS = 4096;
-/** The largest answer that `rangeNow` gives, in pairs looked at. */
+/** The most key-values that `rangeNow` examines. */
 export const RANGE_NOW_PAIRS_MAX = 1000;
-/** What a larger read brings from the disk stays out of the cache, so that one full scan does not empty it. */
+/** Larger reads bypass the cache, so that one full scan does not evict everything. */
 const CACHED_READ_PAIRS_MAX = 256;
 
 const ALL = Number.POSITIVE_INFINITY;
@@ -51,8 +52,8 @@ function withoutValue({ key, createRevision, modRevision, version, lease }: KeyV
 }
 
 /**
- * The answer for a request without `rangeEnd`, where nothing can be sorted or cut. Undefined if the pair is not in memory, unless
- * `load` is set. `revision` is NEWEST inside a transaction.
+ * Reads a single key, which needs no sort or limit. Undefined if the key-value is not in memory,
+ * unless `load` is set. `revision` is NEWEST inside a transaction.
  */
 export function rangeSingle(
   index: TreeIndex,
@@ -85,7 +86,7 @@ function pairWithoutValue(key: KeyString, main: number, create: number, version:
   return { key: bytesOfKey(key), createRevision: create, modRevision: main, version, value: EMPTY_BYTES, lease: NO_LEASE, wire: undefined };
 }
 
-/** One range read on its way. */
+/** One range read in progress. */
 export class RangeRead {
   readonly #request: RangeRequest;
   readonly #index: TreeIndex;
@@ -100,21 +101,24 @@ export class RangeRead {
   /** Pairs to look at: all, unless a limit can cut before sorting. */
   readonly #fetchMax: number;
 
-  /** Where the walk goes on; undefined when the range is finished. */
+  /** The key to resume from; undefined when the range is finished. */
   #next: KeyString | undefined;
   /** Pairs met by the walk. */
   #found = 0;
   /** Those of them that pass the filters. */
   readonly #positions = new PositionList();
-  /** Where counting goes on, and what it has; begun only if the walk ends before the range. */
+  /**
+   * Where counting resumes, and the count so far. Used only if the walk stops before the range
+   * ends.
+   */
   #countNext: KeyString | undefined;
   #counted = 0;
-  /** Indexes into `#positions` in the order of the answer, if that is not theirs. */
+  /** Indexes into `#positions` in response order, if that differs from key order. */
   #order: Uint32Array | undefined;
-  /** A sort under way: entries put into place so far, what they are compared by, the sort itself. */
+  /** Sort state: the entries prepared so far, their sort keys, and the sort itself. */
   #filled = 0;
   #column = NO_NUMBERS;
-  /** Index of the first one so far, where nobody asks for a second. */
+  /** Index of the first entry so far, used when the limit is 1. */
   #first = 0;
   #sort: MergeSort | undefined;
   /** Pairs by index into `#positions`; only for a sort by value. */
@@ -141,7 +145,8 @@ export class RangeRead {
   }
 
   /**
-   * The answer if it is small and all in memory. For a single key, `rangeSingle` is faster. `isNewest`: the index has no changes behind the revision that is read.
+   * The response, if it is small and all in memory. For a single key, `rangeSingle` is faster.
+   * `isNewest` means that the index has no changes after the revision being read.
    */
   peek(headerRevision: number, isNewest: boolean): RangeResponse | undefined {
     if (this.#request.countOnly) {
@@ -196,7 +201,10 @@ export class RangeRead {
     }
   }
 
-  /** The answer, giving way between slices. `budget` is that of the whole response. @throws answer-too-large. The revision must be a past or the current one, pinned against compaction by the caller. */
+  /**
+   * Builds the response in slices. `budget` covers the whole response. The caller must pin the
+   * revision, past or current, against compaction. @throws answer-too-large
+   */
   async sliced(headerRevision: number, slicer: Slicer, budget: AnswerBudget = new AnswerBudget()): Promise<RangeResponse> {
     if (this.#request.countOnly) {
       while (!this.#countStep(COUNT_LEAVES)) if (slicer.due) await slicer.pause();
@@ -246,7 +254,7 @@ export class RangeRead {
     }
   }
 
-  /** Counts on; true when done. */
+  /** Continues counting; true when done. */
   #countStep(leavesMax: number): boolean {
     if (this.#countNext === undefined) return true;
     this.#index.counted = this.#counted;
@@ -265,7 +273,7 @@ export class RangeRead {
     return this.#request.sortTarget === SortTarget.VALUE;
   }
 
-  /** All pairs, for a sort by value; false if one is not to be had. */
+  /** Loads all key-values for a sort by value; false if one is unavailable. */
   #loadValues(load: (main: number, sub: number, place: number) => StoredPair | undefined): boolean {
     const positions = this.#positions;
     const values: KeyValue[] = [];
@@ -278,7 +286,7 @@ export class RangeRead {
     return true;
   }
 
-  /** Sorts, at once. */
+  /** Sorts synchronously. */
   #sortNow(): void {
     if (!this.#beginSort()) return;
     this.#fillSort(ALL);
@@ -299,7 +307,7 @@ export class RangeRead {
     const positions = this.#positions;
     const { sortTarget } = this.#request;
     const order = this.#order as Uint32Array;
-    // What is compared, side by side: the sort looks at each entry about twenty times.
+    // Sort keys are stored contiguously, because the sort reads each about twenty times.
     const column = this.#column;
     const end = Math.min(positions.length, this.#filled + steps);
     for (let i = this.#filled; i < end; i += 1) {
@@ -314,19 +322,19 @@ export class RangeRead {
     return end === positions.length;
   }
 
-  /** Locks and elections ask again and again who is first of all that wait: that needs no sort. */
+  /** Locks and elections repeatedly request the first waiter, which needs no sort. */
   get #onlyFirst(): boolean {
     const { limit, sortTarget } = this.#request;
     return limit === 1 && sortTarget !== SortTarget.KEY && sortTarget !== SortTarget.VALUE;
   }
 
-  /** By their numbers; of equal ones neither. */
+  /** Compares the numeric sort keys. False for equal keys. */
   #isBefore(a: number, b: number): boolean {
     const difference = (this.#column[a] as number) - (this.#column[b] as number);
     return this.#request.sortOrder === SortOrder.DESCEND ? difference > 0 : difference < 0;
   }
 
-  /** Goes on sorting; true when done. */
+  /** Continues sorting; true when done. */
   #runSort(steps: number): boolean {
     const { sortOrder, sortTarget } = this.#request;
     if (sortTarget === SortTarget.KEY) return true;
@@ -353,13 +361,14 @@ export class RangeRead {
     this.#cutTo = limit;
   }
 
-  /** Rows of the answer as it stands, in its order, in slices. */
+  /** Loads the rows of the response in order, in slices. */
   async #load(slicer: Slicer, budget?: AnswerBudget): Promise<KeyValue[]> {
     const length = this.#length;
     const keep = length <= CACHED_READ_PAIRS_MAX;
-    // The backend gives each row memory of its own: a hundred thousand small buffers, which the collector visits one by one.
+    // The backend allocates a buffer per row. Copying into an arena saves the garbage collector
+    // from tracing a hundred thousand small buffers.
     const arena = new ByteArena();
-    // Of its full length at once: growing it would copy it again and again.
+    // Preallocated, because growing would copy it repeatedly.
     const kvs = new Array<KeyValue>(length);
     for (let from = 0; from < length; from += LOAD_CHUNK_ROWS) {
       const mains: number[] = [];
@@ -378,7 +387,7 @@ export class RangeRead {
         kvs[from + i] = keep ? pair.keyValue : pair.unslabbed(arena);
       }
       budget?.take(bytes);
-      // What was all in memory resolved without a turn of the event loop.
+      // A load served from memory resolves without yielding to the event loop.
       if (slicer.due) await slicer.pause();
       else slicer.throwIfAborted();
     }
@@ -409,7 +418,7 @@ export class RangeRead {
     return this.#positions.placeAt(this.#at(n));
   }
 
-  /** The nth of the answer, if it needs no row, or has it already. */
+  /** The nth key-value of the response, if its row is not needed or already loaded. */
   #ready(n: number): KeyValue | undefined {
     const i = this.#at(n);
     if (this.#fromIndex) {

@@ -1,4 +1,4 @@
-/** Which reads are under way, by the revision they see, so that a compaction does not take rows away from them. */
+/** Tracks reads in progress by revision, so that compaction does not remove rows that they need. */
 export class Readers {
   /** Revision to number of reads. */
   readonly #open = new Map<number, number>();

@@ -1,6 +1,7 @@
 /**
- * The changes of the newest revisions, as events, in memory: all that the backend has not got yet, and some more, so that watchers a
- * little behind and `prev_kv` lookups do not go to the disk. Revisions are contiguous, so a position finds its change by subtraction.
+ * The events of the newest revisions, in memory. Holds everything not yet written to the backend,
+ * and some more, so that slightly lagging watchers and `prev_kv` lookups avoid the disk. Revisions
+ * are contiguous, so a lookup is a subtraction.
  */
 
 import type { BackendBatch } from "../backend/backend.ts";
@@ -54,7 +55,7 @@ export class RecentChanges {
   push(main: number, events: ChangeList, batch: BackendBatch): void {
     assert(main === this.#first + this.#items.length, "recent changes have no gap");
     let bytes = 0;
-    // Of many it is enough to know that they are too many to be kept.
+    // An estimate suffices: a revision this large is dropped anyway.
     if (events instanceof ManyChanges) bytes = events.length * EVENT_OVERHEAD_BYTES;
     else for (const event of events) bytes += (event.pair?.wireLength ?? event.key.length) + EVENT_OVERHEAD_BYTES;
     this.#items.push(events);
@@ -77,7 +78,10 @@ export class RecentChanges {
     return events instanceof ManyChanges ? events.at(sub) : (events as readonly ChangeEvent[] | undefined)?.[sub];
   }
 
-  /** The batch, and so all before it, reached the backend. Returns the first revision that this was news for; up to `writtenUpTo`. */
+  /**
+   * Records that the backend has this batch and all earlier ones. The newly written revisions run
+   * from the returned one to `writtenUpTo`.
+   */
   written(batch: BackendBatch): number {
     const from = this.#writtenUpTo + 1;
     const at = this.#pending.findIndex((entry) => entry.batch === batch);

@@ -35,8 +35,10 @@ function writePosition(key: Uint8Array, main: number, sub: number): void {
 }
 
 /**
- * {@link rowKey} in memory of an arena: for keys that the store's native side gets many of. A small array of its own lies in the heap until that side looks at it, and is
- * given memory outside then, in four pieces. Those of a million keys go at once when the heap is cleaned, and the C library's next large allocation joins them, for 50 ms.
+ * {@link rowKey} allocated in an arena, for keys passed to native code in bulk. V8 moves a small
+ * array off the heap when native code reads it, which takes four allocations. For a million keys
+ * these are all freed in one garbage collection, and the C library's next large allocation then
+ * spends 50 ms coalescing them.
  */
 export function rowKeyIn(arena: ByteArena, main: number, sub: number): Uint8Array {
   const key = arena.take(ROW_KEY_BYTES);

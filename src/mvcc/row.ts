@@ -74,9 +74,10 @@ function writeLease(bytes: Uint8Array, at: number, lease: bigint): number {
 }
 
 /**
- * A stored pair as the store keeps it: where its message lies in some memory, and the numbers of it. The views that a KeyValue needs are
- * made when the pair is read: they cost more than most values, and most of what is written is not read soon. Not a KeyValue, on purpose,
- * not even in shape: answers are plain objects.
+ * The store's internal form of a key-value: the location of its encoded message, and its numeric
+ * fields. The views that a KeyValue needs are created on first read, because they cost more than
+ * most values and most writes are not read soon. It deliberately differs from a plain KeyValue
+ * object, which is what responses contain.
  */
 export class StoredPair implements KeyValue {
   readonly createRevision: number;
@@ -139,7 +140,7 @@ export class StoredPair implements KeyValue {
     return this.#valueFrom === this.#valueTo ? EMPTY_BYTES : view(this.#bytes, this.#valueFrom, this.#valueTo);
   }
 
-  // -- as a message, for answers so large that making one for each pair would take long. It has all fields of one, but not as properties of its own.
+  // The KeyValue fields as prototype getters, for responses too large to build a message per key.
 
   get key(): Uint8Array {
     return this.keyBytes;
@@ -153,13 +154,13 @@ export class StoredPair implements KeyValue {
     return this.wireBytes;
   }
 
-  /** The message for an answer: made once, because what is read is read again. Whoever gets it must not change it. */
+  /** The message for a response, cached because reads repeat. Callers must not modify it. */
   get keyValue(): KeyValue {
     this.#kv ??= this.toKeyValue();
     return this.#kv;
   }
 
-  /** A message of one's own, with its wire form; views of the pair's memory. */
+  /** A new message, including its wire form. Its fields are views of this object's memory. */
   toKeyValue(): KeyValue {
     return {
       key: this.keyBytes,
@@ -208,7 +209,7 @@ function view(bytes: Uint8Array, from: number, to: number): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from);
 }
 
-/** At `from`, of the message behind it, which ends at `to`. */
+/** Writes at `from` the checksum of the message that follows it and ends at `to`. */
 function writeChecksum(bytes: Uint8Array, from: number, to: number, seed: number): void {
   writeUint32(bytes, from, crc32In(bytes, from + CHECKSUM_BYTES, to, seed));
 }
@@ -275,7 +276,7 @@ export function encodePut(
   };
 }
 
-/** The row of a message that somebody else encoded. Copies into the arena; the message is not looked at. */
+/** Builds a row from an already encoded message. Copies it into the arena without validating it. */
 export function sealRow(arena: ByteArena, wire: Uint8Array, main: number, sub: number, tombstone: boolean): Uint8Array {
   const row = arena.take(CHECKSUM_BYTES + wire.length);
   row.set(wire, CHECKSUM_BYTES);
@@ -327,7 +328,7 @@ export function tombstoneWire(key: Uint8Array): Uint8Array {
  * fields of the reader hold the last row ("registers"), because a scan of millions of rows makes no objects that it does not keep.
  */
 export class RowReader {
-  /** Where the key stands in the row. */
+  /** The key's offsets in the row. */
   keyFrom = 0;
   keyTo = 0;
   create = 0;
@@ -371,7 +372,7 @@ export class RowReader {
     this.version = this.#field(row, TAG_VERSION);
     if (modRevision !== main || this.create === 0 || this.create > main || this.version === 0)
       this.#fail(main, sub, "is not the row of its position");
-    // Behind the message may be another one.
+    // Another message may follow this one, so check against `end`.
     if (this.#at < end && row[this.#at] === TAG_VALUE) {
       this.#at += 1;
       const length = this.#number(row);
@@ -436,7 +437,7 @@ export class RowReader {
   }
 }
 
-/** The key in the value of a row that nobody has looked at: what the row says, if it is as it was written. */
+/** Reads the key from a row's value without verifying the checksum. */
 export function keyIn(row: Uint8Array): KeyString {
   let at = CHECKSUM_BYTES + 1;
   let length = 0;

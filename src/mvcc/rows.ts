@@ -1,6 +1,6 @@
 /**
- * Where the pairs of positions come from: the newest changes in memory, what a prefetch has pinned, the cache of recently used pairs,
- * and last the backend. Every row from the backend is verified.
+ * Looks up key-values by position: in the recent changes, the prefetched rows, the caches and
+ * finally the backend. Every row from the backend is verified.
  */
 import type { Backend } from "../backend/backend.ts";
 import { ByteArena } from "../base/byte-arena.ts";
@@ -127,7 +127,7 @@ export class Rows {
     return mains.map((main, i) => this.peek(main, subs[i] as number, places?.[i]));
   }
 
-  /** Asks for those that are not among `pairs` yet. */
+  /** Reads the key-values that are still missing from `pairs`. */
   async #fill(
     pairs: (StoredPair | undefined)[],
     mains: readonly number[],

@@ -1,6 +1,7 @@
 /**
- * The index of a store as blocks of bytes, so that opening it need not read every row: in the order of the keys, each block with what a leaf of the tree holds, in the
- * form in which it holds it. Layout: docs/internals/formats.md, "Saved index". Whoever keeps the blocks vouches that they come back whole and in order.
+ * Serializes the index into blocks, so that opening a store need not read every row. The blocks are
+ * in key order and use the layout of the tree's leaves (docs/internals/formats.md, "Saved index").
+ * The caller must ensure that they are read back intact and in order.
  */
 
 import { allocateBytes, type KeyString, keyStringIn, latin1Bytes } from "../base/bytes.ts";
@@ -15,14 +16,14 @@ import type { TreeIndex } from "./tree-index.ts";
 import { keyAt, LEAF_KEYS_MAX, type Leaf, MAIN, VERSION } from "./tree-node.ts";
 import { walkLeaves } from "./tree-walks.ts";
 
-/** About a millisecond of work, which requests wait for: so many keys, or so many of their earlier changes. */
+/** Limits a block to about a millisecond of work, during which requests wait. */
 const BLOCK_KEYS = 2048;
 const BLOCK_CHANGES = 8192;
 const BLOCK_KEY_BYTES = 1 << 20;
 const HEAD_BYTES = 16;
 const FIRST_KEY = "" as KeyString;
 
-/** The blocks are not what was saved, or do not belong to this store, which is opened without them then. */
+/** The blocks are corrupt or belong to another store. The store is then opened without them. */
 export class SavedIndexError extends Error {
   constructor(problem: string) {
     super(`the saved index ${problem}`);
@@ -32,7 +33,7 @@ export class SavedIndexError extends Error {
 
 /** What an index was saved with. */
 export interface SavedIndex {
-  /** Everything up to here is in it, and nothing behind. */
+  /** The index covers exactly the changes up to this revision. */
   readonly revision: Revision;
   /** Of all rows up to there. */
   readonly bytesInUse: number;
@@ -55,10 +56,12 @@ class Block {
   readonly quads = new Float64Array((BLOCK_KEYS + LEAF_KEYS_MAX) * QUAD);
   readonly keys: KeyString[] = [];
   readonly earlier: number[] = [];
-  /** So many changes each key had before. */
+  /** The number of earlier changes of each key. */
   readonly counts = new Uint32Array(BLOCK_KEYS + LEAF_KEYS_MAX);
   readonly leases: { key: number; id: LeaseId }[] = [];
-  /** Keys that were changed since: what their lease was is in their rows. */
+  /**
+   * Keys changed since the saved revision. Their leases at that revision are read from their rows.
+   */
   readonly changed: { key: number; main: number; sub: number }[] = [];
   keyBytes = 0;
 
@@ -129,7 +132,8 @@ function placesOf(keys: number, earlier: number, leases: number, keyBytes: numbe
 }
 
 /**
- * The blocks of the index as it was at `revision`, whatever is written meanwhile; not if something is compacted: the caller looks. `leaseOf` tells what keys hang on now.
+ * Yields the blocks of the index as of `revision`. Concurrent writes are safe, but a concurrent
+ * compaction is not, and the caller must check for one. `leaseOf` returns a key's current lease.
  */
 export async function* saveIndex(
   { index, rows }: { readonly index: TreeIndex; readonly rows: Rows },
@@ -162,7 +166,7 @@ async function findLeases({ changed, leases }: Block, rows: Rows): Promise<void>
   }
 }
 
-// -- and back ------------------------------------------------------------------------------------------------------------------------------------
+// -- restoring --
 
 /** Adds all positions to `list`. @throws SavedIndexError, and what the blocks throw */
 export async function restoreIndex(

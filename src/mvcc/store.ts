@@ -82,17 +82,24 @@ export class MvccStore {
   #revision: Revision;
   #compactRevision: Revision;
   #bytesInUse: number;
-  /** While a long request is being executed: the index is ahead of the revision, and what it counts is not what everybody sees. */
+  /**
+   * Set while a long request executes. The index is then ahead of the visible revision, so its
+   * counts must not be used.
+   */
   #halfWay: { readonly keyCount: number } | undefined;
   #unreadUpTo: Revision | undefined;
   readonly #compactedAtOpen: Revision;
   /**
-   * Somebody watches with the previous pairs: what is written now will be asked for when it is replaced, when the range cache has it no more. Without them it would lie in memory
+   * True once a watcher has requested `prev_kv`. New values then also go into the value cache,
+   * because the range cache drops a value when it is replaced. Otherwise that would only store them
    * twice.
    */
   #previousAsked = false;
 
-  /** Builds the index: from all rows, in order of revisions, or from `saved` and the rows behind it. @throws RowCorruptError, SavedIndexError */
+  /**
+   * Builds the index from all rows in revision order, or from `saved` and the rows written after
+   * it. @throws RowCorruptError, SavedIndexError
+   */
   static async open(options: MvccOptions): Promise<MvccStore> {
     return new MvccStore(options, await readAll(options));
   }
@@ -309,14 +316,14 @@ export class MvccStore {
     }
   }
 
-  /** For a copy of the store: keeps compactions that are asked for later from removing rows until it is closed. */
+  /** Opens a view for copying the store. Later compactions remove no rows until it is closed. */
   view(): HistoryView {
     return new HistoryView(this.#history, this.#readers, this.#compactRevision);
   }
 
   /**
-   * To look around in the store at a revision (0: the newest), in slices with `turn` between them. What there is to see stays until the look is closed.
-   * @throws FutureRevisionError, CompactedError
+   * Opens a browser at a revision (0 for the newest). It works in slices and calls `turn` between
+   * them. Compaction waits until it is closed. @throws FutureRevisionError, CompactedError
    */
   look(revision: Revision, turn: Turn): Look {
     return new Look(this.#history, this.#readers, { revision: this.#readRevision(revision), compacted: this.#compactRevision, turn });
@@ -340,9 +347,10 @@ export class MvccStore {
   }
 
   /**
-   * Loads what executing these requests will read and memory lacks; undefined when nothing is missing. Loaded rows stay until
-   * `release()`. What it fails to foresee (because an earlier request of the group changes the picture) txn reads by itself,
-   * blocking. Not for what is executed in slices. @throws RowCorruptError
+   * Loads the uncached rows that these requests will read, and holds them until `release()`.
+   * Undefined if nothing is missing. If an earlier request in the group changes what a later one
+   * reads, that request falls back to a blocking read. Not for requests executed in slices. @throws
+   * RowCorruptError
    */
   prefetch(requests: readonly (PutRequest | DeleteRangeRequest | TxnRequest)[]): Promise<Prefetched> | undefined {
     const needs = new Needs(this.#index, this.#rows, this.#revision, this.#compactRevision);
@@ -399,12 +407,12 @@ export class MvccStore {
     return this.#commit(txn, undefined, batch);
   }
 
-  /** How many keys executing the request looks at or changes, about; not exact above `max`. */
+  /** Estimates how many keys the request reads or changes. Counting may stop above `max`. */
   weightOf(request: DeleteRangeRequest | TxnRequest, max: number): number {
     return weightOf(this.#index, request, max);
   }
 
-  // -- long writes: as above, in slices; called by the applier only, which begins nothing else before the result is committed ---------------
+  // -- long writes, in slices: the applier starts nothing else until the result is committed --
 
   /** As `deleteRange`. */
   prepareDeleteRange(request: DeleteRangeRequest, options: PrepareOptions): Promise<Prepared<DeleteRangeResponse>> {
@@ -440,7 +448,8 @@ export class MvccStore {
       return { batch: txn.rows, commit: () => this.#commitLong(txn, response) };
     } catch (error) {
       const failure = executionError(error);
-      // What is refused has changed nothing. Whoever is stopped in the middle leaves a half in the index, which nobody may take for the present.
+      // A rejected request has changed nothing. An interrupted one leaves partial changes in the
+      // index, so `#halfWay` stays set to keep them invisible.
       if (failure instanceof RpcError && txn.changes.length === 0) this.#halfWay = undefined;
       throw failure;
     } finally {
@@ -463,12 +472,12 @@ export class MvccStore {
     const recent = this.#recent;
     for (let main = recent.written(batch); main <= recent.writtenUpTo; main += 1) {
       const events = recent.events(main) ?? [];
-      // What a long request wrote is too much to look through, and for the cache.
+      // A long request's changes are too many to scan or cache.
       if (!Array.isArray(events)) continue;
       for (let sub = 0; sub < events.length; sub += 1) {
         const { pair, previous } = events[sub] as ChangeEvent;
         if (pair !== undefined && (this.#previousAsked || !this.#rows.wire.keeps(pair.wireLength))) this.#rows.cache.add(main, sub, pair);
-        // Watchers have got it, and readers of the past are few.
+        // Watchers already have the previous value, and historical reads are rare.
         if (previous !== undefined) this.#rows.cache.delete(previous.main, previous.sub);
       }
     }
@@ -493,20 +502,28 @@ export class MvccStore {
     return this.#compactor.pending;
   }
 
-  /** While reads or views need what the next slice would remove: resolves when they have ended. Undefined when nothing is in the way. */
+  /**
+   * Resolves when the reads and views that block the next slice have ended. Undefined if there are
+   * none.
+   */
   get removalHeldUp(): Promise<void> | undefined {
     return this.#compactor.heldUp;
   }
 
   /**
-   * One slice of the physical removal of the oldest pending compaction: looks at up to `revisionsMax` rows; deletions, and at the end the
-   * mark that it is finished, go into the batch that `batch` gives. It is asked once, after everything that waits, so that it can name
-   * the batch that is open then: rows and marks reach the backend in the order in which they were removed, or a deleted key could come
-   * back. Waits for readers below the compaction to end; does nothing while rows that it must see are not written. Returns true when no
-   * compaction is pending any more. The caller pauses between slices and does not run two at once. @throws RowCorruptError
+   * Runs one slice of the oldest pending physical compaction, examining up to `revisionsMax` rows.
+   * Returns true when no compaction is pending. The caller pauses between slices and never runs two
+   * concurrently.
+   *
+   * Deletions, and finally the finished mark, go into the batch that `batch` returns. It is called
+   * once, after the last await, so that it returns the batch open at that time. Deletions and marks
+   * must reach the backend in order, or a deleted key could reappear.
+   *
+   * Waits for reads below the compacted revision. Does nothing until the rows to scan are written.
+   * @throws RowCorruptError
    */
   async compactSlice(batch: () => BackendBatch, revisionsMax: number): Promise<boolean> {
-    // Not in one statement: writes change the number while the slice waits.
+    // Two statements, because writes change `#bytesInUse` during the await.
     const removedBytes = await this.#compactor.slice(batch, Math.max(1, revisionsMax));
     this.#bytesInUse -= removedBytes;
     return !this.#compactor.pending;
@@ -520,16 +537,18 @@ export class MvccStore {
   // -- saved index ------------------------------------------------------------------------------------------------------------------------
 
   /**
-   * The index as of `revision`, for a later `open`, in slices; writes go on. Only while nothing is being compacted: the caller compares `compactRevision`
-   * before and after. @throws RowCorruptError, the signal's reason
+   * Serializes the index as of `revision` for a later `open`, in slices, while writes continue. The
+   * result is valid only if no compaction ran, so the caller compares `compactRevision` before and
+   * after. @throws RowCorruptError, the signal's reason
    */
   saveIndex(revision: Revision, leases: Pick<LeaseView, "leaseOf">, options: ReadOptions = {}): AsyncIterable<Uint8Array> {
     return saveIndex(this.#history, revision, (key) => leases.leaseOf(key), this.#slicer(options));
   }
 
   /**
-   * Looks at the rows that opening left out thanks to a saved index: they are checked, and the range cache gets those that it has room for. `turn` resolves when the next
-   * slice may be read. @throws RowCorruptError, the signal's reason
+   * Verifies the rows that `open` skipped because of a saved index, and fills the range cache with
+   * those that fit. `turn` resolves when the next slice may be read. @throws RowCorruptError, the
+   * signal's reason
    */
   async readUnread(options: ReadOptions & { readonly turn: () => Promise<void> }): Promise<void> {
     const upTo = this.#unreadUpTo;
@@ -597,7 +616,7 @@ export class MvccStore {
     return requested;
   }
 
-  /** True if the index has nothing behind that revision. */
+  /** True if the index has no changes after this revision. */
   #isNewest(revision: Revision): boolean {
     return revision === this.#revision && this.#halfWay === undefined;
   }
@@ -658,5 +677,5 @@ function lowestRevision(request: TxnRequest, current: Revision): Revision {
   return lowest;
 }
 
-/** What the store offers, without the class: for those who stand a fake in its place. */
+/** The store's public methods as a structural type, for fakes. */
 export type MvccStoreFace = Pick<MvccStore, keyof MvccStore>;

@@ -1,4 +1,7 @@
-/** Makes the tree of an index from keys that come in their order: leaves are filled one after the other, and nothing is looked for or moved. */
+/**
+ * Bulk-loads the index tree from sorted keys. Leaves are filled in order, with no searches or
+ * moves.
+ */
 import { assert } from "../base/assert.ts";
 import type { KeyString } from "../base/bytes.ts";
 import { type KeyHistory, QUAD } from "./key-index.ts";
@@ -18,7 +21,7 @@ import {
   VERSION,
 } from "./tree-node.ts";
 
-/** Not to the brim: the next key would split the leaf. */
+/** Leave free slots, or the next insertion would split the leaf. */
 const LEAF_KEYS = (LEAF_KEYS_MAX * 7) / 8;
 const INNER_CHILDREN = (INNER_CHILDREN_MAX * 7) / 8;
 
@@ -45,7 +48,7 @@ export class TreeBuilder {
   #size = 0;
   #last: KeyString | undefined;
 
-  /** The next key; the quad of its newest change is at `at`. An invariant breaks when it is not behind the one before. */
+  /** Appends a key whose newest change is the quad at `at`. Keys must be strictly ascending. */
   add(key: KeyString, quads: Float64Array, at: number, history: KeyHistory | undefined): void {
     assert(this.#last === undefined || key > this.#last, "keys come in their order");
     this.#last = key;

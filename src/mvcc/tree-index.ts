@@ -73,10 +73,12 @@ import {
 /** Reads at "the newest, whatever it is". */
 export const NEWEST = Number.MAX_SAFE_INTEGER;
 
-/** Below so many of a leaf, deleted together, each gets memory of its own. */
+/** When fewer keys than this are deleted from a leaf together, each key string is copied. */
 const OWN_KEYS = 16;
 
-/** Keys that `placeSlice` looks at in one go: of those that are deleted, or came later, there may be any number. */
+/**
+ * Keys that `placeSlice` examines per call. Any number of them may be invisible at the revision.
+ */
 const PLACE_KEYS = 8192;
 
 export class TreeIndex {
@@ -100,7 +102,7 @@ export class TreeIndex {
   #root: Node;
   /** All keys, also the deleted ones. */
   #size: number;
-  /** The way of the last descent: `#nodes[i].children[#slots[i]]` is the next node. */
+  /** The path of the last descent: `#nodes[i].children[#slots[i]]` is the next node. */
   readonly #nodes: Inner[] = [];
   readonly #slots: number[] = [];
   #depth = 0;
@@ -190,13 +192,13 @@ export class TreeIndex {
     return leaf.columns[at + MAIN] === main && leaf.columns[at + SUB] === sub;
   }
 
-  /** Right behind `put` or `seek`: where the change lies. */
+  /** Call directly after `put` or `seek`. Records the change's place in the range cache. */
   placed(place: number): void {
     const leaf = this.#leafFound;
     leaf.columns[leaf.base + PLACE + this.#slotFound] = place;
   }
 
-  /** Right behind `seek` that has not: whether the key had that change before its newest one. */
+  /** Call directly after a failed `seek`. True if the change is in the key's earlier history. */
   isEarlier(key: KeyString, main: number, sub: number): boolean {
     const leaf = this.#leafFound;
     const history = isFound(leaf, key) ? leaf.histories?.[this.#slotFound] : undefined;
@@ -206,13 +208,18 @@ export class TreeIndex {
     return at >= 0 && history[at] === main && history[at + 1] === sub;
   }
 
-  /** Right behind `seek` that has found: whether it lies somewhere, as far as is known. */
+  /**
+   * Call directly after a successful `seek`. True if the change has a place at or above `floor`.
+   */
   isPlaced(floor: number): boolean {
     const leaf = this.#leafFound;
     return (leaf.columns[leaf.base + PLACE + this.#slotFound] as number) >= floor;
   }
 
-  /** True if the newest change of the key lies at that place; `cell` of `cellColumns` is then where this is noted. Nothing else is changed, not even registers. */
+  /**
+   * True if the key's newest change is cached at `place`. Sets `cellColumns` and `cell` to where
+   * the index stores the place, and changes no other register.
+   */
   isPlacedAt(key: KeyString, place: number): boolean {
     const leaf = this.#leafOf(key);
     const slot = searchLeaf(leaf, key);
@@ -270,8 +277,9 @@ export class TreeIndex {
   }
 
   /**
-   * Living keys in [from, to) at `revision`, in slices: adds to `counted` (set it to 0 first) and returns the key to go on from, or
-   * undefined when done. Looks into at most `leavesMax` leaves (at least one); what has not changed since `revision` is counted whole.
+   * Counts one slice of the live keys in [from, to) at `revision`, adding to `counted` (set it to 0
+   * first). Returns the key to resume from, or undefined when done. Scans at most `leavesMax`
+   * leaves, and at least one. Subtrees unchanged since `revision` are counted without a scan.
    */
   countSlice(from: KeyString, to: KeyString | undefined, revision: number, leavesMax: number): KeyString | undefined {
     if (to !== undefined && to <= from) return undefined;
@@ -280,8 +288,9 @@ export class TreeIndex {
   }
 
   /**
-   * Appends the pairs of [from, to) visible at `revision` to `into`, until it holds `lengthMax`, or about `keysMax` keys were looked
-   * at (whole leaves). Returns the key to go on from, or undefined when the range is finished. Between two slices anything may change.
+   * Appends the key-values of [from, to) visible at `revision` to `into`, until it holds
+   * `lengthMax` or about `keysMax` keys have been examined (whole leaves). Returns the key to
+   * resume from, or undefined when done. The index may change between slices.
    */
   collectSlice(
     from: KeyString,
@@ -340,8 +349,10 @@ export class TreeIndex {
   }
 
   /**
-   * Appends the places of the pairs of [from, to) visible at `revision` to `into` until it is full, or many keys were looked
-   * at; what is at none, or below `floor`, as a gap. Returns the key to go on from, or undefined when the range is finished. Between two slices anything may change.
+   * Appends the range cache places of the key-values of [from, to) visible at `revision`, until
+   * `into` is full or PLACE_KEYS keys have been examined. A missing place, or one below `floor`,
+   * becomes a gap. Returns the key to resume from, or undefined when done. The index may change
+   * between slices.
    */
   placeSlice(from: KeyString, to: KeyString | undefined, revision: number, into: PlaceList, floor: number): KeyString | undefined {
     if (to !== undefined && to <= from) return undefined;
@@ -376,7 +387,10 @@ export class TreeIndex {
     return undefined;
   }
 
-  /** A key about `keysMax` keys behind `from` (whole leaves), to go on from; undefined if there is none before `to`. */
+  /**
+   * The key about `keysMax` keys after `from` (whole leaves); undefined if there is none before
+   * `to`.
+   */
   keyBehind(from: KeyString, to: KeyString | undefined, keysMax: number): KeyString | undefined {
     let leaf: Leaf | undefined = this.#leafOf(from);
     for (let passed = 0; leaf !== undefined && passed < keysMax; leaf = leaf.next) passed += leaf.size;
@@ -384,7 +398,7 @@ export class TreeIndex {
     return key === undefined || (to !== undefined && key >= to) ? undefined : key;
   }
 
-  /** How many keys there are in [from, to), deleted ones included: about, and no further than to `max`. */
+  /** Estimates the keys in [from, to), including deleted ones. Stops counting at `max`. */
   span(from: KeyString, to: KeyString | undefined, max: number): number {
     if (to !== undefined && to <= from) return 0;
     let leaf: Leaf | undefined = this.#leafOf(from);
@@ -424,7 +438,7 @@ export class TreeIndex {
     if (history !== undefined && leaf.histories?.[slot] === undefined) forgetHistories(leaf);
   }
 
-  /** Recomputes every count and bound; for tests, behind `verify`. */
+  /** Recomputes every count and bound. For tests, through `verify`. */
   check(): void {
     let leaf: Leaf | undefined;
     let size = 0;
@@ -500,7 +514,7 @@ export class TreeIndex {
     return node;
   }
 
-  /** As `#leafOf`, and remembers the way. */
+  /** As `#leafOf`, and records the path. */
   #descend(key: KeyString): Leaf {
     let node: Node = this.#root;
     let depth = 0;
@@ -626,7 +640,7 @@ export class TreeIndex {
     columns[leaf.base + PLACE + slot] = 0;
   }
 
-  /** Carries a change in `leaf` up the way of the last descent. */
+  /** Propagates a change in `leaf` up the path of the last descent. */
   #changed(leaf: Leaf, main: number, living: number): void {
     leaf.live += living;
     leaf.lastMain = main;
@@ -644,7 +658,7 @@ export class TreeIndex {
     if (node.isLeaf) {
       const end = to === undefined ? node.size : lowerBound(node, to);
       const begin = lowerBound(node, from);
-      // Events keep them for a while, and a few keys are not worth the text of a whole leaf.
+      // Events retain these keys, and a substring would keep the whole leaf's text alive.
       const removedKey = end - begin < OWN_KEYS ? ownKeyAt : keyAt;
       for (let slot = begin; slot < end; slot += 1) {
         const at = node.base + slot * QUAD;
@@ -677,7 +691,7 @@ export class TreeIndex {
     return removed;
   }
 
-  /** The slot of `key` in `#leafFound`; a new one, with all columns 0, if the key is not there. Remembers the way. */
+  /** The slot of `key` in `#leafFound`. Inserts a zeroed slot for a new key. Records the path. */
   #slotFor(key: KeyString): number {
     let leaf = this.#descend(key);
     let slot = searchLeaf(leaf, key);
@@ -725,7 +739,10 @@ export class TreeIndex {
     this.#insertChild(this.#depth - 1, leaf, ownKeyAt(right, 0), right);
   }
 
-  /** `right` was split off `left`, a child of the node at `depth` of the way (-1: `left` was the root). */
+  /**
+   * `right` was split off `left`, a child of the path's node at `depth` (-1 if `left` was the
+   * root).
+   */
   #insertChild(depth: number, left: Node, separator: KeyString, right: Node): void {
     if (depth < 0) {
       const root = new Inner();
@@ -817,7 +834,7 @@ export class TreeIndex {
     this.#removeChild(depth, slot + 1);
   }
 
-  /** Takes an empty child out of the node at `depth` of the way; its living keys, if it had any, have moved to a neighbour. */
+  /** Removes an empty child from the path's node at `depth`. Any keys have moved to a neighbour. */
   #removeChild(depth: number, slot: number): void {
     const node = this.#nodes[depth] as Inner;
     const count = node.children.length;
@@ -866,7 +883,10 @@ export class TreeIndex {
   }
 }
 
-/** If none is left. Compactions come from the left as a rule, so the last one is found first. */
+/**
+ * Drops the leaf's history array if it is empty. Scans from the right, because compaction usually
+ * clears it from the left.
+ */
 function forgetHistories(leaf: Leaf): void {
   const { histories } = leaf;
   if (histories === undefined) return;

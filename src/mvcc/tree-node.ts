@@ -1,12 +1,14 @@
 /**
- * The nodes of the tree index, the search in them, and moving keys between them. What they mean is said in `tree-index.ts`.
+ * The nodes of the tree index, with search and key movement. `tree-index.ts` explains the tree.
  *
- * The keys of a leaf stand one after the other in one string. A million strings would be most of the heap, and every full garbage collection visits each of them, on all
- * processors; and to look for a part of a key is one search in each leaf (`tree-search.ts`).
+ * A leaf concatenates its keys into one string. A million separate strings would fill most of the
+ * heap, and every full garbage collection would visit them all. It also makes a substring search
+ * one call per leaf (`tree-search.ts`).
  *
- * The head of a key is the six bytes that follow what all keys of its node have in common, as a number. A search runs over the heads,
- * which lie side by side in memory, and looks at the keys only where two heads are equal: every string is a cache miss and a call,
- * and a lookup among a million keys would need twenty.
+ * The "head" of a key is the six bytes after the node's common prefix, as a number. A search
+ * compares the heads, which are contiguous in memory, and reads a key only when two heads are
+ * equal. Each string comparison costs a cache miss and a call, and a lookup among a million keys
+ * would need twenty.
  */
 import { bytesOfKey, type KeyString, keyStringIn } from "../base/bytes.ts";
 import { undoubled } from "../base/undoubled.ts";
@@ -17,26 +19,34 @@ export const INNER_CHILDREN_MAX = 128;
 /** A node that shrinks below a quarter is joined with a neighbour if both then fill at most three quarters. */
 export const LEAF_KEYS_LOW = LEAF_KEYS_MAX / 4;
 const LEAF_KEYS_JOINED = (LEAF_KEYS_MAX * 3) / 4;
-/** A new key copies all keys of its leaf. Only one or two keys may be longer together. */
+/**
+ * Bounds a leaf's text, which every insertion copies. Only a leaf with one or two keys may exceed
+ * it.
+ */
 export const LEAF_TEXT_MAX = 64 * 1024;
 export const INNER_CHILDREN_LOW = INNER_CHILDREN_MAX / 4;
 export const INNER_CHILDREN_JOINED = (INNER_CHILDREN_MAX * 3) / 4;
 
-/** Where the columns of slot 0 stand in a leaf; the quads have the same order as in a KeyHistory. */
+/** Column offsets of slot 0 in a leaf. Quads have the same field order as in a KeyHistory. */
 export const MAIN = LEAF_KEYS_MAX;
 export const SUB = LEAF_KEYS_MAX + 1;
 export const CREATE = LEAF_KEYS_MAX + 2;
 export const VERSION = LEAF_KEYS_MAX + 3;
-/** Where the place of slot 0 stands in a leaf: where the wire form of the newest change lies in the `WireCache`, 0 for nowhere. */
+/**
+ * Offset of slot 0's place: the location of its newest change in the `WireCache`, or 0 for none.
+ */
 export const PLACE = LEAF_KEYS_MAX * (1 + QUAD);
-/** Where it is said where the key of slot 0 ends in the text of a leaf. The number before it is always 0: there it begins. */
+/**
+ * Offset of the number that says where slot 0's key ends in the leaf's text. The number before it
+ * is always 0, the start of that key.
+ */
 const END = PLACE + LEAF_KEYS_MAX + 1;
-/** Where the count of child 0 stands in the columns of an inner node. */
+/** Offset of child 0's live key count in the columns of an inner node. */
 export const LIVE = INNER_CHILDREN_MAX;
 
 /** Numbers per leaf. */
 const LEAF_COLUMNS = END + LEAF_KEYS_MAX;
-/** Leaves whose columns share one array: the first array is small, so that a small store is. */
+/** Leaves that share one column array. The first array is small, to keep a small store small. */
 const CHUNK_LEAVES_MIN = 4;
 const CHUNK_LEAVES_MAX = 128;
 
@@ -46,8 +56,8 @@ interface Columns {
 }
 
 /**
- * Memory for the columns of leaves: one array for many leaves, because a typed array of its own costs more to make than a leaf to fill,
- * and its header is one more cache miss. Pieces given back are used again.
+ * Allocates the columns of leaves from shared arrays. A typed array per leaf would cost more to
+ * create than to fill, and its header would add a cache miss. Freed pieces are reused.
  */
 export class ColumnStore {
   readonly #free: Columns[] = [];
@@ -80,9 +90,11 @@ export class Leaf {
   readonly isLeaf = true;
   /** All keys, ascending; {@link keyAt} gives one. */
   text = "";
-  /** The name of a part that none of them has (`tree-search.ts`); forgotten when a key comes. */
+  /** The name of a substring that no key contains (`tree-search.ts`). Reset when a key is added. */
   lacks: string | undefined = undefined;
-  /** Shared with other leaves. From `base` on: the heads; then, LEAF_KEYS_MAX further, a quad per key; behind them the places, and the ends of the keys. */
+  /**
+   * Shared with other leaves. From `base`: the heads, a quad per key, the places, and the key ends.
+   */
   readonly columns: Float64Array;
   readonly base: number;
   /** Every key begins with this. */
@@ -119,13 +131,15 @@ export class Inner {
 
 export type Node = Leaf | Inner;
 
-/** The key at a slot that is used. It may point into the text of its leaf: who keeps it takes {@link ownKeyAt}. */
+/**
+ * The key at a used slot. It may reference the leaf's text, so use {@link ownKeyAt} to retain it.
+ */
 export function keyAt({ text, columns, base }: Leaf, slot: number): KeyString {
   const end = base + END + slot;
   return text.slice(columns[end - 1], columns[end]) as KeyString;
 }
 
-/** The same with memory of its own. */
+/** As `keyAt`, but copied. */
 export function ownKeyAt(leaf: Leaf, slot: number): KeyString {
   return compact(keyAt(leaf, slot));
 }
@@ -145,7 +159,7 @@ export function endAt({ columns, base }: Leaf, slot: number): number {
   return columns[base + END + slot] as number;
 }
 
-/** V8 makes a string of others by pointing to them: this one has its own bytes. */
+/** Copies a string. V8's slices and concatenations only point to their sources. */
 function compact<Text extends string>(text: Text): Text {
   return keyStringIn(bytesOfKey(text as string as KeyString), 0, text.length) as string as Text;
 }
@@ -202,7 +216,7 @@ export function headOf(text: string, from: number, end = text.length): number {
   return high * 0x1000000 + low;
 }
 
-/** In a third of the time of `startsWith`, which V8 makes a loop of that asks for each char what kinds of strings it has. */
+/** Three times as fast as `startsWith`, for which V8 checks the string types at every character. */
 export function hasPrefix(key: string, prefix: string): boolean {
   return key.substring(0, prefix.length) === prefix;
 }
@@ -234,13 +248,16 @@ export function setHeads(node: Node, size: number): void {
     columns[base + i] = headOf(text, (columns[base + END + i - 1] as number) + length, columns[base + END + i]);
 }
 
-/** After `key` came to `slot` of a node that now has `size` keys, whose heads have already made room. */
+/**
+ * Sets the head of `key`, just inserted at `slot` of a node that now has `size` keys. The other
+ * heads must already be shifted.
+ */
 export function headArrived(node: Node, slot: number, size: number, key: KeyString): void {
   if (size > 1 && hasPrefix(key, node.prefix)) node.columns[(node.isLeaf ? node.base : 0) + slot] = headOf(key, node.prefixLength);
   else setHeads(node, size);
 }
 
-/** The last `searchLeaf` met a key that is the same behind the prefix. */
+/** True if the last `searchLeaf` found a key that is equal after the prefix. */
 let isMet = false;
 
 /** Slot of the first key at or above `key`, if the key begins with the leaf's prefix; otherwise any slot, but never that of an equal key. */
@@ -276,7 +293,7 @@ function compareTails({ text, columns, base, prefixLength }: Leaf, slot: number,
   return length - key.length;
 }
 
-/** Right behind `searchLeaf`: true if `key` stands at the slot that it gave. */
+/** Call directly after `searchLeaf`. True if `key` is at the returned slot. */
 export function isFound({ prefix }: Leaf, key: KeyString): boolean {
   return isMet && hasPrefix(key, prefix);
 }
@@ -335,7 +352,7 @@ export function insertBeside(parent: Inner, slot: number, left: Node, separator:
   parent.columns[LIVE + slot + 1] = right.live;
 }
 
-/** Moves the slots from `from` on of one leaf behind those of another, which has room; keeps both counts of living keys. */
+/** Appends the slots of `source` from `from` on to `target`, and updates both live key counts. */
 export function moveSlots(source: Leaf, from: number, target: Leaf): void {
   const to = source.size;
   const moved = to - from;

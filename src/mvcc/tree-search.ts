@@ -1,27 +1,36 @@
-/** Looking for a part of keys: a leaf has its keys in one text, so that most of those without it are passed together. */
+/**
+ * Substring search over keys. A leaf's keys are one string, so one call skips many non-matching
+ * keys.
+ */
 import { beginAt, endAt, type Leaf } from "./tree-node.ts";
 
-/** What is looked for. */
+/** The substring to search for. */
 export interface Part {
-  /** Where it stands in `text`, from `from` on; below 0: nowhere. */
+  /** Returns its first offset in `text` at or after `from`; negative if there is none. */
   readonly find: (text: string, from: number) => number;
   readonly length: number;
-  /** So many bytes at the beginning of each key are not looked at. Default: none. */
+  /** The number of leading bytes of each key to skip. Default: 0. */
   readonly behind?: number;
-  /** For what is looked for again and again: the same for the same part, `behind` included. A leaf remembers the last one that it does not have. */
+  /**
+   * Identifies a repeated search, including its `behind`. A leaf remembers the last name that it
+   * did not match.
+   */
   readonly name?: string;
 }
 
 type Visit = (leaf: Leaf, slot: number) => boolean;
 
-/** Shows the slots of [begin, end) whose keys have the part, until `visit` says true. Nothing is allocated: a search passes thousands of leaves. */
+/**
+ * Visits the slots of [begin, end) whose keys contain the part, until `visit` returns true.
+ * Allocates nothing, because a search scans thousands of leaves.
+ */
 export function eachWith(leaf: Leaf, begin: number, end: number, part: Part, visit: Visit): void {
   if (part.name !== undefined && leaf.lacks === part.name) return;
   const isThere = scan(leaf, begin, end, part, visit);
   if (part.name !== undefined && !isThere && begin === 0 && end === leaf.size) leaf.lacks = part.name;
 }
 
-/** Whether any has it. */
+/** True if any key matches. */
 function scan(leaf: Leaf, begin: number, end: number, { find, length, behind = 0 }: Part, visit: Visit): boolean {
   let isThere = false;
   let slot = begin;
@@ -33,7 +42,7 @@ function scan(leaf: Leaf, begin: number, end: number, { find, length, behind = 0
     if (slot === end) break;
     const first = beginAt(leaf, slot) + behind;
     if (found < first) from = first;
-    // One key's end and the next one's beginning are no part of either.
+    // A match that spans two keys does not count.
     else if (found + length > endAt(leaf, slot)) from = found + 1;
     else {
       isThere = true;

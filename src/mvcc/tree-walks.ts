@@ -1,25 +1,26 @@
 /**
- * Ways through the tree index for those who look around in it: to the key at some place, and over all that is known of a range, deleted keys included. Both work in slices,
- * at one revision: between two of them anything may change, as with the walks of the index itself.
+ * Read-only traversals of the tree index: finding a key by rank, and visiting a range including its
+ * deleted keys. Both work in slices at one revision. The index may change between slices.
  */
 import type { KeyString } from "../base/bytes.ts";
 import { findChange, QUAD } from "./key-index.ts";
 import { childSlot, firstKey, keyAt, type Leaf, LIVE, liveIn, lowerBound, MAIN, type Node, VERSION } from "./tree-node.ts";
 
-/** A search for a place, from slice to slice. */
+/** The state of a search by rank, kept between slices. */
 export interface Seek {
   /** Visible keys still to pass. */
   rank: number;
   /** Leaves that may be looked into before the next pause. */
   leavesLeft: number;
   found: KeyString | undefined;
-  /** Where to go on after a pause. */
+  /** The key to resume from after a pause. */
   next: KeyString | undefined;
 }
 
 /**
- * Looks for the key of [from, to) that has `seek.rank` visible ones before it. True: it is found, or there is a pause; false: there are not that many.
- * What has not changed since `revision` is passed by its count.
+ * Finds the key of [from, to) that has `seek.rank` visible keys before it. Returns true if it is
+ * found or the slice ends, and false if there are too few keys. Subtrees unchanged since `revision`
+ * are skipped by their counts.
  */
 export function seekKey(node: Node, from: KeyString, to: KeyString | undefined, revision: number, seek: Seek): boolean {
   if (node.isLeaf) return seekInLeaf(node, from, to, revision, seek);
@@ -69,8 +70,8 @@ function isVisible(leaf: Leaf, slot: number, revision: number): boolean {
 }
 
 /**
- * Shows the leaves of [from, to) and which of their slots belong to it, `leavesMax` at most, or until `visit` says true. Returns the key to go on from, undefined when the
- * range is finished or `visit` has ended it.
+ * Visits up to `leavesMax` leaves of [from, to) with their slot ranges, until `visit` returns true.
+ * Returns the key to resume from, or undefined if the range is finished or `visit` stopped.
  */
 export function walkLeaves(
   root: Node,

@@ -1,4 +1,4 @@
-/** The types that others program against. The class is in `store.ts`. */
+/** The store's interface types. The class is in `store.ts`. */
 import type { KeyValue } from "../api/index.ts";
 import type { Backend, BackendBatch } from "../backend/backend.ts";
 import type { KeyString } from "../base/bytes.ts";
@@ -12,18 +12,21 @@ import type { SavedIndex } from "./saved-index.ts";
 export interface MvccEvent {
   readonly type: "put" | "delete";
   readonly key: KeyString;
-  /** The pair put; of a delete only key and modRevision. May be made on first use, so ask for it only where it is needed. */
+  /**
+   * The key-value that was put. For a delete, only key and modRevision. May be built on first use,
+   * so read it only when needed.
+   */
   readonly kv: KeyValue;
   /**
-   * Where the pair stands that a read at `kv.modRevision - 1` sees; undefined for a creation, or if that revision is compacted. So two
-   * changes of a key in one revision have the same `previous`.
+   * The position of the key-value visible at `kv.modRevision - 1`. Undefined for a creation, or if
+   * that revision is compacted. Two changes of a key in one revision have the same `previous`.
    */
   readonly previous: RevisionPosition | undefined;
 }
 
-/** A change as whoever executes it sees it. */
+/** A change as the applier sees it. */
 export interface ExecutedEvent extends MvccEvent {
-  /** Of the pair put; NO_LEASE without one, and of a delete. */
+  /** The lease of a put. NO_LEASE if it has none, and for a delete. */
   readonly lease: bigint;
 }
 
@@ -34,23 +37,25 @@ export interface LeaseView {
   leaseOf(key: KeyString): LeaseId;
 }
 
-/** What a long request changed, in order. Made when looked at, each time anew. */
+/** The changes of a long request, in order. The events are rebuilt on each iteration. */
 export interface ManyEvents extends Iterable<ExecutedEvent> {
   readonly length: number;
-  /** Those that one operation each made. There are no more of them than the request had operations. */
+  /** The events of single-key operations. There is at most one per operation. */
   readonly single: Iterable<ExecutedEvent>;
-  /** Keys that went with others; some may have been put again behind that. */
+  /** The keys deleted in bulk. A later operation may have put some of them again. */
   readonly deletedKeys: Iterable<KeyString>;
 }
 
-/** A request that was executed in slices. Everybody still sees the state before it. */
+/** A request that was executed in slices but is not yet visible to reads. */
 export interface Prepared<Response> {
   /** Its rows, to be written as a whole with its position in the log; more can be added. */
   readonly batch: BackendBatch;
-  /** From now on its revision is the store's. */
+  /** Makes its revision the store's current one. */
   commit(): {
     readonly response: Response;
-    /** The answer would have been too large: it is not complete, and whoever waits is told so. What was to be changed is changed. */
+    /**
+     * The error for the client if the response was too large. The changes are applied regardless.
+     */
     readonly refusal: EtcdError | undefined;
     readonly events: ManyEvents;
     readonly revision: Revision;
@@ -58,7 +63,7 @@ export interface Prepared<Response> {
 }
 
 export interface PrepareOptions extends ReadOptions {
-  /** False: nobody waits for pairs that it reads, and they are not read. */
+  /** False if no client waits for the response. Its reads are then skipped. */
   readonly isAnswered: boolean;
 }
 
@@ -78,14 +83,14 @@ export interface ReadOptions {
 }
 
 export interface MvccOptions {
-  /** Of one response, about; default: what fits into a gRPC message. */
+  /** Approximate size limit of one response. Default: the gRPC message limit. */
   readonly answerBytesMax?: number;
   readonly backend: Backend;
   /** Bytes of recently used values kept in memory. */
   readonly cacheBytesMax: number;
   /** Bytes of the newest pairs kept in wire form; default: as many as of values. */
   readonly rangeCacheBytesMax?: number | undefined;
-  /** Lets a long synchronous walk yield to the event loop: resolves in a later turn. */
+  /** Resolves in a later event-loop iteration. Long scans use it to yield. */
   readonly yieldNow: () => Promise<void>;
   /** Milliseconds, monotonic; to cut slices by time. */
   readonly nowMs: () => number;
@@ -97,6 +102,8 @@ export interface MvccOptions {
   readonly onAttachment?: ((key: KeyString, lease: LeaseId) => void) | undefined;
   /** While opening: the links of the server's batches, in order. */
   readonly onLink?: ((key: Uint8Array, value: Uint8Array) => void) | undefined;
-  /** True for the link of a batch that nobody needs any more: a compaction then removes it on its way. Default: never. */
+  /**
+   * True for a batch link that is no longer needed, which compaction then removes. Default: never.
+   */
   readonly isSpent?: ((linkKey: Uint8Array) => boolean) | undefined;
 }

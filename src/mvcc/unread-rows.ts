@@ -1,6 +1,6 @@
 /**
- * A store that was opened with a saved index has not looked at its rows. That is done afterwards, beside all other work: damage is found as soon as it would be by opening
- * without one, and ranges find in memory what they would find there then.
+ * Reads, in the background, the rows that a store skipped by opening from a saved index. This
+ * detects the same corruption and warms the range cache in the same way as a full open.
  */
 import type { Revision } from "../base/ids.ts";
 import type { Slicer } from "../base/slicer.ts";
@@ -20,11 +20,11 @@ export interface UnreadContext {
   readonly bytesInUse: number;
 }
 
-/** @throws RowCorruptError when a row is altered or missing, or one is back that was removed */
+/** @throws RowCorruptError if a row is altered or missing, or a removed row has reappeared */
 export async function readUnread(parts: HistoryParts, upTo: Revision, context: UnreadContext, slicer: Slicer): Promise<void> {
   const { index, rows } = parts;
   const { reader, wire } = rows;
-  // Where not all have room the newest ones do, as after a start that reads everything.
+  // If not all rows fit, cache the newest, as a full open does.
   const cacheFrom = upTo * Math.max(0, 1 - wire.bytesMax / context.bytesInUse);
   const walk = walkChanges(rows, { gte: rowKeyFrom(0), lt: rowKeyFrom(upTo + 1) });
   let count = 0;

@@ -1,10 +1,11 @@
 /**
- * Recently used pairs, by the position of their row, bounded by bytes. Two generations of maps: everything new or used again goes into
- * the young one; when that holds half of the bytes it becomes the old one and the former old one is forgotten. So nothing is ever moved
- * or linked, a lookup is one or two map reads, and what was used within the last half is always there.
+ * A cache of recently used key-values by row position, bounded by bytes. It has two generations.
+ * New and reused entries go into the young one. When that holds half the bytes it becomes the old
+ * one, and the previous old one is dropped. This needs no linked list, a lookup is one or two map
+ * reads, and the most recently used half is always present.
  *
- * A pair that is used again while old is copied into new memory, because its own is a slab shared with rows that nobody uses any more:
- * otherwise ten thousand hot pairs could hold ten thousand slabs.
+ * An entry reused from the old generation is copied, because it shares a slab with unused rows.
+ * Otherwise ten thousand hot keys could keep ten thousand slabs alive.
  */
 import { ByteArena } from "../base/byte-arena.ts";
 import type { StoredPair } from "./row.ts";
@@ -80,7 +81,7 @@ export class ValueCache {
     this.#add(shard, key, pair);
   }
 
-  /** Nobody is expected to ask for it any more. */
+  /** Evicts an entry that is unlikely to be read again. */
   delete(main: number, sub: number): void {
     if (this.bytes === 0) return;
     const key = cacheKey(main, sub);

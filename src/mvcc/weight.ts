@@ -1,10 +1,13 @@
-/** How much work a write request is, before it is executed: what it touches decides whether it is done at once or in slices. */
+/** Estimates the work of a write request, to decide whether it runs synchronously or in slices. */
 import type { Compare, DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest } from "../api/index.ts";
 import { keyStringOf } from "../base/bytes.ts";
 import { endOf } from "./range.ts";
 import type { TreeIndex } from "./tree-index.ts";
 
-/** Keys that a request looks at or changes, about; deleted ones that are not pruned count, too. Not exact above `max`. */
+/**
+ * Estimates the keys that a request reads or changes, including deleted keys that are not yet
+ * pruned. Counting may stop above `max`.
+ */
 export function weightOf(index: TreeIndex, request: DeleteRangeRequest | TxnRequest, max: number): number {
   return "compare" in request ? ofTxn(index, request, max) : ofRange(index, request, max);
 }

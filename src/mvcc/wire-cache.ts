@@ -1,13 +1,20 @@
 /**
- * The newest pairs as answers hold them, outside of the garbage collector's heap: each is a whole `kvs` field of a RangeResponse, and they lie one behind the other in
- * slabs of memory. Neighbours that lie together are one piece of an answer, which is sent from where it lies.
+ * The range cache: the newest key-values in wire form, outside the garbage-collected heap. Each
+ * entry is a complete `kvs` field of a RangeResponse. Entries are stored back to back in slabs, so
+ * adjacent ones are sent as one piece without copying.
  *
- * There is no object per pair: the index keeps the place of its newest change (tree-node.ts, PLACE), which is the number of the slab and of the pair in it. Numbers of
- * slabs only grow; when all are full, the one that was filled longest ago is filled again, and every place below `floor` is void. So nobody has to be told of what was
- * forgotten. A change of a key takes the place out of the index before anything else, and a pair as long as the one before takes over its bytes: what was put in the
- * order of the keys stays in it. While an answer is on its way nothing is written over in the slabs that it lies in: a change of a key gets new memory, and a slab whose
- * turn it would be is left to the answer, with another one in its place. Beside each pair stands the revision of its change, and nothing is read where that is not the
- * one that the index means.
+ * Addressing. There is no object per entry. The index stores the "place" of each key's newest
+ * change (tree-node.ts, PLACE): a slab number and an entry number. Slab numbers only grow. When all
+ * slabs are full, the oldest is reused and every place below `floor` becomes invalid, so eviction
+ * need not update the index.
+ *
+ * Updates. A change of a key first removes its place from the index. A new entry of the same length
+ * overwrites the old one, which keeps entries that were written in key order contiguous.
+ *
+ * Invariants:
+ * - A slab is never overwritten while a response that references it is being sent. Updates then get
+ *   new memory, and a slab due for reuse is left to the response and replaced.
+ * - Each entry records its revision, and is read only if that matches the index.
  */
 import { assert } from "../base/assert.ts";
 import type { ByteArena } from "../base/byte-arena.ts";
@@ -16,26 +23,34 @@ import { PLACES_MAX, type PlaceList } from "./place-list.ts";
 import { frameBytes, keyFromIn, keyLengthAt, messageFrom, NOTED_BYTES, WireSlab, writeFrame } from "./wire-slab.ts";
 
 const SLAB_BYTES_MAX = 512 * 1024;
-/** A small cache has slabs, too, of which one can be forgotten. */
+/** Even a small cache has several slabs, so that it can evict one at a time. */
 const SLABS_MIN = 8;
-/** Larger pairs are left out: to read one by one costs little next to copying them. */
+/**
+ * Larger entries are not cached: reading them individually costs little compared with copying them.
+ */
 const PAIRS_PER_SLAB_MIN = 16;
 /** Places per slab: a power of two, and more than there can be pairs. */
 const SLAB_PLACES = 65_536;
-/** Pairs that lie together on average, below which a stretch that is read is put together. */
+/** A stretch whose contiguous runs average fewer entries than this is made contiguous when read. */
 const RUN_PAIRS_LOW = 8;
-/** Bytes that lie together on average, below which copying them costs less than many pieces, if there are more than a few. */
+/**
+ * With more than a few runs averaging fewer bytes than this, copying is cheaper than sending
+ * pieces.
+ */
 const RUN_BYTES_LOW = 1024;
 const FEW_RUNS = 8;
-/** One read replaces at most this part of a full cache. */
+/** One read replaces at most 1/READ_SHARE of a full cache. */
 const READ_SHARE = 4;
-/** A full cache takes one in so many of the stretches that have this length. */
+/** A full cache admits one in ADMITTED_SHARE long stretches. */
 const ADMITTED_SHARE = 8;
 const LONG_STRETCH_PAIRS = 64;
-/** Slabs that take their turn at once, at most: the last of them is emptied. To look through one takes a few ms. */
+/** The most slabs recycled in one call; the last one is emptied. Scanning a slab takes a few ms. */
 const TRIES_MAX = 4;
 
-/** Which pair of its slab. The rest of a division would be that of doubles, which is slow; the lowest bits are right for every safe integer. */
+/**
+ * The entry number within the slab. Uses a mask because `%` on doubles is slow. The low bits are
+ * exact for every safe integer.
+ */
 function pairAt(place: number): number {
   return place & (SLAB_PLACES - 1);
 }
@@ -57,10 +72,10 @@ export class WireCache {
   #floor = SLAB_PLACES;
   /** Register: the length of what `copyOne` copied. */
   copied = 0;
-  /** Slabs that were left to answers which are still on their way. */
+  /** Slabs that were replaced but are still referenced by responses. */
   #left = 0;
   #longStretches = 0;
-  /** Scratch of `read`: first place and number of the pairs that lie together. */
+  /** Scratch space for `read`: the first place and the length of each contiguous run. */
   readonly #runs = new Float64Array(2 * PLACES_MAX);
 
   /** Holds nothing if there is no room for anything. */
@@ -70,29 +85,32 @@ export class WireCache {
     this.#slabs = new Array<WireSlab | undefined>(this.#slabBytes === 0 ? 0 : Math.floor(bytesMax / this.#slabBytes)).fill(undefined);
   }
 
-  /** Places below are void. */
+  /** Places below this are invalid. */
   get floor(): number {
     return this.#floor;
   }
 
-  /** About so much is kept. */
+  /** The approximate capacity. */
   get bytesMax(): number {
     return this.#slabs.length * this.#slabBytes;
   }
 
-  /** Nothing has to be forgotten for the next pair. */
+  /** True if the next entry needs no eviction. */
   get hasRoom(): boolean {
     return this.#newest < this.#slabs.length;
   }
 
-  /** Whether a read that has brought so many bytes from the disk may bring more into the cache: one that is larger than it would only empty it. */
+  /**
+   * Whether a read that has already cached `bytes` may cache more. A read larger than the cache
+   * would only flush it.
+   */
   takes(bytes: number): boolean {
     return this.hasRoom || bytes < (this.#slabs.length * this.#slabBytes) / READ_SHARE;
   }
 
   /**
-   * Whether so many pairs that a read has missed are worth their room. To make room costs as much as to read them: so of long stretches only some get in, and
-   * one that is read again and again is soon among those.
+   * Whether to cache this many missed entries. Eviction costs as much as reading them, so only some
+   * long stretches are admitted. A stretch that is read repeatedly soon gets in.
    */
   admits(pairs: number): boolean {
     if (this.hasRoom || pairs < LONG_STRETCH_PAIRS) return true;
@@ -115,7 +133,7 @@ export class WireCache {
     return this.#newest * SLAB_PLACES + slab.count - 1;
   }
 
-  /** As `add`, for the next change of the key whose pair lies at `place`, if that is one: it is forgotten. */
+  /** As `add`, but supersedes the key's previous entry at `place`, if any. */
   replace(place: number, pair: Uint8Array, main: number): number {
     if (place < this.#floor) return this.add(pair, main);
     const slab = this.#slabAt(place);
@@ -128,8 +146,8 @@ export class WireCache {
   }
 
   /**
-   * Copies one pair, without what makes it a field, to where the arena has room; `copied` is its length. False if something else lies there by now: the place may be one
-   * that the index named some time ago.
+   * Copies one message, without its field tag and length, to the arena and sets `copied` to its
+   * length. Returns false if the place is stale.
    */
   copyOne(place: number, main: number, arena: ByteArena): boolean {
     if (place < this.#floor) return false;
@@ -196,7 +214,7 @@ export class WireCache {
     return [bytes];
   }
 
-  /** Nobody looks any more at what lies there. */
+  /** Releases the slabs that a response referenced. */
   release(held: readonly WireSlab[]): void {
     for (const slab of held) {
       slab.answers -= 1;
@@ -204,11 +222,11 @@ export class WireCache {
     }
   }
 
-  /** Puts pairs that are read together side by side, so that the next one copies them in one go. */
+  /** Stores entries that are read together contiguously, so that the next read needs one piece. */
   #gather(list: PlaceList, bytes: Uint8Array): void {
     const { length, places, mains } = list;
     if (length < RUN_PAIRS_LOW || !this.#fit(bytes.length, length)) return;
-    // Before memory is used again that they lie in.
+    // Record the sizes before their slabs can be reused.
     const sizes = this.#runs;
     for (let i = 0; i < length; i += 1) {
       const { starts } = this.#slabAt(places[i] as number);
@@ -221,7 +239,10 @@ export class WireCache {
     for (let i = 0; i < length; i += 1) slab.close(mains[i] as number, sizes[i] as number);
   }
 
-  /** Into one slab. What is noted beside them counts: as much of its memory is never touched. */
+  /**
+   * True if they fit into one slab. The per-entry metadata counts too, so that much of the slab is
+   * never touched.
+   */
   #fit(bytes: number, pairs: number): boolean {
     return bytes + pairs * NOTED_BYTES <= this.#slabBytes && pairs <= SLAB_PLACES;
   }
@@ -231,8 +252,8 @@ export class WireCache {
   }
 
   /**
-   * The slab that is being filled, with room for so many bytes and pairs. When it has none, the one that was filled longest ago takes its turn: what is still good
-   * in it stays, if anybody has read there since.
+   * The current slab, with space for `size` bytes and `pairs` entries. If it is full, the oldest
+   * slab is recycled. That slab keeps its current entries if it has been read since it was filled.
    */
   #slabFor(size: number, pairs: number): WireSlab {
     const slabs = this.#slabs;
@@ -254,7 +275,10 @@ export class WireCache {
     return slab;
   }
 
-  /** Puts the pairs that the index still means at the beginning of the slab that takes the place of the former one, and may be the same. It has its new number already. */
+  /**
+   * Copies the entries that the index still references from `former` to the start of `slab`, which
+   * may be the same slab and already has its new number.
+   */
   #keepGood(former: WireSlab, slab: WireSlab): void {
     const index = this.#index;
     const formerPlace = (this.#newest - this.#slabs.length) * SLAB_PLACES;

@@ -1,6 +1,6 @@
 import { KeyValue } from "../api/index.ts";
 
-/** A pair for an answer that is only encoded: its wire form, taken apart if somebody asks for more after all. */
+/** A key-value in wire form, for a response that is only encoded. Decodes its fields on demand. */
 export class WirePair implements KeyValue {
   readonly wire: Uint8Array;
   #decoded: KeyValue | undefined = undefined;

@@ -1,6 +1,6 @@
 /**
- * Ranges whose answer is encoded and goes to nobody else: found stretch by stretch, without an object for each pair. For those in the order of the keys, with
- * values; all others are `RangeRead`'s.
+ * Builds encoded range responses stretch by stretch, without an object per key-value. Handles only
+ * ranges in key order with values. `RangeRead` handles the rest.
  */
 import { EncodedRange, type RangeRequest, SortOrder, SortTarget } from "../api/index.ts";
 import { allocateBytes, type KeyString, keyStringOf } from "../base/bytes.ts";
@@ -27,7 +27,7 @@ export function isWireRange(request: RangeRequest): boolean {
   );
 }
 
-/** One read on its way. */
+/** One read in progress. */
 export class WireRange {
   readonly #index: TreeIndex;
   readonly #rows: Rows;
@@ -39,13 +39,13 @@ export class WireRange {
   /** Where the next stretch begins; undefined at the end. */
   #next: KeyString | undefined;
   #found = 0;
-  /** Bytes that came from elsewhere into the cache. */
+  /** Bytes that this read has added to the cache. */
   #loaded = 0;
   readonly #pieces: Uint8Array[] = [];
-  /** Where in the cache they lie, as far as they do. */
+  /** The cache slabs that the pieces reference. */
   readonly #held: WireSlab[] = [];
 
-  /** `list` is scratch: it is not used from one turn to the next. */
+  /** `list` is shared scratch space, and is not used across an await. */
   constructor(index: TreeIndex, rows: Rows, list: PlaceList, request: RangeRequest, revision: number) {
     this.#index = index;
     this.#rows = rows;
@@ -74,7 +74,10 @@ export class WireRange {
     return this.#answer(headerRevision, count);
   }
 
-  /** The answer, giving way between stretches. The revision must be pinned against compaction by the caller. @throws answer-too-large */
+  /**
+   * Builds the response, yielding between stretches. The caller must pin the revision against
+   * compaction. @throws answer-too-large
+   */
   async sliced(headerRevision: number, slicer: Slicer, budget: AnswerBudget): Promise<EncodedRange> {
     try {
       return await this.#read(headerRevision, slicer, budget);
@@ -126,14 +129,14 @@ export class WireRange {
   async #load(): Promise<number> {
     const { gapKeys, gapMains, gapSubs } = this.#list;
     const gapsAt: number[] = [];
-    // At once: by the time the rest has been read, another change may lie there.
+    // Read the cached entries now: they may be overwritten while the rest is loaded.
     const present = this.#rows.wire.read(this.#list, gapsAt, this.#held);
     const pairs = await this.#rows.loadMany(gapMains, gapSubs, false);
     this.#keep(gapKeys, gapSubs, pairs);
     return this.#join(present, gapsAt, pairs);
   }
 
-  /** Puts what was found elsewhere into the cache, as far as it is still the newest. */
+  /** Caches the loaded key-values that are still the newest version of their key. */
   #keep(keys: readonly KeyString[], subs: readonly number[], pairs: readonly StoredPair[]): void {
     const { wire } = this.#rows;
     if (!wire.admits(pairs.length)) return;

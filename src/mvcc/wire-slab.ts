@@ -3,10 +3,10 @@ import { allocateBytes } from "../base/bytes.ts";
 /** Field 2 of a RangeResponse, a message. */
 const TAG_KVS = 0x12;
 const ENTRIES_START = 256;
-/** Beside each pair: its revision, and where it begins. */
+/** Metadata per entry: its revision and its start offset. */
 export const NOTED_BYTES = Float64Array.BYTES_PER_ELEMENT + Uint32Array.BYTES_PER_ELEMENT;
 
-/** Memory for pairs, one behind the other, and beside it where each begins and what was put there. */
+/** Stores entries back to back, with the start offset and revision of each. */
 export class WireSlab {
   readonly bytes: Uint8Array;
   readonly #memory: ArrayBufferLike;
@@ -16,13 +16,15 @@ export class WireSlab {
   end = 0;
   /** Something was read from it since it was filled. */
   isRead = false;
-  /** Answers that are on their way lie in here: what they hold must not change. */
+  /**
+   * The number of responses being sent from this slab. Its bytes must not change while any remain.
+   */
   answers = 0;
-  /** The cache has gone on without it, because of them. */
+  /** True if the cache has replaced this slab because responses still reference it. */
   isLeft = false;
   /** The revision of each pair. */
   mains = new Float64Array(ENTRIES_START);
-  /** Where each begins; behind the last, where that ends. */
+  /** The start of each entry, followed by the end of the last. */
   starts = new Uint32Array(ENTRIES_START + 1);
 
   constructor(length: number) {
@@ -41,7 +43,7 @@ export class WireSlab {
     this.isRead = false;
   }
 
-  /** The next pair has that many bytes, which are written to `end` before this is called, or moved there. */
+  /** Records an entry of `size` bytes that the caller has already written at `end`. */
   close(main: number, size: number): void {
     if (this.count === this.mains.length) this.#grow();
     this.mains[this.count] = main;
@@ -83,12 +85,12 @@ export function writeFrame(bytes: Uint8Array, from: number, pair: Uint8Array): n
   return at + 1 + length;
 }
 
-/** Where the message begins in the frame at `from`: behind its tag and length. */
+/** The offset of the message in the frame at `from`, after its tag and length. */
 export function messageFrom(bytes: Uint8Array, from: number): number {
   return behindVarint(bytes, from + 1);
 }
 
-/** And where the key does: behind the same of its own. */
+/** The offset of the key in the frame at `from`. */
 export function keyFromIn(bytes: Uint8Array, from: number): number {
   return behindVarint(bytes, messageFrom(bytes, from) + 1);
 }

@@ -1,6 +1,7 @@
 /**
- * Executing one write request at one new revision: synchronous, all or nothing. Whatever can be refused is refused before the first
- * change (`precheck`); after that only a corrupt store can fail, and then the instance is stopped.
+ * Executes one write request at one new revision, synchronously and atomically. Every check that
+ * can reject the request runs before the first change. After that only a corrupt store can cause a
+ * failure, which stops the instance.
  */
 
 import {
@@ -51,7 +52,10 @@ export interface WriteTxnParts {
   readonly arena: ByteArena;
 }
 
-/** Refuses a revision that a read inside a transaction asks for (quirk 4: unlike outside, negative ones are looked at). */
+/**
+ * Validates the revision of a read inside a transaction. Quirk 4: negative revisions are checked
+ * here, unlike outside a transaction.
+ */
 export function checkTxnRevision(requested: number, current: number, compacted: number): void {
   if (requested === 0) return;
   if (requested > current) throw new FutureRevisionError({ requested, current });
@@ -63,7 +67,10 @@ export function emptyResponseOp(): ResponseOp {
 }
 
 export class WriteTxn {
-  /** What has changed so far. Begins as a shared empty list: a list that grows from nothing takes room for many, and most requests change one key. */
+  /**
+   * The changes so far. Starts as a shared empty list, because pushing to an empty array
+   * over-allocates and most requests change one key.
+   */
   events: readonly ChangeEvent[] = NOTHING;
   /** How many changes there were so far: the next one's sub revision. */
   protected count = 0;
@@ -82,8 +89,9 @@ export class WriteTxn {
   /** What the operations that were checked so far will have deleted. */
   #deletes: KeyRanges | undefined;
   /**
-   * A put is to keep the value or lease of a key that an earlier operation of the same request deletes, which the duplicate-key rule lets pass for open
-   * ends: there is nothing to keep. The reference crashes there, on every member and again at every restart.
+   * True if a put keeps the value or lease of a key that an earlier operation of the request
+   * deletes. The duplicate-key rule allows this for open-ended deletes. etcd crashes on it, on
+   * every member and again at every restart.
    */
   #keepsDeleted = false;
 
@@ -189,7 +197,7 @@ export class WriteTxn {
     }
     const to = endOf(request.rangeEnd, from);
     if (request.prevKv) {
-      // Before anything changes: a row that cannot be read must not leave a half.
+      // Read before changing anything, so that an unreadable row cannot leave a partial change.
       const present = new PositionList();
       index.collectSlice(from, to, NEWEST, present, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
       for (let i = 0; i < present.length; i += 1)
@@ -230,7 +238,10 @@ export class WriteTxn {
     return revision > 0 && revision <= this.before ? revision : NEWEST;
   }
 
-  /** Decides, checks and runs a whole transaction. @throws whatever refuses one of the operations that would run, before any change */
+  /**
+   * Evaluates, checks and runs a transaction.
+   * @throws the rejection of any operation that would run, before any change
+   */
   txn(request: TxnRequest): TxnResponse {
     const { index, rows } = this.parts;
     this.follow(
@@ -240,12 +251,15 @@ export class WriteTxn {
     return this.#run(request, true);
   }
 
-  /** Takes these decisions for the transaction, which can then be run. @throws whatever refuses one of the operations that would run */
+  /**
+   * Adopts these branch decisions and checks the operations that they select.
+   * @throws the rejection of any operation that would run
+   */
   protected follow(request: TxnRequest, path: readonly boolean[]): void {
     this.#path = path;
     this.#step = 0;
     this.#checkTaken(request);
-    // After everything that the reference refuses, too.
+    // Checked last, so that etcd's own errors take precedence.
     if (this.#keepsDeleted) throw rpcError("key-not-found");
     this.#step = 0;
   }
@@ -254,7 +268,7 @@ export class WriteTxn {
     const succeeded = this.nextDecision();
     const responses: ResponseOp[] = [];
     for (const op of succeeded ? request.success : request.failure) responses.push(this.#runOp(op));
-    // Sic: a nested answer has a header without a revision.
+    // As in etcd, the header of a nested response has no revision.
     return { header: responseHeader(isTop ? this.revision : 0), succeeded, responses };
   }
 

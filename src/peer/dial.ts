@@ -32,8 +32,9 @@ export interface DialledConnection {
 const REFUSAL_TEXT_BYTES_MAX = 1024;
 
 /**
- * Opens a connection and upgrades it. Rejects with {@link PeerRefusedError} when the other side answered something else than 101, with
- * the platform's error when it could not be reached, with the signal's reason when aborted. Leaves no socket behind when it rejects.
+ * Opens a connection and upgrades it. Rejects with {@link PeerRefusedError} if the response is not
+ * 101, with the platform's error if the peer is unreachable, and with the signal's reason if
+ * aborted. Closes the socket when it rejects.
  */
 export function dial(options: DialOptions): Promise<DialledConnection> {
   const endpoint = parsePeerUrl(options.url);

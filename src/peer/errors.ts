@@ -1,10 +1,7 @@
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 
-/**
- * Bytes of a peer that are no frame, or a frame whose content is not what it must be. Nothing of such a frame takes effect, and the
- * connection it came from is closed.
- */
+/** A peer sent a malformed frame. The frame has no effect, and its connection is closed. */
 export class PeerFrameError extends EtcdError {
   constructor(problem: string) {
     super("peer-frame-malformed", GrpcCode.DataLoss, `malformed peer frame: ${problem}`);
@@ -23,7 +20,7 @@ export class PeerUnavailableError extends EtcdError {
   }
 }
 
-/** The other side answered the handshake with something else than 101: the status and the text say why. */
+/** The peer rejected the handshake. The status and text give the reason. */
 export class PeerRefusedError extends EtcdError {
   readonly status: number;
   /** Body of the answer, cut and trimmed. */
@@ -56,7 +53,9 @@ export class PeerTransportClosedError extends EtcdError {
   }
 }
 
-/** Fields of an error as they travel. Anything but an EtcdError becomes "internal", so that no inner detail leaves this process. */
+/**
+ * The wire fields of an error. Anything but an EtcdError becomes "internal", so no details leak.
+ */
 export function errorFields(error: unknown): { reason: string; code: GrpcCode; message: string } {
   if (EtcdError.is(error) && error.grpcCode !== GrpcCode.OK) return { reason: error.reason, code: error.grpcCode, message: error.message };
   return { reason: "internal", code: GrpcCode.Internal, message: "internal error at the peer" };

@@ -7,7 +7,7 @@ import type { TlsIdentity } from "../tls/index.ts";
 import { remoteTlsError } from "./handshake.ts";
 import { readAnswer, requestPeer } from "./http-request.ts";
 
-/** A member as `GET /members` on a peer port tells it. */
+/** A member as returned by `GET /members` on a peer port. */
 export interface FetchedMember {
   readonly id: MemberId;
   readonly name: string;
@@ -18,9 +18,9 @@ export interface FetchedMember {
 
 export interface FetchedCluster {
   readonly clusterId: ClusterId;
-  /** As told; etcd sorts by id. */
+  /** In response order; etcd sorts by id. */
   readonly members: readonly FetchedMember[];
-  /** How far the one who answered has applied the log, so that of two lists the newer one is known. */
+  /** The responder's applied index, which shows which of two lists is newer. */
   readonly appliedIndex: LogIndex;
 }
 
@@ -42,7 +42,10 @@ export interface FetchOptions {
 
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Members and cluster id as the one at that URL tells them. Rejects with {@link NoMembersError}, or with the signal's reason. */
+/**
+ * Fetches the members and cluster id from a peer URL. Rejects with {@link NoMembersError} or the
+ * signal's reason.
+ */
 export async function fetchMembers(url: string, options: FetchOptions): Promise<FetchedCluster> {
   options.signal.throwIfAborted();
   try {
@@ -50,7 +53,7 @@ export async function fetchMembers(url: string, options: FetchOptions): Promise<
     const clusterId = headers["x-etcd-cluster-id"];
     if (typeof clusterId !== "string" || !/^[0-9a-fA-F]{1,16}$/.test(clusterId)) throw new Error("the answer names no cluster id");
     const members = parseMembers(body);
-    // One that has joined and heard nothing yet.
+    // A member that has just joined and has received nothing yet.
     if (members.length === 0) throw new Error("it knows no members yet");
     const index = headers["x-raft-index"];
     const appliedIndex = typeof index === "string" && /^\d{1,15}$/.test(index) ? Number(index) : 0;

@@ -25,7 +25,7 @@ export const FrameKind = {
   /** Dialler to acceptor: 8 bytes of the dialler's clock, which come back in `pong`. */
   ping: 2,
   pong: 3,
-  /** Either way: nothing but a sign of life. */
+  /** Either direction: a keep-alive. */
   alive: 4,
   /** Dialler to acceptor: a request record. */
   request: 5,
@@ -33,7 +33,7 @@ export const FrameKind = {
   response: 6,
   /** Acceptor to dialler: an error record. */
   failure: 7,
-  /** Dialler to acceptor: 8 bytes of sequence: nobody waits for that answer any more. */
+  /** Dialler to acceptor: the 8-byte sequence of a cancelled request. */
   cancel: 8,
   /**
    * Dialler to acceptor: the history stamp for all that follows. Only to an acceptor that named its
@@ -74,7 +74,7 @@ export function smallFrame(kind: number, content: Uint8Array): Uint8Array {
   return sealFrame(frame, kind);
 }
 
-/** The header of a frame whose content is written behind it without being copied. */
+/** The header for a frame whose content is written separately, without copying. */
 export function frameHeader(kind: number, content: Uint8Array): Uint8Array {
   const header = allocateBytes(FRAME_HEADER_BYTES);
   header[8] = kind;
@@ -89,7 +89,10 @@ const numberBytes = new Uint8Array(NUMBER_BYTES);
 const numberView = new DataView(numberBytes.buffer);
 const numberFrames = new ByteArena();
 
-/** 8 bytes for a counter or a time: a big-endian double, exact for every integer below 2^53. Behind it a copy of `rest`. */
+/**
+ * A frame with a counter or time, followed by a copy of `rest`. The number is an 8-byte big-endian
+ * double, exact for every integer below 2^53.
+ */
 export function numberFrame(kind: number, value: number, rest: Uint8Array = EMPTY_BYTES): Uint8Array {
   const frame = numberFrames.take(FRAME_HEADER_BYTES + NUMBER_BYTES + rest.length);
   numberView.setFloat64(0, value);

@@ -11,7 +11,9 @@ const LINGER_MS = 2000;
 export interface FramedSocketHandlers {
   /** What it throws ends the connection with that reason; nothing escapes into the event loop. */
   onFrame(kind: number, content: Uint8Array): void;
-  /** Once, when the connection is over, whoever ended it. `reason` is undefined for an orderly end by the other side. */
+  /**
+   * Called once when either side closes the connection. `reason` is undefined for a graceful close.
+   */
   onClose(reason: Error | undefined): void;
 }
 
@@ -23,14 +25,19 @@ export class FramedSocket {
   readonly #handlers: FramedSocketHandlers;
   readonly #decoder: FrameDecoder;
   #open = true;
-  /** What was written in this turn and is not with the socket yet: requests and answers come in crowds, and each call of the system costs more than they do. */
+  /**
+   * Writes buffered during this event-loop iteration. Requests and responses come in bursts, and a
+   * system call costs more than encoding one.
+   */
   #gathered: Uint8Array[] = [];
   #gatheredBytes = 0;
   /** Monotonic ms of the last bytes received. */
   lastReceivedMs: number;
   bytesReceived = 0;
 
-  /** `head` are bytes that came together with the upgrade; they are decoded in a later turn, when the owner is ready. */
+  /**
+   * `head` holds bytes received with the upgrade. They are decoded later, once the owner is ready.
+   */
   constructor(socket: Socket, head: Uint8Array, options: { clock: Clock; frameBytesMax: number; handlers: FramedSocketHandlers }) {
     this.#socket = socket;
     this.#direct = new DirectWriter(socket);
@@ -44,12 +51,12 @@ export class FramedSocket {
     // The HTTP layer's idle timer must not end a connection that has its own.
     socket.setTimeout(0);
     socket.setNoDelay(true);
-    // Before the first listener, so that it is not handed out from in here.
+    // Unshift before adding a listener, so that no frame is delivered from the constructor.
     if (head.length > 0) socket.unshift(head);
     readChunks(socket, (chunk) => this.#receive(chunk));
     socket.on("end", () => {
       this.#finish(undefined);
-      // After an orderly `end` of ours the other side's end completes it.
+      // After a local `end`, the peer's end completes the close.
       socket.destroy();
     });
     socket.on("error", (error) => this.#finish(error));
@@ -115,7 +122,7 @@ export class FramedSocket {
     this.#socket.resume();
   }
 
-  /** Ends at once, what is buffered is lost. A no-op after the end. */
+  /** Closes immediately and discards buffered data. A no-op if already closed. */
   destroy(reason?: Error): void {
     this.#finish(reason);
   }

@@ -1,6 +1,7 @@
 /**
- * The HTTP side of a connection between members: which headers a dialler sends, and what an acceptor checks before a single frame flows.
- * Names and texts are etcd's (etcd: server/etcdserver/api/rafthttp), the frames behind the upgrade are our own.
+ * The HTTP handshake between members: the headers that a dialler sends and the checks that an
+ * acceptor makes before any frame. The names and texts are etcd's (server/etcdserver/api/rafthttp).
+ * The frames after the upgrade are holdfast's.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { type ClusterId, hexId, type MemberId } from "../base/ids.ts";
@@ -12,8 +13,9 @@ export const RAFT_PATH = "/raft/stream";
 export const SNAPSHOT_PATH = "/raft/snapshot";
 
 /**
- * Says that this member takes a proposal into the log in the term that it was made in, or never (see Raft `#handlePropose`). Members up to release 0bc424f do not say it,
- * and may pass one on to the next leader.
+ * Declares that this member appends a proposal only in the term in which it was made (see Raft
+ * `#handlePropose`). Members up to release 0bc424f omit it, and may forward a proposal to the next
+ * leader.
  */
 const PROPOSALS_HEADER = "X-Holdfast-Proposals";
 const IN_THEIR_TERM = "in-their-term";
@@ -65,7 +67,10 @@ export type HandshakeOutcome =
   | { readonly ok: true; readonly from: MemberId; readonly peerUrls: readonly string[]; readonly takesLateProposals: boolean }
   | { readonly ok: false; readonly status: number; readonly text: string };
 
-/** Checks in this order: version, cluster, addressee, sender. The order decides what a misconfigured member is told. */
+/**
+ * Checks the version, cluster, recipient and sender. The order decides which error a misconfigured
+ * member receives.
+ */
 export function checkHandshake(
   headers: IncomingHttpHeaders,
   protocol: string,
@@ -104,7 +109,7 @@ export function parseMemberId(text: string | undefined): MemberId | undefined {
   return id === 0n ? undefined : (id as MemberId);
 }
 
-/** Each side names its own version and the oldest it can live with; both must be content (etcd: checkVersionCompatibility). */
+/** Each side's version must be at least the other's minimum (etcd: checkVersionCompatibility). */
 export function versionsFit(headers: IncomingHttpHeaders, serverVersion: string): boolean {
   const theirs = parseVersion(headerText(headers, "x-server-version"));
   const theirMin = parseVersion(headerText(headers, "x-min-cluster-version"));
@@ -160,8 +165,8 @@ export function parsePeerUrl(url: string): PeerEndpoint | undefined {
 
 const BAD_CERTIFICATE = "tls: bad certificate";
 /**
- * What a member is told whose certificate another one refuses: it stands in the place of TLS's own alert. An etcd member that gets 403 or 410 takes itself for removed, and
- * ends for good.
+ * The response to a member whose certificate is rejected, sent instead of a TLS alert. It is 401
+ * because an etcd member that gets 403 or 410 considers itself removed and shuts down permanently.
  */
 export const BAD_CERTIFICATE_ANSWER = [
   "HTTP/1.1 401 Unauthorized",
@@ -174,7 +179,7 @@ export function remoteTlsError(status: number | undefined, text: string): Error 
   return (status === 401 || status === 403) && text === BAD_CERTIFICATE ? new Error(`remote error: ${text}`) : undefined;
 }
 
-/** Where to, for a request over HTTP. */
+/** The destination options for an HTTP request. */
 export function requestPlace(endpoint: PeerEndpoint): { socketPath: string } | { host: string; port: number } {
   return "path" in endpoint ? { socketPath: endpoint.path } : { host: endpoint.host, port: endpoint.port };
 }

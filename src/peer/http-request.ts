@@ -20,17 +20,18 @@ export interface PeerHttpRequest {
   /** Writes the body, and ends it, once the request is open. What it throws fails the request. */
   readonly write?: ((request: http.ClientRequest) => Promise<void>) | undefined;
   readonly clock: Clock;
-  /** Until the head of the answer is there. Default: as long as `signal` allows. */
+  /** Timeout for the response headers. Default: until `signal` aborts. */
   readonly timeoutMs?: number | undefined;
-  /** Ends the answer, too, while it comes in. */
+  /** Also aborts the response body. */
   readonly signal: AbortSignal;
   readonly tls?: TlsIdentity | undefined;
   readonly localAddress?: string | undefined;
 }
 
 /**
- * One request on a connection of its own, as far as the head of the answer: its body is for the caller to read, or to destroy. Rejects with the platform's error when the
- * peer could not be reached, and with the signal's reason.
+ * Sends one request on its own connection and resolves with the response headers. The caller must
+ * read or destroy the body. Rejects with the platform's error if the peer is unreachable, or with
+ * the signal's reason.
  */
 export function requestPeer(options: PeerHttpRequest): Promise<http.IncomingMessage> {
   const endpoint = parsePeerUrl(options.url);
@@ -82,14 +83,14 @@ export async function readAnswer(response: http.IncomingMessage, bytesMax: numbe
   return concatBytes(pieces);
 }
 
-/** Why it did not do what it was asked for. */
+/** Builds the error for a rejected request. */
 export async function refusedBy(response: http.IncomingMessage): Promise<PeerRefusedError> {
   const text = utf8Text(await readAnswer(response, REFUSAL_BYTES_MAX)).trim();
   const clusterId = response.headers["x-etcd-cluster-id"];
   return new PeerRefusedError(response.statusCode ?? 0, text, typeof clusterId === "string" ? clusterId : undefined);
 }
 
-/** By the system: there is no such listener. */
+/** True for ECONNREFUSED: nothing listens at the address. */
 export function isConnectionRefused(error: unknown): boolean {
   const { code, cause } = error as { code?: unknown; cause?: unknown };
   return code === "ECONNREFUSED" || (cause instanceof Error && isConnectionRefused(cause));

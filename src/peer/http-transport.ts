@@ -1,13 +1,16 @@
 /**
- * The peer transport of real members: one HTTP server per listen URL, one dialled connection to every other member.
+ * The network peer transport: one HTTP server per listen URL, and one dialled connection to every
+ * other member.
  *
- *   GET /members, /version            who is in the cluster (joiners ask), which version
- *   all else that etcd serves there   the same, as etcd's members say and ask it: etcd/endpoints.ts
- *   Upgrade on /raft/stream           raft messages and requests, dialler to acceptor: peer-link.ts and inbound-stream.ts
- *   Upgrade on /raft/snapshot         a state snapshot: snapshot-send.ts and snapshot-accept.ts
+ * - GET /members, /version: the member list, for joining members, and the version.
+ * - etcd's other peer endpoints: etcd/endpoints.ts.
+ * - Upgrade on /raft/stream: raft messages and requests from dialler to acceptor (peer-link.ts,
+ *   inbound-stream.ts).
+ * - Upgrade on /raft/snapshot: a state snapshot (snapshot-send.ts, snapshot-accept.ts).
  *
- * Senders which are not members (yet) are heard when they name the right cluster and were not removed: a joiner may be contacted by members it
- * has not learnt of. Their URLs are remembered, and dialled only once raft wants to answer them.
+ * A sender that is not a known member is accepted if it names the right cluster and was not
+ * removed, because a joining member may be contacted by members that it does not know yet. Its URLs
+ * are remembered, and dialled only when raft responds to it.
  */
 
 import * as http from "node:http";
@@ -66,7 +69,7 @@ const HEADERS_TIMEOUT_MS = 10_000;
 /** Longest wait for handlers to return when closing. */
 const CLOSE_WAIT_MS = 5000;
 const REFUSAL_LOG_INTERVAL_MS = 5000;
-/** Whose last one is remembered. */
+/** The number of distinct rejections whose last log time is remembered. */
 const REFUSALS_MAX = 32;
 
 interface Sender {
@@ -110,7 +113,7 @@ class HttpTransport implements HttpPeerTransport {
   readonly #running = new Set<Promise<void>>();
   /** When each refusal was last logged. */
   readonly #refusalsLogged = new Map<string, number>();
-  /** Who said that this member was removed. */
+  /** The peers that reported this member as removed. */
   readonly #removedBy = new Set<MemberId>();
   #closing: Promise<void> | undefined;
 
@@ -338,7 +341,7 @@ class HttpTransport implements HttpPeerTransport {
     if (endpoint === undefined) throw new Error(`not a peer URL: ${url}`);
     const settings: http.ServerOptions = {
       headersTimeout: HEADERS_TIMEOUT_MS,
-      // A snapshot takes its time; who reads a body looks at the pauses in it.
+      // A snapshot can take long, so body readers enforce an idle timeout instead.
       requestTimeout: 0,
       keepAliveTimeout: 5000,
       connectionsCheckingInterval: 2000,
@@ -381,11 +384,12 @@ class HttpTransport implements HttpPeerTransport {
     return `${bound.protocol}//${bound.hostname}:${address.port}`;
   }
 
-  /** Listens in the place of `web`, which gets the connections when everything about their certificates is right. */
+  /** Listens on behalf of `web`, and passes it the connections whose certificates are verified. */
   #secureServer(web: http.Server, settings: net.ServerOpts): net.Server {
     const { tls, clock } = this.#options;
     assert(tls !== undefined, "a secure listener has a certificate");
-    // One request per connection, so that one deadline suffices: a server that does not listen itself watches over none.
+    // One request per connection, so that one deadline suffices. Node enforces no timeouts for a
+    // server that does not listen itself.
     web.maxRequestsPerSocket = 1;
     const acceptor = new TlsAcceptor({
       clock,
@@ -532,7 +536,7 @@ class HttpTransport implements HttpPeerTransport {
   }
 
   #acceptStream(context: TransportContext, handlers: PeerHandlers, { from, stamp }: Sender, socket: Socket, head: Uint8Array): void {
-    // The same sender again: its older connection is a left-over of which it knows nothing any more.
+    // The sender has reconnected, so it has abandoned its older connection.
     this.#streams.get(from)?.destroy(new Error("replaced by a newer connection"));
     const connection: FramedSocket = new FramedSocket(socket, head, {
       clock: context.clock,
@@ -587,7 +591,7 @@ class HttpTransport implements HttpPeerTransport {
     else context.logger.info(fields, "connection of remote peer ended");
   }
 
-  /** A refused member comes again and again: once in a while is enough for each. */
+  /** A rejected member keeps retrying, so the warning is rate-limited per sender. */
   #warnRefused(context: TransportContext, request: http.IncomingMessage, text: string): void {
     const from = request.headers["x-server-from"];
     if (!this.#isNews(`${request.socket.remoteAddress} ${from} ${text}`)) return;

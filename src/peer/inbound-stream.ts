@@ -12,7 +12,7 @@ import { decodeMessages, decodeRequest, encodeError } from "./message-codec.ts";
 import type { PeerHandlers } from "./transport.ts";
 import { REQUESTS_MAX, type TransportContext } from "./transport-context.ts";
 
-/** Answers that a peer has not taken; more and the connection ends. */
+/** The connection is closed if the peer leaves more response bytes than this unread. */
 const ANSWER_BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The accepting end of a peer's connection: its raft messages and requests come in here. */
@@ -96,11 +96,12 @@ export class InboundStream {
   /** All messages are decoded before the first one is handed out. Returns how many there were. */
   #messages(content: Uint8Array): number {
     const messages = decodeMessages(content);
-    // Removed meanwhile: it learns so when it dials again.
+    // The sender was removed meanwhile. It learns that when it redials.
     if (this.#handlers.isRemoved(this.from)) throw new Error("the sender was removed");
     const self = this.#context.identity.memberId;
     for (const message of messages) {
-      // The peer's URL may belong to a replaced member now, or somebody forges (docs/internals/failure-catalogue.md: BM10, I14).
+      // The peer's URL may now belong to a replaced member, or the message is forged
+      // (docs/internals/failure-catalogue.md: BM10, I14).
       if (message.from !== this.from || message.to !== self) {
         this.#context.observer.receiveFailed?.(this.from);
         continue;

@@ -1,4 +1,7 @@
-/** Everything between members: the port, the real transport over HTTP upgrades, and one that stays inside the process. */
+/**
+ * Communication between members: the transport interface, and its HTTP and in-process
+ * implementations.
+ */
 export { PeerFrameError, PeerRefusedError, PeerTransportClosedError, PeerUnavailableError, SnapshotInProgressError } from "./errors.ts";
 export {
   type FetchedCluster,

@@ -2,7 +2,7 @@ import type { MemberId } from "../base/ids.ts";
 import type { Message } from "../raft/index.ts";
 import type { PeerKind, PeerRequestKind, PeerRequestOptions } from "./transport.ts";
 
-/** The way to one other member, whatever it runs. */
+/** The link to one other member, whether it runs holdfast or etcd. */
 export interface MemberLink {
   readonly id: MemberId;
   readonly kind: PeerKind;
@@ -11,7 +11,7 @@ export interface MemberLink {
   readonly connectedSinceMs: number | undefined;
   /** Begins to dial and never stops before `close`. */
   start(): void;
-  /** The peer showed that it is there: do not wait any longer. */
+  /** Redials immediately, because the peer is known to be up. */
   kick(): void;
   setUrls(urls: readonly string[]): void;
   enqueue(message: Message): void;

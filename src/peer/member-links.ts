@@ -1,6 +1,7 @@
 /**
- * The ways to all others. Members are dialled; senders which are not members (yet) are remembered with their URLs, and dialled only once raft wants to answer them. What a
- * member runs shows by how it speaks, and may change with each of its lives: the way to it changes with that.
+ * The links to all peers. Members are always dialled. Other senders are remembered with their URLs
+ * and dialled only when raft responds to them. A peer's protocol shows whether it runs holdfast or
+ * etcd. That can change at any restart, and its link is then replaced.
  */
 import type { MemberId } from "../base/ids.ts";
 import type { Message } from "../raft/index.ts";
@@ -20,7 +21,9 @@ export class MemberLinks {
   /** Senders that are not members; oldest first. */
   readonly #remotes = new Map<MemberId, { urls: readonly string[]; link: MemberLink | undefined }>();
   readonly #kinds = new Map<MemberId, PeerKind>();
-  /** Of the members, by their newest connection: see {@link takesLateProposals}. */
+  /**
+   * Members that declared no term check on their newest connection: see {@link takesLateProposals}.
+   */
   readonly #lateTakers = new Set<MemberId>();
 
   constructor(context: TransportContext, handlers: PeerHandlers) {
@@ -37,7 +40,7 @@ export class MemberLinks {
     return this.#links.get(peer);
   }
 
-  /** To a member, or to whoever was heard. */
+  /** The link to a member or to a remembered sender. */
   linkTo(peer: MemberId): MemberLink | undefined {
     const link = this.#links.get(peer);
     if (link !== undefined) return link;
@@ -55,7 +58,7 @@ export class MemberLinks {
     return this.#kinds.get(peer);
   }
 
-  /** Makes the links fit the members. Answers who has left. */
+  /** Updates the links to match the members. Returns the ids of those that left. */
   setPeers(peers: readonly PeerAddress[]): readonly MemberId[] {
     const wanted = new Set<MemberId>();
     for (const { id, urls } of peers) {
@@ -74,7 +77,7 @@ export class MemberLinks {
     for (const id of left) {
       this.#links.get(id)?.close();
       this.#links.delete(id);
-      // Who replays the log of a cluster sees members come that it has talked to before.
+      // Keep the kind unless it was removed: replaying the log can add a known member again.
       if (this.#handlers.isRemoved(id)) this.#kinds.delete(id);
     }
     for (const [id, remote] of this.#remotes) {
@@ -85,7 +88,7 @@ export class MemberLinks {
     return left;
   }
 
-  /** Somebody was heard, who can be reached there. */
+  /** Records a sender and its URLs. */
   learn(from: MemberId, urls: readonly string[]): void {
     const link = this.#links.get(from);
     if (link !== undefined) {
@@ -110,7 +113,7 @@ export class MemberLinks {
     this.#remotes.set(from, { urls, link: undefined });
   }
 
-  /** What was on its way to a member of the other kind is lost. */
+  /** Records what the peer runs. If that changes, the messages queued on its old link are lost. */
   found(peer: MemberId, kind: PeerKind): void {
     const before = this.#kinds.get(peer);
     if (before === kind) return;
@@ -134,20 +137,20 @@ export class MemberLinks {
     }
   }
 
-  /** The way to somebody who has just spoken as etcd does; undefined when nobody knows where it is. */
+  /** The link to a peer that has just used etcd's protocol; undefined if its URLs are unknown. */
   etcdLinkTo(peer: MemberId): EtcdLink | undefined {
     this.found(peer, "etcd");
     const link = this.linkTo(peer);
     return link instanceof EtcdLink ? link : undefined;
   }
 
-  /** From a handshake of one of our own members. */
+  /** Records what a holdfast member's handshake declared. */
   notePace(peer: MemberId, takesLateProposals: boolean): void {
     if (!takesLateProposals) this.#lateTakers.delete(peer);
     else if (this.#links.has(peer)) this.#lateTakers.add(peer);
   }
 
-  /** Etcd's members pass a proposal on to whoever leads next. */
+  /** etcd members forward a proposal to the next leader. */
   takesLateProposals(): boolean {
     for (const [id, { kind }] of this.#links) if (kind === "etcd" || this.#lateTakers.has(id)) return true;
     return false;

@@ -1,7 +1,8 @@
 /**
- * Peer transports that share one process: for in-memory clusters, tests and the simulator. No sockets, no real time: everything that
- * travels waits for a timer of the given clock, so a simulated clock makes a run repeatable. Messages are encoded and decoded on their way,
- * so nothing mutable is shared, `context` of entries does not travel, and what the real wire would refuse fails here too.
+ * In-process peer transports, for in-memory clusters, tests and the simulator. They use no sockets,
+ * and every delivery waits for the given clock, so a simulated clock makes a run repeatable.
+ * Messages are encoded and decoded in transit. As on a real network, no mutable state is shared,
+ * the `context` of entries is lost, and invalid messages fail.
  */
 
 import { RpcError } from "../api/rpc-errors.ts";
@@ -30,8 +31,9 @@ export type Parcel =
   | { readonly type: "snapshot-chunk"; readonly from: MemberId; readonly to: MemberId; readonly bytes: number };
 
 /**
- * Decides the fate of a parcel: the delays, in ms, of each of its copies. `[]` drops it, `[0]` delivers it in a later turn, `[0, 30]` delivers
- * it twice. A dropped request or response is never answered; a dropped chunk breaks the snapshot stream.
+ * Returns the delay in ms of each copy of a parcel. `[]` drops it, `[0]` delivers it in a later
+ * event-loop iteration, and `[0, 30]` delivers it twice. A dropped request or response leaves the
+ * caller waiting. A dropped chunk breaks the snapshot stream.
  */
 export type Route = (parcel: Parcel) => readonly number[];
 
@@ -53,11 +55,11 @@ export interface MemoryNetworkOptions {
   /** Default: delivers everything without delay. */
   readonly route?: Route | undefined;
   /**
-   * Carries a parcel to its receiver instead of `defer` and the clock: for a simulator whose members can stand still, so that what arrives meanwhile waits for
-   * them.
+   * Delivers a parcel instead of `defer` and the clock. The simulator uses it to hold parcels for a
+   * paused member.
    */
   readonly carry?: ((parcel: Parcel, delayMs: number, arrive: () => void) => void) | undefined;
-  /** Those members, and all others with them, speak as if they ran etcd. Default: nobody. */
+  /** Selects members that use etcd's protocol with all their peers. Default: none. */
   readonly speaksEtcd?: ((member: MemberId) => boolean) | undefined;
 }
 
@@ -85,7 +87,7 @@ export class MemoryNetwork {
     this.#route = options.route ?? (() => DELIVER);
   }
 
-  /** One per member and life: after `close`, ask for a new one. `clock` is the member's own, if it is not the network's. */
+  /** Create a new transport for each start of a member. `clock` overrides the network's clock. */
   transport(options: { clock?: Clock } = {}): PeerTransport {
     return new MemoryTransport(this, options.clock ?? this.clock);
   }
@@ -94,7 +96,7 @@ export class MemoryNetwork {
     this.#route = route;
   }
 
-  /** Cuts the way from one member to another, in this direction only; what is already on its way still arrives. */
+  /** Blocks traffic in one direction. Parcels already in flight still arrive. */
   cut(from: MemberId, to: MemberId): void {
     this.#addCut(from, to);
     this.#transports.get(from)?.linkChanged(to);
@@ -137,7 +139,7 @@ export class MemoryNetwork {
     }
   }
 
-  /** What each of the two takes the other for. */
+  /** The protocol that the two members use with each other. */
   kindBetween(one: MemberId, other: MemberId): PeerKind {
     return this.#speaksEtcd(one) || this.#speaksEtcd(other) ? "etcd" : "holdfast";
   }
@@ -180,7 +182,7 @@ export class MemoryNetwork {
   carry(parcel: Parcel, deliver: (to: MemoryTransport | undefined) => void): number {
     if (this.reach(parcel.from, parcel.to) === undefined) return 0;
     const delays = this.#route(parcel);
-    // The way is looked at when a parcel leaves; the receiver when it arrives.
+    // Partitions are checked on departure, and the receiver is looked up on arrival.
     const arrive = (): void => deliver(this.#transports.get(parcel.to));
     for (const ms of delays) this.#carry(parcel, ms, arrive);
     return delays.length;
@@ -190,19 +192,19 @@ export class MemoryNetwork {
 /** What a transport knows of one other member. */
 interface Link {
   readonly peer: MemberId;
-  /** Among the members that the server told of. */
+  /** True if the server listed it as a member. */
   isPeer: boolean;
   /** Raft may want to answer it before it is known as a member. */
   heard: boolean;
-  /** Undefined while the way is not open in both directions. */
+  /** Undefined unless traffic flows in both directions. */
   activeSinceMs: number | undefined;
   /** Messages on their way to it. */
   inFlight: number;
-  /** As unreachable, since the last message that left for it. */
+  /** True if it was reported unreachable since the last message was sent to it. */
   reported: boolean;
   /** It has said that this member was removed. */
   saidRemoved: boolean;
-  /** Where both speak as etcd does, from the first message on. */
+  /** Set from the first message on if the link uses etcd's protocol. */
   etcd: MemoryWay | undefined;
 }
 
@@ -249,7 +251,7 @@ export class MemoryTransport implements PeerTransport {
     for (const link of this.#links.values()) link.isPeer = false;
     for (const { id } of peers) if (id !== this.#handlers?.memberId) this.#linkTo(id).isPeer = true;
     this.linksChanged();
-    // As on the real wire, whoever is no member any more loses its connection, and learns why when it comes back.
+    // As on a real network, a removed member is disconnected and learns why when it reconnects.
     if (this.#handlers === undefined) return;
     for (const link of this.#links.values()) if (!link.isPeer) this.#network.connectAgain(link.peer, this.#handlers.memberId);
   }
@@ -293,7 +295,7 @@ export class MemoryTransport implements PeerTransport {
           return;
         } catch (error) {
           combined.throwIfAborted();
-          // What the receiver pronounced is final, as on the real wire.
+          // As on a real network, an error from the receiver is final.
           if (!(error instanceof StreamBroken)) throw error;
           if (attempt >= SNAPSHOT_ATTEMPTS_MAX) throw new PeerUnavailableError(to, "the snapshot could not be sent");
         }
@@ -335,7 +337,7 @@ export class MemoryTransport implements PeerTransport {
       this.#network.carry({ type: "request", from, to, kind }, (peer) => {
         if (peer === undefined) return;
         void peer.#serve(from, kind, copy, remote.signal, stamp).then((answer) => {
-          // An answer to somebody who was started anew meanwhile finds nobody.
+          // The response is dropped if the requester has restarted meanwhile.
           this.#network.carry(back, (self) => {
             if (self === this) settle(() => (answer instanceof Uint8Array ? resolve(answer) : reject(answer)));
           });
@@ -398,7 +400,7 @@ export class MemoryTransport implements PeerTransport {
     if (this.#network.reach(handlers.memberId, peer)?.holdsRemoved(handlers.memberId) === true) this.#removed(handlers, link);
   }
 
-  /** As on the real wire, it shows when the connection is made anew. */
+  /** As on a real network, a peer's exit is detected on reconnection. */
   peerEnded(peer: MemberId): void {
     if (this.#links.get(peer)?.isPeer === true) this.#later(RECONNECT_MS, () => this.#handlers?.onEnded(peer));
   }
@@ -552,7 +554,7 @@ export class MemoryTransport implements PeerTransport {
   }
 }
 
-/** As on the real wire, a sender that stands still must not keep its receiver from the state of another one. */
+/** As on a real network, a stalled sender must not block a snapshot from another sender. */
 async function* unlessSilent(
   clock: Clock,
   chunks: AsyncGenerator<Uint8Array, void, undefined>,
@@ -570,7 +572,7 @@ async function* unlessSilent(
       yield value;
     }
   } finally {
-    // Not waited for: it ends when its sender goes on.
+    // Not awaited, because it settles only when the sender resumes.
     chunks.return().catch(() => undefined);
   }
 }

@@ -50,7 +50,7 @@ const RECORD_OF: Readonly<Record<Message["type"], number>> = {
   "timeout-now": Wire.timeoutNow,
 };
 
-/** What it gave is never written to again, so that one is enough. */
+/** One shared writer suffices, because it never overwrites its results. */
 const writer = new PackWriter();
 
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "conf-change"];
@@ -65,7 +65,7 @@ function entryTypeOf(number: number): EntryType {
   return type;
 }
 
-/** A number that the other side would refuse must not leave: it would end the connection again and again. */
+/** Never send a number that the peer would reject: it would close the connection on every retry. */
 function counter(value: number): number {
   assert(Number.isSafeInteger(value) && value >= 0, "a counter is a non-negative safe integer");
   return value;
@@ -81,7 +81,7 @@ function id(value: bigint): bigint {
 const MESSAGE_BYTES_BASE = 128;
 const ENTRY_BYTES_BASE = 32;
 const ARRAY_HEAD_BYTES_MAX = 5;
-/** The fields of fixed size of whatever is no message. */
+/** Upper bound for the fixed-size fields of records other than messages. */
 const SMALL_BYTES_MAX = 64;
 
 /** Upper bound of the encoded size of a message, without walking its bytes. */

@@ -57,7 +57,7 @@ export class MessageQueue {
     return taken;
   }
 
-  /** Forgets everything; tells how many there were. */
+  /** Empties the queue and returns the number of dropped messages. */
   clear(): number {
     const dropped = this.length;
     this.#items = [];

@@ -1,6 +1,8 @@
 import type { MemberId } from "../base/ids.ts";
 
-/** What the transport tells the metrics. Called often: implementations must be cheap and must not throw. */
+/**
+ * The transport's metrics hooks. They are called often, so they must be cheap and must not throw.
+ */
 export interface PeerObserver {
   /** Bytes of frames written to a peer, with the raft messages in them. */
   sent?(to: MemberId, bytes: number, messages: number): void;

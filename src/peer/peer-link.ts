@@ -1,6 +1,7 @@
 /**
- * The way to one other member: a persistent connection that this member dials, the bounded queue of raft messages for it, and the requests
- * that wait for its answers. Data flows from here to there; back come only answers, pongs and signs of life.
+ * The link to another holdfast member: a persistent connection that this member dials, a bounded
+ * queue of raft messages, and the pending requests. The peer sends back only responses, pongs and
+ * keep-alives.
  */
 
 import { RpcError } from "../api/rpc-errors.ts";
@@ -29,9 +30,12 @@ const FRAME_TARGET_BYTES = 1024 * 1024;
 /** Bytes that may wait in the socket when another request is written. */
 const REQUEST_BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 const WARN_INTERVAL_MS = 5000;
-/** An attempt that nobody has answered for so long may have begun before the way was open: far more than a round trip. */
+/**
+ * A dial pending for this long, far more than a round trip, may predate the peer becoming
+ * reachable.
+ */
 const OLD_ATTEMPT_MS = 500;
-/** Who closes a connection that is younger may do so each time. */
+/** A connection closed before this age may be closed every time, so redialling backs off. */
 const STEADY_MS = 1000;
 /** A peer that another process claims to be must answer a ping within this time. */
 const RIVAL_MS = 500;
@@ -73,9 +77,12 @@ export class PeerLink implements MemberLink {
   #lastTickMs = 0;
   #connectedSinceMs: number | undefined;
   #flushScheduled = false;
-  /** The peer was reported and nothing has been sent since: report once per episode. */
+  /** True if the peer was reported unreachable and nothing has been sent since. */
   #reported = false;
-  /** Addresses that have refused since the connection was lost; undefined when it was told, or when there was no connection. */
+  /**
+   * Refused connection attempts since the connection was lost. Undefined once the peer's exit has
+   * been reported, or if it was never connected.
+   */
   #refusals: number | undefined;
   #requestSequence = 0;
   readonly #requests = new PassingMap<number, PendingRequest>();
@@ -113,7 +120,7 @@ export class PeerLink implements MemberLink {
     if (this.#state === "idle") this.#dial();
   }
 
-  /** The peer showed that it is there: do not wait any longer, neither for the next attempt nor for one that was lost on the way. */
+  /** The peer is known to be up: skips the backoff, and abandons a dial that appears lost. */
   kick(): void {
     if (this.#state === "dialling" && this.#context.clock.monotonicMs() - this.#dialledMs > OLD_ATTEMPT_MS) {
       this.#attempt?.abort(new Error("the peer was heard while nobody answered"));
@@ -175,7 +182,7 @@ export class PeerLink implements MemberLink {
       return;
     }
     if (this.#state === "connected" && !this.#flushScheduled) {
-      // Everything that is sent in this turn of the event loop shares frames and a system call.
+      // Messages sent in the same event-loop iteration share frames and a system call.
       this.#flushScheduled = true;
       soon(() => {
         this.#flushScheduled = false;
@@ -314,14 +321,15 @@ export class PeerLink implements MemberLink {
     this.#pump();
   }
 
-  /** Sends a sign of life and looks for the other side's. */
+  /** Sends a ping and checks the read deadline. */
   #tick(connection: FramedSocket): void {
     if (connection !== this.#connection) return;
     const { clock, limits } = this.#context;
     const now = clock.monotonicMs();
     const stalled = now - this.#lastTickMs > 2 * limits.keepaliveMs;
     this.#lastTickMs = now;
-    // After a stall of this process what the peer sent may still lie unread in the kernel: give it one more period.
+    // After this process stalls, the peer's data may still be unread in the kernel. Allow one more
+    // period.
     if (!stalled && now - connection.lastReceivedMs > limits.readDeadlineMs) {
       connection.destroy(new Error(`nothing received for ${limits.readDeadlineMs} ms`));
       return;
@@ -343,7 +351,7 @@ export class PeerLink implements MemberLink {
         return;
       }
       case FrameKind.response:
-        // An answer to a request that was given up meanwhile finds nobody.
+        // A response to a cancelled request is ignored.
         this.#requests.get(numberContent(content, { counter: true }))?.resolve(content.subarray(8));
         return;
       case FrameKind.failure: {
@@ -356,7 +364,7 @@ export class PeerLink implements MemberLink {
     }
   }
 
-  /** Goes before everything that is written, if it has changed. */
+  /** Sends the stamp ahead of any other frame, if it has changed. */
   #sendStamp(): void {
     if (this.#connection === undefined || this.#instance === undefined) return;
     const stamp = this.#context.stampFor(this.id);
@@ -390,7 +398,7 @@ export class PeerLink implements MemberLink {
     if (this.#closed) return;
     // Not because of the URL: the next attempt starts with the one that worked.
     this.#urlAt = Math.max(this.#urlAt - 1, 0);
-    // At once, to learn whether it has ended.
+    // Redial immediately, to detect whether the peer has exited.
     this.#retryLater(reason ?? new Error("closed by the peer"), wasSteady ? 0 : undefined);
   }
 
@@ -444,7 +452,7 @@ export class PeerLink implements MemberLink {
     this.#context.unreachable(this.id);
   }
 
-  /** An absent peer is normal for a while; say it at once and then now and again. */
+  /** A peer may be down for a while. Log immediately, then at intervals. */
   #warn(error: unknown): void {
     if (isOfEtcd(error)) return;
     const now = this.#context.clock.monotonicMs();
@@ -462,7 +470,7 @@ export class PeerLink implements MemberLink {
   }
 }
 
-/** Where our streams begin, etcd has a folder of streams, and says so. */
+/** etcd responds to holdfast's stream path with a redirect, because it is a directory there. */
 function isOfEtcd(error: unknown): boolean {
   return error instanceof PeerRefusedError && error.status >= 300 && error.status < 400;
 }

@@ -46,7 +46,7 @@ export class SnapshotAcceptor {
   #wake: () => void = () => undefined;
   #stopTicking: () => void;
   #offerTimer: Timer;
-  /** The sender was told where to begin. */
+  /** True once the start offset has been sent to the sender. */
   #accepting = false;
   /** Settles when the handler is through; never rejects. */
   finished: Promise<void> = Promise.resolve();
@@ -159,7 +159,7 @@ export class SnapshotAcceptor {
     this.#wake();
   }
 
-  /** A peer that drips must not occupy the place for ever. */
+  /** A very slow sender must not occupy the snapshot slot forever. */
   #demandSpeed(): void {
     if (!this.#accepting || this.#complete) return;
     const { clock, limits } = this.#context;

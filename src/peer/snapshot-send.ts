@@ -29,7 +29,7 @@ const CHUNK_BYTES_MAX = 256 * 1024;
 
 export interface SnapshotSendTarget {
   readonly peer: MemberId;
-  /** Asked anew for every attempt: the member may move. */
+  /** Called for every attempt, because the member's URLs may change. */
   urls(): readonly string[];
 }
 
@@ -217,8 +217,9 @@ class SnapshotSendConnection {
 }
 
 /**
- * Sends a sign of life every third of the silence limit and ends the connection when the other side is silent for longer than it, not counting
- * the time when this side does not listen. Returns what stops it; to be called when the connection is over.
+ * Sends a keep-alive every third of the silence limit, and closes the connection if the peer
+ * exceeds that limit. Time during which this side is not reading does not count. Returns a stop
+ * function to call when the connection closes.
  */
 export function keepAlive(
   context: TransportContext,

@@ -12,7 +12,7 @@ import type { PeerKind } from "./transport.ts";
 export interface HttpPeerTransportOptions {
   /** Where to accept, e.g. `http://127.0.0.1:2380`; port 0 picks a free one (see `boundUrls`). */
   readonly listenUrls: readonly string[];
-  /** Others may listen there, too, who want that as well; without effect before Node 22.12. */
+  /** Shares the port with other listeners that also set this. No effect before Node 22.12. */
   readonly reusePort?: boolean | undefined;
   /** This member's own advertised URLs: tell a peer that does not know this member yet where to answer. */
   readonly advertisedPeerUrls: readonly string[];
@@ -39,7 +39,10 @@ export interface PeerTransportLimits {
   readonly queueBytesMax: number;
   /** Largest body of a `request`. Default 1 MiB. */
   readonly requestBytesMax: number;
-  /** First and longest pause between two attempts to connect. Defaults 50 and 200 ms: after a partition nobody should wait for it. */
+  /**
+   * Initial and maximum reconnect backoff. Defaults 50 and 200 ms, to recover quickly from a
+   * partition.
+   */
   readonly reconnectMinMs: number;
   readonly reconnectMaxMs: number;
   /** Longest wait for one attempt to connect, handshake included. Default 2000 ms. */
@@ -56,11 +59,11 @@ export interface PeerTransportLimits {
   readonly snapshotBytesMax: number;
   /** A snapshot that arrives more slowly than this on average (after a first minute) is refused. Default 64 KiB/s. */
   readonly snapshotBytesPerSecondMin: number;
-  /** TCP connections accepted at once, over all listeners each. Default 1024. */
+  /** Maximum concurrent TCP connections per listener. Default 1024. */
   readonly connectionsMax: number;
 }
 
-/** After so long without a word the other side of a snapshot's stream counts as gone. */
+/** A snapshot connection that is silent for this long is considered dead. */
 export const SNAPSHOT_SILENCE_MS = 30_000;
 
 export function resolveLimits(given: Partial<PeerTransportLimits> = {}): PeerTransportLimits {
@@ -83,7 +86,7 @@ export function resolveLimits(given: Partial<PeerTransportLimits> = {}): PeerTra
   };
 }
 
-/** Requests of one member to another that are under way at a time: more are not sent, and not taken. */
+/** Maximum concurrent requests from one member to another, enforced on both sides. */
 export const REQUESTS_MAX = 1024;
 /** Bytes that may wait in a socket before more are written. */
 export const SOCKET_BUFFER_BYTES_MAX = 1024 * 1024;
@@ -101,11 +104,11 @@ export interface TransportContext {
   readonly localAddress: string | undefined;
   /** The socket is destroyed when the transport closes. */
   track(socket: Socket): void;
-  /** Tells the server, in a later microtask: never from inside one of its own calls. */
+  /** Notifies the server in a later microtask, never from inside one of its own calls. */
   unreachable(peer: MemberId): void;
-  /** The same for a peer that has ended. */
+  /** As `unreachable`, for a peer whose process has exited. */
   ended(peer: MemberId): void;
-  /** What a peer runs has shown. */
+  /** Reports whether a peer runs holdfast or etcd. */
   found(peer: MemberId, kind: PeerKind): void;
   /** That peer cannot take the entry at `index`. */
   unsendable(peer: MemberId, index: LogIndex): void;

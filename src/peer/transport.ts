@@ -1,6 +1,7 @@
 /**
- * The network port between members. The real one (HTTP Upgrade to frames of MessagePack on the peer port) and the simulator's implement it.
- * Sending never blocks: a slow or absent peer drops messages and is reported to raft as unreachable.
+ * The transport between members. It is implemented over the network (MessagePack frames after an
+ * HTTP Upgrade on the peer port) and in process. Sending never blocks: messages to a slow or absent
+ * peer are dropped, and the peer is reported to raft as unreachable.
  */
 import type { LightEnding } from "../base/abort-listeners.ts";
 import type { ClusterId, LogIndex, MemberId } from "../base/ids.ts";
@@ -8,7 +9,9 @@ import type { Message, SnapshotRequest } from "../raft/index.ts";
 import type { FetchedCluster } from "./fetch-members.ts";
 
 export interface PeerTransport {
-  /** The options of a request may be an object that makes its signal when asked, and cannot be copied by spreading it. */
+  /**
+   * True if request options may create their signal lazily, in which case they cannot be spread.
+   */
   readonly takesEnding?: boolean;
   /** Begins to accept and to dial. Handlers are called from then on, never from inside a call to the transport. */
   start(handlers: PeerHandlers): Promise<void>;
@@ -20,31 +23,36 @@ export interface PeerTransport {
    */
   send(messages: readonly Message[]): void;
   /**
-   * What the member was found to run: "etcd" hears and says what etcd does, so that the server has to mind what etcd can bear. Undefined: not known yet. Remembered
-   * over breaks of the connection, and changed when one shows something else. A transport without it has none but our own members.
+   * What the member runs; undefined if not yet known. For "etcd", the server must send only what
+   * etcd can handle. The value survives disconnections and changes when a new connection shows
+   * otherwise. A transport without this method has only holdfast members.
    */
   kindOf?(peer: MemberId): PeerKind | undefined;
   /**
-   * Streams a state snapshot beside its raft message. To an etcd member `source` has to be of the format "bolt", as of exactly the index that the message tells.
-   * Resolves when the receiver has stored and handed it to raft; rejects otherwise.
-   * At most one per peer at a time. Resumes after a broken connection from what the receiver already has, while `chunks` can be re-read from an offset.
-   * The caller closes `source`.
+   * Streams a state snapshot with its raft message, at most one per peer at a time. Resolves when
+   * the receiver has stored it and passed it to raft, and rejects otherwise. After a broken
+   * connection it resumes from the receiver's offset. For an etcd member, `source` must have the
+   * format "bolt" and match the message's index exactly. The caller closes `source`.
    */
   sendSnapshot(message: SnapshotRequest, source: SnapshotSource, signal: AbortSignal): Promise<void>;
   /**
-   * A small request to one member (forwarded lease calls, hash comparison, promote): see PeerHandlers.onRequest. An etcd member is asked by the HTTP request that it
-   * serves for this; what it serves none for is refused.
+   * Sends a small request to one member (forwarded lease calls, hash comparison, promotion): see
+   * PeerHandlers.onRequest. For an etcd member it uses the equivalent HTTP endpoint, and rejects if
+   * there is none.
    */
   request(to: MemberId, kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Promise<Uint8Array>;
   /** What that member answers to GET /version, as JSON: `etcdserver`, `etcdcluster` and, from 3.6 on, `storage`. Rejects when it does not answer. */
   fetchVersion?(peer: MemberId, options: { signal: AbortSignal }): Promise<string>;
   /** Monotonic ms since when the peer has been connected without a break; undefined when it is not. */
   activeSince(peer: MemberId): number | undefined;
-  /** Whether some other member is of an earlier release, which may get a proposal into the log in a later term than the one it was made in. Without it: none is. */
+  /**
+   * True if some peer may append a proposal in a later term than the one in which it was made, as
+   * etcd and earlier releases do. Absent means false.
+   */
   takesLateProposals?(): boolean;
   /**
-   * The member list of a running cluster, as whoever has applied most tells it; undefined when nobody runs. Callable before `start`. A transport without it stands on
-   * HTTP, where anybody can ask.
+   * The member list from the running member with the highest applied index; undefined if none runs.
+   * Callable before `start`. HTTP transports omit it, since callers can use GET /members.
    */
   fetchMembers?(): FetchedCluster | undefined;
   /** Ends everything; idempotent, also before and during `start`. */
@@ -62,10 +70,10 @@ export type PeerKind = "holdfast" | "etcd";
 export type PeerRequestKind = "lease-renew" | "lease-time-to-live" | "member-promote" | "hash-kv" | "status" | "progress-reset";
 
 export interface PeerRequestOptions {
-  /** The same as `signal` for whoever only listens. */
+  /** A cheaper equivalent of `signal`, for code that only listens for the abort. */
   readonly ending?: LightEnding | undefined;
   readonly signal: AbortSignal;
-  /** The token of the client for whom it is asked. Etcd members judge a promotion by it. */
+  /** The auth token of the originating client. etcd members use it to authorize a promotion. */
   readonly token?: string | undefined;
 }
 
@@ -85,13 +93,16 @@ export interface PeerHandlers {
   /** A peer has found that another process answers at this member's address. */
   onDuplicate?(finding: string): void;
   onMessage(message: Message, stamp?: string): void;
-  /** An incoming state snapshot, of the format that `info` tells. Consume `chunks`, verify, store; resolve when raft has been given the message. `have` of a partial one is asked first, to resume. */
+  /**
+   * Receives a state snapshot in the format given by `info`. Consume `chunks`, verify and store
+   * them, and resolve once raft has the message. `snapshotBytesHeld` is called first, to resume.
+   */
   onSnapshot(message: SnapshotRequest, chunks: AsyncIterable<Uint8Array>, info: SnapshotInfo, stamp?: string): Promise<void>;
   /** Bytes of that snapshot (by its digest id) already stored here; 0 for none. */
   snapshotBytesHeld(info: SnapshotInfo): Promise<number>;
   /**
-   * Rejections with an EtcdError, and what it throws, arrive at the caller as the same EtcdError (reason, code, message). Who needs no signal does not look at it: it is
-   * made then.
+   * An EtcdError thrown or rejected here reaches the caller with the same reason, code and message.
+   * `options.signal` is created lazily, so read it only if needed.
    */
   onRequest(
     from: MemberId,
@@ -100,12 +111,18 @@ export interface PeerHandlers {
     options: PeerRequestOptions,
     stamp?: string,
   ): Uint8Array | Promise<Uint8Array>;
-  /** For GET /downgrade/enabled, which a joining etcd member asks. Without it no downgrade is. */
+  /** Serves GET /downgrade/enabled for a joining etcd member. Absent means false. */
   isDowngradeEnabled?(options: { signal: AbortSignal }): Promise<boolean>;
   onUnreachable(peer: MemberId): void;
-  /** It was connected, and now nobody listens at its addresses: its process has ended, and others learn that as well. */
+  /**
+   * A previously connected peer now refuses connections at all its addresses, so its process has
+   * exited. The other members detect that too.
+   */
   onEnded(peer: MemberId): void;
-  /** An etcd member could not take the entry at `index`, so that neither it nor anything behind it was sent. Its state can be. */
+  /**
+   * An etcd member cannot accept the entry at `index`, so neither it nor later entries were sent. A
+   * snapshot can be sent instead.
+   */
   onUnsendable?(peer: MemberId, index: LogIndex): void;
   /** True when that id was removed from the cluster: its connections are refused with that reason. */
   isRemoved(peer: MemberId): boolean;
@@ -126,15 +143,18 @@ export interface PeerHandlers {
 export interface SnapshotInfo {
   /** Names the content, so that a resumed stream continues the same bytes. */
   readonly id: string;
-  /** 0 for what an etcd member sends: it does not tell before. */
+  /** 0 for a snapshot from an etcd member, which does not announce the size. */
   readonly sizeBytes: number;
-  /** "bolt": the bytes are etcd's database file, as of the index of the message, with no digest behind it. Without it: our own state. */
+  /**
+   * "bolt" means etcd's database file as of the message's index, without a trailing digest. Absent
+   * means holdfast's own format.
+   */
   readonly format?: "bolt" | undefined;
 }
 
 export interface SnapshotSource {
   readonly info: SnapshotInfo;
-  /** Beside the format "bolt": the members as JSON of etcd's old store, without which an etcd 3.5 or 3.6 that receives the snapshot ends itself. */
+  /** For the format "bolt": the members as v2 store JSON. etcd 3.5 and 3.6 crash without it. */
   readonly oldStore?: Uint8Array | undefined;
   /** Bytes from `offset` on, in chunks whose memory is not used again. */
   read(offset: number): AsyncIterable<Uint8Array>;

@@ -5,9 +5,9 @@ import { RowSpace } from "../row-spaces.ts";
 /** Row space, main and sub revision: all of the key of a put, and the beginning of all others among the revisions. */
 const POSITION_BYTES = 13;
 
-/** Goes through the entries of a block, and takes their keys for positions. It makes no object for an entry. */
+/** Iterates over the entries of a block and parses their keys as positions, without allocating. */
 export class BlockWalk {
-  /** Of the entry: -1 in the row spaces before the revisions, Infinity in those behind them. */
+  /** The entry's revision: -1 in row spaces before the revisions, Infinity in those after them. */
   main = 0;
   sub = 0;
   /** The entry is the row of a put, and not its removal. */
@@ -24,7 +24,7 @@ export class BlockWalk {
     this.#cursor = new Cursor(bytes);
   }
 
-  /** Stands before the first entry of the block in `bytes[from, to)`. */
+  /** Positions the walk before the first entry of the block in `bytes[from, to)`. */
   begin(from: number, to: number): this {
     this.main = -1;
     this.valueTo = from;
@@ -32,7 +32,7 @@ export class BlockWalk {
     return this;
   }
 
-  /** False at the end, and where the bytes make no sense. */
+  /** False at the end, or if the bytes are malformed. */
   next(): boolean {
     const cursor = this.#cursor;
     if (this.valueTo >= this.#end) return false;
@@ -50,7 +50,7 @@ export class BlockWalk {
     return true;
   }
 
-  /** Goes on to that put; false if the block has none there. Positions are asked for in their order. */
+  /** Advances to that put; false if the block lacks it. Positions must be requested in order. */
   seek(main: number, sub: number): boolean {
     while (this.main < main || (this.main === main && this.sub < sub)) if (!this.next()) return false;
     return this.isPut && this.main === main && this.sub === sub;
@@ -60,7 +60,7 @@ export class BlockWalk {
     let key = this.#key;
     this.isPut = length === POSITION_BYTES && key[POSITION_BYTES] === VALUE;
     if (length < POSITION_BYTES) {
-      // The index of a table has keys that are only as long as it takes to lie between two blocks.
+      // Keys in a table's index are shortened to the minimum that separates two blocks.
       for (let i = 0; i < POSITION_BYTES; i += 1) this.#padded[i] = i < length ? (key[i] as number) : 0;
       key = this.#padded;
     }

@@ -1,10 +1,10 @@
-/** Positions of changes in their order, side by side. */
+/** Sorted change positions, as parallel arrays. */
 export interface Positions {
   readonly mains: Float64Array;
   readonly subs: Uint32Array;
 }
 
-/** Where the first one stands that is not before (main, sub); their number if all are. */
+/** The index of the first position at or after (main, sub); the length if there is none. */
 export function firstFrom({ mains, subs }: Positions, main: number, sub: number): number {
   let low = 0;
   let high = mains.length;

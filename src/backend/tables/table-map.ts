@@ -3,19 +3,19 @@ import { Cursor, FOOTER_BYTES, FOOTER_END, TRAILER_BYTES, uint32 } from "../leve
 import { BlockWalk } from "./block-walk.ts";
 import { firstFrom, type Positions } from "./positions.ts";
 
-/** Where the revisions lie in a table: 16 bytes for each block. */
+/** The revision range of each block in a table, at 16 bytes per block. */
 export interface TableMap {
   readonly path: string;
-  /** Of each block: none of its rows is behind that, and all of the next one are. */
+  /** Per block, a position at or after all of its rows and before all rows of the next block. */
   readonly limits: Positions;
-  /** Where each block begins; behind the last, where that ends, with its trailer. */
+  /** The start of each block, followed by the end of the last, including its trailer. */
   readonly starts: Uint32Array;
   /** It has no revision outside of these. */
   readonly firstMain: number;
   readonly lastMain: number;
 }
 
-/** Undefined for a table that is still being written, or makes no sense. @throws the system's error */
+/** Undefined for an unfinished or malformed table. @throws the system's error */
 export async function mapTable(path: string): Promise<TableMap | undefined> {
   const file = await open(path, "r");
   try {

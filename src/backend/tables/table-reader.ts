@@ -1,8 +1,10 @@
 /**
- * Rows of puts, read out of LevelDB's tables past LevelDB, which takes 5 us to hand over one. That is sound for these rows alone: each is written once, so that any
- * table that has it has the right one, and its checksum covers its position. Whatever is not found here, for whichever reason, is LevelDB's to find or to complain of.
+ * Reads put rows directly from LevelDB's table files, bypassing LevelDB's cost of 5 us per row.
+ * This is safe only for put rows: each is written once, so any copy is correct, and its checksum
+ * covers its position. A row that is not found here, for any reason, is read through LevelDB.
  *
- * Reads block the thread, which is the quickest way to what the system has in its cache. Where they have to wait for a disk they are soon left to LevelDB's threads.
+ * Reads are blocking, which is fastest for data in the page cache. When they start to wait for the
+ * disk, they are left to LevelDB's threads.
  */
 import { closeSync, openSync, readSync } from "node:fs";
 import { readdir } from "node:fs/promises";
@@ -14,15 +16,21 @@ import { BlockWalk } from "./block-walk.ts";
 import { firstFrom, type Positions } from "./positions.ts";
 import { mapTable, type TableMap } from "./table-map.ts";
 
-/** Blocks that lie together are one read, up to this. Beside the copying of a larger one LevelDB costs nothing. */
+/**
+ * Adjacent blocks are read together up to this size. For larger ones, copying outweighs LevelDB's
+ * overhead.
+ */
 const READ_BYTES_MAX = 64 << 10;
 const TURN_MS = 1;
-/** A read that takes longer has waited. */
+/** A slower read is assumed to have waited for the disk. */
 const CACHED_READ_MS = 0.08;
-/** One part in so many of the thread's time may go into such waits, and so much at a stretch. */
+/** Disk waits may take 1/WAIT_SHARE of the thread's time, and at most WAIT_MS_MAX in a burst. */
 const WAIT_SHARE = 5;
 const WAIT_MS_MAX = 10;
-/** The newest rows are in no table: not each one that is missed is a reason to look for new ones. */
+/**
+ * Minimum interval between scans for new tables. Misses are normal: the newest rows are in no
+ * table.
+ */
 const SURVEY_MS = 1000;
 
 /** What one caller asks for. */
@@ -70,7 +78,7 @@ export class TableReader {
     return wanted.rows;
   }
 
-  /** Looks which tables there are by now. */
+  /** Rescans the directory for tables. */
   survey(): Promise<void> {
     this.#survey ??= this.#mapTables().then(() => {
       this.#survey = undefined;
@@ -95,7 +103,10 @@ export class TableReader {
     }
   }
 
-  /** Open only meanwhile: descriptors are few, and one that is kept would keep the room of a table that LevelDB has deleted. */
+  /**
+   * Opens the file only for this call. Descriptors are scarce, and an open one would hold the disk
+   * space of a deleted table.
+   */
   #readTable(table: TableMap, wanted: Wanted, from: number, to: number): void {
     let file: number | undefined;
     try {
@@ -109,7 +120,10 @@ export class TableReader {
     }
   }
 
-  /** Takes the rows from `from` on whose blocks lie together. Returns where to go on. */
+  /**
+   * Reads the rows, starting at `from`, whose blocks are adjacent. Returns the index to resume
+   * from.
+   */
   #readRun(file: number, { limits, starts }: TableMap, { mains, subs, slots, rows }: Wanted, from: number, to: number): number {
     if (rows[slots[from] as number] !== undefined) return from + 1;
     const isUpTo = (block: number, at: number): boolean =>
@@ -133,7 +147,7 @@ export class TableReader {
     return end;
   }
 
-  /** False if the bytes are not to be had now. */
+  /** False if the read is throttled or incomplete. */
   #read(file: number, offset: number, length: number): boolean {
     const startMs = this.#nowMs();
     if (startMs < this.#restsUntilMs) return false;

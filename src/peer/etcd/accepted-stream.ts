@@ -18,11 +18,11 @@ export interface AcceptedStreamOptions {
   /** Its head has been sent. */
   readonly response: ServerResponse;
   readonly translator: Translator;
-  /** Once. `lost`: messages that have not left. */
+  /** Called once. `lost` is the number of unsent messages. */
   readonly onClose: (lost: number) => void;
 }
 
-/** A stream that an etcd member has dialled, in whose endless answer this member writes what it has to say. */
+/** A stream dialled by an etcd member. This member writes its messages to the endless response. */
 export class AcceptedStream {
   readonly kind: StreamKind;
   readonly #context: TransportContext;
@@ -32,7 +32,7 @@ export class AcceptedStream {
   #open = true;
   #pumpScheduled = false;
   #timer: Timer;
-  /** Monotonic ms when the socket last took something, or had nothing to take. */
+  /** Monotonic ms when the socket last accepted data or had none pending. */
   #progressMs: number;
   readonly #written = (): void => {
     this.#progressMs = this.#context.clock.monotonicMs();
@@ -56,7 +56,7 @@ export class AcceptedStream {
   push(message: Message): boolean {
     if (!this.#open || !this.#queue.push(message)) return false;
     if (!this.#pumpScheduled) {
-      // Everything that is sent in this turn of the event loop shares a write.
+      // Messages sent in the same event-loop iteration share one write.
       this.#pumpScheduled = true;
       queueMicrotask(() => {
         this.#pumpScheduled = false;
@@ -89,7 +89,9 @@ export class AcceptedStream {
     }
   }
 
-  /** The other side gives up a stream on which nothing comes for long, and so does this one when nothing is taken. */
+  /**
+   * etcd closes a stream that stays silent too long. This side closes one that etcd stops reading.
+   */
   #tick(): void {
     const { clock, limits } = this.#context;
     const now = clock.monotonicMs();

@@ -1,6 +1,7 @@
 /**
- * Entries at which an etcd member ends itself when it applies them, and again at each start: one of them in a shared log, and the cluster is gone. Looked at before they
- * leave, and when they come in as proposals.
+ * Detects entries that crash an etcd member when it applies them, and again at every restart. One
+ * such entry in a shared log destroys the cluster. Entries are checked before they are sent and
+ * when they arrive as proposals.
  */
 import { ProtoDecodeError } from "../../api/wire/decode-error.ts";
 import { Reader } from "../../api/wire/reader.ts";
@@ -20,7 +21,7 @@ const REQUESTS: readonly (readonly [number, number])[] = [
   [1300, 1302],
 ];
 
-/** Undefined for an entry that every etcd member can apply, or refuse. */
+/** Why the entry would crash etcd. Undefined if every etcd member can apply or reject it. */
 export function whyUnbearable({ type, data }: EtcdEntry): string | undefined {
   if (data.length === 0) return type === "normal" ? undefined : "a configuration change without content";
   try {

@@ -26,7 +26,7 @@ export function requireMethod(request: IncomingMessage, response: ServerResponse
   throw new HttpRefusal(405, "Method Not Allowed");
 }
 
-/** The body piece by piece. Ends with an error when nothing comes for `silenceMs`, not counting the time in which nobody asks for more. */
+/** Yields the body in chunks. Fails if a requested chunk does not arrive within `silenceMs`. */
 export async function* bodyOf(
   { clock }: Pick<TransportContext, "clock">,
   request: IncomingMessage,

@@ -1,15 +1,18 @@
 import { concatBytes } from "../../base/bytes.ts";
 
-/** Asks for so many bytes at a time and is given them. */
+/** Yields the number of bytes that it needs next, and receives them. */
 export type Parser = Generator<number, never, Uint8Array>;
 
-/** Feeds a parser with what comes in, in pieces of any size. What it gets is a view where it came in one piece; nobody writes to that again. */
+/**
+ * Feeds a parser from chunks of any size. The parser gets a view if its bytes arrived in one chunk.
+ * That memory is never overwritten.
+ */
 export class ByteParser {
   readonly #parser: Parser;
   #wanted: number;
   #pieces: Uint8Array[] = [];
   #length = 0;
-  /** What it throws, and what the parser throws, comes out of `push`. */
+  /** Errors thrown by the parser propagate from `push`. */
   constructor(parser: Parser) {
     this.#parser = parser;
     this.#wanted = parser.next().value;

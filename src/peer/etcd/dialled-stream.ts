@@ -14,16 +14,18 @@ const DIAL_INTERVAL_MS = 100;
 export interface DialledStreamOptions {
   readonly peer: MemberId;
   readonly kind: StreamKind;
-  /** Asked anew for each attempt. `failed`: the last one did not get through at that URL. */
+  /** Called for each attempt. `failed` is the URL at which the previous attempt failed. */
   readonly url: (failed: string | undefined) => string | undefined;
-  /** Signs of life included. What it throws ends the connection. */
+  /** Also receives link heartbeats. If it throws, the connection is closed. */
   readonly onMessage: (message: EtcdMessage, kind: StreamKind) => void;
   readonly onOpen: () => void;
-  /** After each attempt; `wasOpen` when it had got through. */
+  /** Called after each attempt. `wasOpen` is true if it had connected. */
   readonly onDown: (error: unknown, wasOpen: boolean) => void;
 }
 
-/** One of the two streams on which this member hears another: dialled again and again, until it is closed. */
+/**
+ * One of the two streams on which this member receives from an etcd member. Redials until closed.
+ */
 export class DialledStream {
   readonly #context: TransportContext;
   readonly #options: DialledStreamOptions;
@@ -62,7 +64,7 @@ export class DialledStream {
     this.#options.onDown(error, wasOpen);
   }
 
-  /** Resolves at an orderly end. */
+  /** Resolves when the peer closes the stream gracefully. */
   async #listen(): Promise<void> {
     const { peer, kind } = this.#options;
     const { clock, limits, identity, tls, localAddress, advertisedPeerUrls } = this.#context;
@@ -98,7 +100,7 @@ export class DialledStream {
       let tickMs = heardMs;
       const tick = (): void => {
         const now = clock.monotonicMs();
-        // After a stall of this process what the peer sent may still lie unread in the kernel.
+        // After this process stalls, the peer's data may still be unread in the kernel.
         const stalled = now - tickMs > 2 * limits.keepaliveMs;
         tickMs = now;
         if (!stalled && now - heardMs > limits.readDeadlineMs) settle(new Error(`nothing received for ${limits.readDeadlineMs} ms`));

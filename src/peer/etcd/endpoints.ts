@@ -1,6 +1,7 @@
 /**
- * What etcd members ask over plain HTTP (docs/internals/formats.md, "Peers that run etcd"). Checks, their order and their texts are etcd's, but for one: 403 and 410 make an etcd member
- * end itself for good, so that nobody gets them but who was removed.
+ * The HTTP endpoints that etcd members call (docs/internals/formats.md, "Peers that run etcd"). The
+ * checks, their order and their texts are etcd's, with one exception: 403 and 410 make an etcd
+ * member shut down permanently, so only removed members receive them.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { hexId } from "../../base/ids.ts";
@@ -22,7 +23,7 @@ export interface EndpointPorts {
 }
 
 const STREAM = /^\/raft\/stream\/([^/]*)\/([^/]*)$/;
-/** Bodies that are being read at a time. */
+/** The most request bodies read concurrently. */
 const POSTS_MAX = 32;
 
 export class EtcdEndpoints {
@@ -132,7 +133,7 @@ export class EtcdEndpoints {
     if (handlers.isRemoved(from)) {
       throw new HttpRefusal(403, JSON.stringify({ message: "cannot process message from removed member" }), "application/json");
     }
-    // etcd answers 403 here, too, and so ends a member whose list is old.
+    // etcd responds with 403 here, which shuts down a sender whose member list is stale.
     if (to !== context.identity.memberId) throw new HttpRefusal(412, "to field mismatch");
   }
 
@@ -147,14 +148,14 @@ export class EtcdEndpoints {
       return;
     }
     const { status, text, contentType } = error instanceof HttpRefusal ? error : new HttpRefusal(500, "error processing raft message");
-    // What was not read of the request ends with its connection.
+    // Close the connection to discard the unread part of the request.
     response.shouldKeepAlive = false;
     response.once("finish", () => request.socket.destroySoon());
     response.writeHead(status, { "Content-Type": contentType }).end(contentType === "application/json" ? text : `${text}\n`);
   }
 }
 
-/** One of ours that has not learnt yet that this member is of its kind. */
+/** Rejects a holdfast sender that has not yet learned that this member also runs holdfast. */
 function requireEtcd(request: IncomingMessage, response: ServerResponse): void {
   if (headerOf(request, OWN_FRAMES_HEADER.toLowerCase()) === undefined) return;
   response.setHeader("Upgrade", RAFT_PROTOCOL);

@@ -1,6 +1,7 @@
 /**
- * The way to a member that runs etcd, as it expects it (docs/internals/formats.md, "Peers that run etcd"): whoever wants to hear dials. So this member dials two streams and hears on
- * them, and writes what it has to say into two streams that the other one dials; until those are there it posts.
+ * The link to a member that runs etcd (docs/internals/formats.md, "Peers that run etcd"). In etcd's
+ * protocol the receiver dials. This member dials two streams to receive, and sends on two streams
+ * that the peer dials. Until those exist, it sends messages by POST.
  */
 import type { ServerResponse } from "node:http";
 import { hexId, type MemberId } from "../../base/ids.ts";
@@ -37,9 +38,12 @@ export class EtcdLink implements MemberLink {
   #closed = false;
   #connectedSinceMs: number | undefined;
   #prober: Prober | undefined;
-  /** It was reported and nothing got through since. */
+  /** True if the peer was reported unreachable and nothing has been sent since. */
   #reported = false;
-  /** Addresses that have refused since the connection was lost; undefined when it was told, or when there was no connection. */
+  /**
+   * Refused connection attempts since the connection was lost. Undefined once the peer's exit has
+   * been reported, or if it was never connected.
+   */
   #refusals: number | undefined;
   #lastWarnMs = Number.NEGATIVE_INFINITY;
 
@@ -100,9 +104,9 @@ export class EtcdLink implements MemberLink {
     if (urls.length !== this.urls.length || urls.some((url, i) => url !== this.urls[i])) this.#urls.urls = urls;
   }
 
-  /** It has dialled a stream, whose head is sent. */
+  /** Accepts a stream that the peer dialled. The response headers are already sent. */
   accept(kind: StreamKind, response: ServerResponse): void {
-    // The same member again: it knows nothing any more of the older one.
+    // The peer has reconnected, so it has abandoned the older stream.
     this.#accepted.get(kind)?.close();
     const stream = new AcceptedStream(this.#context, {
       peer: this.id,
@@ -134,7 +138,10 @@ export class EtcdLink implements MemberLink {
     return askEtcd(this.#context, { peer: this.id, url: () => this.#urls.pick() }, kind, body, options);
   }
 
-  /** From a stream, or from a post. What it throws is the sender's fault, or this member's end. */
+  /**
+   * Handles a message from a stream or a POST. Throws for an invalid message or a fatal local
+   * error.
+   */
   receive(message: EtcdMessage): void {
     if (this.#closed || isSignOfLife(message)) return;
     const { observer, identity } = this.#context;
@@ -190,14 +197,14 @@ export class EtcdLink implements MemberLink {
     const { identity } = this.#context;
     if (error instanceof PeerRefusedError) {
       const { status, text, clusterId } = error;
-      // Ours do not serve streams of etcd to each other.
+      // holdfast members do not serve etcd's streams to each other.
       if (status === 426 || (status === 404 && text === "404 page not found")) this.#context.found(this.id, "holdfast");
       else if (clusterId === hexId(identity.clusterId) && (status === 410 || (status === 403 && text.includes("removed member")))) {
         this.#context.removed(this.id);
       }
     } else if (this.#refusals !== undefined && this.#connectedSinceMs === undefined && isConnectionRefused(error)) {
       this.#refusals += 1;
-      // Both streams ask at each.
+      // Both streams try each URL.
       if (this.#refusals < 2 * this.urls.length) return;
       this.#refusals = undefined;
       this.#context.ended(this.id);
@@ -211,7 +218,7 @@ export class EtcdLink implements MemberLink {
     this.#context.unreachable(this.id);
   }
 
-  /** An absent peer is normal for a while; say it at once and then now and again. */
+  /** A peer may be down for a while. Log immediately, then at intervals. */
   #warn(error: string, text: string): void {
     const now = this.#context.clock.monotonicMs();
     if (now - this.#lastWarnMs < WARN_INTERVAL_MS) return;

@@ -1,9 +1,9 @@
-/** What every request between etcd members has in its head, and who is refused by it. */
+/** The headers of every request between etcd members, and their validation. */
 import type { IncomingHttpHeaders } from "node:http";
 import { hexId } from "../../base/ids.ts";
 import { type LocalIdentity, MIN_CLUSTER_VERSION, versionsFit } from "../handshake.ts";
 
-/** Says that the sender could as well speak in frames of our own. */
+/** Indicates that the sender also supports holdfast's frames. */
 export const OWN_FRAMES_HEADER = "X-Holdfast-Frames";
 
 export function etcdHeaders(self: LocalIdentity, peerUrls: readonly string[]): Record<string, string> {
@@ -17,7 +17,9 @@ export function etcdHeaders(self: LocalIdentity, peerUrls: readonly string[]): R
   };
 }
 
-/** In etcd's order: the version, then the cluster. Undefined for a sender that may speak. */
+/**
+ * Checks the version and then the cluster, in etcd's order. Undefined if the sender is accepted.
+ */
 export function refusalByHeaders(headers: IncomingHttpHeaders, self: LocalIdentity): string | undefined {
   if (!versionsFit(headers, self.serverVersion)) return "incompatible version";
   return headers["x-etcd-cluster-id"] === hexId(self.clusterId) ? undefined : "cluster ID mismatch";

@@ -1,17 +1,17 @@
 import { EMPTY_BYTES } from "../../base/bytes.ts";
 
-/** Answers are a round trip away; who is asked more often than this meanwhile has no use for the oldest. */
+/** Contexts are normally needed for one round trip. Beyond this many, the oldest is dropped. */
 const KEPT_MAX = 4096;
 
 /**
- * A leader of etcd's kind puts bytes into its heartbeats, which the answer has to repeat. Raft here counts rounds instead: this remembers which bytes each number
- * stands for.
+ * An etcd leader puts context bytes in its heartbeats, which the response must echo. holdfast's
+ * raft uses round numbers instead, so this maps each number to its bytes.
  */
 export class HeartbeatContexts {
   readonly #contexts = new Map<number, Uint8Array>();
   #last = 0;
 
-  /** The number by which raft is told of the heartbeat. */
+  /** Returns the round number to pass to raft. */
   remember(context: Uint8Array): number {
     this.#last += 1;
     if (this.#contexts.size >= KEPT_MAX) this.#contexts.delete(this.#last - KEPT_MAX);
@@ -19,7 +19,7 @@ export class HeartbeatContexts {
     return this.#last;
   }
 
-  /** Once for each. Undefined for one that is too old. */
+  /** Removes and returns the context. Undefined if it has been dropped. */
   take(round: number): Uint8Array | undefined {
     const context = this.#contexts.get(round);
     this.#contexts.delete(round);

@@ -2,7 +2,10 @@ import type { Message } from "../../raft/index.ts";
 import { decodeEtcdMessage, encodeEtcdMessage } from "./raft-message.ts";
 import { Translator, type TranslatorHooks } from "./translator.ts";
 
-/** Between two members of one process that take each other for etcd's: raft's messages go through everything that they go through on the wire. */
+/**
+ * For in-process members that treat each other as etcd: translates and encodes raft messages
+ * exactly as on the wire.
+ */
 export class MemoryWay {
   readonly #translator: Translator;
 
@@ -10,7 +13,7 @@ export class MemoryWay {
     this.#translator = new Translator(hooks);
   }
 
-  /** Undefined for what does not leave. */
+  /** Undefined for a message that is not sent to etcd. */
   encode(message: Message): Uint8Array | undefined {
     const translated = this.#translator.toEtcd(message);
     return translated === undefined ? undefined : encodeEtcdMessage(translated);

@@ -4,7 +4,7 @@ import type { TransportContext } from "../transport-context.ts";
 import { etcdHeaders } from "./headers.ts";
 import { type EtcdMessage, encodeEtcdMessage } from "./raft-message.ts";
 
-/** As etcd has it: what is more than this is dropped. */
+/** etcd's limits. Further messages are dropped. */
 const UNDER_WAY_MAX = 4;
 const WAITING_MAX = 64;
 
@@ -15,7 +15,7 @@ export interface PostsOptions {
   readonly onDone: () => void;
 }
 
-/** Raft messages one by one: the way to an etcd member as long as it has not dialled its streams. */
+/** Sends raft messages by POST, one per request, until the etcd member has dialled its streams. */
 export class Posts {
   readonly #context: TransportContext;
   readonly #options: PostsOptions;

@@ -18,7 +18,10 @@ export interface ProberOptions {
   readonly logger: Logger;
 }
 
-/** Asks a connected member that runs etcd for its time, now and then: how long that takes is counted, and a clock that goes wrong is told. Whether it lives is judged by its streams. */
+/**
+ * Periodically requests a connected etcd member's time, to measure the round trip and log clock
+ * drift. Liveness is determined by the streams.
+ */
 export class Prober {
   readonly #context: TransportContext;
   readonly #options: ProberOptions;
@@ -55,7 +58,7 @@ export class Prober {
       url,
       method: "GET",
       path: "/raft/probing",
-      // The time of a round trip, not that of a handshake.
+      // Measure the round trip without the handshake.
       write: async (request) => {
         await connected(request);
         askedMs = clock.monotonicMs();
@@ -81,7 +84,7 @@ export class Prober {
   }
 }
 
-/** What fails meanwhile fails the request. */
+/** Never rejects: a connection error fails the request itself. */
 function connected(request: ClientRequest): Promise<void> {
   return new Promise((resolve) => {
     request.once("socket", (socket) => {

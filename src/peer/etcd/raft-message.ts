@@ -1,6 +1,7 @@
 /**
- * The one message of etcd's raft library, which carries everything that its members say to each other. What is written has every scalar field, as etcd 3.6 writes them;
- * 3.7 leaves out some that are 0, and 3.5 writes an empty snapshot, too. All read all.
+ * The single message type of etcd's raft library. The encoder writes every scalar field, as etcd
+ * 3.6 does. 3.7 omits some zero fields, and 3.5 also writes an empty snapshot. Every version reads
+ * all of these forms.
  */
 import { ProtoDecodeError } from "../../api/wire/decode-error.ts";
 import { Reader } from "../../api/wire/reader.ts";
@@ -17,7 +18,7 @@ import {
 } from "../../etcd-files/raft-messages.ts";
 import type { SnapshotMetadata } from "../../raft/index.ts";
 
-/** Numbers of the types that travel; the others are between a member and itself. */
+/** The message types sent between members. The other types are local. */
 export const EtcdType = {
   propose: 2,
   append: 3,
@@ -77,7 +78,7 @@ export function etcdMessage(
   };
 }
 
-/** What members write while there is nothing to say: no message of raft is from nobody to nobody. */
+/** etcd's link heartbeat, sent on an idle stream. No real raft message has zero `from` and `to`. */
 export const SIGN_OF_LIFE = etcdMessage(EtcdType.heartbeat, { from: NO_MEMBER, to: NO_MEMBER }, {});
 
 export function isSignOfLife({ type, from, to }: EtcdMessage): boolean {
@@ -86,7 +87,7 @@ export function isSignOfLife({ type, from, to }: EtcdMessage): boolean {
 
 export function writeEtcdMessage(writer: Writer, message: EtcdMessage): void {
   const { entries, snapshot, context } = message;
-  // A field for votes on their way inside of a member.
+  // The vote field, which etcd uses only in local messages.
   writer.number(13 * 8, 0);
   if (context.length > 0) writer.bytes(12 * 8 + BYTES, context);
   writer.number(11 * 8, message.rejectHint);

@@ -1,4 +1,4 @@
-/** The small requests between members, in the form in which an etcd member serves them. What it has no request for is refused here. */
+/** Sends peer requests in the form that an etcd member serves. Rejects those that etcd lacks. */
 import type { IncomingMessage } from "node:http";
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
@@ -36,7 +36,10 @@ export interface EtcdTarget {
   readonly url: () => string | undefined;
 }
 
-/** Rejects with the error that one of our own members would have answered; with PeerUnavailableError where another leader may know better. */
+/**
+ * Rejects with the error that a holdfast member would return, or with PeerUnavailableError if a
+ * retry at another leader may succeed.
+ */
 export async function askEtcd(
   context: TransportContext,
   target: EtcdTarget,
@@ -49,7 +52,7 @@ export async function askEtcd(
     if (url === undefined) throw new PeerUnavailableError(target.peer, "it has no URL");
     const { clock, limits, tls, localAddress } = context;
     try {
-      // How long it may take is the caller's affair.
+      // The caller's signal sets the real deadline.
       const response = await requestPeer({ ...request, url, clock, timeoutMs: 10 * limits.readDeadlineMs, signal, tls, localAddress });
       return { status: statusOf(response), body: await readAnswer(response, ANSWER_BYTES_MAX) };
     } catch (error) {
@@ -61,7 +64,7 @@ export async function askEtcd(
     case "lease-renew": {
       const answer = await ask({ method: "POST", path: "/leases", headers: PROTOBUF, body });
       if (answer.status !== 404) return expectDone(target, answer);
-      // A client that is told of an error instead gives up all its leases.
+      // Respond with TTL 0, because an error makes a client abandon all its leases.
       const { id } = api.LeaseKeepAliveRequest.decode(body);
       return api.LeaseKeepAliveResponse.encode(api.LeaseKeepAliveResponse.create({ id, ttl: 0 }));
     }
@@ -98,7 +101,10 @@ function statusOf({ statusCode }: IncomingMessage): number {
   return statusCode ?? 0;
 }
 
-/** Anything else means that it does not lead, or is not far enough: whoever leads next may answer. */
+/**
+ * Any other status means that the peer is not the leader or is lagging. The next leader may
+ * respond.
+ */
 function expectDone({ peer }: EtcdTarget, { status, body }: Answer): Uint8Array {
   if (status === 200) return body;
   throw new PeerUnavailableError(peer, `it answered ${status} ${utf8Text(body).trim()}`);
@@ -109,7 +115,7 @@ function promoted(target: EtcdTarget, answer: Answer): Uint8Array {
   if (answer.status === 404) throw rpcError("member-not-found");
   if (answer.status === 412) throw rpcError(text.includes("in sync") ? "learner-not-ready" : "member-not-learner");
   if (answer.status === 408) throw rpcError("timeout");
-  // Not enough started members, no rights, and whatever else: etcd does not say.
+  // etcd does not distinguish too few started members, missing permissions and other causes.
   if (answer.status >= 500) throw new EtcdError("promotion-refused", GrpcCode.Unknown, `the leader refused the promotion: ${text.trim()}`);
   const members = parseMembers(utf8Text(expectDone(target, answer))).map((member) =>
     api.Member.create({ ...member, peerUrls: [...member.peerUrls], clientUrls: [...member.clientUrls] }),
@@ -129,7 +135,7 @@ function hashed(target: EtcdTarget, answer: Answer): Uint8Array {
       header: api.ResponseHeader.create({ revision: header?.revision ?? 0 }),
       hash: hash ?? 0,
       compactRevision: compact_revision ?? 0,
-      // 3.5 does not tell it.
+      // etcd 3.5 omits it.
       hashRevision: hash_revision ?? 0,
     }),
   );
@@ -143,7 +149,7 @@ export interface HashJson {
   readonly hash_revision?: number;
 }
 
-/** Requests about a lease that are not of the client API lie in a message of their own, as its first field. */
+/** Wraps a lease request as the first field of etcd's internal message. */
 export function wrapped(message: Uint8Array): Uint8Array {
   const writer = new Writer(message.length + 16);
   writer.bytes(1 * 8 + 2, message);

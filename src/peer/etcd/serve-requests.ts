@@ -1,4 +1,4 @@
-/** The small requests of etcd members, answered by what answers our own. */
+/** Serves the peer requests of etcd members with the same handlers as holdfast's. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import * as api from "../../api/index.ts";
 import { isRpcError } from "../../api/rpc-errors.ts";
@@ -10,7 +10,7 @@ import type { TransportContext } from "../transport-context.ts";
 import { HttpRefusal, readBody, requireMethod } from "./bodies.ts";
 import { type HashJson, unwrapped, wrapped } from "./requests.ts";
 
-/** None of them says more than an id or a revision. */
+/** These requests contain only an id or a revision. */
 const BODY_BYTES_MAX = 64 * 1024;
 const PROMOTE = "/members/promote/";
 
@@ -19,11 +19,11 @@ interface Call {
   readonly handlers: PeerHandlers;
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
-  /** When the asker has gone. */
+  /** Aborted when the caller disconnects. */
   readonly signal: AbortSignal;
 }
 
-/** What answers a request for this path; undefined when nothing does. */
+/** The handler for this path; undefined if there is none. */
 export function answerRequest(
   context: TransportContext,
   handlers: PeerHandlers,
@@ -56,7 +56,7 @@ async function leaseTimeToLive(call: Call): Promise<void> {
   requireMethod(call.request, call.response, "POST");
   const answer = api.LeaseTimeToLiveResponse.decode(await ask(call, "lease-time-to-live", unwrapped(await smallBody(call))));
   if (answer.ttl < 0) throw new HttpRefusal(404, "lease not found");
-  // An etcd member fills in the header, and ends itself where there is none.
+  // An etcd member fills in the header, and crashes if it is missing.
   answer.header = api.ResponseHeader.create({});
   sendProtobuf(call, wrapped(api.LeaseTimeToLiveResponse.encode(answer)));
 }

@@ -48,7 +48,7 @@ export async function receiveSnapshot({ context, handlers, snapshotsIn, request,
       if (receivedBytes > limits.snapshotBytesMax) throw new HttpRefusal(500, "failed to save KV snapshot (it is too large)");
       if (piece.length > 0) yield piece;
     }
-    // A body without a length that breaks off looks like its end otherwise.
+    // Without a content length, a truncated body would look complete.
     if (!request.complete) throw new Error("the snapshot broke off");
   }
   observer.snapshotReceive?.(from, { type: "started" });
@@ -75,7 +75,7 @@ export async function receiveSnapshot({ context, handlers, snapshotsIn, request,
   }
 }
 
-/** `rest`: what came of the file together with the end of the message. */
+/** `rest` is the start of the file, received in the same chunk as the end of the message. */
 async function readHead(body: AsyncGenerator<Uint8Array, void, undefined>): Promise<{ bytes: Uint8Array; rest: Uint8Array }> {
   const pieces: Uint8Array[] = [];
   let length = 0;

@@ -1,12 +1,16 @@
-/** What stands beside the bytes of a state that goes to an etcd member, or comes from one. */
+/** The metadata of a snapshot sent to or received from an etcd member. */
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type LogIndex } from "../../base/ids.ts";
 import type { SnapshotMetadata, SnapshotRequest } from "../../raft/index.ts";
 import type { SnapshotInfo, SnapshotSource } from "../transport.ts";
 
 /**
- * Anything but its own database an etcd member takes for a damaged one; without the old store 3.5 and 3.6 end themselves; and what was made before it was added it ignores.
- * `unsendable` is called in the last case: then a newer one may do. Gives the old store. @throws EtcdError
+ * Checks that an etcd member can install the snapshot, and returns the v2 store.
+ * - etcd treats any format but its own database as corrupt.
+ * - etcd 3.5 and 3.6 crash without the v2 store.
+ * - etcd ignores a snapshot from before it was added. `unsendable` is then called, because a newer
+ *   snapshot may work.
+ * @throws EtcdError
  */
 export function requireFitForEtcd(
   { to, snapshot: { metadata } }: SnapshotRequest,

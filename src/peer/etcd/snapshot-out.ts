@@ -14,7 +14,7 @@ import { StreamEncoder } from "./streams.ts";
 /** After the last byte: the receiver syncs the file and gives the message to raft. */
 const ANSWER_TIMEOUT_MS = 10 * 60_000;
 
-/** Once: there is no resuming. Resolves when the receiver has it on its disk. */
+/** Makes one attempt, as etcd cannot resume. Resolves when the receiver has stored the snapshot. */
 export async function sendSnapshotToEtcd(
   context: TransportContext,
   { peer, urls }: SnapshotSendTarget,
@@ -66,7 +66,7 @@ export async function sendSnapshotToEtcd(
   }
 }
 
-/** Rejects when it is over before. */
+/** Rejects if the request closes first. */
 function drained(request: ClientRequest): Promise<void> {
   return new Promise((resolve, reject) => {
     const onDrain = (): void => {

@@ -31,7 +31,9 @@ const ENTRIES_MAX = 1 << 24;
 
 const Form = { signOfLife: 0, entries: 1, message: 2 } as const;
 
-/** What a stream holds, one message after the other, signs of life included. `sizeMax`: of one message, in bytes. */
+/**
+ * Parses a stream's messages, including link heartbeats. `sizeMax` limits one message, in bytes.
+ */
 export function parseStream(
   kind: StreamKind,
   ends: { readonly from: MemberId; readonly to: MemberId },

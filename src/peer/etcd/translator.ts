@@ -1,6 +1,7 @@
 /**
- * Raft's messages between our form and etcd's, for the way to one member and back. Term, index and commit mean the same in both; what does not is said where it is translated.
- * Nothing leaves by which an etcd member would end itself, and nothing of that kind is taken in.
+ * Translates raft messages between holdfast's form and etcd's, for one peer. Term, index and commit
+ * mean the same in both, and differences are noted where they are translated. Messages that would
+ * crash an etcd member are neither sent nor accepted.
  */
 import { ProtoDecodeError } from "../../api/wire/decode-error.ts";
 import { EMPTY_BYTES, equalBytes, utf8Bytes } from "../../base/bytes.ts";
@@ -17,7 +18,7 @@ const TRANSFER = utf8Bytes("CampaignTransfer");
 const CONTEXT_BYTES = 8;
 
 export interface TranslatorHooks {
-  /** The etcd member cannot take the entry at `index`, so that nothing behind it can be replicated to it, either. */
+  /** The etcd member cannot accept the entry at `index`, which also blocks all later entries. */
   onUnsendable(index: LogIndex, problem: string): void;
 }
 
@@ -29,12 +30,12 @@ export class Translator {
     this.#hooks = hooks;
   }
 
-  /** Undefined for what etcd has no word for, or must not hear. */
+  /** Undefined for a message that etcd has no equivalent for or must not receive. */
   toEtcd(message: Message): EtcdMessage | undefined {
     const { term } = message;
     switch (message.type) {
       case "vote-request":
-        // Its commit index, which helps our own members, has no place there.
+        // etcd's message has no field for the candidate's commit index.
         return etcdMessage(message.pre ? EtcdType.preVote : EtcdType.vote, message, {
           term,
           index: message.lastIndex,
@@ -51,12 +52,12 @@ export class Translator {
       }
       case "append-response": {
         const { index, rejected, hintIndex, hintTerm } = message;
-        // What goes with an accepted one is between our own members.
+        // The extra fields of a successful response are specific to holdfast.
         const hints = rejected ? { rejectHint: hintIndex, logTerm: hintTerm } : {};
         return etcdMessage(EtcdType.appendResponse, message, { term, index, reject: rejected, ...hints });
       }
       case "heartbeat":
-        // Round 0 asks for no answer. It gets one all the same, without a round.
+        // Round 0 requests no response. etcd responds anyway, without a round.
         return etcdMessage(EtcdType.heartbeat, message, {
           term,
           commit: message.commit,
@@ -68,7 +69,7 @@ export class Translator {
         if (context === undefined || (context.length > 0 && context.length < CONTEXT_BYTES)) return undefined;
         return etcdMessage(EtcdType.heartbeatResponse, message, { term, context });
       }
-      // These two have no term there: whoever receives one with a term, and passes it on, ends itself.
+      // These two carry no term: an etcd member crashes when it forwards one that has a term.
       case "propose": {
         const entries = this.#proposed(message);
         return entries.length === 0 ? undefined : etcdMessage(EtcdType.propose, message, { entries });
@@ -90,7 +91,10 @@ export class Translator {
     }
   }
 
-  /** Undefined for what no member may say to another, and for what says nothing. @throws ProtoDecodeError, EntryUntranslatableError for an append with an entry that nobody can apply */
+  /**
+   * Undefined for a local-only or empty message.
+   * @throws ProtoDecodeError; EntryUntranslatableError for an append with an invalid entry
+   */
   fromEtcd(message: EtcdMessage): Message | undefined {
     const { type, from, to, term, index, logTerm, commit, reject, context, entries } = message;
     const head = { from, to, term };
@@ -156,7 +160,7 @@ export class Translator {
     return translated;
   }
 
-  /** Without those that etcd could not bear, and without empty ones, which say nothing. */
+  /** Drops empty entries and those that would crash etcd. */
   #proposed({ entries }: Propose): readonly EtcdEntry[] {
     return entries.flatMap(({ type, data }) => {
       const entry = translate({ type, data, term: 0, index: 0 });
@@ -165,7 +169,7 @@ export class Translator {
   }
 }
 
-/** Or why an etcd member could not take it. */
+/** The translated entry, or the reason why an etcd member cannot accept it. */
 function translate(entry: Entry): EtcdEntry | string {
   try {
     const translated = toEtcd(entry);
@@ -191,7 +195,7 @@ function isUntranslatable(error: unknown): error is Error {
   return error instanceof EntryUntranslatableError || error instanceof ProtoDecodeError;
 }
 
-/** What a question is named by, as an entry that has no place in the log. */
+/** Encodes a ReadIndex context as the pseudo-entry that etcd expects. */
 function question(context: bigint): EtcdEntry {
   return { type: "normal", term: 0, index: 0, data: numberContext(context) };
 }

@@ -1,4 +1,4 @@
-/** The URLs of one member: the one that works is used by everybody until it fails somebody. */
+/** The URLs of one member. All callers use the same URL until one of them reports a failure. */
 export class UrlPicker {
   #urls: readonly string[];
   #at = 0;
@@ -16,7 +16,7 @@ export class UrlPicker {
     this.#at = 0;
   }
 
-  /** `failed`: what it gave before did not get through. */
+  /** `failed` is the previously returned URL, if it failed. */
   pick(failed?: string): string | undefined {
     if (failed !== undefined && failed === this.#urls[this.#at]) this.#at = (this.#at + 1) % this.#urls.length;
     return this.#urls[this.#at];
