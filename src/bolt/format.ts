@@ -1,24 +1,30 @@
 /**
- * The file format of bbolt, the store below etcd, as far as backups need it (docs/internals/formats.md, "Backup"): pages of 4096 bytes, two of them
- * heads ("meta"), the others B+ trees: one that holds the buckets by name, and one for each bucket. All numbers are little-endian.
+ * The parts of bbolt's file format (etcd's store) that backups need (docs/internals/formats.md,
+ * "Backup"). Pages have 4096 bytes. Two are meta pages, and the rest form B+ trees: one of buckets
+ * by name, and one per bucket. All numbers are little-endian.
  */
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 
 export const PAGE_BYTES = 4096;
 /** id u64, flags u16, number of elements u16, further pages that it spans u32. */
 export const PAGE_HEADER_BYTES = 16;
-/** flags u32, offset of the key from this element u32, bytes of the key u32, bytes of the value u32 (right behind the key). */
+/**
+ * flags u32, key offset from this element u32, key length u32, value length u32. The value follows
+ * the key.
+ */
 export const LEAF_ELEMENT_BYTES = 16;
 /** offset of the key from this element u32, bytes of the key u32, page u64. */
 export const BRANCH_ELEMENT_BYTES = 16;
-/** What stands in a leaf for a bucket: page of its root u64 (0: the page itself follows, without being one), a counter u64. */
+/** A bucket's value in a leaf: root page u64 (0: an inline page follows), sequence u64. */
 export const BUCKET_HEADER_BYTES = 16;
 
 export const PageFlag = { branch: 0x01, leaf: 0x02, meta: 0x04, freelist: 0x10 } as const;
 /** Flag of a leaf element whose value is a bucket. */
 export const BUCKET_FLAG = 0x01;
 
-/** In a head: no list of free pages is kept; whoever needs one looks which pages are in use. As read: a rounded 2^64 - 1. */
+/**
+ * The freelist value of a meta page that stores no freelist. It is 2^64 - 1, rounded as when read.
+ */
 export const NO_FREELIST = 2 ** 64;
 
 const MAGIC = 0xed0cdaed;
@@ -29,7 +35,7 @@ const CHECKSUM_AT = 56;
 const PAGE_BYTES_MIN = 1024;
 const PAGE_BYTES_MAX = 65_536;
 
-/** A head: which trees are the newest. */
+/** A meta page, which points to the current trees. */
 export interface Meta {
   readonly pageBytes: number;
   /** Root page of the tree of buckets. */
@@ -37,11 +43,13 @@ export interface Meta {
   readonly freelist: number;
   /** Pages of the file. */
   readonly pages: number;
-  /** Of two heads that are in order the one with the higher number counts. */
+  /** Of two valid meta pages, the one with the higher transaction id is current. */
   readonly transaction: number;
 }
 
-/** The file is no database of this kind, or a damaged one. The text is what etcd's tools would say where they say something. */
+/**
+ * The file is corrupt or not a bbolt database. Uses the texts of etcd's tools where they have one.
+ */
 export class BoltCorruptError extends EtcdError {
   constructor(problem: string) {
     super("bolt-corrupt", GrpcCode.DataLoss, problem);
@@ -52,7 +60,7 @@ export class BoltCorruptError extends EtcdError {
 const FNV_OFFSET = 0xcbf29ce484222325n;
 const FNV_PRIME = 0x100000001b3n;
 
-/** FNV-1a, 64 bits. For heads only: it is slow. */
+/** 64-bit FNV-1a. Slow, so only for meta pages. */
 export function fnv1a64(bytes: Uint8Array): bigint {
   let sum = FNV_OFFSET;
   for (const byte of bytes) sum = BigInt.asUintN(64, (sum ^ BigInt(byte)) * FNV_PRIME);
@@ -80,7 +88,7 @@ export function writePageHeader(view: DataView, id: number, flags: number, count
   view.setUint32(12, overflow, true);
 }
 
-/** One of the two head pages. */
+/** One of the two meta pages. */
 export function encodeMetaPage(id: 0 | 1, meta: Meta): Uint8Array {
   const page = new Uint8Array(meta.pageBytes);
   writePageHeader(viewOf(page), id, PageFlag.meta, 0, 0);
@@ -98,7 +106,7 @@ export function encodeMetaPage(id: 0 | 1, meta: Meta): Uint8Array {
   return page;
 }
 
-/** A head, or what is wrong with it. `page` begins at the head page. */
+/** The decoded meta page, or the reason why it is invalid. */
 export function decodeMetaPage(page: Uint8Array): Meta | string {
   if (page.byteLength < PAGE_HEADER_BYTES + META_BYTES) return "invalid database";
   const body = page.subarray(PAGE_HEADER_BYTES, PAGE_HEADER_BYTES + META_BYTES);

@@ -1,7 +1,8 @@
 /**
- * Reads a bbolt database that may be damaged or made to hurt: heads by their checksums, pages within the file and each at most once, elements
- * within their page, keys ascending over a whole bucket. Anything else is refused. Memory is bounded by the largest page, time by the size of
- * the file, and there is no recursion.
+ * Reads a bbolt database that may be corrupt or malicious. It verifies meta page checksums, that
+ * pages are within the file and used at most once, that elements are within their page, and that
+ * keys ascend through a bucket. Memory is bounded by the largest page and time by the file size.
+ * There is no recursion.
  */
 import { compareBytes, latin1Text } from "../base/bytes.ts";
 import {
@@ -21,7 +22,7 @@ import { type BoltSource, PageSource } from "./page-source.ts";
 
 export type { BoltSource };
 
-/** A page with a value of more than this is refused: etcd takes requests of 1.5 MiB, and nobody sets that limit near this one. */
+/** Larger pages are rejected. etcd's default request limit is 1.5 MiB, far below this. */
 const PAGE_SPAN_BYTES_MAX = 512 * 1024 * 1024;
 /** Deeper than any tree can be whose branches have two pages each and whose pages have 40-bit numbers. */
 const DEPTH_MAX = 40;
@@ -29,7 +30,7 @@ const DEPTH_MAX = 40;
 const BUCKETS_MAX = 1000;
 /** The most pages that are read on a guess. */
 const GUESSED_SPANS_MAX = 16;
-/** Size of a head with its page header: both heads are looked for at the places that page sizes give. */
+/** The size of a meta page's content and header, which is probed at each possible page size. */
 const META_PROBE_BYTES = 80;
 const PAGE_SIZES = [1024, 2048, 4096, 8192, 16_384, 32_768, 65_536];
 
@@ -42,7 +43,7 @@ export interface BoltLeaf {
 interface Bucket {
   readonly name: string;
   readonly root: number;
-  /** The whole bucket, when it stands in its parent's leaf. */
+  /** The whole bucket, if it is inline in its parent's leaf. */
   readonly inline: Uint8Array | undefined;
 }
 
@@ -66,7 +67,7 @@ export class BoltFile {
     this.#meta = meta;
   }
 
-  /** Reads heads and the list of buckets. @throws BoltCorruptError, the source's error */
+  /** Reads the meta pages and the bucket list. @throws BoltCorruptError, the source's error */
   static async open(source: BoltSource): Promise<BoltFile> {
     return BoltFile.#at(source, new PageSource(source), await readMeta(source));
   }
@@ -198,11 +199,11 @@ export class BoltFile {
   }
 }
 
-/** The head that counts: of those in order the one of the newest transaction. */
+/** The valid meta page with the newest transaction. */
 async function readMeta(source: BoltSource): Promise<Meta> {
   const first = decodeMetaPage(await source.read(0, META_PROBE_BYTES));
   const others: (Meta | string)[] = [];
-  // A good first head tells the page size; otherwise the second one may be at any of the places.
+  // A valid first meta page gives the page size. Otherwise probe for the second at every size.
   for (const pageBytes of typeof first === "string" ? PAGE_SIZES : [first.pageBytes]) {
     const second = decodeMetaPage(await source.read(pageBytes, META_PROBE_BYTES));
     if (typeof second === "string" || second.pageBytes === pageBytes) others.push(second);
@@ -228,7 +229,7 @@ function parseLeaf(page: Uint8Array, where: string): { flags: number[]; keys: Ui
   const flags = new Array<number>(count);
   const keys = new Array<Uint8Array>(count);
   const values = new Array<Uint8Array>(count);
-  // One behind the other, so that the pairs of a page are never more than its bytes.
+  // Elements must not overlap, so that a page never yields more bytes than it has.
   let free = dataFrom;
   for (let i = 0; i < count; i += 1) {
     const element = PAGE_HEADER_BYTES + i * LEAF_ELEMENT_BYTES;

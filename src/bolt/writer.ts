@@ -1,12 +1,13 @@
 /**
- * Writes a bbolt database from sorted pairs in one pass, so that it can be sent while it is made: a leaf leaves as soon as it is full, and of each level of branches
- * above only the page being filled is held.
+ * Streams a bbolt database from sorted key-values in one pass. A leaf is emitted as soon as it is
+ * full, and only one branch page per level is held in memory.
  *
- * The two heads come first, though, and name the size of the file and the page of its root, which is written last. So the file is given room: small buckets are
- * written at once, of large ones it must be known what their pairs take at most, and the root has its place at the very end. What is left of the room in front of it
- * are free pages, as any database has them.
+ * The two meta pages come first, but they record the file size and the root page, which is written
+ * last. So the size is fixed in advance: small buckets are written immediately, large ones declare
+ * an upper bound, and the root goes at the very end. Unused space before the root becomes ordinary
+ * free pages.
  *
- *   heads | small buckets | large buckets, one after the other | free pages | root
+ *     meta pages | small buckets | large buckets | free pages | root
  */
 import { assert } from "../base/assert.ts";
 import { compareBytes, EMPTY_BYTES, utf8Bytes } from "../base/bytes.ts";
@@ -25,7 +26,9 @@ import {
   writePageHeader,
 } from "./format.ts";
 
-/** A leaf is closed when it has so much. Large ones leave little room unused that nobody can foresee; bbolt divides those that it changes. */
+/**
+ * A leaf is closed at this size. Large leaves waste little space, and bbolt splits them on change.
+ */
 const LEAF_BYTES = 64 * 1024;
 const BRANCH_BYTES = PAGE_BYTES;
 /** A bucket up to this size is stored in the leaf of the tree of buckets. */
@@ -34,15 +37,18 @@ const FIRST_PAGE = 2;
 const TRANSACTION = 2;
 /** Longest key that bbolt takes. */
 const KEY_BYTES_MAX = 32_768;
-/** Longest key of a large bucket: branches hold keys, and must take little room, too. */
+/** The longest key in a large bucket. It bounds the size of the branch pages. */
 const LARGE_KEY_BYTES_MAX = 32;
 
 export type BoltPair = readonly [key: Uint8Array, value: Uint8Array];
 
-/** A bucket that is filled while the file is on its way. Its keys have at most 32 bytes. */
+/** A bucket that is filled while the file is streamed. Its keys have at most 32 bytes. */
 export interface LargeBucket {
   readonly name: string;
-  /** What its pairs take: `LEAF_ELEMENT_BYTES`, key and value each. At least that; what is too much becomes free pages. */
+  /**
+   * An upper bound on the sum of `LEAF_ELEMENT_BYTES`, key and value over all entries. Any excess
+   * becomes free pages.
+   */
   readonly bytesMax: number;
 }
 
@@ -52,11 +58,11 @@ interface Branch {
   bytes: number;
 }
 
-/** What stands in the root for a bucket. */
+/** A bucket's entry in the root. */
 interface RootEntry {
   readonly name: Uint8Array;
   readonly value: Uint8Array;
-  /** Behind the last page that it may use, for a large one. */
+  /** For a large bucket, the end (exclusive) of the pages that it may use. */
   readonly endPage: number;
 }
 
@@ -128,13 +134,13 @@ export class BoltWriter {
     this.#open = undefined;
   }
 
-  /** Behind the last large bucket: so many zeros end the file, and then this page. */
+  /** Call after the last large bucket. The file ends with `freeBytes` zeros and then `root`. */
   finish(): { readonly freeBytes: number; readonly root: Uint8Array } {
     assert(this.#open === undefined && this.#left.length === 0, "all buckets are written");
     return { freeBytes: (this.#rootPage - this.#nextPage) * PAGE_BYTES, root: this.#root() };
   }
 
-  /** What stands in the root for a bucket that is written now. */
+  /** Writes a small bucket and returns its root entry. */
   #small(pairs: readonly BoltPair[]): Uint8Array {
     for (const [key, value] of pairs) this.#tree.put(key, value);
     const inline = this.#tree.takeSmall();
@@ -183,7 +189,7 @@ function wholePages(bytes: number): number {
 function pagesMax(bytes: number): number {
   const leaves = Math.floor(bytes / (LEAF_BYTES - PAGE_HEADER_BYTES)) + 1;
   const leafPages = Math.ceil((bytes + leaves * PAGE_HEADER_BYTES) / PAGE_BYTES) + leaves;
-  // So many pages are below each branch, but for the last one of each level.
+  // Children per branch, except for the last branch of each level.
   const perBranch = Math.floor((BRANCH_BYTES - PAGE_HEADER_BYTES) / (BRANCH_ELEMENT_BYTES + LARGE_KEY_BYTES_MAX));
   let branches = 0;
   for (let below = leaves; below > 1; ) {
@@ -235,7 +241,7 @@ class TreeWriter {
     if (this.#bytes >= LEAF_BYTES) this.#flush();
   }
 
-  /** The whole tree as a page that stands inside a value, if it is small enough. */
+  /** The whole tree as an inline page, if it is small enough. */
   takeSmall(): Uint8Array | undefined {
     if (this.#leaves > 0 || this.#bytes > INLINE_BYTES_MAX) return undefined;
     const bytes = new Uint8Array(this.#bytes);
@@ -291,7 +297,7 @@ class TreeWriter {
       this.#levels.push(branch);
     }
     const bytes = BRANCH_ELEMENT_BYTES + key.length;
-    // Two at least: a branch with one page would make the tree no shorter upwards.
+    // At least two children, or the levels would never converge to one root.
     if (branch.pages.length >= 2 && branch.bytes + bytes > BRANCH_BYTES) this.#flushBranch(level);
     branch.keys.push(key);
     branch.pages.push(page);

@@ -1,6 +1,7 @@
 /**
- * `holdfast cluster [--size 1|3|5|7] [--fresh] [flags for every member]`: a cluster on one's own machine, each member a process of its own, with their logs in one stream.
- * Ctrl-C stops them all in an orderly way; a second one kills them.
+ * `holdfast cluster [--size 1|3|5|7] [--fresh] [flags for every member]`: runs a local cluster with
+ * one process per member and merges their logs. Ctrl-C shuts all members down gracefully, and a
+ * second Ctrl-C kills them.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
@@ -20,12 +21,12 @@ interface Cluster {
   readonly members: readonly Member[];
 }
 
-/** In the working directory; the package has one for those who have none. */
+/** Read from the working directory, with the package's own file as the fallback. */
 const CONFIG = "cluster.config.json";
 /** Client ports of the members of a cluster of another size; the peer port is the next one. */
 const PORTS = [2379, 22_379, 32_379, 42_379, 52_379, 62_379, 12_379];
 const SIZES = [1, 3, 5, 7];
-/** A Ctrl-C comes from the terminal, and again from each program in between. */
+/** One Ctrl-C arrives from the terminal and again from each parent process. */
 const SAME_REQUEST_MS = 500;
 const COLOURS = [36, 33, 35, 32, 34, 31, 37];
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -36,7 +37,7 @@ interface Wanted {
   readonly flags: readonly string[];
 }
 
-/** `server` is the program of a member. Sets the process's status when the last has ended. */
+/** `server` is the member's program. Sets the exit status when the last member has exited. */
 export function runCluster(words: readonly string[], server: string): void {
   let wanted: Wanted;
   let cluster: Cluster;
@@ -88,7 +89,7 @@ class RunningCluster {
       });
     }
     child.on("error", (error) => this.#onEnd(member.name, error.message, false));
-    // "close" comes when its last words have been read, too.
+    // Unlike "exit", "close" fires after all output has been read.
     child.on("close", (code, signal) => {
       const clean = code === 0 || signal === "SIGTERM" || signal === "SIGINT";
       this.#onEnd(member.name, signal ?? `status ${code}`, clean);

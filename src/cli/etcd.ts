@@ -12,7 +12,7 @@ import { JOURNAL_SOCKET, JournalStream } from "./systemd/journal.ts";
 import { notifySystemd } from "./systemd/notify.ts";
 import { versionText } from "./version.ts";
 
-/** Which place in the sources logs what, as the build noted it. */
+/** The source location of each log message, recorded by the build. */
 const LOG_CALLERS = installedFile("dist/cli/log-callers.json");
 const callers = LOG_CALLERS === undefined ? {} : (JSON.parse(Buffer.from(LOG_CALLERS).toString()) as Readonly<Record<string, string>>);
 function callerOf(message: string): string {
@@ -36,9 +36,9 @@ const face: ProcessFace = {
     if (rotation !== undefined && output !== "stderr" && output !== "stdout")
       return new RotatingFile(output, rotation, () => systemClock().wallMs());
     const fd = output === "stderr" ? 2 : output === "stdout" ? 1 : openSync(output, "a", 0o644);
-    // Synchronous, so that the last words before an end are not lost.
+    // Synchronous, so that the last lines before an exit are not lost.
     const stream = pino.destination({ fd, sync: true });
-    // A reader that went away or a full disk must not stop the server; there is nobody left to tell.
+    // A closed pipe or a full disk must not stop the server, and cannot be logged.
     stream.on("error", () => undefined);
     return stream;
   },
@@ -62,7 +62,8 @@ function dieBy(signal: EndingSignal): void {
   process.kill(process.pid, signal);
 }
 
-// A bug: nothing of this process can be trusted any more, so it ends at once. What was acknowledged is in the log.
+// After a bug the process state cannot be trusted, so exit immediately. Acknowledged writes are in
+// the WAL.
 process.on("uncaughtException", (error) => {
   const log = createLogger({ level: "error", format: "json", streams: [{ write: face.stderr }], wallMs: face.clock.wallMs, callerOf });
   log.fatal({ error }, "unexpected error; the process ends");

@@ -1,6 +1,7 @@
 /**
- * The command line and the `ETCD_*` variables, in the syntax of Go's flag package: one dash or two, `-name value` or `-name=value`, booleans only with `=`,
- * the last of several counts, the first word that is no flag ends them.
+ * Parses the command line and the `ETCD_*` variables with the syntax of Go's flag package: one or
+ * two dashes, `-name value` or `-name=value`, and boolean values only with `=`. The last occurrence
+ * wins, and the first positional argument ends the flags.
  */
 import {
   environmentVariableOf,
@@ -30,7 +31,7 @@ export interface CommandLine {
   readonly outdated: readonly { readonly flag: string; readonly successor: string }[];
 }
 
-/** Flags that etcd takes and forgets since ancient times; each may have a value with `=`. */
+/** Obsolete flags that etcd accepts and ignores. Each may have a value with `=`. */
 const FORGOTTEN = new Set([
   "cluster-active-size",
   "cluster-remove-delay",
@@ -71,7 +72,7 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
     const equals = bare.indexOf("=");
     const name = equals < 0 ? bare : bare.slice(0, equals);
     const attached = equals < 0 ? undefined : bare.slice(equals + 1);
-    // etcd 3.7 refuses them; we take them, because start scripts are older than servers.
+    // etcd 3.7 rejects these flags. holdfast accepts them, because start scripts outlive versions.
     const successor = successorOf(name);
 
     /** The value of a flag that needs one. */
@@ -162,7 +163,7 @@ export function readEnvironment(
     if (successor === undefined) continue;
     known.add(variable);
     const setting = successor.setting ?? "feature-gates";
-    // Today's name goes before, wherever it stands.
+    // The current name takes precedence, regardless of order.
     if (given.has(setting) || (successor.gate === undefined && values.has(setting))) continue;
     const failure = (_: string, why: string): ValueError => new ValueError(`invalid value ${JSON.stringify(text)} for ${variable}: ${why}`);
     try {

@@ -1,12 +1,16 @@
 /**
- * When V8 collects the garbage of its whole heap. It does so when what was allocated since the last time has reached a share of the heap, and counts the memory outside
- * of it, where all keys and values are. A member with little in its heap so looks through all of it for every 200 changes of objects of 8 KB, which took a quarter of its
- * processor time. Room for garbage that does not follow from the heap's size makes that rare.
+ * Tunes how often V8 runs a full garbage collection. V8 runs one when allocations since the last
+ * reach a share of the heap size, and it counts off-heap memory, which holds all keys and values. A
+ * member with a small heap therefore ran one every 200 writes of 8 KB, which took a quarter of its
+ * CPU time. A fixed allowance that is independent of the heap size makes them rare.
  */
 import { lateBuiltin } from "../base/builtin-system.ts";
 import { memoryBytes } from "../base/memory-system.ts";
 
-/** Between two collections, at least, where there is much memory; else that share of it. */
+/**
+ * The allowance between two collections: this many bytes, or 1/ROOM_SHARE of memory if that is
+ * less.
+ */
 const ROOM_BYTES_MAX = 64 * 1024 * 1024;
 const ROOM_SHARE = 16;
 /** There is always as much in the heap. */
@@ -25,9 +29,11 @@ export function growingPercent(heapBytes: number, memory: number): number {
 /** For a process that is a member and nothing else. */
 export function collectRarely(): void {
   const v8 = lateBuiltin<typeof import("node:v8")>("node:v8");
-  // V8 takes calls that wait for the disk for what lives long, and makes the next ones in the old generation, where they keep all that they point to: ten times as many full collections.
+  // V8 mistakes calls that wait for the disk for long-lived objects and allocates later ones in the
+  // old generation, where they retain everything they reference. That causes ten times as many full
+  // collections.
   v8.setFlagsFromString("--no-allocation-site-pretenuring");
-  // Little survives, and waiting for helpers that have no processor takes longer than copying it.
+  // Few objects survive, so copying them is faster than waiting for helper threads to get a CPU.
   v8.setFlagsFromString("--no-parallel-scavenge");
   const memory = memoryBytes();
   let set = 0;

@@ -20,10 +20,13 @@ void serving.then(() => {
 });
 
 /**
- * A put touches thousands of functions, and V8 of Node 20 looks at each after 66 KB of its bytecode only: a member of a cluster without much to do needed ten
- * seconds until its answers were as fast as they get, and again as a new leader. With half of that it needs three. Later ones have a compiler in between.
+ * Makes Node 20 optimize sooner. A put touches thousands of functions, and V8 considers each only
+ * after 66 KB of its bytecode has run. A lightly loaded member took ten seconds to reach its best
+ * latency, and again as a new leader. Half the budget cuts that to three. Later Node versions have
+ * a mid-tier compiler.
+ *
  * V8 rejects the precompiled code of Node's own modules once a flag has changed, so this runs only
- * when everything is loaded.
+ * after everything is loaded.
  */
 function compileSooner(): void {
   if (!process.versions.v8.startsWith("11.")) return;

@@ -3,7 +3,7 @@ import { type DestinationStream, multistream, pino } from "pino";
 import type { LogFields, Logger } from "../base/logger.ts";
 import type { ResolvedConfig } from "../embed/index.ts";
 
-/** A logger with the level that only a process has: its last words. */
+/** A logger with the `fatal` level, which only a standalone process uses. */
 export interface ProcessLogger extends Logger {
   fatal(fields: LogFields, message: string): void;
 }
@@ -13,11 +13,11 @@ export interface LogSettings extends Pick<ResolvedConfig["log"], "level" | "form
   readonly streams: readonly DestinationStream[];
   /** Milliseconds since the Unix epoch. */
   readonly wallMs: () => number;
-  /** Which place in the sources says that; undefined: lines do not tell. */
+  /** The source location of a message. If undefined, lines have no caller. */
   readonly callerOf?: ((message: string) => string) | undefined;
 }
 
-/** Go's panic levels stand above error; of ours only the last words do. */
+/** Go's panic levels rank above error. Here only `fatal` does. */
 const THRESHOLDS = { debug: "debug", info: "info", warn: "warn", error: "error", dpanic: "fatal", panic: "fatal", fatal: "fatal" } as const;
 
 export function createLogger(settings: LogSettings): ProcessLogger {

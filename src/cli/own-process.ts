@@ -1,4 +1,7 @@
-/** What a member takes unasked where the process is its own. A program that embeds one has to ask for each of these. */
+/**
+ * Defaults that apply when the member has its own process. An embedding program must opt in to
+ * each.
+ */
 import { memoryBytes } from "../base/memory-system.ts";
 import { processors } from "../base/processors-system.ts";
 import { canReusePort, type EtcdConfig, settingSpec } from "../embed/index.ts";

@@ -1,4 +1,7 @@
-/** What "permission denied" leaves out: most often a data directory was made by root, or by the user of another installation. */
+/**
+ * Adds ownership details to "permission denied". Usually root or another user created the
+ * directory.
+ */
 import { lstatSync } from "node:fs";
 import { dirname } from "node:path";
 

@@ -1,6 +1,7 @@
 /**
- * A log file that is put aside when it is full, as etcd does it: `etcd.log` becomes `etcd-2026-01-02T03-04-05.678.log`, the oldest
- * of those go, and the rest is compressed if wanted. Written synchronously, so that the last words before an end are not lost.
+ * A rotating log file, as in etcd. When full, `etcd.log` is renamed to
+ * `etcd-2026-01-02T03-04-05.678.log`. The oldest such files are deleted, and the rest optionally
+ * compressed. Writes are synchronous, so that the last lines before an exit are not lost.
  */
 import { closeSync, createReadStream, createWriteStream, fstatSync, openSync, readdirSync, renameSync, rmSync, writeSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
@@ -17,10 +18,10 @@ export class RotatingFile {
   readonly #wallMs: () => number;
   #fd: number;
   #bytes: number;
-  /** What is done with files put aside; never rejects. */
+  /** The cleanup of rotated files. Never rejects. */
   #tidying: Promise<void> = Promise.resolve();
 
-  /** Goes on with a file that is there. @throws the system's error when it cannot be opened */
+  /** Appends to an existing file. @throws the system's error if it cannot be opened */
   constructor(path: string, rotation: LogRotation, wallMs: () => number) {
     this.#path = path;
     this.#rotation = rotation;
@@ -29,7 +30,7 @@ export class RotatingFile {
     this.#bytes = fstatSync(this.#fd).size;
   }
 
-  /** Lines that could not be written: a full disk must not stop the server, and there is nobody left to tell. */
+  /** Counts lines that could not be written. A full disk must not stop the server. */
   lost = 0;
 
   /** Never throws. */
@@ -92,7 +93,7 @@ export class RotatingFile {
   }
 }
 
-/** When a file was put aside; undefined for any other file. */
+/** The rotation time in a file's name; undefined for any other file. */
 function stampOf(name: string, prefix: string, extension: string): number | undefined {
   const plain = name.endsWith(".gz") ? name.slice(0, -3) : name;
   if (!plain.startsWith(prefix) || !plain.endsWith(extension)) return undefined;

@@ -1,4 +1,6 @@
-/** One run of the server's command: from the words on the command line to the way the process ends. Everything around it comes in as arguments. */
+/**
+ * Runs the server command, from parsing its arguments to its exit. All dependencies are injected.
+ */
 
 import type { Clock } from "../base/clock.ts";
 import { EtcdError } from "../base/errors.ts";
@@ -32,7 +34,7 @@ export type EndingSignal = "SIGINT" | "SIGTERM";
 /** How the process ends: by a status, or by the signal that it was stopped with (so that a shell sees 130 or 143). */
 export type Ending = { readonly status: number } | { readonly signal: EndingSignal };
 
-/** The process, as far as a run needs it. */
+/** The server command's interface to its process. */
 export interface ProcessFace {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly clock: Clock;
@@ -41,9 +43,9 @@ export interface ProcessFace {
   readonly versionText: string;
   stdout(text: string): void;
   stderr(text: string): void;
-  /** Which place in the sources logs that message; undefined: lines do not tell. */
+  /** The source location of a log message. If undefined, lines have no caller. */
   readonly callerOf?: ((message: string) => string) | undefined;
-  /** For a path that the system has refused: whose it is, and who asks. */
+  /** For a permission error: describes the owner of the path and the current user. */
   readonly ownerText?: ((path: string) => string) | undefined;
   /** Opens where logs go: "stderr", "stdout", "systemd/journal" or the path of a file. Throws the system's error. */
   logStream(output: string, rotation: LogRotation | undefined): { write(text: string): void };
@@ -53,7 +55,7 @@ export interface ProcessFace {
   onSignal(handler: (signal: EndingSignal) => void): void;
   /** Sends a state of this process to systemd's socket. Rejects with the reason. */
   notifySystemd(socket: string, state: string): Promise<void>;
-  /** Ends the process at once. */
+  /** Exits immediately. */
   end(ending: Ending): void;
 }
 
@@ -82,9 +84,15 @@ export interface RunParts {
   ): Promise<RunningServer>;
 }
 
-/** A terminal's Ctrl-C reaches the process directly and once more from npm or whoever started it, perhaps as another signal: within this time it is one. */
+/**
+ * Ctrl-C reaches the process directly and again through a parent such as npm, possibly as another
+ * signal. Signals within this time count as one.
+ */
 const SAME_REQUEST_MS = 500;
-/** The process before may still be leaving: as long as supervisors give one to end. */
+/**
+ * The previous process may still be shutting down. This matches a typical supervisor's grace
+ * period.
+ */
 const LOCK_TIMEOUT_MS = 30_000;
 /** On top of the longest wait for requests that are under way. */
 const CLOSE_GRACE_MS = 5000;
@@ -121,7 +129,10 @@ export async function runCli(words: readonly string[], face: ProcessFace, parts:
   return serve(settings.config, settings.resolved, log, face, parts);
 }
 
-/** From flags, variables or a file to a configuration; or the end of the run, when that was all. */
+/**
+ * Builds the configuration from flags, variables or a file. Returns an exit if there is nothing to
+ * run.
+ */
 function readSettings(
   words: readonly string[],
   face: ProcessFace,
@@ -264,7 +275,10 @@ async function serve(
   }
 }
 
-/** Resolves with the first signal; a second one, unless it is the echo of the first, ends the process at once. */
+/**
+ * Resolves with the first signal. A second one exits immediately, unless it is an echo of the
+ * first.
+ */
 export function firstSignal(log: ProcessLogger, face: ProcessFace): Promise<{ signal: EndingSignal }> {
   return new Promise((resolve) => {
     let first: { atMs: number } | undefined;
@@ -295,7 +309,7 @@ async function endAfterFailure(
   return { status: removed ? 0 : 1 };
 }
 
-/** Waits for the orderly end, but not forever: what is committed is safe either way. */
+/** Waits for a graceful shutdown, with a deadline. Committed data is safe either way. */
 async function closeWithin(server: RunningServer, resolved: ResolvedConfig, log: ProcessLogger, face: ProcessFace): Promise<void> {
   const requestTimeoutMs = 5000 + 2 * resolved.server.electionMs;
   const closed = server.close().catch((error: unknown) => log.error({ error }, "closing failed"));
@@ -317,7 +331,7 @@ function startText(error: unknown, { ownerText }: ProcessFace): string {
   return `${text.replace(/\s*\n\s*/g, " ")}${owner === undefined ? "" : ` (${owner})`}`;
 }
 
-/** For somebody who has just typed `npm start`. */
+/** The greeting for `npm start`. */
 function greeting(server: RunningServer, resolved: ResolvedConfig): string {
   const url = server.clientUrls.find((candidate) => candidate.startsWith("http://"));
   const lines = ["", "holdfast is ready.", `  clients  ${server.clientUrls.join(", ")}`, `  members  ${server.peerUrls.join(", ")}`];

@@ -24,7 +24,7 @@ export function* fieldsOf(bytes: Uint8Array): Generator<Field, void, undefined> 
   }
 }
 
-/** Terms and indexes are counted from 1, so nobody gets beyond 2^53. @throws ProtoDecodeError */
+/** Terms and indexes count from 1, so they never reach 2^53. @throws ProtoDecodeError */
 export function counterOf(value: Field["value"]): number {
   const number = Number(idOf(value));
   if (!Number.isSafeInteger(number)) throw new ProtoDecodeError("invalid-wire-format");

@@ -1,4 +1,4 @@
-/** Whether there are files of etcd: holdfast has files and directories of the same names, in other formats. */
+/** Detects etcd's files by content, because holdfast uses the same names for other formats. */
 import { utf8Bytes } from "../base/bytes.ts";
 import type { Disk } from "../base/disk.ts";
 import { sortSegments } from "../wal/segment.ts";
@@ -11,7 +11,7 @@ export interface FoundFiles {
   readonly log: boolean;
 }
 
-/** bbolt's magic number behind the header of its first page. */
+/** bbolt's magic number, after the header of its first page. */
 const DATABASE = { at: 16, bytes: [0xed, 0xda, 0x0c, 0xed] };
 /**
  * Each file of etcd's log begins with a record of type 4, which holds the checksum of all earlier
@@ -27,7 +27,7 @@ export async function findEtcdFiles(disk: Disk, { snap, wal }: { readonly snap: 
   };
 }
 
-/** Of whatever program. */
+/** The WAL segments in a directory, whether etcd's or holdfast's. */
 export async function segmentsIn(disk: Disk, directory: string): Promise<string[]> {
   return ((await disk.list(directory)) ?? []).filter((name) => name.endsWith(".wal"));
 }

@@ -1,4 +1,4 @@
-/** The files in a data directory of etcd, but for its database, which is of bbolt's kind. */
+/** The files in an etcd data directory, except for the bbolt database. */
 export { EtcdFileDamagedError } from "./errors.ts";
 export { findEtcdFiles, isOwnSegment, lastSegmentIn, segmentsIn } from "./find.ts";
 export { type EtcdLog, readEtcdLog } from "./log-reader.ts";

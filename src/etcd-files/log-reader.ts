@@ -1,6 +1,6 @@
 /**
- * Reads the write-ahead log of an etcd that does not run, without changing it, by etcd's own rules: what a crash can leave at the end counts for nothing, any other damage
- * is refused.
+ * Reads the WAL of a stopped etcd without changing it. As in etcd, a torn tail is ignored and any
+ * other damage is an error.
  */
 import { ProtoDecodeError } from "../api/wire/decode-error.ts";
 import { copyBytes } from "../base/bytes.ts";
@@ -15,11 +15,11 @@ import { isOldWrite } from "./old-request.ts";
 import { decodeEntry, decodeHardState, decodeSnapshotRecord, type EtcdEntry, type SnapshotRecord } from "./raft-messages.ts";
 
 export interface EtcdLog extends LogOwner {
-  /** As last written. The commit index is not synced by itself, so a store may be ahead of it. */
+  /** As last written. A commit index alone is not fsynced, so the store may be ahead of it. */
   readonly hardState: HardState;
   /** Term of the entry `after`; undefined when the log does not tell any more. */
   readonly termAfter: Term | undefined;
-  /** Behind `after`, contiguous. */
+  /** The contiguous entries that follow `after`. */
   readonly entries: readonly EtcdEntry[];
   /** The snapshots that the files record, in the order in which they were written. */
   readonly snapshots: readonly SnapshotRecord[];
@@ -69,7 +69,7 @@ export async function readEtcdLog({ disk, directory, after, since = after, signa
   throw new EtcdFileDamagedError(directory, "there is no log");
 }
 
-/** From the last one on that begins at or below the entry. */
+/** The segments from the last one that begins at or below the entry. */
 function neededSegments(
   segments: readonly SegmentName[],
   directory: string,

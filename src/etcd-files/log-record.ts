@@ -20,7 +20,7 @@ export interface LogRecord {
   readonly data: Uint8Array;
 }
 
-/** The field in front of a record taken apart; `length` 0: behind it there is nothing. */
+/** Decodes a record's length field. A `length` of 0 marks the end of the log. */
 export function decodeLength(bytes: Uint8Array): { readonly length: number; readonly padding: number } {
   const view = new DataView(bytes.buffer, bytes.byteOffset, LENGTH_BYTES);
   const high = view.getUint32(4, true);
@@ -42,7 +42,7 @@ export function decodeRecord(bytes: Uint8Array): LogRecord {
   return { type, crc, data };
 }
 
-/** Records one behind the other, from the beginning of a log on. */
+/** Writes consecutive records from the start of a log. */
 export class RecordWriter {
   readonly #parts: Uint8Array[] = [];
   #crc = 0;

@@ -1,4 +1,6 @@
-/** A whole log for an etcd: whose it is, its hard state, the snapshot that it goes on from, and what comes behind that. */
+/**
+ * Writes a complete etcd WAL: its owner, hard state, starting snapshot and the entries after that.
+ */
 import { Writer } from "../api/wire/writer.ts";
 import type { HardState, SnapshotMetadata } from "../raft/entry.ts";
 import { segmentName } from "../wal/segment.ts";
@@ -12,7 +14,7 @@ export interface FirstSegment {
   readonly owner: LogOwner;
   readonly hardState: HardState;
   readonly snapshot: SnapshotMetadata;
-  /** Behind the snapshot, contiguous. */
+  /** The contiguous entries after the snapshot. */
   readonly entries: readonly EtcdEntry[];
 }
 

@@ -4,7 +4,7 @@ import { EMPTY_BYTES, utf8Text } from "../base/bytes.ts";
 import type { MemberId } from "../base/ids.ts";
 import { bytesOf, fieldsOf } from "./fields.ts";
 
-/** `id`: of the request, for whoever waits for it. */
+/** `id` is the request id, which the proposer waits on. */
 export type OldRequest = { readonly id: bigint } & (
   | { readonly kind: "attributes"; readonly memberId: MemberId; readonly name: string; readonly clientUrls: readonly string[] }
   | { readonly kind: "cluster-version"; readonly version: string }

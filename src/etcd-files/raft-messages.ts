@@ -1,6 +1,6 @@
 /**
- * The messages of etcd's raft library that lie in its files: entries, hard state, configuration. Fields by their numbers; one that is missing is 0. What is written
- * has every scalar field, as etcd 3.5 and 3.6 write them; 3.7 reads that, too.
+ * The raft messages stored in etcd's files: entries, hard state and configuration. A missing field
+ * is 0. The encoder writes every scalar field, as etcd 3.5 and 3.6 do, and 3.7 reads that too.
  */
 import { ProtoDecodeError } from "../api/wire/decode-error.ts";
 import { Reader } from "../api/wire/reader.ts";
@@ -18,9 +18,9 @@ export interface EtcdEntry {
   readonly data: Uint8Array;
 }
 
-/** One step, always. What else it says of the member is JSON in `context`. */
+/** Always a single change. The member's other attributes are JSON in `context`. */
 export interface EtcdConfChange {
-  /** Of the request, for whoever waits for it. */
+  /** The request id, which the proposer waits on. */
   readonly id: bigint;
   readonly kind: "add-voter" | "remove" | "update" | "add-learner";
   readonly memberId: MemberId;
@@ -56,15 +56,15 @@ export function readEntry(reader: Reader, end: number): EtcdEntry {
   return { type, term, index, data };
 }
 
-/** A term or an index: counted from 1, so nobody gets beyond 2^53. @throws ProtoDecodeError */
+/** A term or index. These count from 1, so they never reach 2^53. @throws ProtoDecodeError */
 export function readCounter(reader: Reader, end: number): number {
   const value = reader.counterUnsigned(end);
-  // The reader stops there.
+  // The reader saturates at this value.
   if (value === Number.MAX_SAFE_INTEGER) throw new ProtoDecodeError("invalid-wire-format");
   return value;
 }
 
-/** Without a tag: its length, if it needs one, and what stands before it are written next. */
+/** Writes no tag or length. The writer works backwards, so the caller writes those next. */
 export function writeEntry(writer: Writer, { type, term, index, data }: EtcdEntry): void {
   if (data.length > 0) writer.bytes(4 * 8 + BYTES, data);
   writer.number(3 * 8, index);

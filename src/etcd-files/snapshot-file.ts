@@ -1,6 +1,6 @@
 /**
- * etcd's `.snap` files. etcd 3.5 reads its members out of them, 3.6 checks them, 3.7 does not look at them. Their data is the store of etcd 2 as JSON, in which etcd 3 keeps
- * the members below `/0`; keys of clients of the old API lie below `/1`.
+ * etcd's `.snap` files. etcd 3.5 reads its members from them, 3.6 checks them, and 3.7 ignores
+ * them. Their data is the v2 store as JSON, with the members under `/0` and v2 API keys under `/1`.
  */
 import { ProtoDecodeError } from "../api/wire/decode-error.ts";
 import { Writer } from "../api/wire/writer.ts";
@@ -125,7 +125,7 @@ export function encodeOldStore({ members, removed, clusterVersion }: OldStoreCon
     ({ name, peerUrls, clientUrls, isLearner }: OldStoreMember) =>
     (path: string): OldNode =>
       directory(path, {
-        // Who never started has none.
+        // A member that never started has no attributes.
         ...(name === "" ? {} : { attributes: (at: string) => value(at, JSON.stringify({ name, clientURLs: clientUrls })) }),
         raftAttributes: (at) => value(at, JSON.stringify({ peerURLs: peerUrls, ...(isLearner ? { isLearner } : {}) })),
       });

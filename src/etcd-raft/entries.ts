@@ -1,6 +1,8 @@
 /**
- * Log entries between our form and etcd's: the same index, term and meaning, so that members of both kinds share one log. Requests are etcd's already. Ours carry fields more
- * (own-fields.ts), configuration changes have another encoding, and etcd 3.5 writes some requests without an envelope.
+ * Translates log entries between holdfast's form and etcd's, keeping index, term and meaning, so
+ * that both can share one log. Requests already use etcd's encoding, with three differences:
+ * holdfast adds fields (own-fields.ts), encodes configuration changes differently, and etcd 3.5
+ * writes some requests without an envelope.
  */
 import * as api from "../api/index.ts";
 import { decodeMemberChange, encodeMemberChange, type MemberChange, memberJson } from "../api/member-change.ts";
@@ -19,16 +21,17 @@ import { EntryUntranslatableError } from "./errors.ts";
 import { OLD_FORM_FIELD, readOwnFields, withEtcdRules } from "./own-fields.ts";
 
 /**
- * What etcd has in its log, or forwards as a proposal, as our members take it; requests are marked to be applied by etcd's rules.
- * @throws EntryUntranslatableError, ProtoDecodeError
+ * Translates an entry or forwarded proposal from etcd. Requests are marked to be applied by etcd's
+ * rules. @throws EntryUntranslatableError, ProtoDecodeError
  */
 export function fromEtcd({ term, index, type, data }: EtcdEntry): Entry {
   return { term, index, type, data: type === "normal" ? requestFromEtcd(data) : changeFromEtcd(data) };
 }
 
 /**
- * The same entry for an etcd member, or for a log that etcd is to read. In a proposal, whose term is 0, a request that only the leader of a term may make becomes an empty entry.
- * @throws EntryUntranslatableError for what etcd members would not apply as ours have, or could not bear
+ * Translates an entry for an etcd member or an etcd WAL. In a proposal (term 0), a leader-only
+ * request becomes an empty entry.
+ * @throws EntryUntranslatableError if etcd would apply it differently or crash on it
  */
 export function toEtcd({ term, index, type, data }: Entry): EtcdEntry {
   return { term, index, type, data: type === "normal" ? requestToEtcd(data, { term, index }) : changeToEtcd(data, index) };
@@ -45,7 +48,10 @@ const VERSION_FIELD = 1300;
 const ATTRIBUTES_FIELD = 1301;
 const BYTES = 2;
 
-/** In the form of etcd 3.6, and the bytes themselves: whoever waits for them on an etcd 3.5 can only take them back as they were. The writer works back to front. */
+/**
+ * Converts to etcd 3.6's form and keeps the original bytes, because an etcd 3.5 proposer recognizes
+ * only those. The writer works back to front.
+ */
 function newForm(old: OldRequest, data: Uint8Array): Uint8Array {
   const writer = new Writer(256 + data.length);
   writer.bytes(OLD_FORM_FIELD * 8 + BYTES, data);

@@ -1,15 +1,19 @@
 /**
- * What we add to etcd's requests in the log, in fields whose numbers etcd does not use. Our members look at them when they apply an entry; etcd members never get them, so that
- * they hold the same bytes whoever leads.
+ * The fields that holdfast adds to requests in the log, under numbers that etcd does not use.
+ * holdfast members read them when applying an entry. They are stripped for etcd members, which
+ * therefore store the same bytes whichever member leads.
  */
 import { ProtoDecodeError } from "../api/wire/decode-error.ts";
 import { Reader } from "../api/wire/reader.ts";
 import { concatBytes, EMPTY_BYTES } from "../base/bytes.ts";
 import type { Term } from "../base/ids.ts";
 
-/** Of the leader that asked: see `RaftRequestOf.leaderTerm`. */
+/** The term of the proposing leader: see `RaftRequestOf.leaderTerm`. */
 export const LEADER_TERM_FIELD = 20_000;
-/** 1: applied as etcd does, also where we do better, because etcd members apply it, too. */
+/**
+ * 1: apply exactly as etcd does, even where holdfast normally differs, because etcd members apply
+ * it too.
+ */
 export const ETCD_RULES_FIELD = 20_001;
 /** The bytes that the entry has in etcd's log, where they are of the form that etcd 3.5 still writes. */
 export const OLD_FORM_FIELD = 20_002;
@@ -22,7 +26,7 @@ export interface OwnFields {
   readonly oldForm: Uint8Array | undefined;
   /** It is a compaction. */
   readonly isCompaction: boolean;
-  /** The request without all of them: a view, or a copy when one stood in the middle. */
+  /** The request without these fields: a view, or a copy if one was in the middle. */
   readonly rest: Uint8Array;
 }
 

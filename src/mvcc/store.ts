@@ -1,11 +1,15 @@
 /**
- * The multi-version store: every change of every key, at its revision. The index of all keys is in memory, the pairs are rows of the
- * backend with a bounded cache of recent ones in front (layout of the rows: docs/internals/formats.md, "MVCC rows").
+ * The multi-version store: every change of every key, at its revision. The index of all keys is in
+ * memory. Key-values are rows in the backend, with a bounded cache in front (row layout:
+ * docs/internals/formats.md, "MVCC rows").
  *
- * Writes are synchronous and come from the applier alone, in the order of the log: they return the answer, the events for watchers, and
- * put rows into the batch that the applier writes with everything else of its round. Until `written(batch)` those rows are served from
- * memory. Reads are small and at once (`rangeNow`) or sliced (`range`), always at one fixed revision: the index keeps the past until a
- * compaction removes it, and a compaction waits for the reads that still see it.
+ * Writes are synchronous and come only from the applier, in log order. They return the response and
+ * the watch events, and add rows to the applier's current batch. Those rows are served from memory
+ * until `written(batch)`.
+ *
+ * Reads are synchronous if small (`rangeNow`) and otherwise sliced (`range`). Each sees one fixed
+ * revision: the index keeps history until it is compacted, and compaction waits for the reads that
+ * still need it.
  */
 
 import {

@@ -1,6 +1,7 @@
 /**
- * TLS on connections that were accepted: the handshake, the certificate of whoever connects, and who that is. Handshakes have a deadline and a bound, so that
- * connections on which nothing happens cost nobody else anything. Files that changed take effect with the next connection.
+ * TLS for accepted connections: the handshake, and verification and identification of the client
+ * certificate. Handshakes have a deadline and a concurrency limit, so idle connections cannot
+ * starve others. Reloaded certificate files take effect with the next connection.
  */
 import type { Socket } from "node:net";
 import type { SecureContext, TLSSocket } from "node:tls";
@@ -14,16 +15,22 @@ import { shownCertificates, type VerifiedPeer, verifyCertificates } from "./veri
 export interface TlsAcceptorOptions {
   readonly clock: Clock;
   readonly identity: TlsIdentity;
-  /** Protocols to offer, the preferred one first; whoever names none gets none. */
+  /** ALPN protocols in order of preference. None is selected for a client that offers none. */
   readonly protocols: readonly string[];
-  /** Everything is checked; from here on the socket is the receiver's. The peer is known if it had to show a certificate. */
+  /**
+   * Receives the verified socket and owns it from then on. `peer` is set if a certificate was
+   * required.
+   */
   readonly onSecure: (socket: TLSSocket, peer: VerifiedPeer | undefined) => void;
   readonly onRefused: (refusal: TlsRefusal) => void;
-  /** Written to whoever shows a certificate that is not accepted, since the runtime sends no alert for our verdict. Default: nothing. */
+  /**
+   * Written to a client whose certificate is rejected, since Node sends no TLS alert for that.
+   * Default: nothing.
+   */
   readonly farewell?: string | undefined;
   /** How long a handshake may take. Default 10,000 ms. */
   readonly handshakeMs?: number | undefined;
-  /** Connections that may be between their first byte and their last check; one more, and the oldest of them ends. Default 1024. */
+  /** Maximum concurrent handshakes. Beyond it the oldest is closed. Default 1024. */
   readonly handshakesMax?: number | undefined;
 }
 
@@ -40,7 +47,10 @@ const HANDSHAKE_MS = 10_000;
 const FAREWELL_MS = 1000;
 const HANDSHAKES_MAX = 1024;
 
-/** What Node's own server does with a socket when its handshake is done, and nobody else can: from then on errors are told as those of any other socket. */
+/**
+ * The private method that Node's TLS server calls after a handshake. Afterwards errors are emitted
+ * as on any other socket.
+ */
 interface ControlledSocket {
   _releaseControl?(): void;
 }
@@ -81,7 +91,7 @@ export class TlsAcceptor {
 }
 
 function contextOf({ accept }: TlsMaterial): SecureContext {
-  // `ca` is only what clients are told about whose certificates we like. Without it OpenSSL would read all that Node knows.
+  // `ca` only tells clients which CAs are accepted. Without it OpenSSL would load all of Node's.
   return lateBuiltin<typeof import("node:tls")>("node:tls").createSecureContext({
     honorCipherOrder: true,
     sessionIdContext: "holdfast",
@@ -112,7 +122,7 @@ class Handshake {
     const demands = identity.demandsCertificates;
     this.#socket = new (lateBuiltin<typeof import("node:tls")>("node:tls").TLSSocket)(raw, {
       ...{ isServer: true, secureContext, ALPNProtocols: [...protocols] },
-      // That there is a certificate is up to OpenSSL, which can say so to the client; whether it is good is up to us.
+      // OpenSSL requires a certificate, because it can send the alert. holdfast verifies it.
       ...{ requestCert: demands, rejectUnauthorized: demands },
     });
     this.#late = clock.timer(handshakeMs, () => this.#refuse("tls: the handshake took too long"));
@@ -121,7 +131,7 @@ class Handshake {
     this.#socket.once("secure", () => void this.#check());
   }
 
-  /** Without telling anybody. */
+  /** Closes the connection without reporting it. */
   end(): void {
     this.#finish();
     this.#socket.destroy();
@@ -131,7 +141,7 @@ class Handshake {
   readonly #onError = (error: Error): void => this.#refuse(tlsReason(error));
 
   readonly #onClose = (): void => {
-    // Somebody only looked whether the port is open.
+    // A connection that sent nothing is only a port probe.
     if (this.#raw.bytesRead === 0) this.end();
     else this.#refuse(tlsReason("ECONNRESET"));
   };
@@ -143,7 +153,7 @@ class Handshake {
     let peer: VerifiedPeer | undefined;
     if (identity.demandsCertificates) {
       this.#late.cancel();
-      // Names may have to be looked up, and whoever is asked may not answer.
+      // The check may need DNS lookups, which can hang.
       this.#late = clock.timer(handshakeMs, () => this.#refuse("tls: the check of the certificate took too long"));
       try {
         const rules = { authorities: authoritiesOf(this.#material), usage: "client", nowMs: clock.wallMs() } as const;
@@ -178,7 +188,7 @@ class Handshake {
     const socket = this.#socket;
     const late = clock.timer(FAREWELL_MS, () => socket.destroy());
     socket.once("close", () => late.cancel());
-    // What is not read when a connection is closed takes with it what was written last.
+    // Drain the input, because closing with unread data would discard the farewell.
     socket.resume();
     socket.end(farewell);
   }

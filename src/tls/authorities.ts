@@ -1,4 +1,4 @@
-/** Whom to trust: the authorities in a file, or the system's where none are named, found as Go finds them. */
+/** Loads the trusted CAs from files or, if none are given, from the system, as Go does. */
 import { builtin } from "../base/builtin-system.ts";
 import { type Certificate, readCertificate } from "./x509/certificate.ts";
 import { CertificatePool } from "./x509/chain.ts";
@@ -13,7 +13,10 @@ const ofTexts = new Map<string, CertificatePool>();
 const TEXTS_MAX = 8;
 const ofObjects = new WeakMap<object, CertificatePool>();
 
-/** Every certificate in the files counts, whether it has signed itself or not. What is none is passed over. Files that are given again are not read again. */
+/**
+ * Trusts every certificate in the files, self-signed or not, and skips other content. Results are
+ * cached per input.
+ */
 export function authoritiesIn(files: PemFiles): CertificatePool {
   const known = typeof files === "string" ? ofTexts.get(files) : ofObjects.get(files);
   if (known !== undefined) return known;
@@ -56,8 +59,8 @@ const DIRECTORIES = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
 let system: { readonly settings: string; readonly pool: CertificatePool } | undefined;
 
 /**
- * The system's authorities: `SSL_CERT_FILE` and `SSL_CERT_DIR`, or else where distributions have them; and `NODE_EXTRA_CA_CERTS`, which is how Node is told of more. They are read
- * once.
+ * The system's CAs, read once: from `SSL_CERT_FILE` and `SSL_CERT_DIR` or the distribution's usual
+ * paths, plus Node's `NODE_EXTRA_CA_CERTS`.
  */
 export function systemAuthorities(): CertificatePool {
   const process = builtin<typeof import("node:process")>("node:process");
@@ -79,14 +82,14 @@ export function systemAuthorities(): CertificatePool {
 
 let bundled: CertificatePool | undefined;
 
-/** Those that come with Node, for programs where the system has none, as in small containers. */
+/** Node's bundled CAs, for systems that have none, such as small containers. */
 export function runtimeAuthorities(): CertificatePool {
   const tls = builtin<typeof import("node:tls")>("node:tls");
   bundled ??= new CertificatePool((tls?.rootCertificates ?? []).flatMap(certificatesIn));
   return bundled;
 }
 
-/** Where authorities are in a store of the system's and not in files. Not every Node can read it. */
+/** For systems that keep CAs in a certificate store. Not every Node version can read it. */
 function storeTexts(): readonly string[] {
   const tls = builtin<{ getCACertificates?: (type: "system") => readonly string[]; rootCertificates: readonly string[] }>("node:tls");
   return tls?.getCACertificates?.("system") ?? tls?.rootCertificates ?? [];

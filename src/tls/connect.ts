@@ -1,6 +1,7 @@
 /**
- * Connections over TLS to servers. Node's own verification follows OpenSSL's rules, so it is off, and ours takes its place before anything that was written can leave. Also for the
- * client, which runs where there is no Node: it loads this file when it needs it.
+ * Outgoing TLS connections. Node's verification follows OpenSSL's rules, so it is disabled, and
+ * holdfast's runs before any application data is sent. The client also runs outside Node, so it
+ * loads this file lazily.
  */
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import { builtin } from "../base/builtin-system.ts";
@@ -11,9 +12,9 @@ import { shownCertificates, type VerifiedPeer, verifyCertificates } from "./veri
 import type { CertificatePool } from "./x509/chain.ts";
 
 export interface SecureConnectOptions extends Omit<ConnectionOptions, "ca" | "rejectUnauthorized" | "checkServerIdentity"> {
-  /** Whom to trust; default: the system's authorities. */
+  /** The trusted CAs. Default: the system's. */
   readonly ca?: PemFiles | undefined;
-  /** Where the system has no authorities, those that come with Node count. */
+  /** Falls back to Node's bundled CAs if the system has none. */
   readonly orRuntimes?: boolean;
   readonly clock: Pick<Clock, "wallMs">;
   /** The name or address that the server's certificate must have. */
@@ -33,7 +34,8 @@ export function connectSecurely(options: SecureConnectOptions): TLSSocket {
   const name = ipBytes(verifiedHost) === undefined ? { servername: verifiedHost.replace(/\.$/, "") } : {};
   const socket = tls.connect({ ...name, ...rest, ca: [], rejectUnauthorized: false });
   if (verifies) {
-    // The event before "secureConnect": nobody else hears of a connection that does not count. (Node's HTTP/2 would end the process over a socket that is destroyed in it.)
+    // "secure" fires before "secureConnect", so no other listener sees a rejected connection.
+    // (Node's HTTP/2 would crash the process if the socket were destroyed during "secureConnect".)
     socket.prependOnceListener("secure", () => {
       try {
         const peer = verifyCertificates(shownCertificates(socket), {

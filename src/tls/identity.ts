@@ -1,4 +1,4 @@
-/** What this member shows and demands where TLS is spoken, and the checks of certificates that go beyond "signed by somebody trusted". */
+/** This member's TLS certificates and requirements, and the checks beyond chain verification. */
 import type { ConnectionOptions, SecureContextOptions, TLSSocket } from "node:tls";
 import type { Clock } from "../base/clock.ts";
 import { authoritiesIn, type PemFiles, systemAuthorities } from "./authorities.ts";
@@ -11,22 +11,27 @@ import { isForHost } from "./x509/hosts.ts";
 
 /** Of one kind of port: the clients' or the peers'. */
 export interface TlsIdentity {
-  /** Whoever connects has to show a certificate that an authority of ours has signed. */
+  /** Requires a client certificate signed by a trusted CA. */
   readonly demandsCertificates: boolean;
   /** If not empty, a certificate must have one of these common names. */
   readonly allowedCommonNames: readonly string[];
   /** If not empty, a certificate must be good for one of these hosts. */
   readonly allowedHostnames: readonly string[];
-  /** Whoever connects must do so from an address that its certificate names, if that names any. */
+  /** Requires the client's address to match its certificate, if that names any host or address. */
   readonly checksAddresses: boolean;
-  /** Certificates were made by each member for itself: nobody's can be verified, so connections are only encrypted. */
+  /**
+   * Each member generated its own certificate, so connections are encrypted but not authenticated.
+   */
   readonly selfSigned: boolean;
-  /** What to use for a connection that begins now. Asked for each, so it must be quick; the same object as long as nothing has changed. */
+  /**
+   * The material for a new connection, which is how certificate reload takes effect. Called per
+   * connection, so it must be fast. Returns the same object while nothing has changed.
+   */
   current(): TlsMaterial;
 }
 
 export interface TlsMaterial {
-  /** For connections that are accepted. `ca`: whose certificates are good; without it the system's authorities say so. */
+  /** For accepted connections. `ca` holds the trusted CAs, by default the system's. */
   readonly accept: SecureContextOptions;
   /** For connections that are dialled. */
   readonly dial: SecureContextOptions;
@@ -36,7 +41,7 @@ export interface TlsMaterial {
 
 const NOT_ALLOWED = "client certificate authentication failed";
 
-/** Whose certificates are good for connections that are accepted. */
+/** The trusted CAs for accepted connections. */
 export function authoritiesOf({ accept: { ca } }: TlsMaterial): CertificatePool {
   return ca === undefined ? systemAuthorities() : authoritiesIn(ca as PemFiles);
 }
@@ -62,7 +67,10 @@ export function connectToPeer(identity: TlsIdentity | undefined, where: PeerPlac
   });
 }
 
-/** Why somebody who was verified may not enter all the same; undefined if they may. `from` is their address, if they have one. */
+/**
+ * Why a verified peer is rejected anyway; undefined if it is accepted. `from` is its address, if
+ * any.
+ */
 export async function refusalOf(
   identity: TlsIdentity,
   { revoked }: TlsMaterial,

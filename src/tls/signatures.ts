@@ -1,6 +1,7 @@
 /**
- * Whether a certificate is signed with the key of another. OpenSSL is slow to read the two, and the same clients come again and again,
- * so what is found good is remembered. That depends on their bytes alone: dates, names and revocation are looked at each time, elsewhere.
+ * Verifies that a certificate is signed by another's key. OpenSSL parses them slowly and clients
+ * reconnect often, so successes are cached. The result depends only on the bytes. Dates, names and
+ * revocation are checked elsewhere, every time.
  */
 import { builtin } from "../base/builtin-system.ts";
 

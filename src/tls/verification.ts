@@ -1,4 +1,4 @@
-/** The one place where it is decided whether somebody's certificate is good: for clients, peers and servers alike. */
+/** The single place that verifies certificates, for clients, peers and servers. */
 import { isSignedBy } from "./signatures.ts";
 import { RSA_BITS_MIN } from "./x509/algorithms.ts";
 import { type Certificate, readCertificate } from "./x509/certificate.ts";
@@ -6,10 +6,10 @@ import { CertificatePool, findChain } from "./x509/chain.ts";
 import { DerError } from "./x509/der.ts";
 import { VerificationError } from "./x509/verification-error.ts";
 
-/** What is known of whoever showed a good certificate. */
+/** A peer that presented a valid certificate. */
 export interface VerifiedPeer {
   readonly certificate: Certificate;
-  /** Everything that was shown, and everything that vouches for it. */
+  /** All presented certificates, and those of the verified chain. */
   readonly involved: readonly Certificate[];
 }
 
@@ -17,7 +17,7 @@ export interface VerificationRules {
   readonly authorities: CertificatePool;
   /** For which side of a connection the certificate was shown. */
   readonly usage: "server" | "client";
-  /** Whom it must be for. */
+  /** The host that it must be valid for. */
   readonly host?: string | undefined;
   readonly nowMs: number;
 }
@@ -56,7 +56,10 @@ function read(raw: Uint8Array): Certificate {
   throw new VerificationError("CERT_REJECTED", `tls: a certificate contains an RSA key larger than ${RSA_BITS_MAX} bits`);
 }
 
-/** What came with the handshake, as it was shown. Node tells it once for each connection. */
+/**
+ * The certificates presented in the handshake, in order. Node returns them only once per
+ * connection.
+ */
 export function shownCertificates(socket: import("node:tls").TLSSocket): Uint8Array[] {
   const shown: Uint8Array[] = [];
   for (let one = socket.getPeerX509Certificate(); one !== undefined; one = one.issuerCertificate) shown.push(one.raw);

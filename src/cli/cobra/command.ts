@@ -1,13 +1,15 @@
-/** A tree of commands, and how a line finds its way to one: prefixes of names suffice, flags may stand anywhere. */
+/**
+ * A command tree and its dispatch. Commands match by unique prefix, and flags may appear anywhere.
+ */
 import { FlagError, FlagSet, type FlagSpec } from "./flags.ts";
 import { helpText, usageText } from "./usage.ts";
 
 export interface Invocation<Context> {
   readonly context: Context;
   readonly flags: FlagSet;
-  /** What is no flag. */
+  /** The positional arguments. */
   readonly args: readonly string[];
-  /** How many of `args` stand before `--`; -1 without one. */
+  /** How many of `args` precede `--`; -1 if there is none. */
   readonly dash: number;
 }
 
@@ -26,7 +28,7 @@ export interface Command<Context> {
   /** Flags of this and of all commands below. */
   readonly persistentFlags?: readonly FlagSpec[];
   readonly required?: readonly string[];
-  /** False for one of these that the other flags make needless. */
+  /** Returns false for a required flag that other flags make unnecessary. */
   readonly isRequired?: (name: string, flags: FlagSet) => boolean;
   readonly commands?: readonly Command<Context>[];
   /** What is wrong with the arguments, if anything: shown with the usage. */
@@ -38,11 +40,11 @@ export interface Command<Context> {
 export interface Tool<Context> extends Command<Context> {
   /** The root's own flags are hidden in usages, because a command of its own shows them; this line points there. */
   readonly hint?: string;
-  /** Errors of usage are said again at the end, as some tools do. */
+  /** Repeats usage errors after the usage text, as some tools do. */
   readonly repeatsErrors?: boolean;
 }
 
-/** Ends a run with that status. `message` goes to stderr behind `Error: `, unless it is empty. */
+/** Exits with this status. A non-empty `message` goes to stderr after `Error: `. */
 export class ExitError extends Error {
   readonly status: number;
 
@@ -138,7 +140,7 @@ function find<Context>(path: Path<Context>, words: readonly string[]): { path: P
   return find([...path, next] as unknown as Path<Context>, words.toSpliced(at, 1));
 }
 
-/** The exact name, or the only one that begins so. */
+/** Matches the exact name or a unique prefix. */
 function select<Context>(commands: readonly Command<Context>[], word: string): Command<Context> | undefined {
   const exact = commands.find((command) => nameOf(command) === word);
   if (exact !== undefined) return exact;

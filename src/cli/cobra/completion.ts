@@ -40,7 +40,10 @@ export function completionCommand<Context extends { stdout(text: string): void }
   return command;
 }
 
-/** For a package that installs it. "zsh-function" is a file that zsh loads when the tool is completed first, and which then completes at once. */
+/**
+ * For packaging. "zsh-function" is a file that zsh autoloads on the first completion, and that
+ * handles that completion too.
+ */
 export function completionScript<Context>(shell: "bash" | "zsh-function", tool: Command<Context>): string {
   const name = nameOf(tool);
   const script = bashScript(name, placesOf([name], tool));

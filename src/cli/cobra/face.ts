@@ -1,4 +1,4 @@
-/** The process around a tool, as far as it needs one: passed in, so that runs can be tested without processes. */
+/** A tool's interface to its process. It is injected so that tests need no real process. */
 import { spawn } from "node:child_process";
 import { constants } from "node:os";
 import { createInterface } from "node:readline";
@@ -9,9 +9,15 @@ export type StopSignal = "SIGINT" | "SIGTERM";
 export interface ToolFace extends Output {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly stdin: ToolInput;
-  /** Calls `handler` at the first SIGINT or SIGTERM from now on; without a handler they end the process. Returns how to stop that. */
+  /**
+   * Calls `handler` on the next SIGINT or SIGTERM, which would otherwise end the process. Returns a
+   * function that removes the handler.
+   */
   onSignal(handler: (signal: StopSignal) => void): () => void;
-  /** Runs a program with our own streams and these variables besides our own; resolves with its status, rejects when it cannot be started. */
+  /**
+   * Runs a program with inherited streams and these extra variables. Resolves with its exit status,
+   * and rejects if it cannot start.
+   */
   runProgram(words: readonly string[], variables: Readonly<Record<string, string>>): Promise<number>;
 }
 
@@ -19,16 +25,18 @@ export interface ToolInput {
   readonly isTerminal: boolean;
   /** Everything until the end. */
   readAll(): Promise<Uint8Array>;
-  /** The next line without its end; undefined at the end of the input. A last line without an end is given, too. */
+  /**
+   * The next line without its terminator, including an unterminated last line; undefined at EOF.
+   */
   readLine(): Promise<string | undefined>;
-  /** Asks on the terminal without showing what is typed. */
+  /** Prompts on the terminal without echo. */
   readSecret(prompt: string): Promise<string>;
 }
 
 /** Node's own process. */
 export function processFace(): ToolFace {
   for (const stream of [process.stdout, process.stderr]) {
-    // Whoever read our output has gone: there is nothing left to do, and nobody to tell.
+    // The reader of the output has gone, so there is nothing left to do or report.
     stream.on("error", () => process.exit(1));
   }
   return {
@@ -51,7 +59,7 @@ export function processFace(): ToolFace {
         const [program = "", ...args] = words;
         const child = spawn(program, args, { stdio: "inherit", env: { ...process.env, ...variables } });
         child.once("error", reject);
-        // A shell's way to tell that a signal ended it.
+        // As in a shell, death by a signal is 128 plus its number.
         child.once("exit", (status, signal) => resolve(status ?? 128 + (signal === null ? 0 : constants.signals[signal])));
       }),
   };

@@ -1,6 +1,6 @@
 /**
- * Flags as the tools of etcd read them: anywhere among the arguments until `--`, `--name value`, `--name=value`, `-n value`, switches only with
- * `=`. The words about what is wrong are those that scripts know.
+ * Parses flags as etcd's tools do: anywhere before `--`, as `--name value`, `--name=value` or `-n
+ * value`. Booleans take a value only with `=`. The error texts are etcd's, which scripts rely on.
  */
 import { DurationError, parseBoolean, parseDurationMs } from "../../embed/index.ts";
 
@@ -22,7 +22,7 @@ export type FlagSpec = FlagBase &
     | { readonly kind: "strings"; readonly default?: readonly string[] }
   );
 
-/** What the user typed cannot be read. The message goes behind `Error: `. */
+/** An invalid flag. The message is printed after `Error: `. */
 export class FlagError extends Error {}
 
 const INT64_MAX = 2n ** 63n - 1n;
@@ -130,7 +130,10 @@ export class FlagSet {
     }
   }
 
-  /** Reads the arguments; returns those that are no flags. @throws FlagError at the first thing that cannot be read */
+  /**
+   * Parses the flags and returns the positional arguments. @throws FlagError at the first invalid
+   * one
+   */
   parse(words: readonly string[]): { words: string[]; dash: number } {
     const rest: string[] = [];
     for (let at = 0; at < words.length; at += 1) {

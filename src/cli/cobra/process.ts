@@ -1,4 +1,4 @@
-/** A tool as this process. */
+/** Runs a tool as the current process. */
 import { runTool, type Tool } from "./command.ts";
 import { processFace, type ToolFace } from "./face.ts";
 

@@ -1,4 +1,4 @@
-/** What `--help` and a mistake show. */
+/** The help and usage texts. */
 import { type Command, localFlags, nameOf, type Path, pathText, type Tool } from "./command.ts";
 import type { FlagSpec } from "./flags.ts";
 

@@ -46,7 +46,7 @@ const enable: Command<ToolFace> = {
         await attempt();
       } catch (error) {
         if (!(error instanceof GrpcError) || error.details !== api.RPC_ERRORS["root-role-not-exist"][1]) throw error;
-        // The user is there, but not its role: make up for that.
+        // The root user exists but lacks the root role, so create and grant it.
         await client.call(api.AuthService.roleAdd, api.AuthRoleAddRequest.create({ name: ROOT }), options);
         await client.call(api.AuthService.userGrantRole, api.AuthUserGrantRoleRequest.create({ user: ROOT, role: ROOT }), options);
         await attempt();
@@ -350,7 +350,7 @@ function showRole(printer: Printer, name: string, response: api.AuthRoleGetRespo
   });
 }
 
-/** The range of a permission. An end of its own may not stand beside a flag that gives one. */
+/** The range of a permission. An explicit end key conflicts with --prefix and --from-key. */
 function permissionRange(call: Call, key: string, end: string | undefined): KeyRange {
   const prefix = call.flags.bool("prefix");
   const fromKey = call.flags.bool("from-key");

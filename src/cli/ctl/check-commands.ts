@@ -1,4 +1,4 @@
-/** check perf and check datascale: does a cluster bear a load? */
+/** The load tests `check perf` and `check datascale`. */
 
 import { randomBytes } from "node:crypto";
 import * as api from "../../api/index.ts";
@@ -39,7 +39,7 @@ const RATE_SHARE = 0.9;
 const SLOWEST_SECONDS = 0.5;
 const DEVIATION_SECONDS = 0.1;
 const CALL_MS = 5000;
-/** For taking the keys away again, of which there may be millions. */
+/** Timeout for deleting the test keys, of which there may be millions. */
 const DELETE_MS = 60_000;
 
 function flags(what: string, prefix: string): readonly FlagSpec[] {
@@ -68,7 +68,7 @@ async function refuseUsedPrefix(client: Client, prefix: string, timeoutMs: numbe
   throw new ExitError(Status.invalidInput, text);
 }
 
-/** Takes the keys away again, and what that leaves behind if wished. */
+/** Deletes the test keys, then compacts and defragments if requested. */
 async function cleanUp(client: Client, ctl: Ctl, call: Call): Promise<void> {
   const { stdout } = call.context;
   const options = { timeoutMs: DELETE_MS };
@@ -96,7 +96,9 @@ interface Measured {
   readonly errors: Map<string, number>;
 }
 
-/** Writes of several clients at once, no more of them per second than `rate`, until `enough` says so. */
+/**
+ * Writes from several clients concurrently, at most `rate` per second, until `enough` returns true.
+ */
 async function write(
   clients: readonly Client[],
   parallel: number,
@@ -138,7 +140,7 @@ async function write(
   return measured;
 }
 
-/** A line that is written over and over; only where somebody watches. */
+/** Redraws a progress bar, on a terminal only. */
 function progress(ctl: Ctl, done: number, total: number): void {
   if (!ctl.face.stdin.isTerminal) return;
   const filled = Math.floor((done / total) * 40);

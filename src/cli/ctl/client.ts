@@ -1,4 +1,4 @@
-/** A gRPC client that knows who it is: it authenticates, and again when the server has forgotten it. */
+/** A gRPC client that authenticates, and reauthenticates when its token is no longer valid. */
 
 import type { MethodDescriptor } from "../../api/index.ts";
 import * as api from "../../api/index.ts";
@@ -83,7 +83,9 @@ export class Client {
     return { ...options.headers, ...(this.#token === undefined ? {} : { token: this.#token }) };
   }
 
-  /** What happened on the way only: a server's refusal is told once, as the command's error. */
+  /**
+   * Logs only transport failures. A server's rejection is reported once, as the command's error.
+   */
   #report(method: string, error: GrpcError, attempt: number): void {
     if (error.code !== GrpcCode.Unavailable && error.code !== GrpcCode.DeadlineExceeded) return;
     this.#warn("retrying of unary invoker failed", { target: this.endpoints.join(","), method, attempt, error: error.rpcText });

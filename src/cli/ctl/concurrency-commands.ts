@@ -11,7 +11,7 @@ import { showRange } from "./kv-answers.ts";
 import { keepAlive } from "./lease-keeper.ts";
 
 const ELECTION_TTL_SECONDS = 60;
-/** For giving back what is held, when the end has come. */
+/** Timeout for releasing a lock or leadership on exit. */
 const RELEASE_MS = 5000;
 
 /** A lease that lives as long as this object is open and its server can be reached. */
@@ -48,13 +48,13 @@ class Session {
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
     }
-    // Not lost but given back: nobody waits for it any more.
+    // The lease was released, not lost, so this never resolves.
     if (this.#abort.signal.aborted) return new Promise(() => undefined);
     return "expired";
   }
 }
 
-/** What is given back ends with its lease at the latest. */
+/** A failed release is harmless, because the lease expires. */
 function ignoreRpc(error: unknown): void {
   if (!(error instanceof GrpcError)) throw error;
 }
@@ -68,7 +68,7 @@ function stopped(face: ToolFace): { signal: Promise<"signal">; off: () => void }
   return { signal, off };
 }
 
-/** `work`, given up at a signal from outside. @throws ExitError then */
+/** Runs `work` and aborts it on a signal. @throws ExitError if aborted */
 async function untilStopped<T>(stop: Promise<"signal">, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const abort = new AbortController();
   void stop.then(() => abort.abort());

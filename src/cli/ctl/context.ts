@@ -1,4 +1,4 @@
-/** What every command of the client tool works with: the global flags, the way to the servers, and how to show answers. */
+/** What the client tool's commands share: the global flags, server connections and the printer. */
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
@@ -74,7 +74,7 @@ export function logLine(
   face.stderr(`${JSON.stringify({ level, ts: new Date().toISOString(), logger: "etcd-client", msg: message, ...fields })}\n`);
 }
 
-/** Takes over the variables. Both, flag and variable, are refused. */
+/** Applies the environment variables. Setting both a flag and its variable is an error. */
 function readVariables(face: ToolFace, flags: FlagSet): void {
   const known = new Set(OTHER_VARIABLES);
   for (const { name } of GLOBAL_FLAGS) {
@@ -141,7 +141,7 @@ export class Ctl {
       cert: flags.string("cert"),
       key: flags.string("key"),
       ca: flags.string("cacert"),
-      // Whoever wants a certificate not to be verified expects one.
+      // Skipping certificate verification implies TLS.
       insecure: flags.bool("insecure-transport") && !flags.bool("insecure-skip-tls-verify"),
     };
     const tls = readTls(files, flags.bool("insecure-skip-tls-verify"));
@@ -217,10 +217,10 @@ function readTls(files: TlsPaths, skipVerify: boolean): Pick<ConnectOptions, "tl
   return { tls: wanted ? tls : undefined, secureTls: tls };
 }
 
-/** What can be told before anybody is dialled: files that are no certificates, or do not belong together. @throws ExitError */
+/** Rejects invalid or mismatched certificate files before dialling. @throws ExitError */
 function checkTls({ ca, cert, key }: Partial<Record<"ca" | "cert" | "key", Buffer | undefined>>): void {
   try {
-    // OpenSSL passes over what it cannot read there.
+    // OpenSSL silently skips unreadable CA certificates.
     if (ca?.includes("-----BEGIN") === true) new X509Certificate(ca);
     if (cert !== undefined && key !== undefined) createSecureContext({ cert, key });
   } catch (error) {

@@ -1,4 +1,4 @@
-/** Who a client says it is, and what servers say to that. */
+/** Client credentials and the related server errors. */
 import * as api from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
 import { GrpcError } from "./grpc-error.ts";

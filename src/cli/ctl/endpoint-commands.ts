@@ -95,7 +95,7 @@ async function healthOf(ctl: Ctl, endpoint: string): Promise<Health> {
     await client.call(api.KvService.range, api.RangeRequest.create({ key: HEALTH_KEY }), { timeoutMs });
   } catch (failure) {
     if (!(failure instanceof GrpcError)) throw failure;
-    // Who may not read that key still got an answer through the whole cluster.
+    // A permission error still proves that the request went through the cluster.
     if (failure.details !== api.RPC_ERRORS["permission-denied"][1]) error = failure.message;
   }
   const took = formatDurationMs(performance.now() - started);

@@ -8,7 +8,7 @@ export interface ConnectOptions {
   readonly tls: TlsOptions | undefined;
   /** For `https` and `unixs`, whatever `tls` is. */
   readonly secureTls: TlsOptions;
-  /** How often a server is asked for a sign of life, and how long that may take. */
+  /** The keep-alive ping interval and timeout. */
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
   readonly connectTimeoutMs: number;

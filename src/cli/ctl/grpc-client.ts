@@ -1,6 +1,6 @@
 /**
- * Calls of the tool to any etcd, by the table of methods: several endpoints with failover, deadlines, retries of what may be repeated. One connection per endpoint;
- * calls go round over those that stand.
+ * The tool's gRPC client for any etcd server, with failover, deadlines and retries of idempotent
+ * calls. It keeps one connection per endpoint and round-robins over those that are up.
  */
 import type { MethodDescriptor } from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
@@ -21,7 +21,7 @@ export interface CallOptions {
   readonly timeoutMs?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly headers?: Readonly<Record<string, string>> | undefined;
-  /** The call changes nothing, or doing it twice does no harm: it is repeated on another server when one fails. */
+  /** True for an idempotent call, which is retried on another server after a failure. */
   readonly repeatable?: boolean;
   /** Called for every attempt that failed. */
   readonly onFailure?: ((error: GrpcError, attempt: number) => void) | undefined;
@@ -72,7 +72,7 @@ export class GrpcClient {
           options.onFailure?.(error, count);
           const mayRepeat = error.code === GrpcCode.Unavailable && (error.unsent || options.repeatable === true);
           if (context.deadline.error !== undefined || !mayRepeat || count + 1 >= ATTEMPTS_MAX) throw error;
-          // The others first, at once; then a little patience.
+          // Try the other endpoints immediately, and pause after each full round.
           if ((count + 1) % this.#connections.length === 0) await context.deadline.pause(RETRY_MS);
         }
       }
@@ -132,7 +132,7 @@ export class GrpcClient {
     return frameOf(request, message);
   }
 
-  /** Over the next connection that stands; waits until there is one. */
+  /** Starts the call on the next connection that is up, waiting for one if necessary. */
   async #begin<Response extends object>(
     method: Pick<MethodDescriptor<object, Response>, "path" | "response">,
     context: Context,

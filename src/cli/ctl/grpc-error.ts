@@ -1,4 +1,4 @@
-/** What a call can end with, in the words of etcd's tool, which are those of gRPC's Go library. */
+/** Call errors, with the texts of etcdctl and grpc-go. */
 import { STATUS_CODES } from "node:http";
 import { GrpcCode } from "../../base/errors.ts";
 import { tlsReason } from "../../base/tls-reasons.ts";
@@ -8,7 +8,7 @@ const CODE_NAMES = new Map<number, string>(Object.entries(GrpcCode).map(([name, 
 
 export class GrpcError extends Error {
   readonly code: number;
-  /** The server's words; ours where no server spoke. */
+  /** The server's message, or a local one if no server responded. */
   readonly details: string;
   /** The request has certainly not reached a server, so it may be sent again whatever it does. */
   readonly unsent: boolean;
@@ -35,7 +35,9 @@ export class ContextError extends GrpcError {
   }
 }
 
-/** True if a stream that ended so is worth opening again: as etcd's client sees it, whatever went wrong on the way, or within a server. */
+/**
+ * True for transient errors, after which etcd's client reopens a stream: Unavailable and Internal.
+ */
 export function isPassing(error: unknown): boolean {
   return error instanceof GrpcError && (error.code === GrpcCode.Unavailable || error.code === GrpcCode.Internal);
 }

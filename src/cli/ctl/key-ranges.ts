@@ -3,7 +3,7 @@ import { utf8Bytes } from "../../base/bytes.ts";
 
 export const EVERYTHING = Uint8Array.of(0);
 
-/** The first key behind all that begin with `prefix`; the open end when there is none. */
+/** The first key after all keys with `prefix`; the open end if there is none. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let at = prefix.length - 1; at >= 0; at -= 1) {
     if ((prefix[at] as number) === 0xff) continue;

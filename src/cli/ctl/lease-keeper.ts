@@ -1,4 +1,4 @@
-/** Renewals of one lease, a third of its time apart, over as many connections as it takes. */
+/** Sends keep-alives for one lease every third of its TTL, reconnecting as needed. */
 
 import * as api from "../../api/index.ts";
 import { pauseUnlessAborted } from "../../base/waiting.ts";
@@ -12,7 +12,10 @@ const MS_PER_SECOND = 1000;
 /** Of a lease's time, until the next renewal. */
 const SHARE = 3;
 
-/** The answers; the last one has a TTL of 0 when the lease is no more. Ends with the signal. @throws GrpcError */
+/**
+ * Yields the responses until the signal aborts. A TTL of 0 means that the lease is gone, and ends
+ * the stream. @throws GrpcError
+ */
 export async function* keepAlive(
   client: Client,
   id: bigint,

@@ -77,7 +77,7 @@ export const defrag: Command<ToolFace> = {
     withCtl(call, async (ctl) => {
       const { face, timeoutMs } = ctl;
       let failed = false;
-      // One after the other: a member that is busy with it answers nothing else.
+      // Sequentially, because a defragmenting etcd member serves no other requests.
       for (const endpoint of await endpointsOf(ctl)) {
         const client = await ctl.connect([endpoint]);
         const started = performance.now();
@@ -201,7 +201,10 @@ const save: Command<ToolFace> = {
   },
 };
 
-/** Writes the file beside its place and gives it its name when it is complete, checked and on the disk. Returns the server's storage version. */
+/**
+ * Downloads to a temporary file and renames it once it is complete, verified and fsynced. Returns
+ * the server's storage version.
+ */
 async function download(client: Client, path: string, timeoutMs: number | undefined, { face }: Ctl): Promise<string> {
   const part = `${path}.part`;
   const file = await open(part, "w", 0o600).catch((error: unknown) => {
@@ -215,7 +218,7 @@ async function download(client: Client, path: string, timeoutMs: number | undefi
     logLine(face, "info", "created temporary db file", { path: part });
     logLine(face, "info", "fetching snapshot", { endpoint: client.endpoints[0] });
     const digest = createHash("sha256");
-    // The end of what came, which may be the digest and must not be part of the sum.
+    // The last bytes received. They may be the digest, so they are not hashed yet.
     let tail: Buffer = Buffer.alloc(0);
     let bytes = 0;
     let toldMs = started;

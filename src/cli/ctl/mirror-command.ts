@@ -85,7 +85,10 @@ async function mirror(source: Client, target: Client, ctl: Ctl, call: Call): Pro
   }
 }
 
-/** What becomes of a key. Without other wishes it stays as it is; with a start revision, as etcd's tool does it, the prefix goes. */
+/**
+ * Maps a source key to its destination key. By default it is unchanged. With a start revision the
+ * prefix is dropped, as in etcdctl.
+ */
 function destinationKeys(prefix: string, flags: Call["flags"], startRevision: number): (key: Uint8Array) => Uint8Array {
   const own = keyOf(prefix);
   const given = flags.string("dest-prefix");
@@ -108,7 +111,10 @@ async function copyAll(source: Client, range: KeyRange, writer: MirrorWriter): P
   }
 }
 
-/** Changes at the destination: one by one for the copy, later as many together as were made together, within the limit. */
+/**
+ * Writes to the destination: key by key for the initial copy, then one transaction per revision,
+ * within the operation limit.
+ */
 class MirrorWriter {
   total = 0;
   readonly #client: Client;
@@ -124,7 +130,7 @@ class MirrorWriter {
   }
 
   async put(kv: api.KeyValue): Promise<void> {
-    // A destination that is away is waited for.
+    // Waits if the destination is unavailable.
     await this.#client.call(api.KvService.put, api.PutRequest.create({ key: this.#keyOf(kv.key), value: kv.value }));
     this.total += 1;
   }

@@ -1,4 +1,7 @@
-/** The output formats. Each answer comes with its own renderings; a format that it lacks is refused, after the request was carried out. */
+/**
+ * The output formats. Each response supplies its own renderings. An unsupported format fails only
+ * after the request has been executed.
+ */
 import type * as api from "../../api/index.ts";
 import { latin1Bytes } from "../../base/bytes.ts";
 import { ExitError, type Output } from "../cobra/command.ts";

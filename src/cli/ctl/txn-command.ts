@@ -80,7 +80,7 @@ export function parseCompare(line: string): api.Compare {
     throw new ExitError(Status.invalidInput, `malformed comparison: ${line}; got ${got}`);
   }
   const result = RESULTS.get(operator[1] ?? "");
-  // Where etcd's tool breaks down, its status with words.
+  // etcdctl panics here. Use the same exit status, with a message.
   if (result === undefined) throw new ExitError(Status.badConnection, `unknown result op: ${operator[1]} in ${line}`);
   const number = (base: 10 | 16): bigint => {
     try {

@@ -1,4 +1,7 @@
-/** Watches of one client over one stream, which is opened again, and every watch with it from where it was, when it breaks. */
+/**
+ * Multiplexes a client's watches on one stream. If it breaks, it is reopened and every watch
+ * resumes.
+ */
 
 import * as api from "../../api/index.ts";
 import { pauseUnlessAborted } from "../../base/waiting.ts";
@@ -44,14 +47,14 @@ export class WatchStream {
     this.#create(watch);
   }
 
-  /** Asks for a sign of how far the stream is. */
+  /** Requests a progress notification. */
   progress(): void {
     if (this.#watches.size > 0) this.#call?.send(api.WatchRequest.create({ progressRequest: api.WatchProgressRequest.create() }));
   }
 
   /**
-   * Hands responses out until the signal ends it, or until `onResponse` throws. Goes on over broken connections.
-   * @throws GrpcError for what going on does not help against
+   * Delivers responses, reconnecting as needed, until the signal aborts or `onResponse` throws.
+   * @throws GrpcError for a permanent error
    */
   async run(): Promise<void> {
     while (!this.#signal.aborted) {

@@ -1,6 +1,8 @@
 /**
- * Native code, which the system loads from files only. Here these are files in memory, which have no place in any directory: nothing is written to a disk, nobody can exchange
- * them, and they end with the process. Node cannot make any, so the executable's first instructions do (`scripts/release/entry.mjs`), one for each addon.
+ * Loads native addons, which the system loads only from files. These are anonymous in-memory files:
+ * nothing is written to disk, they cannot be replaced, and they vanish with the process. Node
+ * cannot create them, so the executable's entry code does (`scripts/release/entry.mjs`), one per
+ * addon.
  */
 import { closeSync, readdirSync, readlinkSync, writeSync } from "node:fs";
 import { asset } from "./assets.ts";

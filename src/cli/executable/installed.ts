@@ -3,7 +3,7 @@ import { asset } from "./assets.ts";
 
 export function installedFile(path: string): Uint8Array | undefined {
   try {
-    // A copy: who gets it may hand it to the system, which refuses memory that cannot be written.
+    // Copy it, because the caller may pass it to a system call that rejects read-only memory.
     return asset(path).slice();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ERR_SINGLE_EXECUTABLE_APPLICATION_ASSET_NOT_FOUND") return undefined;

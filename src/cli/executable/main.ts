@@ -1,6 +1,6 @@
 /**
- * The first code of the executable, which is all programs in one file: the name that it is called by, or else the first word, says which one it is. So links by the names of
- * etcd's programs can stand in their places.
+ * The entry point of the single executable. The name that it is invoked by, or else its first
+ * argument, selects the program. Links named after etcd's programs can therefore replace them.
  */
 import { basename } from "node:path";
 import { Script } from "node:vm";
@@ -15,10 +15,12 @@ const PROGRAMS: Readonly<Record<string, "server" | "etcdctl" | "etcdutl">> = {
   etcdutl: "etcdutl",
 };
 
-// Read when the first of its threads is needed. The disk's calls share them.
+// libuv reads this when its thread pool is first used. All disk calls share that pool.
 process.env.UV_THREADPOOL_SIZE ??= "16";
 
-/** Two words stand in front of the arguments, as when Node runs a file: here the executable, and the program that it is to be. */
+/**
+ * Keeps two words before the arguments, as when Node runs a file: the executable and the program.
+ */
 function chooseProgram(): "server" | "etcdctl" | "etcdutl" {
   const called = PROGRAMS[basename(process.argv0)];
   const word = process.argv[2] ?? "";

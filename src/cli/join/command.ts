@@ -39,7 +39,7 @@ export async function runJoin(words: readonly string[], face: ProcessFace, start
     face.stderr(`${error.message}\n`);
     return { status: 2 };
   }
-  // Nobody else listens to signals before the server is there, and the first process of a container does not die by them.
+  // The server has no signal handlers yet, and a container's PID 1 ignores unhandled signals.
   let waiting = true;
   face.onSignal((signal) => {
     if (waiting) face.end({ signal });
@@ -77,7 +77,7 @@ async function endsForGood(serviceAccount: string | undefined, podName: string, 
 function readWords([urls = "", ...rest]: readonly string[]): Wanted {
   if (urls === "" || urls.startsWith("-"))
     throw new ValueError("join needs the peer URLs of the founders: holdfast join URL,URL,URL [flags]");
-  // One by one: the first is the one that begins.
+  // Parsed individually to keep their order: the first member bootstraps the cluster.
   const founders = urls.split(",").flatMap((url) => parseUrls([url]).map(({ text }) => text));
   let serviceAccount: string | undefined;
   const flags = rest.filter((word) => {

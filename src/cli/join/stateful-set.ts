@@ -1,4 +1,4 @@
-/** Whether a pod that is told to end comes back: Kubernetes says how many members its StatefulSet is to have. */
+/** Determines whether a terminating pod will return, from the replica count of its StatefulSet. */
 import { readFileSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
@@ -9,7 +9,7 @@ const ANSWER_MS = 3000;
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface PodOptions {
-  /** Where Kubernetes puts token, authority and namespace. */
+  /** The directory where Kubernetes mounts the token, CA and namespace. */
   readonly serviceAccount: string;
   /** The pod's, such as `holdfast-2`. */
   readonly podName: string;
@@ -27,7 +27,7 @@ export async function isScaledAway(pod: PodOptions): Promise<boolean> {
   if (name === undefined) throw new Error(`${pod.podName} is no name of a pod of a StatefulSet`);
   const { metadata, spec } = await readStatefulSet(name, pod);
   const { replicas = 1, ordinals } = spec ?? {};
-  // Nobody leaves a cluster that is stopped as a whole, or deleted: its volumes stay.
+  // No member leaves when the whole cluster is stopped or deleted, because the volumes remain.
   if (metadata?.deletionTimestamp !== undefined || replicas === 0) return false;
   return Number(ordinal) >= (ordinals?.start ?? 0) + replicas;
 }

@@ -1,4 +1,4 @@
-/** What both proxies' commands work with: their process, their flags, their log, and how they end. */
+/** What both proxy commands share: the process, flags, logger and shutdown. */
 import { lookup } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import type { Timer } from "../../base/clock.ts";
@@ -23,7 +23,7 @@ export interface ProxyContext {
 /** What runs until it is told to stop. */
 export interface Running {
   close(): Promise<void>;
-  /** Resolves with the reason when it cannot go on by itself; a proxy that has no such reason leaves it out. */
+  /** Resolves with the cause of a fatal failure. Absent if the proxy cannot fail. */
   readonly failed?: Promise<Error>;
 }
 
@@ -85,7 +85,7 @@ export class ProxyRun {
     else this.#context.ending = first;
   }
 
-  /** Nothing is lost by leaving earlier: a proxy keeps nothing. */
+  /** Exiting early is safe, because a proxy stores no data. */
   async #closeWithin(running: Running): Promise<void> {
     let timer: Timer | undefined;
     const late = new Promise<void>((resolve) => {

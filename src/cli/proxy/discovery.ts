@@ -8,8 +8,8 @@ import type { ProxyRun } from "./context.ts";
 const HANDSHAKE_MS = 5000;
 
 /**
- * Nobody, without a domain. Unless `--insecure-discovery` is given, only members count that show a certificate for the domain.
- * @throws ExitError when the domain has no such records
+ * Empty without a domain. Unless `--insecure-discovery` is set, returns only members with a
+ * certificate for the domain. @throws ExitError if the domain has no such records
  */
 export async function discoverMembers(run: ProxyRun, ca: string | Buffer | undefined): Promise<readonly SrvClient[]> {
   const { flags, log, face } = run;

@@ -65,14 +65,14 @@ async function startGateway(invocation: Invocation<ProxyContext>): Promise<void>
   await run.untilStopped(started);
 }
 
-/** With or without a scheme, which does not matter to who passes everything on. */
+/** The scheme is optional and ignored, because the gateway forwards raw TCP. */
 function targetOf(run: ProxyRun, endpoint: string): GatewayTarget {
   const authority = /^[a-z][a-z0-9+.-]*:\/\/([^/]+)/i.exec(endpoint)?.[1] ?? endpoint;
   const place = splitHostPort(authority) ?? run.refuse(`error parsing endpoint ${JSON.stringify(authority)}`);
   return { ...place, priority: 0, weight: 0 };
 }
 
-/** A gateway that leads to itself would do so for ever. @throws ExitError */
+/** Rejects a gateway that would forward to itself. @throws ExitError */
 async function refuseItself(run: ProxyRun, own: { host: string; port: number }, targets: readonly GatewayTarget[]): Promise<void> {
   const listens = await run.resolve(own.host, "listen host");
   for (const { host, port } of targets) {

@@ -20,7 +20,7 @@ const flags: readonly FlagSpec[] = [
   { name: "data-dir", kind: "string", default: "default.proxy", help: "directory for a certificate that the proxy makes for itself" },
   { name: "debug", kind: "bool", help: "log at debug level" },
   { name: "enable-pprof", kind: "bool", help: "serve profiles below /debug/pprof/" },
-  // The way to the cluster.
+  // Upstream connections.
   { name: "endpoints", kind: "strings", default: ["127.0.0.1:2379"], help: "members of the cluster" },
   {
     name: "endpoints-auto-sync-interval",
@@ -64,7 +64,7 @@ const flags: readonly FlagSpec[] = [
   },
   { name: "grpc-keepalive-timeout", kind: "duration", default: "20s", help: "how long that sign may take (0: for ever)" },
   { name: "max-concurrent-streams", kind: "uint", default: 4_294_967_295, help: "calls that a connection may have open at a time" },
-  // What they see.
+  // Behaviour visible to clients.
   { name: "namespace", kind: "string", help: "prefix that is put in front of every key" },
   {
     name: "advertise-client-url",
@@ -102,7 +102,7 @@ async function startGrpcProxy(invocation: Invocation<ProxyContext>): Promise<voi
     address: { kind: "tcp", ...address },
     metricsAddress: metricsAddressOf(run),
     tls: await listenerTls(run, address.host),
-    // Of those that are left, clients get all but a few for the way to the members.
+    // Reserve a few descriptors for upstream connections.
     connectionsMax: Math.max(1, descriptorLimit() - OTHER_DESCRIPTORS - upstream.endpoints.length),
     limits: {
       maxConcurrentStreams: Number(given.integer("max-concurrent-streams")),
@@ -129,7 +129,7 @@ async function startGrpcProxy(invocation: Invocation<ProxyContext>): Promise<voi
   await run.untilStopped(proxy);
 }
 
-/** What cannot go together, in etcd's words and before anything is done. @throws ExitError */
+/** Rejects conflicting flags before starting, with etcd's texts. @throws ExitError */
 function checkFlags({ flags: given, context }: Invocation<ProxyContext>): void {
   const [prefix, ttl] = [given.string("resolver-prefix"), given.integer("resolver-ttl")];
   const refuse = (message: string): never => refuseWith(context.face, message);

@@ -1,6 +1,6 @@
 /**
- * Unix sockets of datagrams, in which systemd wants to be talked to and which Node does not have. The system's own calls make one (by `koffi`); from then on it is a file
- * descriptor like others. Linux only, as systemd is.
+ * Unix datagram sockets, which systemd requires and Node lacks. They are created by system calls
+ * through `koffi` and then used as ordinary file descriptors. Linux only.
  */
 import { closeSync, writeSync } from "node:fs";
 import { requirePackage } from "../../base/require-system.ts";
@@ -39,7 +39,7 @@ export function connectDatagram(path: string): DatagramSocket {
   const fd = system.func("int socket(int, int, int)")(AF_UNIX, KIND, 0);
   if (fd < 0) throw failure("socket");
   const wanted = new Int32Array([SEND_BUFFER_BYTES]);
-  // Long lines of a log. The system gives what it allows.
+  // A large buffer for long log lines. The kernel caps it.
   system.func("int setsockopt(int, int, int, const void *, unsigned int)")(fd, SOL_SOCKET, SO_SNDBUF, wanted, wanted.byteLength);
   const address = addressOf(path);
   if (system.func("int connect(int, const void *, unsigned int)")(fd, address, address.length) !== 0) {

@@ -5,7 +5,10 @@ import { connectDatagram } from "./datagram.ts";
 
 const TOOL_MS_MAX = 5000;
 
-/** Rejects with the reason. Without koffi, which is an optional package, systemd's own tool does it: as root in the name of this process, else in its own. */
+/**
+ * Rejects if sending fails. Without the optional package koffi it runs systemd-notify, which can
+ * send on behalf of this process only as root.
+ */
 export async function notifySystemd(socket: string, state: string): Promise<void> {
   try {
     const connection = connectDatagram(socket);

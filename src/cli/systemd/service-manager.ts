@@ -1,4 +1,4 @@
-/** What systemd wants to know of a service (sd_notify): that it serves, that it is still alive, that it stops. */
+/** Reports readiness, watchdog keep-alives and shutdown to systemd (sd_notify). */
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 
@@ -7,7 +7,7 @@ export interface ServiceManagerParts {
   readonly pid: number;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Sends to the socket of that name, in this process's own name: systemd listens to nobody else. Rejects with the reason. */
+  /** Sends from this process, as systemd ignores other senders. Rejects if sending fails. */
   notify(socket: string, state: string): Promise<void>;
 }
 
@@ -16,7 +16,7 @@ const EXTENSION_MS = 90_000;
 
 export class ServiceManager {
   readonly #parts: ServiceManagerParts;
-  /** Undefined: nobody wants to know. */
+  /** Undefined if the process does not run under systemd. */
   readonly #socket: string | undefined;
   readonly #signOfLifeMs: number | undefined;
   #timer: Timer | undefined;
@@ -61,7 +61,7 @@ export class ServiceManager {
     this.#watch();
   }
 
-  /** Resolves when it has been told, or cannot be. */
+  /** Resolves when the notification has been sent or has failed. */
   async stopping(): Promise<void> {
     if (this.#socket === undefined || this.#stopping) return;
     this.#stopping = true;
@@ -70,7 +70,7 @@ export class ServiceManager {
     );
   }
 
-  /** Ends the signs of life. */
+  /** Stops the watchdog keep-alives. */
   close(): void {
     this.#timer?.cancel();
   }

@@ -35,7 +35,7 @@ export interface Answer {
   readonly table: { readonly headings: readonly string[]; readonly rows: readonly (readonly string[])[] };
 }
 
-/** Checks the wish for a format before anything is done. @throws ExitError */
+/** Validates the output format before any work. @throws ExitError */
 export function formatOf({ flags }: Call): string {
   const format = flags.string("write-out");
   if (!FORMATS.has(format)) throw new ExitError(Status.badFeature, "unsupported output format");

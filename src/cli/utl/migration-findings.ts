@@ -1,4 +1,6 @@
-/** Whether the members of a running etcd cluster can be replaced by holdfast in place, by what they tell of themselves. */
+/**
+ * Decides from their reported status whether holdfast can replace a running cluster's etcd members.
+ */
 
 export interface SeenMember {
   readonly name: string;
@@ -23,7 +25,7 @@ export interface SeenCluster {
 }
 
 export interface Finding {
-  /** Only "stop" stands in the way. */
+  /** Only "stop" blocks the migration. */
   readonly kind: "stop" | "note" | "do";
   readonly text: string;
 }
@@ -31,7 +33,7 @@ export interface Finding {
 /** Of etcd, by minor version of 3. */
 const MINOR_MIN = 5;
 const MINOR_MAX = 7;
-/** What a take-over needs beside etcd's files: the keys once more and half of that, and the log. */
+/** The extra disk space for a takeover: 1.5 times the data, plus the WAL. */
 const ROOM_SHARE = 1.5;
 const LOG_BYTES = 2 * 64_000_000;
 

@@ -2,11 +2,13 @@
 import { type Random, seededRandom } from "../../base/random.ts";
 
 /**
- * - "kill": a member's process dies, as by `kill -9`, and is started again.
- * - "pause": a member's process stands still, as by SIGSTOP, while time goes on.
- * - "partition": some members do not hear the others.
- * - "client-cut": nothing passes between a client and the cluster; what was on its way comes late, or is lost.
- * - "client-pause": a client's process stands still: its timers (so its renewals of leases, too) and what it sends and gets.
+ * The kinds of fault:
+ * - "kill": a member's process dies, as by `kill -9`, and is restarted.
+ * - "pause": a member's process is suspended, as by SIGSTOP, while time passes.
+ * - "partition": some members cannot reach the others.
+ * - "client-cut": a client is cut off from the cluster. Messages in flight are delayed or lost.
+ * - "client-pause": a client's process is suspended, including its I/O and its timers, and so its
+ *   lease keep-alives.
  */
 export type FaultKind = "kill" | "pause" | "partition" | "client-cut" | "client-pause";
 
@@ -16,10 +18,10 @@ export interface PlannedFault {
   readonly kind: FaultKind;
   readonly atMs: number;
   readonly forMs: number;
-  /** Who it is, when the time comes: the leader, or by turns. */
+  /** The target, chosen when the fault occurs: the leader, or the one that `choice` selects. */
   readonly leader: boolean;
   readonly choice: number;
-  /** What is on its way is lost. */
+  /** True if messages in flight are lost. */
   readonly loses: boolean;
 }
 

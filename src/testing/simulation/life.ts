@@ -1,4 +1,7 @@
-/** One run of a simulated member's process, from its start to its death. What a dead one still tries has no effect, and nothing comes back to it. */
+/**
+ * One incarnation of a simulated member's process, from start to death. A dead process's operations
+ * have no effect and never complete.
+ */
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
 import { UnavailableError } from "../../client/index.ts";
@@ -17,7 +20,7 @@ export class Life implements DiskUser {
   readonly gate = new Gate();
   server: Server | undefined;
   transport: PeerTransport | undefined;
-  /** It serves. */
+  /** True once it serves clients. */
   ready = false;
   #dead = false;
   readonly #random: Random;
@@ -64,7 +67,7 @@ export class Life implements DiskUser {
     return new Promise((resolve) => this.clock.timer((ms * (512 + this.#random.below(1024))) / 1024, resolve));
   }
 
-  /** Has the process do what a client asks for. Rejects when it dies meanwhile. */
+  /** Runs a client's request in the process. Rejects if the process dies meanwhile. */
   serve<T>(act: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const forget = this.onDeath(() => reject(this.gone()));
@@ -87,7 +90,10 @@ export class Life implements DiskUser {
     return new UnavailableError({ endpoint: this.name, requestSent: true, message: "connection reset by peer" });
   }
 
-  /** Calls `listener` when it dies, at once if it is dead. Returns how to stop that. */
+  /**
+   * Calls `listener` when the process dies, or immediately if it is dead. Returns an unsubscribe
+   * function.
+   */
   onDeath(listener: () => void): () => void {
     if (this.#dead) listener();
     else this.#deaths.add(listener);
@@ -100,7 +106,7 @@ export class Life implements DiskUser {
     this.ready = false;
     void this.transport?.close();
     for (const listener of [...this.#deaths]) listener();
-    // What was held back finds out that it is too late.
+    // Release the held callbacks, which then see that the process is dead.
     this.gate.open();
   }
 }

@@ -43,7 +43,7 @@ export class SimClock implements Clock {
     return timer;
   }
 
-  /** Of all that has happened in time so far: runs that differ in anything differ here, too. */
+  /** A hash of all timer activity so far, to detect runs that diverge. */
   get fingerprint(): string {
     return (this.#fingerprint >>> 0).toString(16).padStart(8, "0");
   }

@@ -3,7 +3,7 @@ import type { Disk, DiskFile } from "../../base/disk.ts";
 
 const BLOCK_BYTES = 64 * 1024;
 
-/** Blocks that nobody has written hold zeros and take no room. */
+/** A sparse file: unwritten blocks read as zeros and take no memory. */
 class Content {
   readonly blocks = new Map<number, Uint8Array>();
   sizeBytes = 0;
@@ -57,7 +57,7 @@ class NoSuchFileError extends Error {
   }
 }
 
-/** How a process does something on the disk: at once or late, or, once it is dead, never. */
+/** The process that uses the disk. It decides when operations complete: never, once it is dead. */
 export interface DiskUser {
   readonly dead: boolean;
   /** Resolves when the disk has done `what`; never for a dead process. */

@@ -1,10 +1,13 @@
-/** While a simulation runs, the globals of the runtime that tell time and chance are its own, so that code which uses them is part of it. */
+/**
+ * Replaces the runtime's time and randomness globals during a simulation, so that code using them
+ * is simulated too.
+ */
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
 
 const realSetImmediate = setImmediate;
 
-/** Lets everything happen that needs no time. */
+/** Waits one real event-loop iteration, so that all pending microtasks run. */
 export function realTurn(): Promise<void> {
   return new Promise((resolve) => {
     realSetImmediate(resolve);
@@ -60,7 +63,7 @@ class SimTimeout {
   }
 }
 
-/** Puts the simulation's time and chance in the place of the runtime's. Returns how to undo that. */
+/** Installs the simulated time and randomness globals. Returns a function that restores them. */
 export function takeGlobals(clock: Clock, random: Random): () => void {
   const scope = globalThis as unknown as Record<string, unknown>;
   const real = { setTimeout, clearTimeout, setInterval, clearInterval, setImmediate, clearImmediate };

@@ -1,4 +1,7 @@
-/** The lock of a simulated machine's directories: one process has it, until it dies, gives it back, or somebody deletes it. */
+/**
+ * A simulated directory lock. A process holds it until it dies, releases it, or the lock is
+ * deleted.
+ */
 import { DataDirectoryLockedError, type DirectoryLock, DirectoryLostError } from "../../backend/index.ts";
 
 /** A process. */

@@ -1,4 +1,7 @@
-/** The network between a client and the members, as a simulation has it: everything takes its time, may be held up, and may be lost with the connection. */
+/**
+ * The simulated network between a client and the members. Messages have latency, may be delayed,
+ * and are lost when the connection breaks.
+ */
 
 import type { Clock } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
@@ -15,7 +18,7 @@ import {
 import { Gate } from "../gate.ts";
 import type { Life } from "./life.ts";
 
-/** A member as clients know it: there may be a process, or none. */
+/** A member as clients see it. It may have no running process. */
 export interface Target extends LocalMember {
   readonly life: Life | undefined;
 }
@@ -25,7 +28,7 @@ export class ClientHost {
   readonly name: string;
   /** Shut while nothing passes between it and the members. */
   readonly network = new Gate();
-  /** Shut while the program itself stands still. */
+  /** Shut while the client process is paused. */
   readonly process = new Gate();
   /** Counts the times at which its connections broke. */
   connections = 0;
@@ -38,7 +41,7 @@ export class ClientHost {
     this.#random = random;
   }
 
-  /** All that is on its way is lost. */
+  /** Breaks the connections, losing all messages in flight. */
   disconnect(): void {
     this.connections += 1;
   }
@@ -57,7 +60,7 @@ export class ClientHost {
 
 const TRAVEL_MS = 1;
 
-/** Both directions between one client and one member; nothing overtakes. */
+/** The connection between one client and one member. Each direction preserves order. */
 class Link {
   readonly host: ClientHost;
   readonly #clock: Clock;

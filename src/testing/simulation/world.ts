@@ -1,4 +1,6 @@
-/** A cluster, its clients and the network between them in simulated time, in one thread, all chance from one seed. */
+/**
+ * A cluster, its clients and their network in simulated time, on one thread, driven by one seed.
+ */
 import { DataDirectoryLockedError, type DirectoryLock, MemoryBackend, MemoryStorage } from "../../backend/index.ts";
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -38,9 +40,9 @@ class Seat implements Target {
   }
 }
 
-/** What was done, for whoever looks for the reason of a failure. */
+/** A record of an injected fault, for debugging a failure. */
 export interface FaultEvent {
-  /** Of simulated time since the members served. */
+  /** Simulated time since the members became ready. */
   readonly atMs: number;
   readonly what: string;
 }
@@ -56,7 +58,9 @@ export class World {
   readonly clock = new SimClock();
   readonly random: Random;
   readonly events: FaultEvent[] = [];
-  /** A member ended by itself, or could not start: that is not the program's fault. */
+  /**
+   * Set if a member stopped by itself or could not start. This is not the tested program's fault.
+   */
   failure: unknown;
   readonly #seats: readonly Seat[];
   readonly #network: MemoryNetwork;
@@ -98,10 +102,10 @@ export class World {
     this.#startMs = this.clock.monotonicMs();
   }
 
-  /** Lets time go on until `over`. */
+  /** Advances time until `over` returns true. */
   async drive(over: () => boolean): Promise<void> {
     for (;;) {
-      // Everything that follows without time passing follows now.
+      // Run everything that needs no simulated time.
       await realTurn();
       if (over()) return;
       const deferred = this.#deferred.shift();
@@ -121,7 +125,7 @@ export class World {
     return client;
   }
 
-  /** Does what was planned, if there is anything to do it to. Returns how to undo it, which may be called more than once. */
+  /** Injects a planned fault, if it has a target. Returns an idempotent function that heals it. */
   apply(fault: PlannedFault): () => void {
     const { kind } = fault;
     this.#startOthers();
@@ -191,7 +195,10 @@ export class World {
     };
   }
 
-  /** Another process on the data of each running member, as a careless supervisor starts it: refused, or the members are to blame. */
+  /**
+   * Starts a second process on each running member's data, as a careless supervisor might. It must
+   * be rejected.
+   */
   #startOthers(): void {
     for (const seat of this.#seats) {
       const { life } = seat;
@@ -199,7 +206,8 @@ export class World {
       const other = new Life(seat.name, this.clock, this.random);
       const options = this.#optionsOf(seat, other);
       const lockDirectories = async (): Promise<DirectoryLock> => {
-        // The member may end while the other one looks whose data they are. Then its own next start goes on with them.
+        // The member may die while the second process inspects the data, which then belongs to its
+        // restart.
         if (life.dead) throw new DataDirectoryLockedError("the simulated one", undefined);
         return seat.lock.take(other);
       };

@@ -1,4 +1,4 @@
-/** Which keys and signatures certificates may have. SHA-1, MD5 and DSA prove nothing any more. */
+/** The accepted key and signature algorithms. SHA-1, MD5 and DSA are rejected as insecure. */
 import { hexText } from "../../base/bytes.ts";
 import { CURVES, isOnCurve } from "./curves.ts";
 import { bitsOf, countOf, DerError, DerReader, integerBytes, objectIdOf, Tag } from "./der.ts";
@@ -10,7 +10,7 @@ export interface KeyKind {
   readonly family: SignatureKind;
   /** Of an RSA key. */
   readonly bits: number | undefined;
-  /** A signature that it verifies counts. */
+  /** True if the key is strong enough for its signatures to be accepted. */
   readonly strong: boolean;
 }
 
@@ -50,7 +50,7 @@ const PSS_HASHES: Readonly<Record<string, number>> = {
 };
 const MGF1 = "1.2.840.113549.1.1.8";
 
-/** The parameters must name one hash for everything; others are possible, and nobody uses them. */
+/** The parameters must use one hash throughout. Other combinations are legal but unused. */
 function pssKind(parameters: Uint8Array): SignatureKind | undefined {
   try {
     const fields = new DerReader(parameters).inside(Tag.sequence);

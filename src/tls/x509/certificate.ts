@@ -1,6 +1,6 @@
 /**
- * Reads certificates (RFC 5280) for {@link findChain}, as Go's crypto/x509 does: what Go cannot read is refused here, too. Whatever is missing from the interface below has
- * no bearing on whom to trust.
+ * Parses certificates (RFC 5280) for {@link findChain}, rejecting what Go's crypto/x509 rejects.
+ * Fields that do not affect trust are omitted.
  */
 import { hexText, keyStringOf } from "../../base/bytes.ts";
 import { type KeyKind, publicKeyKindOf, type SignatureKind, signatureKindOf } from "./algorithms.ts";
@@ -16,7 +16,7 @@ export interface Certificate {
   readonly version: number;
   /** In lower-case hexadecimal with whole bytes, without zeros in front. */
   readonly serial: string;
-  /** Names as they are written, byte for byte: nobody compares them otherwise. */
+  /** The encoded names, which are compared byte for byte. */
   readonly issuer: string;
   readonly subject: string;
   /** Of several the last; empty if there is none. */
@@ -27,11 +27,11 @@ export interface Certificate {
   readonly publicKey: string;
   /** Undefined: one that nothing can be verified with. */
   readonly keyKind: KeyKind | undefined;
-  /** How its issuer has signed it; undefined: in a way that proves nothing (any more). */
+  /** The issuer's signature algorithm; undefined if it is insecure or unknown. */
   readonly signatureKind: SignatureKind | undefined;
-  /** Undefined: nothing is said about that. */
+  /** Undefined if the extension is absent. */
   readonly basicConstraints: { readonly authority: boolean; readonly pathLength: number | undefined } | undefined;
-  /** Undefined: for signing certificates, among other things. */
+  /** Undefined if key usage is unrestricted. */
   readonly maySignCertificates: boolean | undefined;
   /** Object identifiers; empty: for anything. */
   readonly extendedKeyUsages: readonly string[];
@@ -42,7 +42,7 @@ export interface Certificate {
   readonly subjectKeyId: string;
   readonly authorityKeyId: string;
   readonly policies: Policies;
-  /** It has an extension that must be understood and is not. */
+  /** True if it has an unhandled critical extension. */
   readonly beyondUs: boolean;
 }
 

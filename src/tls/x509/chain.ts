@@ -1,6 +1,7 @@
 /**
- * Whom to trust: looks for a way from a certificate to an authority of ours, by the rules of Go's crypto/x509 and in its order. Whatever is given to us as an authority
- * is an end of the way, intermediate ones and the certificate itself included. Several authorities may have one name: all are tried.
+ * Builds a chain from a certificate to a trusted CA, with the rules and order of Go's crypto/x509.
+ * Every configured CA is a trust anchor, even an intermediate or the certificate itself. If several
+ * CAs share a name, all are tried.
  */
 import { keyStringOf } from "../../base/bytes.ts";
 import { ipBytes } from "../../base/ip-address.ts";
@@ -44,19 +45,19 @@ export class CertificatePool {
 
 export interface ChainRequest {
   readonly certificate: Certificate;
-  /** What was shown with it, in any order. */
+  /** The other presented certificates, in any order. */
   readonly others: CertificatePool;
   readonly authorities: CertificatePool;
   /** For which side of a connection it is shown. */
   readonly usage: "server" | "client";
-  /** Whom it must be for. */
+  /** The host that it must be valid for. */
   readonly host?: string | undefined;
   readonly nowMs: number;
   /** Whether one certificate, in DER, is signed with the key of the other. */
   readonly isSignedBy: (certificate: Uint8Array, issuer: Uint8Array) => boolean;
 }
 
-/** Whoever shows many certificates with one name makes work for us: so many signatures are looked at, and no more. */
+/** Limits signature checks, since a peer could present many certificates with one name. */
 const SIGNATURES_MAX = 100;
 
 /** From the certificate to its authority. @throws VerificationError */
@@ -69,7 +70,7 @@ export function findChain(request: ChainRequest): readonly Certificate[] {
   let refusal: VerificationError | undefined;
   const accept = (chain: readonly Certificate[]): boolean => {
     const problem = refusalOf(chain, usage);
-    // What is wrong with names says most.
+    // Prefer name constraint errors, which are the most informative.
     if (problem !== undefined && (refusal === undefined || (refusal.code !== "INVALID_CA" && problem.code === "INVALID_CA")))
       refusal = problem;
     return problem === undefined;
@@ -103,9 +104,9 @@ class Search {
       ...authorities.issuersOf(last).map((candidate) => ({ candidate, isAnchor: true })),
       ...others.issuersOf(last).map((candidate) => ({ candidate, isAnchor: false })),
     ];
-    /** Why the first one that could have been the issuer was not. */
+    /** Why the first candidate issuer was not the signer. */
     let hint: { readonly why: string; readonly candidate: Certificate } | undefined;
-    /** What is wrong with the last one that was. */
+    /** Why the last actual signer was invalid. */
     let problem: VerificationError | undefined;
     for (const { candidate, isAnchor } of candidates) {
       this.#signatures += 1;
@@ -156,7 +157,7 @@ function authorityProblem({ basicConstraints }: Certificate): VerificationError 
   return new VerificationError("INVALID_CA", "x509: certificate is not authorized to sign other certificates");
 }
 
-/** What must hold for each certificate of a chain; `below` is how many authorities stand between it and the first one. */
+/** Checks one certificate of a chain. `below` is the number of CAs between it and the leaf. */
 function validityProblem(certificate: Certificate, below: number, nowMs: number): VerificationError | undefined {
   const { beyondUs, notBeforeMs, notAfterMs, basicConstraints } = certificate;
   if (beyondUs) return new VerificationError("CERT_REJECTED", "x509: unhandled critical extension");
@@ -175,7 +176,7 @@ function second(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
-/** Mutual signatures would lead round in circles: name, key and alternative names say who somebody is. */
+/** Detects cycles from cross-signing. Subject, key and alternative names identify a certificate. */
 function isIn(chain: readonly Certificate[], candidate: Certificate): boolean {
   const same = chain.filter(({ subject, publicKey }) => subject === candidate.subject && publicKey === candidate.publicKey);
   return same.some(({ namesWritten }) => namesWritten === candidate.namesWritten);

@@ -33,7 +33,7 @@ export interface DerValue {
   readonly whole: Uint8Array;
 }
 
-/** Values that lie one behind the other. What it gives are views of the bytes. Throws {@link DerError}. */
+/** Reads consecutive values and returns views of their bytes. Throws {@link DerError}. */
 export class DerReader {
   readonly #bytes: Uint8Array;
   #at = 0;
@@ -180,7 +180,7 @@ export function timeOf({ tag, content }: DerValue): number {
   const [sign, offsetHours = "0", offsetMinutes = "0"] = found.slice(7);
   const offsetMs = (sign === "-" ? -1 : 1) * (Number(offsetHours) * 60 + Number(offsetMinutes)) * 60_000;
   const full = tag === Tag.generalizedTime ? year : year < 50 ? 2000 + year : 1900 + year;
-  // The constructor takes years below 100 for others.
+  // The Date constructor would treat years below 100 as 19xx.
   const date = new Date(0);
   date.setUTCFullYear(full, month - 1, day);
   date.setUTCHours(hour, minute, second);

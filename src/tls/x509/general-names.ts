@@ -1,4 +1,4 @@
-/** For whom a certificate is: hosts, addresses, mailboxes and URIs (RFC 5280 section 4.2.1.6). */
+/** Subject alternative names: hosts, addresses, mailboxes and URIs (RFC 5280 section 4.2.1.6). */
 import { latin1Text } from "../../base/bytes.ts";
 import { isAscii } from "./attribute-text.ts";
 import { DerError, DerReader, Tag } from "./der.ts";
@@ -46,7 +46,7 @@ export function asciiOf(content: Uint8Array): string {
   return latin1Text(content);
 }
 
-/** Labels of printable characters with dots between them; `constraint`: one dot may come first. Nothing at all is a name, too. */
+/** Printable labels separated by dots, or the empty name. A `constraint` may begin with a dot. */
 export function isHostName(name: string, constraint: boolean): boolean {
   if (name === "") return true;
   return /^[!-~]+$/.test(name) && (constraint ? name.replace(/^\./, "") : name).split(".").every((label) => label !== "");

@@ -1,4 +1,4 @@
-/** Whether a certificate is for a host. The common name does not count: hosts are alternative names. */
+/** Host name verification. Only subject alternative names count, not the common name. */
 import { ipBytes, ipText, isSameIp } from "../../base/ip-address.ts";
 import type { Certificate } from "./certificate.ts";
 
@@ -10,7 +10,7 @@ export function isForHost({ names }: Pick<Certificate, "names">, host: string): 
   return (names?.hosts ?? []).some((pattern) => matches(pattern.toLowerCase(), wanted));
 }
 
-/** Those for whom it is, as texts: addresses if `host` is one, else names. */
+/** The certificate's addresses if `host` is an address, and otherwise its DNS names. */
 export function hostsOf({ names }: Pick<Certificate, "names">, host: string): readonly string[] {
   return addressOf(host) === undefined ? (names?.hosts ?? []) : (names?.addresses ?? []).map(ipText);
 }
@@ -24,7 +24,7 @@ function asLong(address: Uint8Array): Uint8Array {
   return address.length === 4 ? Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, ...address) : address;
 }
 
-/** A star stands for the whole first label, and for one label only. What is no proper host name must be the same text. */
+/** A wildcard matches exactly the first label. Invalid host names must match literally. */
 function matches(pattern: string, host: string): boolean {
   const plain = host.replace(/\.$/, "");
   if (!isHostName(plain) || !isHostName(pattern.replace(/^\*\./, ""))) return pattern === host && !/^\.?$/.test(host);

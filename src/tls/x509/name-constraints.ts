@@ -1,6 +1,6 @@
 /**
- * The names that an authority may speak for (RFC 5280 section 4.2.1.10). They hold for every name of every certificate below it, whichever of them somebody asked
- * for.
+ * A CA's name constraints (RFC 5280 section 4.2.1.10). They apply to every name of every
+ * certificate below it, not only to the name being verified.
  */
 import { ipBytes, ipText } from "../../base/ip-address.ts";
 import { DerError, DerReader, Tag } from "./der.ts";
@@ -26,7 +26,7 @@ export interface NameConstraints {
   readonly excluded: Subtrees;
 }
 
-/** `complete` is false if it constrains kinds of names of which nothing is known here. */
+/** `complete` is false if it constrains an unsupported kind of name. */
 export function readNameConstraints(extension: Uint8Array): { readonly constraints: NameConstraints; readonly complete: boolean } {
   const outer = new DerReader(extension);
   const fields = outer.inside(Tag.sequence);
@@ -126,7 +126,7 @@ type Covers<Name, Rule> = (rule: Rule, name: Name, excluding: boolean) => boolea
 /** A domain covers itself and what is below it; one that begins with a dot only the latter; the empty one everything. */
 function isBelow(domain: string, host: string, excluding: boolean): boolean {
   if (domain === "" || host === domain || host.endsWith(domain.startsWith(".") ? domain : `.${domain}`)) return true;
-  // A certificate for all hosts of a domain is one for the host that is excluded, too.
+  // A wildcard certificate also covers the excluded host.
   return excluding && host.startsWith("*") && withoutFirstLabel(domain) !== "" && withoutFirstLabel(domain) === withoutFirstLabel(host);
 }
 

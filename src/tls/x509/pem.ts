@@ -1,4 +1,7 @@
-/** Certificates in files of PEM, with whatever stands between them, as Go reads them: a block begins and ends with a line of its own. */
+/**
+ * Parses PEM as Go does: the BEGIN and END markers are on their own lines, and other text is
+ * skipped.
+ */
 import { base64BytesLenient, latin1Text } from "../../base/bytes.ts";
 
 export interface PemBlock {

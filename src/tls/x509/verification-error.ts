@@ -10,10 +10,12 @@ export type RefusalCode =
   | "INVALID_PURPOSE"
   | "UNABLE_TO_VERIFY_LEAF_SIGNATURE";
 
-/** A certificate that is not accepted, with the reason in the words of Go's TLS, which operators of etcd know and search for. */
+/**
+ * A rejected certificate. The reason uses Go's TLS texts, which etcd operators know and search for.
+ */
 export class VerificationError extends Error {
   readonly code: RefusalCode;
-  /** Without what every one of them begins with. */
+  /** The message without its common prefix. */
   readonly why: string;
 
   constructor(code: RefusalCode, why: string) {
