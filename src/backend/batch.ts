@@ -6,13 +6,13 @@ class RowBatch implements BackendBatch {
   bytes = 0;
 
   put(key: Uint8Array, value: Uint8Array): void {
-    assert(key.length > 0, "a row needs a key");
+    assert(key.length > 0, "row key is empty");
     this.operations.push({ type: "put", key, value });
     this.bytes += key.length + value.length;
   }
 
   delete(key: Uint8Array): void {
-    assert(key.length > 0, "a row needs a key");
+    assert(key.length > 0, "row key is empty");
     this.operations.push({ type: "del", key });
     this.bytes += key.length;
   }

@@ -112,7 +112,7 @@ class AllOf implements DirectoryLock {
   }
 
   close(): Promise<void> {
-    this.#end ??= new DirectoryLostError(this.#what, "the lock was given back");
+    this.#end ??= new DirectoryLostError(this.#what, "the lock was released");
     this.#closing ??= this.#close();
     return this.#closing;
   }
@@ -229,7 +229,7 @@ class HeldFile implements HeldLock {
     const { directory, descriptor, kind, files } = this.#facts;
     if (!this.isInPlace()) throw new DirectoryLostError(directory, "its lock was deleted or replaced, or the directory moved");
     // A file server may have dropped the lock and granted it to another client.
-    if (!files.tryLock(descriptor, kind)) throw new DirectoryLostError(directory, "somebody else has its lock");
+    if (!files.tryLock(descriptor, kind)) throw new DirectoryLostError(directory, "another process holds its lock");
   }
 
   async close(options?: { undo: boolean }): Promise<void> {

@@ -243,7 +243,7 @@ export class LevelBackend implements Backend {
       await write();
     } else {
       await this.#views.without(() => {
-        assert(this.#views.none, "nothing is read while rows are removed or replaced");
+        assert(this.#views.none, "a read is in progress while rows are removed or replaced");
         return write();
       });
     }
@@ -389,7 +389,7 @@ class LevelBackendIterator implements BackendIterator {
   }
 
   async next(limit: number, bytesMax = Number.POSITIVE_INFINITY): Promise<readonly BackendRow[]> {
-    assert(limit > 0 && !this.#reading, "an iterator is read by one caller at a time, with a positive limit");
+    assert(limit > 0 && !this.#reading, "iterator is read concurrently, or the limit is not positive");
     this.#reading = true;
     try {
       let rows: BackendRow[] = [];

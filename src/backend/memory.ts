@@ -228,7 +228,7 @@ class MemoryBackendIterator implements BackendIterator {
 
   async next(limit: number, bytesMax = Number.POSITIVE_INFINITY): Promise<readonly BackendRow[]> {
     const tree = this.#tree();
-    assert(limit > 0 && !this.#closed, "an iterator is read before it is closed, with a positive limit");
+    assert(limit > 0 && !this.#closed, "iterator is closed, or the limit is not positive");
     const { gte, lt, reverse = false, keysOnly = false } = this.#range;
     const from = keyStringOf(gte);
     const to = lt === undefined ? undefined : keyStringOf(lt);

@@ -110,7 +110,7 @@ describe("a bbolt file", () => {
     writer.beginBucket("key");
     expect(() => writer.put(new Uint8Array(33), new Uint8Array(0))).toThrow("short");
     for (const [key, value] of numbered(2000, 100)) writer.put(key, value);
-    expect(() => writer.endBucket()).toThrow("no larger than announced");
+    expect(() => writer.endBucket()).toThrow("exceeds its declared size");
   });
 
   it("gives back anything", async () => {
@@ -149,7 +149,7 @@ describe("a bbolt file", () => {
     const writer = new BoltWriter(new Map(), [{ name: "b", bytesMax: 100 }]);
     writer.beginBucket("b");
     writer.put(utf8Bytes("b"), utf8Bytes(""));
-    expect(() => writer.put(utf8Bytes("b"), utf8Bytes(""))).toThrow("keys ascend");
+    expect(() => writer.put(utf8Bytes("b"), utf8Bytes(""))).toThrow("keys are out of order");
   });
 
   it("is read from the other head when one is damaged, and refused when both are", async () => {

@@ -186,7 +186,7 @@ export class BoltFile {
     const self = getUint64(view, 0);
     if (self !== id) throw new BoltCorruptError(`Page expected to be: ${id}, but self identifies as ${self}`);
     const spans = view.getUint32(12, true) + 1;
-    if (id + spans > pages) throw new BoltCorruptError(`page ${id} goes on behind the end of the database`);
+    if (id + spans > pages) throw new BoltCorruptError(`page ${id} extends past the end of the database`);
     if (spans * pageBytes > PAGE_SPAN_BYTES_MAX) throw new BoltCorruptError(`page ${id} spans ${spans} pages, more than a value can need`);
     for (let one = id; one < id + spans; one += 1) {
       const bit = 1 << (one & 7);
@@ -236,7 +236,7 @@ function parseLeaf(page: Uint8Array, where: string): { flags: number[]; keys: Ui
     const keyFrom = element + view.getUint32(element + 4, true);
     const valueFrom = keyFrom + view.getUint32(element + 8, true);
     const end = valueFrom + view.getUint32(element + 12, true);
-    if (keyFrom < free || end > page.byteLength) throw new BoltCorruptError(`${where}: element ${i} lies outside of its place`);
+    if (keyFrom < free || end > page.byteLength) throw new BoltCorruptError(`${where}: element ${i} overlaps another element or exceeds its page`);
     free = end;
     flags[i] = view.getUint32(element, true);
     keys[i] = page.subarray(keyFrom, valueFrom);

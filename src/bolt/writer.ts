@@ -115,28 +115,28 @@ export class BoltWriter {
 
   /** The next one of the large buckets. */
   beginBucket(name: string): void {
-    assert(this.#open === undefined, "one bucket at a time");
+    assert(this.#open === undefined, "another bucket is still open");
     this.#open = this.#left.shift();
-    assert(this.#open !== undefined && compareBytes(this.#open.name, utf8Bytes(name)) === 0, "buckets come as announced", { name });
+    assert(this.#open !== undefined && compareBytes(this.#open.name, utf8Bytes(name)) === 0, "bucket is not the next declared one", { name });
   }
 
   /** Keys ascend inside a bucket. Key and value are kept until their page is finished: leave them unchanged, and let them pin no large buffers. */
   put(key: Uint8Array, value: Uint8Array): void {
-    assert(this.#open !== undefined && key.length <= LARGE_KEY_BYTES_MAX, "a bucket is open, and its keys are short");
+    assert(this.#open !== undefined && key.length <= LARGE_KEY_BYTES_MAX, "no bucket is open, or the key is too long");
     this.#tree.put(key, value);
   }
 
   endBucket(): void {
     const entry = this.#open;
-    assert(entry !== undefined, "a bucket is open");
+    assert(entry !== undefined, "no bucket is open");
     setUint64(viewOf(entry.value), 0, this.#tree.finish());
-    assert(this.#nextPage <= entry.endPage, "a bucket is no larger than announced", { pages: this.#nextPage - entry.endPage });
+    assert(this.#nextPage <= entry.endPage, "bucket exceeds its declared size", { pages: this.#nextPage - entry.endPage });
     this.#open = undefined;
   }
 
   /** Call after the last large bucket. The file ends with `freeBytes` zeros and then `root`. */
   finish(): { readonly freeBytes: number; readonly root: Uint8Array } {
-    assert(this.#open === undefined && this.#left.length === 0, "all buckets are written");
+    assert(this.#open === undefined && this.#left.length === 0, "not all buckets were written");
     return { freeBytes: (this.#rootPage - this.#nextPage) * PAGE_BYTES, root: this.#root() };
   }
 
@@ -232,8 +232,8 @@ class TreeWriter {
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
-    assert(key.length > 0 && key.length <= KEY_BYTES_MAX, "a key that bbolt takes");
-    assert(compareBytes(this.#lastKey, key) < 0, "keys ascend");
+    assert(key.length > 0 && key.length <= KEY_BYTES_MAX, "key is empty or too long for bbolt");
+    assert(compareBytes(this.#lastKey, key) < 0, "leaf keys are out of order");
     this.#keys.push(key);
     this.#values.push(value);
     this.#bytes += LEAF_ELEMENT_BYTES + key.length + value.length;

@@ -124,7 +124,7 @@ class RunningCluster {
     if (this.#stoppingSinceMs !== undefined && nowMs - this.#stoppingSinceMs < SAME_REQUEST_MS) return;
     const again = this.#stoppingSinceMs !== undefined;
     this.#stoppingSinceMs ??= nowMs;
-    say(again ? "killing what is left" : "stopping all members (Ctrl-C again kills them)");
+    say(again ? "killing the remaining members" : "stopping all members (Ctrl-C again kills them)");
     for (const child of this.#running.values()) child.kill(again ? "SIGKILL" : "SIGTERM");
   }
 }
@@ -163,7 +163,7 @@ function readCluster(size: number | undefined): Cluster {
 
 function wipe(dataDir: string): void {
   const path = resolve(dataDir);
-  if (!path.startsWith(process.cwd() + sep)) throw new Error(`--fresh removes nothing outside of the working directory: ${path}`);
+  if (!path.startsWith(process.cwd() + sep)) throw new Error(`--fresh does not delete paths outside the working directory: ${path}`);
   rmSync(path, { recursive: true, force: true });
 }
 

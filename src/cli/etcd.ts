@@ -66,7 +66,7 @@ function dieBy(signal: EndingSignal): void {
 // the WAL.
 process.on("uncaughtException", (error) => {
   const log = createLogger({ level: "error", format: "json", streams: [{ write: face.stderr }], wallMs: face.clock.wallMs, callerOf });
-  log.fatal({ error }, "unexpected error; the process ends");
+  log.fatal({ error }, "unexpected error; exiting");
   process.exit(1);
 });
 

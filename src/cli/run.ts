@@ -162,7 +162,7 @@ function fromFile(path: string, face: ProcessFace, early: ProcessLogger): { conf
   }
   const { config, unknownKeys, outdatedKeys } = parseConfigFile(text);
   for (const { key, successor } of outdatedKeys)
-    early.warn({ path, key, successor }, "key in the configuration file is outdated and was taken for its successor");
+    early.warn({ path, key, successor }, "key in the configuration file is outdated and was treated as its successor");
   for (const key of unknownKeys) early.warn({ path, key }, "ignored unknown key in the configuration file");
   early.info(
     { path },
@@ -195,9 +195,9 @@ function fromFlags(
   }
   for (const variable of environment.unknown) early.warn({ "environment-variable": variable }, "unrecognized environment variable");
   for (const { variable, successor } of environment.outdated)
-    early.warn({ "environment-variable": variable, successor }, "environment variable is outdated and was taken for its successor");
+    early.warn({ "environment-variable": variable, successor }, "environment variable is outdated and was treated as its successor");
   for (const { flag, successor } of line.outdated)
-    early.warn({ flag: `--${flag}`, successor }, "flag is outdated and was taken for its successor");
+    early.warn({ flag: `--${flag}`, successor }, "flag is outdated and was treated as its successor");
 
   const values = new Map<SettingName, unknown>([...environment.values, ...line.values]);
   const problems: ConfigProblem[] = [];

@@ -142,7 +142,7 @@ function checkedRecord(bytes: Uint8Array, crc: number | undefined): LogRecord | 
     throw error;
   }
   const expected = record.type === RecordType.crc ? (crc ?? record.crc) : crc32c(record.data, crc);
-  return record.crc === expected ? record : "does not have its checksum";
+  return record.crc === expected ? record : "has a wrong checksum";
 }
 
 /** True when a sector of the record never reached the disk: files are zeros before they are written to. */
@@ -190,7 +190,7 @@ class LogBuilder {
   }
 
   finish(end: EtcdLog["end"]): EtcdLog {
-    if (this.#owner === undefined) throw this.#damaged("it does not say whose log it is", end.segment);
+    if (this.#owner === undefined) throw this.#damaged("it has no metadata record", end.segment);
     const hardState = this.#hardState;
     if (hardState.commit > this.#lastIndex) {
       throw this.#damaged(`it ends at entry ${this.#lastIndex}, but entry ${hardState.commit} was committed`, end.segment);

@@ -19,7 +19,7 @@ export class CheckpointSchedule {
   #last = NONE;
 
   constructor(intervalMs: number) {
-    assert(intervalMs > 0, "a checkpoint interval is positive", { intervalMs });
+    assert(intervalMs > 0, "checkpoint interval is not positive", { intervalMs });
     this.intervalMs = intervalMs;
   }
 
@@ -39,7 +39,7 @@ export class CheckpointSchedule {
     this.remove(slot);
     const dueMs = nowMs + this.intervalMs;
     const last = this.#last;
-    assert(last === NONE || (this.#dueMs[last] as number) <= dueMs, "checkpoints are scheduled in order");
+    assert(last === NONE || (this.#dueMs[last] as number) <= dueMs, "checkpoint was scheduled out of order");
     this.#dueMs[slot] = dueMs;
     this.#previous[slot] = last;
     this.#next[slot] = NONE;

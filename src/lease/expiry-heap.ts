@@ -51,7 +51,7 @@ export class ExpiryHeap {
   /** Appends a slot whose deadline is not before any other in the heap: no sifting. */
   appendLatest(slot: number, dueMs: number): void {
     // In an ascending array every parent is at most its children, so appending the maximum keeps the heap.
-    assert(this.#size === 0 || (this.#dueMs[(this.#size - 1) >> 1] as number) <= dueMs, "appended in ascending order");
+    assert(this.#size === 0 || (this.#dueMs[(this.#size - 1) >> 1] as number) <= dueMs, "appended deadline is out of order");
     this.#append(slot, dueMs);
   }
 
@@ -87,23 +87,23 @@ export class ExpiryHeap {
   /** For tests: checks the heap order and the index of every slot. */
   check(): void {
     for (let place = 0; place < this.#size; place += 1) {
-      assert(this.#places[this.#slots[place] as number] === place, "a slot knows its place");
+      assert(this.#places[this.#slots[place] as number] === place, "slot has a wrong heap index");
       assert(
         (this.#dueMs[(place - 1) >> 1] ?? Number.NEGATIVE_INFINITY) <= (this.#dueMs[place] as number),
-        "a parent is due before its children",
+        "heap parent is due after its child",
       );
     }
   }
 
   #placeOf(slot: number): number {
     const place = slot < this.#places.length ? (this.#places[slot] as number) : OUTSIDE;
-    assert(place !== OUTSIDE, "the slot is in the heap");
+    assert(place !== OUTSIDE, "slot is not in the heap");
     return place;
   }
 
   #append(slot: number, dueMs: number): void {
     if (slot >= this.#slots.length) this.#grow(Math.max(slot + 1, 2 * this.#slots.length));
-    assert(this.#places[slot] === OUTSIDE, "a slot is in the heap once");
+    assert(this.#places[slot] === OUTSIDE, "slot is already in the heap");
     const place = this.#size;
     this.#size += 1;
     this.#slots[place] = slot;

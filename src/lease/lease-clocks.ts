@@ -88,7 +88,7 @@ export class LeaseClocks {
   /** The lease whose clock this is. */
   at(slot: number): Lease {
     const lease = this.leases[slot];
-    assert(lease !== undefined, "a running clock has a lease");
+    assert(lease !== undefined, "lease clock has no lease");
     return lease;
   }
 

@@ -51,7 +51,7 @@ export function leaseRowKey(id: LeaseId): Uint8Array {
 
 /** The value of the row; its key is {@link leaseRowKey}, which the checksum covers too. */
 export function encodeLeaseRow(row: LeaseRow): Uint8Array {
-  assert(validSeconds(row.ttlSeconds) && row.ttlSeconds > 0, "a stored lease has a TTL", { ttlSeconds: row.ttlSeconds });
+  assert(validSeconds(row.ttlSeconds) && row.ttlSeconds > 0, "stored lease has an invalid TTL", { ttlSeconds: row.ttlSeconds });
   const value = new Uint8Array(VALUE_BYTES);
   const view = new DataView(value.buffer);
   value[0] = VALUE_VERSION;

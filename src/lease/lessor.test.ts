@@ -103,7 +103,7 @@ describe("attachments", () => {
     expect(reasonOf(() => leases.keysOf(id(1)))).toBe(notFound);
     expect(reasonOf(() => leases.revoke(id(1)))).toBe(notFound);
     expect(reasonOf(() => leases.revoke(NO_LEASE))).toBe(notFound);
-    expect(() => leases.attach(key("c"), id(1))).toThrow("keys are attached to leases that exist");
+    expect(() => leases.attach(key("c"), id(1))).toThrow("a lease that does not exist");
   });
 });
 
@@ -350,9 +350,9 @@ describe("restore", () => {
   });
 
   it("I19: refuses attachments to leases that are not there, and a lease stored twice", () => {
-    expect(() => lessor().restore([], [[key("a"), id(1)]])).toThrow("keys are attached to leases that exist");
+    expect(() => lessor().restore([], [[key("a"), id(1)]])).toThrow("a lease that does not exist");
     const row = { id: id(1), ttlSeconds: 5, remainingTtlSeconds: 0 };
-    expect(() => lessor().restore([row, row], [])).toThrow("an id of its own");
+    expect(() => lessor().restore([row, row], [])).toThrow("zero or a duplicate");
   });
 });
 

@@ -62,7 +62,7 @@ export class Lessor implements LessorFace {
   #nowMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: LessorOptions) {
-    assert(options.minTtlSeconds >= 1 && options.minTtlSeconds <= LEASE_TTL_SECONDS_MAX, "the minimum TTL is a TTL");
+    assert(options.minTtlSeconds >= 1 && options.minTtlSeconds <= LEASE_TTL_SECONDS_MAX, "minimum TTL is out of range");
     this.#minTtlSeconds = options.minTtlSeconds;
   }
 
@@ -75,7 +75,7 @@ export class Lessor implements LessorFace {
     if (id === NO_LEASE) throw new LeaseNotFoundError({ lease: id });
     if (this.#leases.has(id)) throw new LeaseExistsError({ lease: id });
     const granted = Math.max(ttlSeconds, this.#minTtlSeconds);
-    assert(Number.isInteger(granted), "a TTL is whole seconds", { ttlSeconds });
+    assert(Number.isInteger(granted), "lease TTL is not an integer", { ttlSeconds });
     const lease = new Lease(id, granted, 0);
     this.#leases.set(id, lease);
     const clocks = this.#clocks;
@@ -132,7 +132,7 @@ export class Lessor implements LessorFace {
   }
 
   detachGone(keys: Iterable<KeyString>, isGone: (key: KeyString) => boolean, slicer: Slicer): Promise<void> {
-    assert(this.#isGone === undefined, "one request is executed at a time");
+    assert(this.#isGone === undefined, "another request is still executing");
     if (this.#leaseOf.size === 0) return Promise.resolve();
     this.#isGone = isGone;
     this.#detaching = this.#detachGone(keys, isGone, slicer);
@@ -166,7 +166,7 @@ export class Lessor implements LessorFace {
     }
     if (before !== undefined && before.id === id) return;
     const lease = this.#leases.get(id);
-    assert(lease !== undefined, "keys are attached to leases that exist", { id });
+    assert(lease !== undefined, "key was attached to a lease that does not exist", { id });
     if (before !== undefined) removeKey(before, key);
     addKey(lease, key);
     lease.approvals?.added(key);
@@ -241,7 +241,7 @@ export class Lessor implements LessorFace {
     this.#leases.clear();
     this.#leaseOf.clear();
     for (const row of stored) {
-      assert(row.id !== NO_LEASE && !this.#leases.has(row.id), "every stored lease has an id of its own", { id: row.id });
+      assert(row.id !== NO_LEASE && !this.#leases.has(row.id), "stored lease id is zero or a duplicate", { id: row.id });
       this.#leases.set(row.id, new Lease(row.id, row.ttlSeconds, row.remainingTtlSeconds));
       if (this.#leases.size % STEP_ITEMS === 0) yield;
     }
@@ -305,7 +305,7 @@ export class Lessor implements LessorFace {
     if (clocks === undefined) return NOT_PRIMARY;
     const lease = this.#leases.get(id);
     if (lease === undefined) return UNKNOWN;
-    assert(clocks.has(lease), "a primary has a clock for every lease");
+    assert(clocks.has(lease), "primary lessor has no clock for a lease");
     const { slot } = lease;
     const now = this.#advance(nowMs);
     if (clocks.expiryMs(slot) <= now) return EXPIRED;
@@ -330,13 +330,13 @@ export class Lessor implements LessorFace {
     const clocks = this.#clocks;
     const lease = this.#leases.get(id);
     if (clocks === undefined || lease === undefined) return undefined;
-    assert(clocks.has(lease), "a primary has a clock for every lease");
+    assert(clocks.has(lease), "primary lessor has no clock for a lease");
     return Math.max(clocks.expiryMs(lease.slot) - this.#advance(nowMs), 0);
   }
 
   /** Earliest first by deadline, or by the time of the repeated offer. */
   expired(nowMs: number, limit: number, retryMs: number): LeaseId[] {
-    assert(retryMs > 0, "an offer is not repeated at once", { retryMs });
+    assert(retryMs > 0, "revocation retry interval is not positive", { retryMs });
     const due: LeaseId[] = [];
     const clocks = this.#clocks;
     if (clocks === undefined) return due;
@@ -350,7 +350,7 @@ export class Lessor implements LessorFace {
         heap.move(slot, expiryMs);
         continue;
       }
-      assert(expiryMs <= now, "no lease is offered before its end");
+      assert(expiryMs <= now, "lease was offered for revocation before it expired");
       due.push(clocks.at(slot).id);
       heap.move(slot, now + retryMs);
     }
@@ -427,11 +427,11 @@ function addKey(lease: Lease, key: KeyString): void {
 function removeKey(lease: Lease, key: KeyString): void {
   const { keys } = lease;
   if (typeof keys === "string") {
-    assert(keys === key, "the key hangs on the lease it names");
+    assert(keys === key, "key is not attached to the lease that it names");
     lease.keys = undefined;
     return;
   }
   const removed = keys?.delete(key);
-  assert(keys !== undefined && removed === true, "the key hangs on the lease it names");
+  assert(keys !== undefined && removed === true, "key is not attached to the lease that it names");
   if (keys.size === 0) lease.keys = undefined;
 }

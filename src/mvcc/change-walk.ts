@@ -36,7 +36,7 @@ export function walkChanges(
       if (slice.length === 0) passTo(range.lt);
       for (const [key] of slice) {
         if (!isRowKey(key) || (mainOf(key) - main || subOf(key) - sub) < 0) {
-          throw new RowCorruptError({ main: mainOf(key), sub: subOf(key), problem: "has no place in the order" });
+          throw new RowCorruptError({ main: mainOf(key), sub: subOf(key), problem: "has an invalid or out-of-order key" });
         }
         passTo(key);
         main = mainOf(key);

@@ -125,7 +125,7 @@ export class Compactor {
   async slice(batch: () => BackendBatch, rowsMax: number): Promise<number> {
     const job = this.#jobs[0];
     if (job === undefined) return 0;
-    assert(!this.#running, "compaction slices do not overlap");
+    assert(!this.#running, "compaction slices overlap");
     this.#running = true;
     this.last.rows = 0;
     this.last.pauseMs = 0;

@@ -44,8 +44,8 @@ export class HistoryView {
    * before the view was created.
    */
   settle(compacted: Revision): void {
-    assert(this.#open && this.#revision === 0, "a view is settled once");
-    assert(compacted >= this.#compacted, "the backend knows of every compaction that removed rows before", { compacted });
+    assert(this.#open && this.#revision === 0, "view is closed or already settled");
+    assert(compacted >= this.#compacted, "backend's compacted revision is older than the view's", { compacted });
     this.#readers.enter(compacted);
     this.#readers.leave(this.#compacted);
     this.#compacted = compacted;
@@ -57,7 +57,7 @@ export class HistoryView {
    * checksums of the returned rows. @throws RowCorruptError
    */
   rows(from: Uint8Array = rowKeyFrom(0)): BackendIterator {
-    assert(this.#open && this.#revision > 0, "an open, settled view is read");
+    assert(this.#open && this.#revision > 0, "view is closed or not settled");
     const { index } = this.#parts;
     const reader = new RowReader();
     const compacted = this.#compacted;

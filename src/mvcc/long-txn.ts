@@ -164,6 +164,6 @@ export class LongTxn extends WriteTxn {
       this.count += 1;
       this.bytes += rowBytes(TOMBSTONE_KEY_BYTES, this.rows.deleted(before.keyAt(this.#listed)));
     }
-    assert(this.count <= SUB_MAX, "a sub revision takes four bytes");
+    assert(this.count <= SUB_MAX, "sub revision does not fit into four bytes");
   }
 }

@@ -83,7 +83,7 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
       for (const [rowKey, value] of chunk) {
         const main = mainOf(rowKey);
         const sub = subOf(rowKey);
-        if (!isRowKey(rowKey) || main < revision) throw new RowCorruptError({ main, sub, problem: "has no place in the order" });
+        if (!isRowKey(rowKey) || main < revision) throw new RowCorruptError({ main, sub, problem: "has an invalid or out-of-order key" });
         const tombstone = isTombstoneKey(rowKey);
         reader.read(value, main, sub, tombstone);
         list.add(main, sub);

@@ -53,7 +53,7 @@ export class RecentChanges {
 
   /** The revision after the last one given must come next. */
   push(main: number, events: ChangeList, batch: BackendBatch): void {
-    assert(main === this.#first + this.#items.length, "recent changes have no gap");
+    assert(main === this.#first + this.#items.length, "recent changes have a revision gap");
     let bytes = 0;
     // An estimate suffices: a revision this large is dropped anyway.
     if (events instanceof ManyChanges) bytes = events.length * EVENT_OVERHEAD_BYTES;

@@ -197,10 +197,10 @@ function partsOf(block: Uint8Array) {
   // Views of numbers begin at multiples of their size.
   const bytes = block.byteOffset % 8 === 0 ? block : new Uint8Array(block);
   const { buffer, byteOffset, length } = bytes;
-  if (length < HEAD_BYTES) throw new SavedIndexError("has a block without a head");
+  if (length < HEAD_BYTES) throw new SavedIndexError("has a block without a header");
   const [keys = 0, earlier = 0, leases = 0, keyBytes = 0] = new Uint32Array(buffer, byteOffset, HEAD_BYTES / 4);
   const places = placesOf(keys, earlier, leases, keyBytes);
-  if (places.end !== length) throw new SavedIndexError("has a block of another length than it says");
+  if (places.end !== length) throw new SavedIndexError("has a block with a wrong length");
   return {
     bytes,
     keysFrom: places.keys,

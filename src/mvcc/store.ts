@@ -230,7 +230,7 @@ export class MvccStore {
     this.#checkReadOps(ops);
     const responses: ResponseOp[] = [];
     for (const { requestRange } of ops) {
-      assert(requestRange !== undefined, "a read-only transaction has only ranges");
+      assert(requestRange !== undefined, "read-only transaction has an operation that is not a range");
       const at = requestRange.revision > 0 ? Math.min(requestRange.revision, revision) : revision;
       const response =
         requestRange.rangeEnd.length === 0
@@ -260,7 +260,7 @@ export class MvccStore {
       const responses: ResponseOp[] = [];
       const budget = new AnswerBudget(this.#answerBytesMax);
       for (const { requestRange } of ops) {
-        assert(requestRange !== undefined, "a read-only transaction has only ranges");
+        assert(requestRange !== undefined, "read-only transaction has an operation that is not a range");
         const at = requestRange.revision > 0 ? Math.min(requestRange.revision, revision) : revision;
         responses.push(rangeOp(await new RangeRead(this.#index, this.#rows, requestRange, at).sliced(revision, slicer, budget)));
       }
@@ -438,7 +438,7 @@ export class MvccStore {
     options: PrepareOptions,
     execute: (txn: LongTxn) => Promise<Response>,
   ): Promise<Prepared<Response>> {
-    assert(this.#halfWay === undefined, "one request is executed at a time");
+    assert(this.#halfWay === undefined, "another request is still executing");
     const txn = new LongTxn(this.#parts, leases, this.#revision, this.#compactRevision, {
       slicer: this.#slicer(options),
       isAnswered: options.isAnswered,
@@ -640,7 +640,7 @@ export class MvccStore {
   }
 
   #writeTxn(leases: LeaseView | undefined, batch: BackendBatch): WriteTxn {
-    assert(this.#halfWay === undefined, "one request is executed at a time");
+    assert(this.#halfWay === undefined, "another request is still executing");
     return new WriteTxn(this.#parts, leases, batch, this.#revision, this.#compactRevision);
   }
 

@@ -50,7 +50,7 @@ export class TreeBuilder {
 
   /** Appends a key whose newest change is the quad at `at`. Keys must be strictly ascending. */
   add(key: KeyString, quads: Float64Array, at: number, history: KeyHistory | undefined): void {
-    assert(this.#last === undefined || key > this.#last, "keys come in their order");
+    assert(this.#last === undefined || key > this.#last, "keys were added out of order");
     this.#last = key;
     let leaf = this.#leaf;
     if (leaf === undefined || leaf.size === LEAF_KEYS || this.#keysLength + key.length > LEAF_TEXT_MAX) leaf = this.#begin();

@@ -444,60 +444,60 @@ export class TreeIndex {
     let size = 0;
     const walk = (node: Node, low: KeyString | undefined, high: KeyString | undefined): number => {
       if (node.isLeaf) {
-        assert(node.previous === leaf, "leaves are chained in order");
-        if (leaf !== undefined) assert(leaf.next === node, "leaves are chained in order");
+        assert(node.previous === leaf, "leaf chain is out of order");
+        if (leaf !== undefined) assert(leaf.next === node, "leaf chain is out of order");
         leaf = node;
         let live = 0;
         for (let slot = 0; slot < node.size; slot += 1) {
           const key = keyAt(node, slot);
-          assert(slot === 0 || keyAt(node, slot - 1) < key, "keys ascend");
+          assert(slot === 0 || keyAt(node, slot - 1) < key, "leaf keys are out of order");
           assert(
             key.startsWith(node.prefix) && node.columns[node.base + slot] === headOf(key, node.prefix.length),
-            "a leaf has the heads of its keys",
+            "leaf has a wrong key head",
           );
-          assert((low === undefined || key >= low) && (high === undefined || key < high), "keys lie between the separators");
-          assert((node.columns[node.base + slot * QUAD + MAIN] as number) <= node.lastMain, "no change is newer than the leaf says");
+          assert((low === undefined || key >= low) && (high === undefined || key < high), "key is outside its separators");
+          assert((node.columns[node.base + slot * QUAD + MAIN] as number) <= node.lastMain, "change is newer than its leaf's lastMain");
           if (node.columns[node.base + slot * QUAD + VERSION] !== 0) live += 1;
           const history = node.histories?.[slot];
-          assert(history === undefined || history.length > 0, "an empty history is dropped");
+          assert(history === undefined || history.length > 0, "empty key history was kept");
           let last = -1;
           for (let i = 0; history !== undefined && i < history.length; i += QUAD) {
-            assert((history[i] as number) >= last, "a history ascends");
+            assert((history[i] as number) >= last, "key history is out of order");
             last = history[i] as number;
           }
-          assert(last <= (node.columns[node.base + slot * QUAD + MAIN] as number), "a history is older than the newest change");
+          assert(last <= (node.columns[node.base + slot * QUAD + MAIN] as number), "key history is newer than the newest change");
         }
         for (let slot = node.size; slot < LEAF_KEYS_MAX; slot += 1) {
-          assert(endAt(node, slot) === 0 && node.histories?.[slot] === undefined, "unused slots are empty");
+          assert(endAt(node, slot) === 0 && node.histories?.[slot] === undefined, "unused slot is not empty");
         }
-        assert(node.text.length === (node.size === 0 ? 0 : endAt(node, node.size - 1)), "a leaf has the text of its keys");
-        assert(node.text.length <= LEAF_TEXT_MAX || node.size <= 2, "a leaf with several keys has so much text at most");
-        assert(live === node.live, "a leaf counts its living keys");
-        assert(node.size > 0 || node === this.#root, "no leaf is empty");
+        assert(node.text.length === (node.size === 0 ? 0 : endAt(node, node.size - 1)), "leaf text length does not match its keys");
+        assert(node.text.length <= LEAF_TEXT_MAX || node.size <= 2, "leaf text exceeds its limit");
+        assert(live === node.live, "leaf has a wrong live key count");
+        assert(node.size > 0 || node === this.#root, "leaf is empty");
         size += node.size;
         return live;
       }
-      assert(node.children.length === node.keys.length + 1 && node.children.length <= INNER_CHILDREN_MAX, "separators part the children");
-      assert(node.children.length > 1 || node !== this.#root, "the root has several children");
+      assert(node.children.length === node.keys.length + 1 && node.children.length <= INNER_CHILDREN_MAX, "inner node has a wrong number of children");
+      assert(node.children.length > 1 || node !== this.#root, "inner root has only one child");
       node.keys.forEach((key, slot) => {
         assert(
           key.startsWith(node.prefix) && node.columns[slot] === headOf(key, node.prefix.length),
-          "an inner node has the heads of its separators",
+          "inner node has a wrong separator head",
         );
       });
       let live = 0;
       node.children.forEach((child, slot) => {
         const below = walk(child, slot === 0 ? low : node.keys[slot - 1], node.keys[slot] ?? high);
-        assert(below === node.columns[LIVE + slot], "an inner node counts the living keys of each child");
-        assert(child.lastMain <= node.lastMain, "no change is newer than the inner node says");
+        assert(below === node.columns[LIVE + slot], "inner node has a wrong live key count for a child");
+        assert(child.lastMain <= node.lastMain, "child is newer than its parent's lastMain");
         live += below;
       });
-      assert(live === node.live, "an inner node counts its living keys");
+      assert(live === node.live, "inner node has a wrong live key count");
       return live;
     };
     walk(this.#root, undefined, undefined);
-    assert((leaf as Leaf | undefined)?.next === undefined, "the last leaf ends the chain");
-    assert(size === this.#size, "the tree counts its keys");
+    assert((leaf as Leaf | undefined)?.next === undefined, "last leaf has a successor");
+    assert(size === this.#size, "tree has a wrong key count");
   }
 
   // -- finding --------------------------------------------------------------------------------------------------------------------------

@@ -126,7 +126,7 @@ describe("the cache of pairs in wire form", () => {
     const cache = new WireCache(BYTES, index);
     index.put("a" as KeyString, 5, 0);
     index.placed(cache.add(wireOf("a", 4, 10), 4));
-    expect(() => read(index, cache, new PlaceList())).toThrow("what a place holds");
+    expect(() => read(index, cache, new PlaceList())).toThrow("different revision than the index");
   });
 
   test("a walk over keys that are not there gives way", () => {

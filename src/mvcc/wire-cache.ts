@@ -183,7 +183,7 @@ export class WireCache {
       const from = pairAt(place);
       let at = from;
       do {
-        assert(slab.mains[at] === mains[i], "what a place holds is the change that the index means");
+        assert(slab.mains[at] === mains[i], "range cache entry has a different revision than the index");
         at += 1;
         i += 1;
       } while (i < length && at < slab.count && places[i] === place + at - from);

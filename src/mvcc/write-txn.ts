@@ -150,7 +150,7 @@ export class WriteTxn {
 
   protected nextDecision(): boolean {
     const taken = this.#path[this.#step];
-    assert(taken !== undefined, "every transaction of the taken branches was decided");
+    assert(taken !== undefined, "nested transaction has no branch decision");
     this.#step += 1;
     return taken;
   }
@@ -206,7 +206,7 @@ export class WriteTxn {
     const before = new PositionList();
     index.removeRange(from, to, main, sub, before);
     const { length } = before;
-    assert(sub + length <= SUB_MAX, "a sub revision takes four bytes");
+    assert(sub + length <= SUB_MAX, "sub revision does not fit into four bytes");
     for (let i = 0; i < length; i += 1) {
       const key = before.keyAt(i);
       const previous = { main: before.mainAt(i), sub: before.subAt(i) };

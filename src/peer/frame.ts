@@ -60,7 +60,7 @@ export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
  * Returns it, ready to be written.
  */
 export function sealFrame(frame: Uint8Array, kind: number): Uint8Array {
-  assert(frame.length >= FRAME_HEADER_BYTES, "room for the header");
+  assert(frame.length >= FRAME_HEADER_BYTES, "frame has no space for its header");
   frame[8] = kind;
   writeUint32(frame, 0, frame.length - PREFIX_BYTES);
   writeUint32(frame, 4, crc32In(frame, PREFIX_BYTES, frame.length));

@@ -135,7 +135,7 @@ class HttpTransport implements HttpPeerTransport {
   }
 
   async start(handlers: PeerHandlers): Promise<void> {
-    assert(this.#handlers === undefined, "a transport starts once");
+    assert(this.#handlers === undefined, "transport was started twice");
     this.#handlers = handlers;
     if (this.#closing !== undefined) throw new PeerTransportClosedError();
     const { clock, random, logger, observer, serverVersion, advertisedPeerUrls, tls, localAddress } = this.#options;
@@ -211,7 +211,7 @@ class HttpTransport implements HttpPeerTransport {
   send(messages: readonly Message[]): void {
     if (this.#closing !== undefined) return;
     for (const message of messages) {
-      assert(message.type !== "snapshot", "a snapshot message travels with its state");
+      assert(message.type !== "snapshot", "snapshot message was sent without its state");
       this.#links?.linkTo(message.to)?.enqueue(message);
     }
   }
@@ -221,7 +221,7 @@ class HttpTransport implements HttpPeerTransport {
     const context = this.#context;
     if (this.#closing !== undefined || context === undefined) throw new PeerTransportClosedError();
     if (this.#snapshotsOut.has(peer)) throw new SnapshotInProgressError(peer);
-    if (this.#urlsOf(peer).length === 0) throw new PeerUnavailableError(peer, "it is not known here");
+    if (this.#urlsOf(peer).length === 0) throw new PeerUnavailableError(peer, "it is not a known member");
     const controller = new AbortController();
     this.#snapshotsOut.set(peer, controller);
     const { clock, observer } = context;
@@ -246,7 +246,7 @@ class HttpTransport implements HttpPeerTransport {
   request(to: MemberId, kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Promise<Uint8Array> {
     if (this.#closing !== undefined) return Promise.reject(new PeerTransportClosedError());
     const link = this.#links?.linkTo(to);
-    if (link === undefined) return Promise.reject(new PeerUnavailableError(to, "it is not known here"));
+    if (link === undefined) return Promise.reject(new PeerUnavailableError(to, "it is not a known member"));
     return link.request(kind, body, options);
   }
 
@@ -261,7 +261,7 @@ class HttpTransport implements HttpPeerTransport {
         failure = error;
       }
     }
-    throw new PeerUnavailableError(peer, "it does not tell its version", { cause: failure });
+    throw new PeerUnavailableError(peer, "it did not report its version", { cause: failure });
   }
 
   activeSince(peer: MemberId): number | undefined {
@@ -312,7 +312,7 @@ class HttpTransport implements HttpPeerTransport {
     const handlers = this.#handlers;
     if (this.#links === undefined || handlers === undefined || this.#closing !== undefined) return;
     for (const id of this.#links.setPeers(this.#peers)) {
-      this.#snapshotsOut.get(id)?.abort(new PeerUnavailableError(id, "it is no member any more"));
+      this.#snapshotsOut.get(id)?.abort(new PeerUnavailableError(id, "it is no longer a member"));
     }
     for (const [id, stream] of this.#streams) {
       if (handlers.isRemoved(id)) stream.destroy(new Error("the sender was removed"));
@@ -377,7 +377,7 @@ class HttpTransport implements HttpPeerTransport {
     });
     if (path !== undefined) return url;
     const address = server.address();
-    assert(address !== null && typeof address === "object", "a bound TCP listener has an address");
+    assert(address !== null && typeof address === "object", "bound TCP listener has no address");
     const bound = new URL(url);
     bound.port = String(address.port);
     // The URL class leaves out a scheme's default port; a port is always named here.
@@ -387,7 +387,7 @@ class HttpTransport implements HttpPeerTransport {
   /** Listens on behalf of `web`, and passes it the connections whose certificates are verified. */
   #secureServer(web: http.Server, settings: net.ServerOpts): net.Server {
     const { tls, clock } = this.#options;
-    assert(tls !== undefined, "a secure listener has a certificate");
+    assert(tls !== undefined, "TLS listener has no certificate");
     // One request per connection, so that one deadline suffices. Node enforces no timeouts for a
     // server that does not listen itself.
     web.maxRequestsPerSocket = 1;
@@ -587,7 +587,7 @@ class HttpTransport implements HttpPeerTransport {
     if (reason === undefined || this.#closing !== undefined) return;
     context.observer.receiveFailed?.(from);
     const fields = { "remote-peer-id": hexId(from), error: reason.message };
-    if (reason instanceof PeerFrameError) context.logger.warn(fields, "closed a peer connection because of what it sent");
+    if (reason instanceof PeerFrameError) context.logger.warn(fields, "closed a peer connection after a malformed frame");
     else context.logger.info(fields, "connection of remote peer ended");
   }
 

@@ -183,7 +183,7 @@ export class InboundStream {
 
   #answer(frame: Uint8Array): void {
     if (this.#connection.bufferedBytes > ANSWER_BACKLOG_BYTES_MAX) {
-      this.#connection.destroy(new Error("the peer does not take its answers"));
+      this.#connection.destroy(new Error("the peer is not reading its responses"));
       return;
     }
     this.#connection.write(frame);

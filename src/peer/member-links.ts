@@ -122,7 +122,7 @@ export class MemberLinks {
     if (link === undefined && remote === undefined) return;
     this.#kinds.set(peer, kind);
     if (before !== undefined || kind === "etcd") {
-      this.#context.logger.info({ "remote-peer-id": peer.toString(16), runs: kind }, "found out what a remote peer runs");
+      this.#context.logger.info({ "remote-peer-id": peer.toString(16), runs: kind }, "detected the implementation of a remote peer");
     }
     if (link !== undefined && link.kind !== kind) {
       link.close();

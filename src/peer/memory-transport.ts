@@ -225,7 +225,7 @@ export class MemoryTransport implements PeerTransport {
 
   async start(handlers: PeerHandlers): Promise<void> {
     if (this.#closed) throw new PeerTransportClosedError();
-    assert(this.#handlers === undefined, "a transport starts once");
+    assert(this.#handlers === undefined, "transport was started twice");
     this.#handlers = handlers;
     if (this.#network.attach(handlers.memberId, this)) {
       this.linksChanged();
@@ -260,7 +260,7 @@ export class MemoryTransport implements PeerTransport {
     const handlers = this.#handlers;
     if (this.#closed || handlers === undefined) return;
     for (const message of messages) {
-      assert(message.type !== "snapshot", "a snapshot message travels with its state");
+      assert(message.type !== "snapshot", "snapshot message was sent without its state");
       const { to } = message;
       const link = this.#links.get(to);
       if (link === undefined || !(link.isPeer || link.heard)) continue;
@@ -531,7 +531,7 @@ export class MemoryTransport implements PeerTransport {
     stream: { broken: boolean },
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const from = this.#handlers?.memberId;
-    assert(from !== undefined, "snapshots are sent after start");
+    assert(from !== undefined, "snapshot was sent before the transport started");
     for await (const chunk of source.read(offset)) {
       const bytes = copyBytes(chunk);
       const parcel: Parcel = { type: "snapshot-chunk", from, to, bytes: bytes.length };

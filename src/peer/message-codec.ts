@@ -67,14 +67,14 @@ function entryTypeOf(number: number): EntryType {
 
 /** Never send a number that the peer would reject: it would close the connection on every retry. */
 function counter(value: number): number {
-  assert(Number.isSafeInteger(value) && value >= 0, "a counter is a non-negative safe integer");
+  assert(Number.isSafeInteger(value) && value >= 0, "counter is not a non-negative safe integer");
   return value;
 }
 
 const ID_MAX = 0xffff_ffff_ffff_ffffn;
 
 function id(value: bigint): bigint {
-  assert(value >= 0n && value <= ID_MAX, "an id has 64 bits and no sign");
+  assert(value >= 0n && value <= ID_MAX, "id is not an unsigned 64-bit integer");
   return value;
 }
 
@@ -170,7 +170,7 @@ function writeEntries(entries: readonly Entry[], prevIndex: number): void {
   for (let i = 0; i < entries.length; i++) {
     const entry = entries[i] as Entry;
     expected++;
-    assert(entry.index === expected, "entries of an append follow each other");
+    assert(entry.index === expected, "entries of an append are not contiguous");
     writer.counter(entryTypeNumber(entry.type));
     writer.counter(counter(entry.term));
     writer.bytes(entry.data);
@@ -410,7 +410,7 @@ const SNAPSHOT_ID_BYTES_MAX = 255;
 
 export function encodeSnapshotOffer(info: SnapshotInfo, message: SnapshotRequest, headerBytes = 0): Uint8Array {
   const name = utf8Bytes(info.id);
-  assert(name.length > 0 && name.length <= SNAPSHOT_ID_BYTES_MAX, "a snapshot id has 1 to 255 bytes");
+  assert(name.length > 0 && name.length <= SNAPSHOT_ID_BYTES_MAX, "snapshot id is not 1 to 255 bytes long");
   writer.start(SMALL_BYTES_MAX + name.length + messageBytesMax(message), headerBytes);
   writer.record(Wire.snapshotOffer);
   writer.bytes(name);

@@ -94,7 +94,7 @@ export class PackReader {
 
   /** Nothing may be left. */
   end(): void {
-    if (this.#at !== this.#end) throw new PeerFrameError("bytes behind the last value");
+    if (this.#at !== this.#end) throw new PeerFrameError("trailing bytes after the last value");
   }
 
   #uint16(): number {

@@ -123,7 +123,7 @@ export class PeerLink implements MemberLink {
   /** The peer is known to be up: skips the backoff, and abandons a dial that appears lost. */
   kick(): void {
     if (this.#state === "dialling" && this.#context.clock.monotonicMs() - this.#dialledMs > OLD_ATTEMPT_MS) {
-      this.#attempt?.abort(new Error("the peer was heard while nobody answered"));
+      this.#attempt?.abort(new Error("the peer connected while this dial was still pending"));
       return;
     }
     if (this.#state !== "waiting") return;

@@ -67,7 +67,7 @@ describe("configurations that cannot work", () => {
   ])("%j: one line, status 1", async (words, error) => {
     const { status, log } = await refused(words);
     expect(status).toBe(1);
-    expect(log().filter((line) => line.level !== "info" && line.msg !== "flag is outdated and was taken for its successor")).toEqual([
+    expect(log().filter((line) => line.level !== "info" && line.msg !== "flag is outdated and was treated as its successor")).toEqual([
       { level: "warn", ts: "2026-01-02T03:04:05.123000Z", msg: "failed to verify flags", error },
     ]);
   });

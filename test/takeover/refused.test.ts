@@ -74,7 +74,7 @@ test("that is damaged", async () => {
     writeFileSync(path, bytes);
   };
   const inLog = await refusalOf(flip(SEGMENT, (text) => [text.indexOf("at the end")]));
-  expect(inLog).toMatch(/0000000000000000-0000000000000000\.wal is damaged: the record at \d+ does not have its checksum/);
+  expect(inLog).toMatch(/0000000000000000-0000000000000000\.wal is damaged: the record at \d+ has a wrong checksum/);
   expect(inLog).toContain("holdfastutl snapshot restore ");
   // In both of its heads, where they say which page is the root.
   expect(await refusalOf(flip(DATABASE, () => [32, 4096 + 32]))).toContain("checksum error");

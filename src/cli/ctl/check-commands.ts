@@ -218,7 +218,7 @@ async function memoryOf(endpoint: string): Promise<number> {
     throw new ExitError(Status.error, `fetching metrics of ${endpoint}: ${String((error as Error).cause ?? error)}`);
   }
   const value = /^process_resident_memory_bytes (\S+)$/m.exec(text)?.[1];
-  if (value === undefined) throw new ExitError(Status.error, `${endpoint} does not tell process_resident_memory_bytes`);
+  if (value === undefined) throw new ExitError(Status.error, `${endpoint} does not report process_resident_memory_bytes`);
   return Number(value);
 }
 

@@ -38,7 +38,7 @@ export class Client {
       this.#token = response.token;
     } catch (error) {
       if (!isAuthOff(error)) throw error;
-      this.#warn("authentication is not enabled; going on without", {});
+      this.#warn("authentication is not enabled; continuing without it", {});
     }
   }
 

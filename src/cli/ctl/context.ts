@@ -27,8 +27,8 @@ export const Status = {
 export type Call = Invocation<ToolFace>;
 
 export const GLOBAL_FLAGS: readonly FlagSpec[] = [
-  { name: "endpoints", kind: "strings", default: ["127.0.0.1:2379"], help: "servers to talk to" },
-  { name: "debug", kind: "bool", help: "log what the client does" },
+  { name: "endpoints", kind: "strings", default: ["127.0.0.1:2379"], help: "server endpoints" },
+  { name: "debug", kind: "bool", help: "enable client debug logging" },
   {
     name: "write-out",
     short: "w",
@@ -37,23 +37,23 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
     help: "set the output format (fields, json, protobuf, simple, table)",
   },
   { name: "hex", kind: "bool", help: "print keys and values, or ids, in hexadecimal" },
-  { name: "dial-timeout", kind: "duration", default: "2s", help: "how long authentication at the start may take" },
-  { name: "command-timeout", kind: "duration", default: "5s", help: "how long a command may take that does not wait by its nature" },
-  { name: "keepalive-time", kind: "duration", default: "2s", help: "silence after which a server is asked for a sign of life" },
-  { name: "keepalive-timeout", kind: "duration", default: "6s", help: "how long that sign may take" },
-  { name: "max-request-bytes", kind: "int", help: "limit of a request in bytes (0 means 2 MiB)" },
-  { name: "max-recv-bytes", kind: "int", help: "limit of an answer in bytes (0 means 2 GiB)" },
-  { name: "insecure-transport", kind: "bool", default: true, help: "do without TLS where the endpoint does not ask for it" },
+  { name: "dial-timeout", kind: "duration", default: "2s", help: "timeout for the initial authentication" },
+  { name: "command-timeout", kind: "duration", default: "5s", help: "timeout for short-running commands" },
+  { name: "keepalive-time", kind: "duration", default: "2s", help: "idle time before a keep-alive ping is sent" },
+  { name: "keepalive-timeout", kind: "duration", default: "6s", help: "timeout for a keep-alive ping" },
+  { name: "max-request-bytes", kind: "int", help: "maximum request size in bytes (0 means 2 MiB)" },
+  { name: "max-recv-bytes", kind: "int", help: "maximum response size in bytes (0 means 2 GiB)" },
+  { name: "insecure-transport", kind: "bool", default: true, help: "disable TLS unless the endpoint's scheme requires it" },
   { name: "insecure-discovery", kind: "bool", default: true, help: "accept SRV records of endpoints without TLS" },
   { name: "insecure-skip-tls-verify", kind: "bool", help: "do not verify the server's certificate (for tests only)" },
   { name: "cert", kind: "string", help: "the client's TLS certificate (file)" },
   { name: "key", kind: "string", help: "the client's TLS key (file)" },
-  { name: "cacert", kind: "string", help: "certificates of authorities to verify servers with (file)" },
+  { name: "cacert", kind: "string", help: "CA certificates for verifying servers (file)" },
   { name: "auth-jwt-token", kind: "string", help: "a token to authenticate with, instead of --user and --password" },
-  { name: "user", kind: "string", help: "username[:password] to authenticate with (asks for a password that is missing)" },
+  { name: "user", kind: "string", help: "username[:password] to authenticate with (prompts if the password is missing)" },
   { name: "password", kind: "string", help: "the password, when --user does not have it" },
   { name: "discovery-srv", short: "d", kind: "string", help: "domain whose SRV records name the endpoints" },
-  { name: "discovery-srv-name", kind: "string", help: "service name to ask for there" },
+  { name: "discovery-srv-name", kind: "string", help: "service name for the SRV query" },
 ];
 
 const VARIABLE_PREFIX = "ETCDCTL_";

@@ -160,7 +160,7 @@ const list: Command<ToolFace> = {
 const keepAliveCommand: Command<ToolFace> = {
   use: "keep-alive [options] <leaseID>",
   short: "Keeps leases alive (renew)",
-  flags: [{ name: "once", kind: "bool", help: "Renew once and end" }],
+  flags: [{ name: "once", kind: "bool", help: "Send one keep-alive and exit" }],
   run: async (call) => {
     const id = leaseArgument(call, "keep-alive");
     const once = call.flags.bool("once");

@@ -35,7 +35,7 @@ export const txn: Command<ToolFace> = {
     "",
     "Comparisons are ver, create, mod or val of a key with =, !=, > or < and a quoted value. Requests are put, get and del with their flags.",
   ].join("\n"),
-  flags: [{ name: "interactive", short: "i", kind: "bool", help: "Say what is to be typed next" }],
+  flags: [{ name: "interactive", short: "i", kind: "bool", help: "Prompt for each part of the transaction" }],
   run: async (call) => {
     const { args, flags, context: face } = call;
     if (args.length > 0) throw badArguments("txn command does not accept argument");

@@ -9,14 +9,18 @@ const HELP = `Usage:
 
   holdfast join URL[,URL...] [--kubernetes[=DIRECTORY]] [flags of the server]
 
-Starts a member that finds its place by itself. The URLs are the peer URLs of the members that found the cluster, equal for all; the first one begins it.
-A member without data takes a seat in the running cluster, also in place of the one that had its URLs; one with data goes on from them.
+Starts a member that bootstraps or joins a cluster automatically. The URLs are the peer URLs of the
+founding members, and must be the same on every member. The first one bootstraps the cluster.
+A member without data joins the running cluster, replacing any member that had its URLs. A member
+with data restarts from that data.
 
   --kubernetes
-    The member is a pod of a StatefulSet, and leaves the cluster when that is scaled to fewer pods. The service account must be allowed to get the StatefulSet.
-    DIRECTORY has its token. Default: ${SERVICE_ACCOUNT}
+    The member is a pod of a StatefulSet, and leaves the cluster when a scale-down removes the pod.
+    The service account must be allowed to get the StatefulSet.
+    DIRECTORY holds its token. Default: ${SERVICE_ACCOUNT}
 
-ETCDCTL_USER (name:password) is who changes the members, where the cluster has users and the certificate does not say who this is.
+ETCDCTL_USER (name:password) is the user for membership changes, if authentication is enabled and
+the certificate does not identify a user.
 `;
 
 interface Wanted {

@@ -24,7 +24,7 @@ interface StatefulSet {
 /** @throws when Kubernetes does not say */
 export async function isScaledAway(pod: PodOptions): Promise<boolean> {
   const [, name, ordinal] = /^(.+)-(\d+)$/.exec(pod.podName) ?? [];
-  if (name === undefined) throw new Error(`${pod.podName} is no name of a pod of a StatefulSet`);
+  if (name === undefined) throw new Error(`${pod.podName} is not the name of a StatefulSet pod`);
   const { metadata, spec } = await readStatefulSet(name, pod);
   const { replicas = 1, ordinals } = spec ?? {};
   // No member leaves when the whole cluster is stopped or deleted, because the volumes remain.

@@ -66,7 +66,7 @@ export class ServiceManager {
     if (this.#socket === undefined || this.#stopping) return;
     this.#stopping = true;
     await this.#tell("STOPPING=1").catch((error: Error) =>
-      this.#parts.log.warn({ error: error.message }, "failed to tell systemd that the server stops"),
+      this.#parts.log.warn({ error: error.message }, "failed to notify systemd of the shutdown"),
     );
   }
 
@@ -80,7 +80,7 @@ export class ServiceManager {
     this.#timer = this.#parts.clock.timer(this.#signOfLifeMs, () => {
       this.#watch();
       this.#tell("WATCHDOG=1").catch((error: Error) =>
-        this.#parts.log.warn({ error: error.message }, "failed to give systemd a sign of life"),
+        this.#parts.log.warn({ error: error.message }, "failed to send a watchdog keep-alive to systemd"),
       );
     });
   }

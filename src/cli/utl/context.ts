@@ -11,7 +11,7 @@ import { createLogger, type ProcessLogger } from "../log.ts";
 export type Call = Invocation<ToolFace>;
 
 export const GLOBAL_FLAGS: readonly FlagSpec[] = [
-  { name: "timeout", kind: "duration", default: "10s", help: "time to wait for a store that somebody else uses, 0 to wait for ever" },
+  { name: "timeout", kind: "duration", default: "10s", help: "time to wait for a store that another process has locked, 0 to wait forever" },
   {
     name: "write-out",
     short: "w",
@@ -82,7 +82,7 @@ export function problemText(error: unknown, verb: "open" | "stat"): string | und
   if (EtcdError.is(error)) return error.message;
   const { code, path, message } = error as NodeJS.ErrnoException;
   if (code === undefined) return error instanceof ValueError ? message : undefined;
-  if (code === "EACCES" || code === "EPERM") return `${message}; run this as the user whose files these are`;
+  if (code === "EACCES" || code === "EPERM") return `${message}; run this as the user that owns the files`;
   return code === "ENOENT" && path !== undefined ? `${verb} ${path}: no such file or directory` : message;
 }
 

@@ -22,8 +22,8 @@ test("names the steps, the leader last", () => {
 test("names what stands in the way, and then no steps", () => {
   expect(inTheWay({})).toEqual([]);
   expect(inTheWay({ members: [member("n1", { version: "3.4.30" })] })[0]).toContain("bring the cluster to etcd 3.5 first");
-  expect(inTheWay({ members: [member("n1", { version: "3.8.0" })] })[0]).toContain("take a later holdfast");
-  expect(inTheWay({ members: [member("n1"), member("n2", "silent")] })[0]).toContain("member n2 does not answer");
+  expect(inTheWay({ members: [member("n1", { version: "3.8.0" })] })[0]).toContain("use a newer holdfast");
+  expect(inTheWay({ members: [member("n1"), member("n2", "silent")] })[0]).toContain("member n2 does not respond");
   expect(inTheWay({ members: [member("", "silent")] })[0]).toContain("member a1 was added and has never started");
   expect(inTheWay({ members: [member("n1"), member("n2", { version: "3.6.1" })] })[0]).toContain("finish that upgrade first");
   expect(inTheWay({ members: [member("n1", { downgradeEnabled: true })] })[0]).toContain("a downgrade is under way");

@@ -47,7 +47,7 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
     else if (status === undefined)
       add(
         "stop",
-        `member ${called} does not answer: a cluster bears one stopped member at a time, so it has to run before another is stopped`,
+        `member ${called} does not respond: start it before you stop another member, to keep quorum`,
       );
     if (isLearner) add("note", `member ${called} is a learner: promote it first, or replace it like the others; it counts in no quorum`);
     if (status === undefined) continue;
@@ -56,7 +56,7 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
     if (major !== 3 || minor < MINOR_MIN)
       add("stop", `member ${called} is of version ${status.version}: bring the cluster to etcd 3.5 first`);
     else if (minor > MINOR_MAX)
-      add("stop", `member ${called} is of version ${status.version}, later than 3.${MINOR_MAX}: take a later holdfast`);
+      add("stop", `member ${called} is of version ${status.version}, later than 3.${MINOR_MAX}: use a newer holdfast`);
     if (status.downgradeEnabled)
       add("stop", `member ${called} says that a downgrade is under way: finish or cancel it (etcdctl downgrade cancel)`);
   }

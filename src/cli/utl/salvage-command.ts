@@ -7,16 +7,16 @@ import { exactly, formatOf, logTo, orFail, patienceOf, Status, show } from "./co
 
 export const salvage: Command<ToolFace> = {
   use: "salvage <filename> --data-dir {data dir} [options]",
-  short: "Makes a snapshot file of what can be read in a damaged data directory",
+  short: "Creates a snapshot file from the readable data in a damaged data directory",
   long: [
-    "Makes a snapshot file of everything that can still be read in the data directory of a member that refuses to start, and tells up to which revision it is",
+    "Makes a snapshot file of everything that can still be read in the data directory of a member that refuses to start, and reports up to which revision it is",
     "complete. The directory is only read. Changes that were found, but do not follow what is in the file, are listed in <filename>.in-doubt.jsonl.",
     "",
     "The exit status is 0 when the file holds everything that the member had, 3 when something is in doubt, and 1 when there is no file.",
   ].join("\n"),
   flags: [
-    { name: "data-dir", kind: "string", help: "Required. The data directory of a member that does not run." },
-    { name: "wal-dir", kind: "string", help: "Where its log is, if the member has a --wal-dir" },
+    { name: "data-dir", kind: "string", help: "Required. The data directory of a stopped member." },
+    { name: "wal-dir", kind: "string", help: "The member's --wal-dir, if it has one" },
   ],
   required: ["data-dir"],
   checkArgs: exactly(1),

@@ -15,7 +15,7 @@ function fileArgument({ args }: Call, command: string): string {
 const status: Command<ToolFace> = {
   use: "status <filename>",
   short: "Gets backend snapshot status of a given file",
-  long: "Reads and checks a whole snapshot file and tells what is in it. Instead of a file, the store of a member that does not run may be named: <data-dir>/member/snap/db.",
+  long: "Reads and checks a whole snapshot file and prints a summary. Instead of a file, the store of a stopped member may be named: <data-dir>/member/snap/db.",
   run: async (call) => {
     formatOf(call);
     const path = fileArgument(call, "status");
@@ -47,8 +47,8 @@ const restore: Command<ToolFace> = {
   use: "restore <filename> --data-dir {output dir} [options]",
   short: "Restores an etcd member snapshot to an etcd directory",
   flags: [
-    { name: "data-dir", kind: "string", help: "The data directory to make" },
-    { name: "wal-dir", kind: "string", help: "Where the log goes (in the data directory if not given)" },
+    { name: "data-dir", kind: "string", help: "The data directory to create" },
+    { name: "wal-dir", kind: "string", help: "The WAL directory (default: inside the data directory)" },
     { name: "name", kind: "string", default: DEFAULT_NAME, help: "Name of this member" },
     {
       name: "initial-cluster",
@@ -56,25 +56,25 @@ const restore: Command<ToolFace> = {
       default: `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`,
       help: "All members of the new cluster, as name=peer-url,...",
     },
-    { name: "initial-cluster-token", kind: "string", default: "etcd-cluster", help: "Tells clusters with the same members apart" },
+    { name: "initial-cluster-token", kind: "string", default: "etcd-cluster", help: "Distinguishes clusters that have the same members" },
     {
       name: "initial-advertise-peer-urls",
       kind: "string",
       default: DEFAULT_PEER_URL,
       help: "Peer URLs of this member",
     },
-    { name: "skip-hash-check", kind: "bool", help: "Do not check the file's hash (required for a store out of a data directory)" },
+    { name: "skip-hash-check", kind: "bool", help: "Do not check the file's hash (required for a store copied from a data directory)" },
     { name: "bump-revision", kind: "uint", help: "How much to add to the newest revision" },
     {
       name: "mark-compacted",
       kind: "bool",
-      help: "Mark the newest revision, after it was bumped, as compacted (required with --bump-revision, refused without)",
+      help: "Mark the newest revision, after it was bumped, as compacted (required with --bump-revision, invalid without it)",
     },
     {
       name: "initial-memory-map-size",
       kind: "uint",
       default: 10_737_418_240,
-      help: "Accepted for etcd's sake; this store has no memory map",
+      help: "Accepted for compatibility with etcd; this store has no memory map",
     },
   ],
   run: async (call) => {

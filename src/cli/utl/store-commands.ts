@@ -12,7 +12,7 @@ import { type Call, exactly, formatOf, logTo, orFail, patienceOf, Status, show }
 export const hashKv: Command<ToolFace> = {
   use: "hashkv <filename>",
   short: "Prints the KV history hash of a given file",
-  long: "Prints the KV history hash of a snapshot file, or of the store of a member that does not run: <data-dir>/member/snap/db. Nothing is changed.",
+  long: "Prints the KV history hash of a snapshot file, or of the store of a stopped member: <data-dir>/member/snap/db. Nothing is changed.",
   flags: [{ name: "rev", kind: "int", help: "maximum revision to hash (default: latest revision)" }],
   checkArgs: exactly(1),
   run: async (call) => {
@@ -37,7 +37,7 @@ export const hashKv: Command<ToolFace> = {
 export const defrag: Command<ToolFace> = {
   use: "defrag",
   short: "Defragments the storage of the etcd",
-  flags: [{ name: "data-dir", kind: "string", help: "Required. The data directory of a member that does not run." }],
+  flags: [{ name: "data-dir", kind: "string", help: "Required. The data directory of a stopped member." }],
   required: ["data-dir"],
   run: async (call) => {
     const dataDir = call.flags.string("data-dir");
@@ -86,18 +86,18 @@ export const migrate: Command<ToolFace> = {
   use: "migrate",
   short: "Migrates schema of etcd data dir files to make them compatible with different etcd version",
   long: [
-    "With --to: makes a data directory for etcd out of that of a member that does not run, with the same contents, revisions and ids. The member's own directory is",
+    "With --to: creates an etcd data directory from a stopped member's, with the same contents, revisions and ids. The member's own directory is",
     "only read.",
     "",
-    "With --target-version: tells whether the store has that version. It has one schema, that of this version.",
+    "With --target-version: checks that the store has that version. holdfast has only the current schema.",
   ].join("\n"),
   flags: [
-    { name: "data-dir", kind: "string", help: "The data directory of a member that does not run" },
-    { name: "wal-dir", kind: "string", help: "Where its log is, if the member has a --wal-dir" },
+    { name: "data-dir", kind: "string", help: "The data directory of a stopped member" },
+    { name: "wal-dir", kind: "string", help: "The member's --wal-dir, if it has one" },
     { name: "to", kind: "string", help: "etcd-3.5, etcd-3.6 or etcd-3.7" },
-    { name: "output-dir", kind: "string", help: "The new data directory (default: the data directory's name, a dot, and what --to says)" },
+    { name: "output-dir", kind: "string", help: "The new data directory (default: the data directory's name, a dot, and the value of --to)" },
     { name: "target-version", kind: "string", help: 'Version to migrate to, as "X.Y". Minimal value 3.5.' },
-    { name: "force", kind: "bool", help: "Accepted for etcd's sake; there is nothing to override" },
+    { name: "force", kind: "bool", help: "Accepted for compatibility with etcd; there is nothing to override" },
   ],
   required: ["data-dir", "target-version"],
   isRequired: (name, flags) => name !== "target-version" || !flags.has("to"),

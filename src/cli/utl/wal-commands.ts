@@ -29,10 +29,10 @@ function ids(list: readonly bigint[]): string {
 
 const inspect: Command<ToolFace> = {
   use: "inspect <data-dir or wal-dir>",
-  short: "Checks a write-ahead log and tells what it holds",
+  short: "Verifies a write-ahead log and prints its contents",
   long: [
-    "Reads and checks the write-ahead log of a member and tells whose it is, where it stands and which entries it holds. Nothing is changed, a torn tail that",
-    "the next start would cut included. Of values only the length is shown.",
+    "Reads and checks the write-ahead log of a member and prints its owner, state and entries. Nothing is changed, not even a torn tail that",
+    "the next start would truncate. Values are shown only by their length.",
   ].join("\n"),
   flags: [
     { name: "entries", kind: "bool", help: "List the entries, too" },
@@ -99,6 +99,6 @@ const inspect: Command<ToolFace> = {
 
 export const wal: Command<ToolFace> = {
   use: "wal",
-  short: "Looks into write-ahead logs",
+  short: "Inspects write-ahead logs",
   commands: [inspect],
 };

@@ -56,7 +56,7 @@ export class EtcdLink implements MemberLink {
     this.#urls = new UrlPicker(urls);
     this.#translator = new Translator({
       onUnsendable: (index, problem) => {
-        this.#logger.info({ index, problem }, "a member that runs etcd cannot take an entry of the log, and gets the state behind it");
+        this.#logger.info({ index, problem }, "a member that runs etcd cannot accept a log entry; sending a snapshot instead");
         context.unsendable(id, index);
       },
     });

@@ -35,7 +35,7 @@ export function answerRequest(
   if (serve === undefined) return undefined;
   return async () => {
     const gone = new AbortController();
-    response.once("close", () => gone.abort(new Error("the asker has gone")));
+    response.once("close", () => gone.abort(new Error("the caller disconnected")));
     await serve({ context, handlers, request, response, signal: gone.signal });
   };
 }

@@ -34,7 +34,7 @@ export async function sendSnapshotToEtcd(
   let timer: Timer | undefined;
   const expectWithin = (ms: number): void => {
     timer?.cancel();
-    timer = clock.timer(ms, () => stalled.abort(new PeerUnavailableError(peer, `the snapshot did not get on for ${ms} ms`)));
+    timer = clock.timer(ms, () => stalled.abort(new PeerUnavailableError(peer, `the snapshot made no progress for ${ms} ms`)));
   };
   const write = async (request: ClientRequest): Promise<void> => {
     const send = async (piece: Uint8Array): Promise<void> => {

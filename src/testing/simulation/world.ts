@@ -98,7 +98,7 @@ export class World {
       () => this.#seats.every(({ life }) => life?.ready === true) || this.failure !== undefined || this.clock.monotonicMs() > endMs,
     );
     if (this.failure !== undefined) throw this.failure;
-    if (!this.#seats.every(({ life }) => life?.ready === true)) throw new Error("the simulated members did not come to serve");
+    if (!this.#seats.every(({ life }) => life?.ready === true)) throw new Error("the simulated members did not become ready");
     this.#startMs = this.clock.monotonicMs();
   }
 

@@ -16,7 +16,7 @@ export function textOf({ tag, content }: DerValue): string {
       (tag === Tag.printableString && PRINTABLE.test(text)) ||
       (tag === Tag.numericString && NUMERIC.test(text)) ||
       (tag === Tag.ia5String && isAscii(content)));
-  if (!right) throw new DerError("a text with characters that it cannot have");
+  if (!right) throw new DerError("string contains invalid characters");
   return text;
 }
 

@@ -52,7 +52,7 @@ const Context = { version: 0xa0, issuerId: 0x81, subjectId: 0x82, extensions: 0x
 export function readCertificate(raw: Uint8Array): Certificate {
   const file = new DerReader(raw);
   const outer = file.inside(Tag.sequence);
-  if (!file.done) throw new DerError("bytes behind the certificate");
+  if (!file.done) throw new DerError("trailing bytes after the certificate");
   const body = outer.inside(Tag.sequence);
   const algorithm = outer.content(Tag.sequence);
   bitsOf(outer.content(Tag.bitString));

@@ -93,7 +93,7 @@ export class DerReader {
     const first = this.#byte();
     if (first < 0x80) return first;
     const digits = first & 0x7f;
-    if (digits === 0 || digits > 4) throw new DerError("a length that is none");
+    if (digits === 0 || digits > 4) throw new DerError("invalid length");
     let length = 0;
     for (let i = 0; i < digits; i += 1) length = length * 256 + this.#byte();
     if (length < 0x80 || length < 256 ** (digits - 1)) throw new DerError("a length with zeros in front");
@@ -103,7 +103,7 @@ export class DerReader {
 
 export function booleanOf(content: Uint8Array): boolean {
   const [value] = content;
-  if (content.length !== 1 || (value !== 0 && value !== 0xff)) throw new DerError("a truth value that is none");
+  if (content.length !== 1 || (value !== 0 && value !== 0xff)) throw new DerError("invalid boolean");
   return value !== 0;
 }
 
@@ -112,7 +112,7 @@ export function integerBytes(content: Uint8Array): Uint8Array {
   const [first, second = 0] = content;
   if (first === undefined) throw new DerError("a number without digits");
   if (content.length > 1 && ((first === 0 && second < 0x80) || (first === 0xff && second >= 0x80)))
-    throw new DerError("a number with digits too many");
+    throw new DerError("integer is not minimally encoded");
   return content;
 }
 
@@ -136,7 +136,7 @@ export function bitsOf(content: Uint8Array): { readonly bytes: Uint8Array; reado
   const bytes = content.subarray(1);
   const last = bytes.at(-1);
   if (unused === undefined || unused > 7 || (last === undefined ? unused > 0 : (last & ((1 << unused) - 1)) !== 0))
-    throw new DerError("a bit string that is none");
+    throw new DerError("invalid bit string");
   return { bytes, unused };
 }
 

@@ -34,7 +34,7 @@ export function readGeneralNames(extension: Uint8Array): GeneralNames {
       if (host === undefined || !isHostName(host, false)) throw new DerError(`cannot parse URI ${JSON.stringify(uri)}`);
       uris.push({ text: uri, hostAndPort: host });
     } else if (tag === Kind.address) {
-      if (content.length !== 4 && content.length !== 16) throw new DerError("an address with a strange length");
+      if (content.length !== 4 && content.length !== 16) throw new DerError("IP address has an invalid length");
       addresses.push(content);
     }
   }
@@ -42,7 +42,7 @@ export function readGeneralNames(extension: Uint8Array): GeneralNames {
 }
 
 export function asciiOf(content: Uint8Array): string {
-  if (!isAscii(content)) throw new DerError("a name with characters that it cannot have");
+  if (!isAscii(content)) throw new DerError("name contains invalid characters");
   return latin1Text(content);
 }
 

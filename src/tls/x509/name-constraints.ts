@@ -32,7 +32,7 @@ export function readNameConstraints(extension: Uint8Array): { readonly constrain
   const fields = outer.inside(Tag.sequence);
   const [permitted, excluded] = [fields.optional(0xa0), fields.optional(0xa1)];
   if (!outer.done || !fields.done || (permitted?.length ?? 0) + (excluded?.length ?? 0) === 0)
-    throw new DerError("constraints of names that are none");
+    throw new DerError("invalid name constraints");
   const [allowed, forbidden] = [readSubtrees(permitted), readSubtrees(excluded)];
   return { constraints: { permitted: allowed.subtrees, excluded: forbidden.subtrees }, complete: allowed.complete && forbidden.complete };
 }
@@ -54,7 +54,7 @@ function readSubtrees(field: Uint8Array | undefined): { subtrees: Subtrees; comp
 
 function domainOf(content: Uint8Array): string {
   const domain = asciiOf(content);
-  if (!isHostName(domain, true)) throw new DerError("a constraint of a domain that is none");
+  if (!isHostName(domain, true)) throw new DerError("invalid domain constraint");
   return domain.toLowerCase();
 }
 
@@ -68,16 +68,16 @@ function mailboxConstraintOf(content: Uint8Array): Mailbox | string {
   const text = asciiOf(content);
   if (!text.includes("@")) return domainOf(content);
   const mailbox = mailboxOf(text);
-  if (mailbox === undefined) throw new DerError("a constraint of a mailbox that is none");
+  if (mailbox === undefined) throw new DerError("invalid email constraint");
   return mailbox;
 }
 
 function rangeOf(content: Uint8Array): AddressRange {
   const half = content.length / 2;
-  if (half !== 4 && half !== 16) throw new DerError("a range of addresses with a strange length");
+  if (half !== 4 && half !== 16) throw new DerError("IP constraint has an invalid length");
   const mask = content.subarray(half);
   const bits = [...mask].map((byte) => byte.toString(2).padStart(8, "0")).join("");
-  if (!/^1*0*$/.test(bits)) throw new DerError("a range of addresses with gaps");
+  if (!/^1*0*$/.test(bits)) throw new DerError("IP constraint has an invalid mask");
   return { address: content.subarray(0, half), mask };
 }
 
