@@ -24,7 +24,10 @@ export interface Backend {
    * so a caller that needs a stable view only has to block their removal (`StateCopy`).
    */
   iterate(range: BackendRange): BackendIterator;
-  /** Atomic. Resolves when the write is in the store (in the OS for `level`), not when it is on disk. Calls must not overlap. */
+  /**
+   * Atomic. Resolves when the write is in the store (in the OS for `level`), not when it is on
+   * disk. Calls must not overlap.
+   */
   write(batch: BackendBatch): Promise<void>;
   /** Resolves when everything written before the call survives power loss. */
   checkpoint(): Promise<void>;

@@ -122,7 +122,10 @@ class AllOf implements DirectoryLock {
   }
 }
 
-/** The released build 0bc424f keeps an empty LevelDB store in this directory, whose lock is on the same file. */
+/**
+ * The released build 0bc424f keeps an empty LevelDB store in this directory, whose lock is on the
+ * same file.
+ */
 function lockOf(data: string): string {
   return join(data, "member", "lock");
 }

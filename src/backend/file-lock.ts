@@ -23,7 +23,10 @@ export interface FileLocks {
 
 const UNKNOWN_KIND: ReadonlySet<unknown> = new Set(["EINVAL", "ENOSYS", "ENOTSUP", "EOPNOTSUPP"]);
 
-/** What `tryLock` throws on systems that do not know this kind of lock: old kernels, some sandboxes and file systems. */
+/**
+ * What `tryLock` throws on systems that do not know this kind of lock: old kernels, some sandboxes
+ * and file systems.
+ */
 export function isUnknownKind(error: unknown): boolean {
   return UNKNOWN_KIND.has((error as { code?: unknown }).code);
 }

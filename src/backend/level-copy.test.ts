@@ -1,4 +1,7 @@
-/** What lies in a member's directory may be the last that there is: it is read, whatever is wrong with it, and never written. */
+/**
+ * What lies in a member's directory may be the last that there is: it is read, whatever is wrong
+ * with it, and never written.
+ */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

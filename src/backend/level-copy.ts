@@ -94,7 +94,10 @@ async function recover(directory: string, target: Backend): Promise<void> {
   });
 }
 
-/** Where the file system has no links, or the system does not let this user make them, the table is copied. */
+/**
+ * Where the file system has no links, or the system does not let this user make them, the table is
+ * copied.
+ */
 async function link(from: string, to: string): Promise<void> {
   try {
     await symlink(from, to, "file");

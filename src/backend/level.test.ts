@@ -43,7 +43,9 @@ async function count(backend: LevelBackend): Promise<number> {
   return rows;
 }
 
-/** What the disk may look like after a power loss at its worst: nothing of LevelDB's logs is left. */
+/**
+ * What the disk may look like after a power loss at its worst: nothing of LevelDB's logs is left.
+ */
 async function withoutLogs(directory: string, copy: string): Promise<void> {
   await cp(directory, copy, { recursive: true });
   for (const name of await readdir(copy)) {
@@ -52,7 +54,10 @@ async function withoutLogs(directory: string, copy: string): Promise<void> {
   }
 }
 
-/** Rows that lie in tables as those of a member do. Their size makes LevelDB's blocks, and so its tables, end as often behind a deletion as behind a value. */
+/**
+ * Rows that lie in tables as those of a member do. Their size makes LevelDB's blocks, and so its
+ * tables, end as often behind a deletion as behind a value.
+ */
 function revision(number: number): Uint8Array {
   const key = Buffer.alloc(13, RowSpace.revision);
   key.writeBigUInt64BE(BigInt(number), 1);
@@ -235,7 +240,8 @@ describe("level", () => {
 
   test("BW14, BW15: after a failed write every call fails, and nothing acknowledged before it is lost", async () => {
     const directory = join(root, "db");
-    // No file may grow beyond 2 MiB, so LevelDB's log cannot: a real error of the platform, in the middle of a record.
+    // No file may grow beyond 2 MiB, so LevelDB's log cannot: a real error of the platform, in the
+    // middle of a record.
     const lines = await child([directory], 2048);
     const failed = lines.findIndex((line) => line.startsWith("failed"));
     expect(failed).toBeGreaterThan(50);

@@ -42,7 +42,9 @@ import { Views } from "./views.ts";
 /** "buffer" would make a Buffer of each key and value first, and gives the same back. */
 const ENCODINGS = { keyEncoding: "view", valueEncoding: "view" } as const;
 const OPTIONS = { ...ENCODINGS, compression: false } as const;
-/** Keys per job of the thread pool, so that neither it nor the conversion on this thread takes long. */
+/**
+ * Keys per job of the thread pool, so that neither it nor the conversion on this thread takes long.
+ */
 const GET_SLICE = 1000;
 const DEFRAGMENT_SLICE_BYTES = 64 << 20;
 /** Rows of a batch passed to LevelDB per event-loop iteration: about 2 ms. */
@@ -79,7 +81,10 @@ export interface LevelStore extends Pick<Level<Uint8Array, Uint8Array>, "get" | 
 export interface LevelBackendOptions {
   /** Created with mode 0700 when absent. */
   readonly directory: string;
-  /** For a store that stays open in a process which may close other descriptors of its lock; see store-lock.ts. */
+  /**
+   * For a store that stays open in a process which may close other descriptors of its lock; see
+   * store-lock.ts.
+   */
   readonly files?: FileLocks | undefined;
   /** Table size, at least 1 MiB. The default depends on disk space: see table-size.ts. */
   readonly tableBytes?: number | undefined;
@@ -100,7 +105,7 @@ export class LevelBackend implements Backend {
    * A key just after the last row of the last batch. It is never a row, because no row key is
    * another one followed by 0xff.
    */
-  #behindLastRow = BEFORE_KEYS;
+  #afterLastRow = BEFORE_KEYS;
   #closing: Promise<void> | undefined;
   readonly #unlock: (() => void) | undefined;
 
@@ -250,7 +255,7 @@ export class LevelBackend implements Backend {
     batch._clear();
     if (bytes <= KEPT_BATCH_BYTES_MAX) this.#spareBatch = batch;
     else await batch.close();
-    this.#behindLastRow = concatBytes([last, Uint8Array.of(0xff)]);
+    this.#afterLastRow = concatBytes([last, Uint8Array.of(0xff)]);
   }
 
   async checkpoint(): Promise<void> {
@@ -330,7 +335,7 @@ export class LevelBackend implements Backend {
    * overlaps. Reads need not wait, since there is no row that could reappear.
    */
   async #proveWritable(): Promise<void> {
-    await this.#db.del(this.#behindLastRow, SYNC);
+    await this.#db.del(this.#afterLastRow, SYNC);
   }
 
   async #read<T>(read: () => Promise<T>): Promise<T> {
@@ -474,7 +479,10 @@ async function syncDirectory(path: string): Promise<void> {
 
 const MIDDLE_BYTES = 6;
 
-/** A key halfway between two others, taken as fractions; undefined when they differ by less than can be told from six bytes. */
+/**
+ * A key halfway between two others, taken as fractions; undefined when they differ by less than can
+ * be told from six bytes.
+ */
 function middleOf(from: Uint8Array, to: Uint8Array): Uint8Array | undefined {
   let common = 0;
   while (common < to.byteLength && (from[common] ?? 0) === to[common]) common += 1;

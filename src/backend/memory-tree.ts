@@ -1,17 +1,21 @@
 /**
- * An ordered map with cheap snapshots: a B+ tree whose nodes are copied before the first change after a snapshot. Keys are latin1 strings
- * (one char per byte: the order of the bytes, compared natively).
+ * An ordered map with cheap snapshots: a B+ tree whose nodes are copied before the first change
+ * after a snapshot. Keys are latin1 strings (one char per byte: the order of the bytes, compared
+ * natively).
  *
- * A node belongs to the `owner` it was made for; a tree changes only nodes of its own owner in place and copies all others. Taking a
- * snapshot gives the tree a new owner, so everything that the snapshot sees is never changed again.
+ * A node belongs to the `owner` it was made for; a tree changes only nodes of its own owner in
+ * place and copies all others. Taking a snapshot gives the tree a new owner, so everything that the
+ * snapshot sees is never changed again.
  *
- * Example with nodes of two: inner ["a" -> leaf {a, b}, "c" -> leaf {c, d}]; appending "e" makes a new last leaf {e} instead of halving
- * {c, d}, so that a store filled in order has full nodes.
+ * Example with nodes of two: inner ["a" -> leaf {a, b}, "c" -> leaf {c, d}]; appending "e" makes a
+ * new last leaf {e} instead of halving {c, d}, so that a store filled in order has full nodes.
  */
 import type { KeyString } from "../base/bytes.ts";
 
 const NODE_MAX = 64;
-/** A node with fewer entries is joined with a neighbour if both fit into three quarters of a node. */
+/**
+ * A node with fewer entries is joined with a neighbour if both fit into three quarters of a node.
+ */
 const NODE_MIN = 16;
 
 type Owner = object;
@@ -89,7 +93,9 @@ export class MemoryTree {
     this.#root = root;
   }
 
-  /** For a tree that takes over another's contents (a snapshot must have been taken of that one). */
+  /**
+   * For a tree that takes over another's contents (a snapshot must have been taken of that one).
+   */
   static of(snapshot: TreeSnapshot, facts: { bytes: number; size: number }): MemoryTree {
     const tree = new MemoryTree();
     tree.#root = snapshot.root;

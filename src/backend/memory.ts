@@ -1,4 +1,7 @@
-/** The backend in memory: for members that keep nothing, and for the simulator, whose {@link MemoryStorage} outlives crashes. */
+/**
+ * The backend in memory: for members that keep nothing, and for the simulator, whose
+ * {@link MemoryStorage} outlives crashes.
+ */
 
 import { assert } from "../base/assert.ts";
 import { bytesOfKey, copyBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes.ts";
@@ -57,7 +60,10 @@ export class MemoryStorage {
     return copy;
   }
 
-  /** The machine died: as `kill`, and a prefix of what was written since the last checkpoint is left. */
+  /**
+   * The machine died: as `kill`, and a prefix of what was written since the last checkpoint is
+   * left.
+   */
   powerLoss(random: Random): void {
     const left = this.#after(random.below(this.statesLeft));
     this.tree = MemoryTree.of(left.snapshot, left);

@@ -12,7 +12,10 @@ import { readUint64, writeUint32, writeUint64 } from "../base/big-endian.ts";
 import type { Revision } from "../base/ids.ts";
 
 export const RowSpace = {
-  /** MVCC revisions: src/mvcc. Between them the links of the batches: src/server/state/backend-writer.ts. */
+  /**
+   * MVCC revisions: src/mvcc. Between them the links of the batches:
+   * src/server/state/backend-writer.ts.
+   */
   revision: 0x6b, // "k"
   /** Leases: src/lease. After the revisions, because they change constantly. */
   lease: 0x6c, // "l"
@@ -43,7 +46,10 @@ export function linkKey(revision: Revision, sequence: number): Uint8Array {
   return key;
 }
 
-/** True for rows that are written once and later at most removed: revisions never change, and a link belongs to one batch. */
+/**
+ * True for rows that are written once and later at most removed: revisions never change, and a link
+ * belongs to one batch.
+ */
 export function isWrittenOnce(key: Uint8Array): boolean {
   return key[0] === RowSpace.revision;
 }

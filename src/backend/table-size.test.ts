@@ -46,7 +46,8 @@ test("a store that fills most of its disk can be merged", async (context) => {
     await backend.write(batch);
   };
   while (revisions < 400) await write(false, value.length);
-  // Each of these tables spans the whole store, and reads that pass through one have LevelDB merge it with what lies below.
+  // Each of these tables spans the whole store, and reads that pass through one have LevelDB merge
+  // it with what lies below.
   for (let round = 0; round < 10; round++) {
     await write(true, 10);
     await backend.checkpoint();

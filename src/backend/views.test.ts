@@ -8,7 +8,10 @@ const KEYS = 12;
 /** In spaces whose rows come and go, and in that of revisions, which are written once. */
 const nameOf = (space: number, n: number): Uint8Array => Uint8Array.of(space, n >> 8, n & 255);
 
-/** Reads of all kinds that begin at any time, beside writes one after the other, as a member does it. Returns what should be there in the end. */
+/**
+ * Reads of all kinds that begin at any time, beside writes one after the other, as a member does
+ * it. Returns what should be there in the end.
+ */
 async function live(store: LevelBackend, random: Random, rounds: number): Promise<Map<string, number>> {
   const model = new Map<string, number>();
   const reads = new Set<Promise<unknown>>();

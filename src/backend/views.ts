@@ -50,7 +50,10 @@ export class Views {
     }
   }
 
-  /** Runs `change` as soon as the reads under way have ended; later ones wait for it. Not to be called while another one runs. */
+  /**
+   * Runs `change` as soon as the reads under way have ended; later ones wait for it. Not to be
+   * called while another one runs.
+   */
   async without<T>(change: () => Promise<T>): Promise<T> {
     assert(!this.#changing, "row changes overlap");
     this.#changing = true;

@@ -266,7 +266,9 @@ describe("reading a bbolt file", () => {
     for (const at of [0, 1, 102, 103, 104, 1500, 2999]) expect(await keysOf(file.leaves("key", pairs[at]?.[0]))).toEqual(all.slice(at + 1));
   });
 
-  /** Every `period` reads a writer commits, and that read gets a page which the writer has reused. */
+  /**
+   * Every `period` reads a writer commits, and that read gets a page which the writer has reused.
+   */
   function written(period: number, isDamaged = false): BoltSource {
     const file = bytes.slice();
     const meta = decodeMetaPage(file) as Meta;

@@ -76,7 +76,10 @@ export function setUint64(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, Math.floor(value / 2 ** 32), true);
 }
 
-/** Not exact above 2^53, but then still above it, so that every comparison with a bound keeps its answer. */
+/**
+ * Not exact above 2^53, but then still above it, so that every comparison with a bound keeps its
+ * answer.
+ */
 export function getUint64(view: DataView, at: number): number {
   return view.getUint32(at, true) + view.getUint32(at + 4, true) * 2 ** 32;
 }

@@ -4,7 +4,8 @@
  * The writer never changes a page of the newest committed transaction. So everything that was read
  * is valid if that transaction is still the newest afterwards. This class reads a little at a time,
  * discards what fails that check, and continues after the last key in the newer transaction. Large
- * buckets are therefore a mix of several transactions: good for checks and estimates, not for a copy.
+ * buckets are therefore a mix of several transactions: good for checks and estimates, not for a
+ * copy.
  */
 import { BoltCorruptError } from "./format.ts";
 import type { BoltSource } from "./page-source.ts";

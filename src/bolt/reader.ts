@@ -24,7 +24,10 @@ export type { BoltSource };
 
 /** Larger pages are rejected. etcd's default request limit is 1.5 MiB, far below this. */
 const PAGE_SPAN_BYTES_MAX = 512 * 1024 * 1024;
-/** Deeper than any tree can be whose branches have two pages each and whose pages have 40-bit numbers. */
+/**
+ * Deeper than any tree can be whose branches have two pages each and whose pages have 40-bit
+ * numbers.
+ */
 const DEPTH_MAX = 40;
 /** Buckets of etcd: about ten. */
 const BUCKETS_MAX = 1000;
@@ -104,7 +107,10 @@ export class BoltFile {
     return this.#buckets.map(({ name }) => name);
   }
 
-  /** All pairs of a bucket, or those with keys greater than `after`, leaf by leaf; nothing for a bucket that is not there. @throws BoltCorruptError, the source's error */
+  /**
+   * All pairs of a bucket, or those with keys greater than `after`, leaf by leaf; nothing for a
+   * bucket that is not there. @throws BoltCorruptError, the source's error
+   */
   async *leaves(name: string, after?: Uint8Array): AsyncGenerator<BoltLeaf, void, undefined> {
     const bucket = this.#buckets.find((one) => one.name === name);
     if (bucket === undefined) return;
@@ -118,7 +124,10 @@ export class BoltFile {
     }
   }
 
-  /** All pairs of a bucket that is expected to be small. @throws BoltCorruptError also when it holds more than `bytesMax` */
+  /**
+   * All pairs of a bucket that is expected to be small. @throws BoltCorruptError also when it holds
+   * more than `bytesMax`
+   */
   async pairs(name: string, bytesMax: number): Promise<(readonly [Uint8Array, Uint8Array])[]> {
     const pairs: (readonly [Uint8Array, Uint8Array])[] = [];
     let bytes = 0;
@@ -236,7 +245,8 @@ function parseLeaf(page: Uint8Array, where: string): { flags: number[]; keys: Ui
     const keyFrom = element + view.getUint32(element + 4, true);
     const valueFrom = keyFrom + view.getUint32(element + 8, true);
     const end = valueFrom + view.getUint32(element + 12, true);
-    if (keyFrom < free || end > page.byteLength) throw new BoltCorruptError(`${where}: element ${i} overlaps another element or exceeds its page`);
+    if (keyFrom < free || end > page.byteLength)
+      throw new BoltCorruptError(`${where}: element ${i} overlaps another element or exceeds its page`);
     free = end;
     flags[i] = view.getUint32(element, true);
     keys[i] = page.subarray(keyFrom, valueFrom);

@@ -117,10 +117,15 @@ export class BoltWriter {
   beginBucket(name: string): void {
     assert(this.#open === undefined, "another bucket is still open");
     this.#open = this.#left.shift();
-    assert(this.#open !== undefined && compareBytes(this.#open.name, utf8Bytes(name)) === 0, "bucket is not the next declared one", { name });
+    assert(this.#open !== undefined && compareBytes(this.#open.name, utf8Bytes(name)) === 0, "bucket is not the next declared one", {
+      name,
+    });
   }
 
-  /** Keys ascend inside a bucket. Key and value are kept until their page is finished: leave them unchanged, and let them pin no large buffers. */
+  /**
+   * Keys ascend inside a bucket. Key and value are kept until their page is finished: leave them
+   * unchanged, and let them pin no large buffers.
+   */
   put(key: Uint8Array, value: Uint8Array): void {
     assert(this.#open !== undefined && key.length <= LARGE_KEY_BYTES_MAX, "no bucket is open, or the key is too long");
     this.#tree.put(key, value);

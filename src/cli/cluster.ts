@@ -145,7 +145,10 @@ function readWords(words: readonly string[]): Wanted {
   return { size, fresh, flags };
 }
 
-/** The configured cluster, or one of another size with directories of its own: members of one cluster cannot be in another. */
+/**
+ * The configured cluster, or one of another size with directories of its own: members of one
+ * cluster cannot be in another.
+ */
 function readCluster(size: number | undefined): Cluster {
   const file = existsSync(CONFIG) ? readFileSync(CONFIG) : Buffer.from(installedFile(CONFIG) as Uint8Array);
   const { token, members } = JSON.parse(file.toString()) as Cluster;

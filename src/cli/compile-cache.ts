@@ -28,7 +28,10 @@ export function cacheDirectory(environment: NodeJS.ProcessEnv): string | undefin
   return isAbsolute(HOME) ? join(HOME, ".cache/holdfast/compile-cache") : undefined;
 }
 
-/** Node ignores this if NODE_COMPILE_CACHE or NODE_DISABLE_COMPILE_CACHE is set, or if it cannot create the directory. */
+/**
+ * Node ignores this if NODE_COMPILE_CACHE or NODE_DISABLE_COMPILE_CACHE is set, or if it cannot
+ * create the directory.
+ */
 export function enableCompileCache(): void {
   const directory = cacheDirectory(process.env);
   if (directory !== undefined) node.enableCompileCache?.(directory);

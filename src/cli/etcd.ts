@@ -6,7 +6,7 @@ import { installedFile } from "../base/installed-system.ts";
 import { createLogger } from "./log.ts";
 import { ownerText } from "./owner-text.ts";
 import { RotatingFile } from "./rotating-file.ts";
-import { type Ending, type EndingSignal, type ProcessFace, runCli } from "./run.ts";
+import { type Ending, type EndingSignal, type ProcessIo, runCli } from "./run.ts";
 import { connectDatagram } from "./systemd/datagram.ts";
 import { JOURNAL_SOCKET, JournalStream } from "./systemd/journal.ts";
 import { notifySystemd } from "./systemd/notify.ts";
@@ -19,7 +19,7 @@ function callerOf(message: string): string {
   return callers[message] ?? "cli/etcd.ts";
 }
 
-const face: ProcessFace = {
+const io: ProcessIo = {
   environment: process.env,
   clock: systemClock(),
   pid: process.pid,
@@ -56,7 +56,8 @@ function end(ending: Ending): void {
 }
 
 function dieBy(signal: EndingSignal): void {
-  // The kernel does not let the first process of a container die by a signal that it handles by default.
+  // The kernel does not let the first process of a container die by a signal that it handles by
+  // default.
   if (process.pid === 1) process.exit(0);
   process.removeAllListeners(signal);
   process.kill(process.pid, signal);
@@ -65,7 +66,7 @@ function dieBy(signal: EndingSignal): void {
 // After a bug the process state cannot be trusted, so exit immediately. Acknowledged writes are in
 // the WAL.
 process.on("uncaughtException", (error) => {
-  const log = createLogger({ level: "error", format: "json", streams: [{ write: face.stderr }], wallMs: face.clock.wallMs, callerOf });
+  const log = createLogger({ level: "error", format: "json", streams: [{ write: io.stderr }], wallMs: io.clock.wallMs, callerOf });
   log.fatal({ error }, "unexpected error; exiting");
   process.exit(1);
 });
@@ -75,7 +76,10 @@ for (const stream of [process.stdout, process.stderr]) {
 }
 
 let serves: () => void = () => undefined;
-/** Resolves when the server that this process runs serves its clients, or the proxy is loaded. For `holdfast.ts`, which loads this file later. @public */
+/**
+ * Resolves when the server that this process runs serves its clients, or the proxy is loaded. For
+ * `holdfast.ts`, which loads this file later. @public
+ */
 export const serving = new Promise<void>((resolve) => {
   serves = resolve;
 });
@@ -86,7 +90,7 @@ async function main(words: readonly string[]): Promise<void> {
   if (words[0] === "gateway" || words[0] === "grpc-proxy") {
     const { runProxy } = await import("./proxy/tool.ts");
     serves();
-    end(await runProxy(words, face));
+    end(await runProxy(words, io));
     return;
   }
   if (words[0] === "cluster") {
@@ -95,7 +99,7 @@ async function main(words: readonly string[]): Promise<void> {
   }
   if (words[0] === "join") {
     const { runJoin } = await import("./join/command.ts");
-    const ending = await runJoin(words.slice(1), face, (server) => server.ready.then(serves, () => undefined));
+    const ending = await runJoin(words.slice(1), io, (server) => server.ready.then(serves, () => undefined));
     end(ending);
     return;
   }
@@ -105,5 +109,5 @@ async function main(words: readonly string[]): Promise<void> {
     server.ready.then(serves, () => undefined);
     return server;
   };
-  end(await runCli(words, face, { startEtcd: start }));
+  end(await runCli(words, io, { startEtcd: start }));
 }

@@ -129,7 +129,10 @@ const VARIABLE_PREFIX = "ETCD_";
 /** Variables that are no settings, but known. */
 const SPECIAL_VARIABLES = new Set(["ETCD_CONFIG_FILE", "ETCD_VERSION", "ETCD_UNSUPPORTED_ARCH"]);
 
-/** Settings from `ETCD_*` variables; an empty one counts as not set. `given` are those of the command line. */
+/**
+ * Settings from `ETCD_*` variables; an empty one counts as not set. `given` are those of the
+ * command line.
+ */
 export function readEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
   given: ReadonlyMap<SettingName, unknown>,

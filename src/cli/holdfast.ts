@@ -1,12 +1,13 @@
 #!/usr/bin/env node
 /**
- * The server's command: sets what must be set before anything else runs, and loads the rest. The build makes one CommonJS file of it, because loading an ES module
- * already uses libuv's pool of threads, whose size is read when it is first used. The disk's calls (log, store) share that pool.
+ * The server's command: sets what must be set before anything else runs, and loads the rest. The
+ * build makes one CommonJS file of it, because loading an ES module already uses libuv's pool of
+ * threads, whose size is read when it is first used. The disk's calls (log, store) share that pool.
  */
 import { createRequire } from "node:module";
 import { lateBuiltin } from "../base/builtin-system.ts";
 import { enableCompileCache, flushCompileCache } from "./compile-cache.ts";
-import { collectRarely } from "./garbage.ts";
+import { collectRarely } from "./gc-tuning.ts";
 
 process.env.UV_THREADPOOL_SIZE ??= "16";
 

@@ -1,4 +1,7 @@
-/** Logs as etcd writes them: one JSON object per line (level, ts, msg, then the fields), or tab-separated for people. */
+/**
+ * Logs as etcd writes them: one JSON object per line (level, ts, msg, then the fields), or
+ * tab-separated for people.
+ */
 import { type DestinationStream, multistream, pino } from "pino";
 import type { LogFields, Logger } from "../base/logger.ts";
 import type { ResolvedConfig } from "../embed/index.ts";

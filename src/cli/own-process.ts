@@ -6,7 +6,10 @@ import { memoryBytes } from "../base/memory-system.ts";
 import { processors } from "../base/processors-system.ts";
 import { canReusePort, type EtcdConfig, settingSpec } from "../embed/index.ts";
 
-/** For each thread that serves clients: the member's own thread, the store and the garbage collector have work, too. */
+/**
+ * For each thread that serves clients: the member's own thread, the store and the garbage collector
+ * have work, too.
+ */
 const PROCESSORS_EACH = 4;
 const MEMORY_BYTES_EACH = 1024 ** 3;
 /** So many keep the member's own thread busy. */

@@ -31,11 +31,14 @@ import { ServiceManager } from "./systemd/service-manager.ts";
 
 export type EndingSignal = "SIGINT" | "SIGTERM";
 
-/** How the process ends: by a status, or by the signal that it was stopped with (so that a shell sees 130 or 143). */
+/**
+ * How the process ends: by a status, or by the signal that it was stopped with (so that a shell
+ * sees 130 or 143).
+ */
 export type Ending = { readonly status: number } | { readonly signal: EndingSignal };
 
 /** The server command's interface to its process. */
-export interface ProcessFace {
+export interface ProcessIo {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly clock: Clock;
   readonly pid: number;
@@ -47,7 +50,10 @@ export interface ProcessFace {
   readonly callerOf?: ((message: string) => string) | undefined;
   /** For a permission error: describes the owner of the path and the current user. */
   readonly ownerText?: ((path: string) => string) | undefined;
-  /** Opens where logs go: "stderr", "stdout", "systemd/journal" or the path of a file. Throws the system's error. */
+  /**
+   * Opens where logs go: "stderr", "stdout", "systemd/journal" or the path of a file. Throws the
+   * system's error.
+   */
   logStream(output: string, rotation: LogRotation | undefined): { write(text: string): void };
   /** Throws the system's error. */
   readFile(path: string): string;
@@ -98,27 +104,29 @@ const LOCK_TIMEOUT_MS = 30_000;
 const CLOSE_GRACE_MS = 5000;
 const REMOVED_TEXT = "the member has been permanently removed from the cluster";
 
-/** Runs until the server has ended. Never rejects because of what the user or the server did wrong. */
-export async function runCli(words: readonly string[], face: ProcessFace, parts: RunParts): Promise<Ending> {
+/**
+ * Runs until the server has ended. Never rejects because of what the user or the server did wrong.
+ */
+export async function runCli(words: readonly string[], io: ProcessIo, parts: RunParts): Promise<Ending> {
   const early = createLogger({
     level: "info",
     format: "json",
-    streams: [{ write: (text) => face.stderr(text) }],
-    wallMs: () => face.clock.wallMs(),
-    callerOf: face.callerOf,
+    streams: [{ write: (text) => io.stderr(text) }],
+    wallMs: () => io.clock.wallMs(),
+    callerOf: io.callerOf,
   });
   let settings: { config: EtcdConfig; resolved: ResolvedConfig };
   let log: ProcessLogger;
   try {
-    const read = readSettings(words, face, early);
+    const read = readSettings(words, io, early);
     if ("status" in read) return read;
     const config = withOwnProcessDefaults(read.config);
     const resolved = resolveConfig(config, { problems: read.problems });
     settings = { config, resolved };
-    log = openLog(resolved, face);
+    log = openLog(resolved, io);
   } catch (error) {
     if (error instanceof UsageError) {
-      face.stderr(`${error.message}\n`);
+      io.stderr(`${error.message}\n`);
       return { status: 2 };
     }
     if (!ConfigError.is(error)) throw error;
@@ -126,7 +134,7 @@ export async function runCli(words: readonly string[], face: ProcessFace, parts:
     return { status: 1 };
   }
   log.info({ args: ["holdfast", ...words] }, "Running: ");
-  return serve(settings.config, settings.resolved, log, face, parts);
+  return serve(settings.config, settings.resolved, log, io, parts);
 }
 
 /**
@@ -135,28 +143,28 @@ export async function runCli(words: readonly string[], face: ProcessFace, parts:
  */
 function readSettings(
   words: readonly string[],
-  face: ProcessFace,
+  io: ProcessIo,
   early: ProcessLogger,
 ): { config: EtcdConfig; problems: readonly ConfigProblem[] } | { status: number } {
   const line = parseCommandLine(words);
   if (line.help) {
-    face.stdout(helpText());
+    io.stdout(helpText());
     return { status: 0 };
   }
   if (line.positional !== undefined)
     throw new ConfigError([{ setting: line.positional, message: `${JSON.stringify(line.positional)} is not a valid flag` }]);
   if (line.version) {
-    face.stdout(face.versionText);
+    io.stdout(io.versionText);
     return { status: 0 };
   }
-  const file = line.configFile === "" ? (face.environment.ETCD_CONFIG_FILE ?? "") : line.configFile;
-  return file === "" ? fromFlags(line, face, early) : fromFile(file, face, early);
+  const file = line.configFile === "" ? (io.environment.ETCD_CONFIG_FILE ?? "") : line.configFile;
+  return file === "" ? fromFlags(line, io, early) : fromFile(file, io, early);
 }
 
-function fromFile(path: string, face: ProcessFace, early: ProcessLogger): { config: EtcdConfig; problems: readonly ConfigProblem[] } {
+function fromFile(path: string, io: ProcessIo, early: ProcessLogger): { config: EtcdConfig; problems: readonly ConfigProblem[] } {
   let text: string;
   try {
-    text = face.readFile(path);
+    text = io.readFile(path);
   } catch (error) {
     throw new ConfigError([{ setting: "config-file", message: systemText(error, path) }]);
   }
@@ -173,13 +181,13 @@ function fromFile(path: string, face: ProcessFace, early: ProcessLogger): { conf
 
 function fromFlags(
   line: ReturnType<typeof parseCommandLine>,
-  face: ProcessFace,
+  io: ProcessIo,
   early: ProcessLogger,
 ): { config: EtcdConfig; problems: readonly ConfigProblem[] } | { status: number } {
-  const version = face.environment.ETCD_VERSION;
+  const version = io.environment.ETCD_VERSION;
   if (version !== undefined && version !== "")
     early.warn({ key: "ETCD_VERSION", value: version }, "cannot set special environment variable");
-  const environment = readEnvironment(face.environment, line.values);
+  const environment = readEnvironment(io.environment, line.values);
   const [conflict] = environment.conflicts;
   if (conflict !== undefined) {
     early.fatal(
@@ -213,15 +221,15 @@ function reportConfig(error: ConfigError, log: ProcessLogger): void {
   else log.warn({ error: error.message }, "failed to verify flags");
 }
 
-function openLog(resolved: ResolvedConfig, face: ProcessFace): ProcessLogger {
+function openLog(resolved: ResolvedConfig, io: ProcessIo): ProcessLogger {
   const streams = resolved.log.outputs.map((output) => {
     try {
-      return face.logStream(output, resolved.log.rotation);
+      return io.logStream(output, resolved.log.rotation);
     } catch (error) {
       throw new ConfigError([{ setting: "log-outputs", message: sinkFailure(output, error) }]);
     }
   });
-  return createLogger({ ...resolved.log, streams, wallMs: () => face.clock.wallMs(), callerOf: face.callerOf });
+  return createLogger({ ...resolved.log, streams, wallMs: () => io.clock.wallMs(), callerOf: io.callerOf });
 }
 
 function sinkFailure(output: string, error: unknown): string {
@@ -230,14 +238,8 @@ function sinkFailure(output: string, error: unknown): string {
   return `can't find journal (dial unixgram ${JOURNAL_SOCKET}: connect: ${SYSTEM_TEXTS[code] ?? message})`;
 }
 
-async function serve(
-  config: EtcdConfig,
-  resolved: ResolvedConfig,
-  log: ProcessLogger,
-  face: ProcessFace,
-  parts: RunParts,
-): Promise<Ending> {
-  const manager = new ServiceManager({ ...face, log, notify: (socket, state) => face.notifySystemd(socket, state) });
+async function serve(config: EtcdConfig, resolved: ResolvedConfig, log: ProcessLogger, io: ProcessIo, parts: RunParts): Promise<Ending> {
+  const manager = new ServiceManager({ ...io, log, notify: (socket, state) => io.notifySystemd(socket, state) });
   let server: RunningServer;
   try {
     server = await parts.startEtcd(
@@ -251,23 +253,23 @@ async function serve(
       const fields = { "discovery-token": discovery.token, "discovery-endpoints": discovery.endpoints };
       log.warn({ ...fields, error: error.message }, "failed to bootstrap; discovery token was already used");
       log.warn({}, "do not reuse discovery token; generate a new one to bootstrap a cluster");
-    } else log.fatal({ error: startText(error, face) }, inDiscovery ? "discovery failed" : "failed to start");
+    } else log.fatal({ error: startText(error, io) }, inDiscovery ? "discovery failed" : "failed to start");
     return { status: 1 };
   }
   // A start that fails later is told by `failed`.
   void server.ready.then(
     () => {
       void manager.ready();
-      if (face.environment.HOLDFAST_GREETING === "1") face.stdout(greeting(server, resolved));
+      if (io.environment.HOLDFAST_GREETING === "1") io.stdout(greeting(server, resolved));
     },
     (error: unknown) => log.debug({ error }, "never became ready"),
   );
-  const stopped = firstSignal(log, face);
+  const stopped = firstSignal(log, io);
   const first = await Promise.race([stopped, server.failed.then((error) => ({ error }))]);
   const told = manager.stopping();
   try {
-    if ("error" in first) return await endAfterFailure(first.error, server, resolved, log, face);
-    await closeWithin(server, resolved, log, face);
+    if ("error" in first) return await endAfterFailure(first.error, server, resolved, log, io);
+    await closeWithin(server, resolved, log, io);
     return first;
   } finally {
     manager.close();
@@ -279,16 +281,16 @@ async function serve(
  * Resolves with the first signal. A second one exits immediately, unless it is an echo of the
  * first.
  */
-export function firstSignal(log: ProcessLogger, face: ProcessFace): Promise<{ signal: EndingSignal }> {
+export function firstSignal(log: ProcessLogger, io: ProcessIo): Promise<{ signal: EndingSignal }> {
   return new Promise((resolve) => {
     let first: { atMs: number } | undefined;
-    face.onSignal((signal) => {
-      const nowMs = face.clock.monotonicMs();
+    io.onSignal((signal) => {
+      const nowMs = io.clock.monotonicMs();
       if (first === undefined) {
         first = { atMs: nowMs };
         log.info({ signal: signal === "SIGINT" ? "interrupt" : "terminated" }, "received signal; shutting down");
         resolve({ signal });
-      } else if (nowMs - first.atMs > SAME_REQUEST_MS) face.end({ signal });
+      } else if (nowMs - first.atMs > SAME_REQUEST_MS) io.end({ signal });
     });
   });
 }
@@ -298,27 +300,27 @@ async function endAfterFailure(
   server: RunningServer,
   resolved: ResolvedConfig,
   log: ProcessLogger,
-  face: ProcessFace,
+  io: ProcessIo,
 ): Promise<Ending> {
   const removed = error.failure === "removed";
   if (removed) {
     log.warn({ error: REMOVED_TEXT }, "server error");
     log.warn({ "data-dir": resolved.server.dataDirectory }, "data-dir used by this member must be removed");
   } else log.fatal({ error }, "server failed");
-  await closeWithin(server, resolved, log, face);
+  await closeWithin(server, resolved, log, io);
   return { status: removed ? 0 : 1 };
 }
 
 /** Waits for a graceful shutdown, with a deadline. Committed data is safe either way. */
-async function closeWithin(server: RunningServer, resolved: ResolvedConfig, log: ProcessLogger, face: ProcessFace): Promise<void> {
+async function closeWithin(server: RunningServer, resolved: ResolvedConfig, log: ProcessLogger, io: ProcessIo): Promise<void> {
   const requestTimeoutMs = 5000 + 2 * resolved.server.electionMs;
   const closed = server.close().catch((error: unknown) => log.error({ error }, "closing failed"));
-  if (!(await settlesWithin(face.clock, requestTimeoutMs + CLOSE_GRACE_MS, closed)))
+  if (!(await settlesWithin(io.clock, requestTimeoutMs + CLOSE_GRACE_MS, closed)))
     log.warn({ "waited-ms": requestTimeoutMs + CLOSE_GRACE_MS }, "closing took too long; leaving");
 }
 
 /** What went wrong at the start, in one line and in etcd's words where it has some. */
-function startText(error: unknown, { ownerText }: ProcessFace): string {
+function startText(error: unknown, { ownerText }: ProcessIo): string {
   const { code, syscall, address, port, path } = error as NodeJS.ErrnoException & { address?: string; port?: number };
   const reason = code === undefined ? undefined : SYSTEM_TEXTS[code];
   if (syscall === "listen" && reason !== undefined && address !== undefined) {

@@ -4,7 +4,10 @@ import { Reader } from "../api/wire/reader.ts";
 
 export interface Field {
   readonly number: number;
-  /** A number as it is on the wire, or a view of bytes; undefined for the wire types that none of these messages has. */
+  /**
+   * A number as it is on the wire, or a view of bytes; undefined for the wire types that none of
+   * these messages has.
+   */
   readonly value: bigint | Uint8Array | undefined;
 }
 

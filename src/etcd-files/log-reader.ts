@@ -40,7 +40,10 @@ export interface EtcdLogOptions {
   readonly directory: string;
   /** The store has everything up to here: only later entries are kept. */
   readonly after: LogIndex;
-  /** Where to begin looking for configuration changes, if the log reaches back that far. Default: `after`. */
+  /**
+   * Where to begin looking for configuration changes, if the log reaches back that far. Default:
+   * `after`.
+   */
   readonly since?: LogIndex;
   readonly signal?: AbortSignal | undefined;
   /** Called before each file, with the part of the files that has been read. */
@@ -132,7 +135,9 @@ async function readSegment(
   return { crc, end: at };
 }
 
-/** The record, or what is wrong with it. `crc`: the sum of everything before it, if that is known. */
+/**
+ * The record, or what is wrong with it. `crc`: the sum of everything before it, if that is known.
+ */
 function checkedRecord(bytes: Uint8Array, crc: number | undefined): LogRecord | string {
   let record: LogRecord;
   try {
@@ -145,7 +150,10 @@ function checkedRecord(bytes: Uint8Array, crc: number | undefined): LogRecord | 
   return record.crc === expected ? record : "has a wrong checksum";
 }
 
-/** True when a sector of the record never reached the disk: files are zeros before they are written to. */
+/**
+ * True when a sector of the record never reached the disk: files are zeros before they are written
+ * to.
+ */
 function isTorn(bytes: Uint8Array, position: number): boolean {
   for (let from = 0; from < bytes.length; ) {
     const to = Math.min(bytes.length, from + SECTOR_BYTES - ((position + from) % SECTOR_BYTES));

@@ -1,6 +1,8 @@
 /**
- * Records of etcd's write-ahead log (docs/internals/formats.md, "Data of etcd"). In front of each is its length in 8 bytes, little-endian: the lower 56 bits count the message;
- * if that is no multiple of 8, the highest byte is 0x80 + the number of zeros that follow it. Checksums are CRC-32C over the data of all records so far.
+ * Records of etcd's write-ahead log (docs/internals/formats.md, "Data of etcd"). In front of each
+ * is its length in 8 bytes, little-endian: the lower 56 bits count the message; if that is no
+ * multiple of 8, the highest byte is 0x80 + the number of zeros that follow it. Checksums are
+ * CRC-32C over the data of all records so far.
  */
 import { ProtoDecodeError } from "../api/wire/decode-error.ts";
 import { Writer } from "../api/wire/writer.ts";

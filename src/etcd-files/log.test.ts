@@ -85,7 +85,8 @@ describe("a log of etcd", () => {
     const before = log(...Array.from({ length: 19 }, (_, i) => entry(1, i + 1, text)));
     const indexes = async (bytes: Uint8Array): Promise<number> => (await read({ [FIRST_SEGMENT]: bytes }, 0)).lastIndex;
     expect(await indexes(whole)).toBe(20);
-    // The file ends in the middle of the last record, or that never reached the disk from a sector on.
+    // The file ends in the middle of the last record, or that never reached the disk from a sector
+    // on.
     for (let length = before.length; length < whole.length; length += 1) expect(await indexes(whole.subarray(0, length))).toBe(19);
     const sector = Math.ceil((before.length + 8) / 512) * 512;
     expect(sector).toBeLessThan(whole.length);
@@ -102,7 +103,8 @@ describe("a log of etcd", () => {
       altered[at] = (altered[at] as number) ^ 0x10;
       const end = await indexes(altered).catch(() => "refused");
       if (end === "refused") refused += 1;
-      // Zeros behind a record count for nothing, and a length that leads out of the file is a torn end.
+      // Zeros behind a record count for nothing, and a length that leads out of the file is a torn
+      // end.
       else if (!lengths.has(at)) expect(end, `byte ${at}`).toBe(20);
     }
     expect(refused).toBeGreaterThan(50);

@@ -1,4 +1,7 @@
-/** Log entries that etcd 3.5 still writes in the form of etcd 2, without the envelope that all others have. */
+/**
+ * Log entries that etcd 3.5 still writes in the form of etcd 2, without the envelope that all
+ * others have.
+ */
 import { ProtoDecodeError } from "../api/wire/decode-error.ts";
 import { EMPTY_BYTES, utf8Text } from "../base/bytes.ts";
 import type { MemberId } from "../base/ids.ts";
@@ -15,7 +18,10 @@ export type OldRequest = { readonly id: bigint } & (
 const METHODS: ReadonlySet<string> = new Set(["POST", "PUT", "DELETE", "QGET", "SYNC"]);
 const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
 
-/** Undefined for an entry in the ordinary form: there, field 2 is a message and never one of the five words. @throws ProtoDecodeError */
+/**
+ * Undefined for an entry in the ordinary form: there, field 2 is a message and never one of the
+ * five words. @throws ProtoDecodeError
+ */
 export function decodeOldRequest(data: Uint8Array): OldRequest | undefined {
   let id = 0n;
   let method = "";

@@ -10,7 +10,9 @@ import { compareIds, type LogIndex, type MemberId, type Term } from "../base/ids
 import type { ConfState, HardState, SnapshotMetadata } from "../raft/entry.ts";
 import { bytesOf, counterOf, fieldsOf, idOf } from "./fields.ts";
 
-/** An entry as etcd's log has it. The data of a configuration change is a {@link EtcdConfChange}. */
+/**
+ * An entry as etcd's log has it. The data of a configuration change is a {@link EtcdConfChange}.
+ */
 export interface EtcdEntry {
   readonly type: "normal" | "conf-change";
   readonly term: Term;
@@ -31,14 +33,19 @@ const BYTES = 2;
 const ENTRY_TYPES = ["normal", "conf-change"] as const;
 const CHANGE_KINDS = ["add-voter", "remove", "update", "add-learner"] as const;
 
-/** @throws ProtoDecodeError, also for an entry that etcd never writes (a joint configuration change) */
+/**
+ * @throws ProtoDecodeError, also for an entry that etcd never writes (a joint configuration change)
+ */
 export function decodeEntry(bytes: Uint8Array): EtcdEntry {
   const entry = readEntry(new Reader(bytes), bytes.length);
   if (entry.index === 0 || entry.term === 0) throw new ProtoDecodeError("invalid-wire-format");
   return entry;
 }
 
-/** An entry that ends at `end`. One that is only proposed has no place yet: its term and index are 0. `data` is a view. @throws ProtoDecodeError */
+/**
+ * An entry that ends at `end`. One that is only proposed has no place yet: its term and index are
+ * 0. `data` is a view. @throws ProtoDecodeError
+ */
 export function readEntry(reader: Reader, end: number): EtcdEntry {
   let type: EtcdEntry["type"] | undefined = "normal";
   let term = 0;

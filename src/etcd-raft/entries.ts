@@ -124,7 +124,10 @@ function changeToEtcd(data: Uint8Array, index: number): Uint8Array {
   return encodeEtcdConfChange({ id: member.requestId, kind: step.kind, memberId: step.memberId, context: contextFor(member) });
 }
 
-/** The one step that a change of etcd has. @throws EntryUntranslatableError: such a change must not be proposed where there are etcd members */
+/**
+ * The one step that a change of etcd has. @throws EntryUntranslatableError: such a change must not
+ * be proposed where there are etcd members
+ */
 export function forEtcd({ steps, joint, context }: ConfChange): {
   readonly step: ConfChange["steps"][number];
   readonly member: MemberChange;

@@ -15,7 +15,10 @@ export const LEADER_TERM_FIELD = 20_000;
  * it too.
  */
 export const ETCD_RULES_FIELD = 20_001;
-/** The bytes that the entry has in etcd's log, where they are of the form that etcd 3.5 still writes. */
+/**
+ * The bytes that the entry has in etcd's log, where they are of the form that etcd 3.5 still
+ * writes.
+ */
 export const OLD_FORM_FIELD = 20_002;
 
 const COMPACTION_FIELD = 7;
@@ -64,7 +67,10 @@ export function readOwnFields(data: Uint8Array): OwnFields {
 /** The tag of {@link ETCD_RULES_FIELD} and its value. */
 const MARK = Uint8Array.of(0x88, 0xe2, 0x09, 1);
 
-/** A request that our members apply as etcd does. Empty data, the beginning of a term, stays empty. @throws ProtoDecodeError */
+/**
+ * A request that our members apply as etcd does. Empty data, the beginning of a term, stays empty.
+ * @throws ProtoDecodeError
+ */
 export function withEtcdRules(data: Uint8Array): Uint8Array {
   return data.length === 0 || readOwnFields(data).etcdRules ? data : concatBytes([data, MARK]);
 }

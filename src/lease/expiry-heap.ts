@@ -50,7 +50,8 @@ export class ExpiryHeap {
 
   /** Appends a slot whose deadline is not before any other in the heap: no sifting. */
   appendLatest(slot: number, dueMs: number): void {
-    // In an ascending array every parent is at most its children, so appending the maximum keeps the heap.
+    // In an ascending array every parent is at most its children, so appending the maximum keeps
+    // the heap.
     assert(this.#size === 0 || (this.#dueMs[(this.#size - 1) >> 1] as number) <= dueMs, "appended deadline is out of order");
     this.#append(slot, dueMs);
   }

@@ -1,9 +1,10 @@
 /**
- * How a lease is stored: one row per lease, written in the batch of the entry that granted or checkpointed it and deleted in the batch of
- * the entry that revoked it. Attached keys are not stored here: the keys' own rows name their lease.
+ * How a lease is stored: one row per lease, written in the batch of the entry that granted or
+ * checkpointed it and deleted in the batch of the entry that revoked it. Attached keys are not
+ * stored here: the keys' own rows name their lease.
  *
- * key    RowSpace.lease, id (8 bytes, two's complement, big-endian)
- * value  version (1 byte, 1), TTL seconds (8), checkpointed remaining seconds or 0 (8), CRC-32 of key and the bytes before it (4)
+ * key    RowSpace.lease, id (8 bytes, two's complement, big-endian) value  version (1 byte, 1), TTL
+ * seconds (8), checkpointed remaining seconds or 0 (8), CRC-32 of key and the bytes before it (4)
  */
 
 import { RowSpace } from "../backend/row-spaces.ts";

@@ -1,4 +1,7 @@
-/** The lessor against a twin that is too simple to be wrong: it keeps every lease in a map and looks at all of them each time. */
+/**
+ * The lessor against a twin that is too simple to be wrong: it keeps every lease in a map and looks
+ * at all of them each time.
+ */
 import { describe, expect, it } from "vitest";
 import { seeds } from "../../test/support/amounts.ts";
 import { faultsIn, importFaulty } from "../../test/support/faulty-code.ts";
@@ -16,7 +19,10 @@ const INTERVAL_MS = 20_000;
 interface TwinLease {
   ttl: number;
   remaining: number;
-  /** Checkpoints which the leader gave out and which are not applied yet, and the newest was not yet followed by a clearing one. */
+  /**
+   * Checkpoints which the leader gave out and which are not applied yet, and the newest was not yet
+   * followed by a clearing one.
+   */
   clearNeeded: boolean;
   expiryMs: number;
   offerMs: number;

@@ -20,7 +20,7 @@ import { atOnce, mapInSteps, STEP_ITEMS, type Steps, sortedInSteps } from "../ba
 import { Approvals } from "./approvals.ts";
 import { Lease, LeaseClocks, scheduleCheckpoint, scheduleOf } from "./lease-clocks.ts";
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "./lease-row.ts";
-import type { LeaseCheckpointItem, LessorFace } from "./lessor.contract.ts";
+import type { LeaseCheckpointItem, LessorInterface } from "./lessor.contract.ts";
 
 /** With at least this many leases, a new leader spreads out their expiries. */
 const SPREAD_FROM_LEASES = 1000;
@@ -40,15 +40,20 @@ export interface LessorOptions {
   readonly minTtlSeconds: number;
 }
 
-/** ceil(1.5 election timeouts) in whole seconds, by etcd's integer arithmetic; 2 for ten ticks of 100 ms. */
+/**
+ * ceil(1.5 election timeouts) in whole seconds, by etcd's integer arithmetic; 2 for ten ticks of
+ * 100 ms.
+ */
 export function minimumTtlSeconds(electionTicks: number, tickMs: number): number {
   return Math.ceil((Math.floor((3 * electionTicks) / 2) * tickMs) / 1000);
 }
 
-export class Lessor implements LessorFace {
+export class Lessor implements LessorInterface {
   readonly #minTtlSeconds: number;
   readonly #leases = new LargeMap<LeaseId, Lease>(hashOfId);
-  /** Invariant (I19): key k is here with lease l exactly when l.keys holds k and l is in #leases. */
+  /**
+   * Invariant (I19): key k is here with lease l exactly when l.keys holds k and l is in #leases.
+   */
   readonly #leaseOf = new LargeMap<KeyString, Lease>(hashOfText);
   /** Set during `detachGone`. Keys for which it is true already count as detached. */
   #isGone: ((key: KeyString) => boolean) | undefined;
@@ -66,7 +71,7 @@ export class Lessor implements LessorFace {
     this.#minTtlSeconds = options.minTtlSeconds;
   }
 
-  // -- replicated state ------------------------------------------------------------------------------------------------------------------
+  // -- replicated state --
 
   grant(id: LeaseId, ttlSeconds: number, nowMs: number): number {
     if (ttlSeconds > LEASE_TTL_SECONDS_MAX) throw rpcError("lease-ttl-too-large");
@@ -154,7 +159,10 @@ export class Lessor implements LessorFace {
     this.#detaching = undefined;
   }
 
-  /** Attaching to a lease that does not exist is a bug of the caller: the applier checks `exists` before it writes anything. */
+  /**
+   * Attaching to a lease that does not exist is a bug of the caller: the applier checks `exists`
+   * before it writes anything.
+   */
   attach(key: KeyString, id: LeaseId): void {
     if (id === NO_LEASE && this.#leaseOf.size === 0) return;
     const before = this.#leaseOf.get(key);
@@ -253,7 +261,7 @@ export class Lessor implements LessorFace {
     }
   }
 
-  // -- the leader's clock ----------------------------------------------------------------------------------------------------------------
+  // -- the leader's clock --
 
   get primary(): boolean {
     return this.#clocks !== undefined;
@@ -325,7 +333,10 @@ export class Lessor implements LessorFace {
     return Math.min(Math.floor(leftMs / 1000), this.#find(id).ttlSeconds);
   }
 
-  /** Milliseconds until the deadline, 0 when it is past; undefined when unknown or not primary. Can exceed the granted TTL. */
+  /**
+   * Milliseconds until the deadline, 0 when it is past; undefined when unknown or not primary. Can
+   * exceed the granted TTL.
+   */
   remainingMs(id: LeaseId, nowMs: number): number | undefined {
     const clocks = this.#clocks;
     const lease = this.#leases.get(id);
@@ -381,7 +392,10 @@ export class Lessor implements LessorFace {
     return items;
   }
 
-  /** May be too early (a renewal does not move it), never too late. Counts checkpoints from the first `checkpointsDue` after a promotion on. */
+  /**
+   * May be too early (a renewal does not move it), never too late. Counts checkpoints from the
+   * first `checkpointsDue` after a promotion on.
+   */
   nextDeadlineMs(): number | undefined {
     const clocks = this.#clocks;
     if (clocks === undefined) return undefined;

@@ -1,6 +1,7 @@
 /**
- * Validation of requests by their fields alone, before anything is replicated (docs/reference/semantics.md: "Checks before a request is replicated").
- * Quota, sizes and permissions are checked elsewhere.
+ * Validation of requests by their fields alone, before anything is replicated
+ * (docs/reference/semantics.md: "Checks before a request is replicated"). Quota, sizes and
+ * permissions are checked elsewhere.
  */
 import {
   type DeleteRangeRequest,
@@ -17,8 +18,9 @@ import { NO_LEASE } from "../base/ids.ts";
 import { KeyRanges } from "./key-ranges.ts";
 
 /**
- * How deep transactions may nest, whatever the limit on operations allows. etcd has no such bound but that limit (128 by default, and
- * every level costs at least one), which the stack holds easily; this one only matters with a far larger setting.
+ * How deep transactions may nest, whatever the limit on operations allows. etcd has no such bound
+ * but that limit (128 by default, and every level costs at least one), which the stack holds
+ * easily; this one only matters with a far larger setting.
  */
 export const TXN_DEPTH_MAX = 1000;
 
@@ -84,9 +86,10 @@ interface Writes {
 }
 
 /**
- * The duplicate-key rule for one list of operations, with the gaps that etcd has: a delete with an open end counts as the (empty) range
- * up to the key 0x00, and a delete is not held against puts of earlier nested transactions. `a ∩ b` and `a ∪ b` work on the smaller
- * side, so that deep nesting does not cost a pass over all keys per level.
+ * The duplicate-key rule for one list of operations, with the gaps that etcd has: a delete with an
+ * open end counts as the (empty) range up to the key 0x00, and a delete is not held against puts of
+ * earlier nested transactions. `a ∩ b` and `a ∪ b` work on the smaller side, so that deep nesting
+ * does not cost a pass over all keys per level.
  */
 function collectWrites(ops: readonly RequestOp[], amongEtcd: boolean): Writes {
   const writes: Writes = { puts: new Set(), deletes: new KeyRanges() };

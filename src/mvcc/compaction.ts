@@ -38,7 +38,10 @@ const MARK_BYTES = 12;
 /** Rows per read from the backend inside a slice. */
 const READ_ROWS = 512;
 const READ_BYTES = 1024 * 1024;
-/** Compactions that may wait. Beyond it the oldest one is merged into the next, which only loses its hash. */
+/**
+ * Compactions that may wait. Beyond it the oldest one is merged into the next, which only loses its
+ * hash.
+ */
 const WAITING_MAX = 10;
 
 export function encodeMark(revision: Revision): Uint8Array {
@@ -139,7 +142,8 @@ export class Compactor {
   async #slice(job: Job, batch: () => BackendBatch, rowsMax: number): Promise<number> {
     const { rows, readers, nowMs, yieldNow, isSpent } = this.#options;
     if (rows.recent.writtenUpTo < job.revision) {
-      // What is to be scanned is not in the backend yet. Waiting here could wait for the caller itself.
+      // What is to be scanned is not in the backend yet. Waiting here could wait for the caller
+      // itself.
       await yieldNow();
       return 0;
     }
@@ -156,7 +160,7 @@ export class Compactor {
       while (left > 0 && !atEnd) {
         const chunk = await walk.next(Math.min(left, READ_ROWS), READ_BYTES);
         atEnd = chunk.length === 0;
-        for (const [key, value] of chunk) this.#look(job, key, value, doomed);
+        for (const [key, value] of chunk) this.#visitRow(job, key, value, doomed);
         left -= chunk.length;
         if (slicer.due) await slicer.pause();
       }
@@ -181,7 +185,7 @@ export class Compactor {
   }
 
   /** Hashes one row and records whether to remove it. */
-  #look(job: Job, key: Uint8Array, value: Uint8Array, doomed: Doomed[]): void {
+  #visitRow(job: Job, key: Uint8Array, value: Uint8Array, doomed: Doomed[]): void {
     const { index, rows } = this.#options;
     const { reader } = rows;
     const main = mainOf(key);

@@ -1,4 +1,7 @@
-/** Compares of transactions (docs/reference/semantics.md). All are evaluated on one state, before anything of the request is executed. */
+/**
+ * Compares of transactions (docs/reference/semantics.md). All are evaluated on one state, before
+ * anything of the request is executed.
+ */
 import { type Compare, CompareResult, CompareTarget, type TxnRequest } from "../api/index.ts";
 import { compareBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes.ts";
 import { NO_LEASE } from "../base/ids.ts";
@@ -54,7 +57,10 @@ function order(compare: Compare, main: number, create: number, version: number, 
   }
 }
 
-/** With no key in its range a compare of values is false, any other is evaluated against zeros (quirk 2). */
+/**
+ * With no key in its range a compare of values is false, any other is evaluated against zeros
+ * (quirk 2).
+ */
 function holdsForNone(compare: Compare): boolean {
   return compare.target !== CompareTarget.VALUE && relation(compare.result, order(compare, 0, 0, 0, undefined));
 }
@@ -199,8 +205,8 @@ export function compareNeeds(
 }
 
 /**
- * Which branch each transaction of the tree takes, in the order in which execution meets them: the whole decision is made before the
- * first operation runs (quirk 1).
+ * Which branch each transaction of the tree takes, in the order in which execution meets them: the
+ * whole decision is made before the first operation runs (quirk 1).
  */
 export function decide(request: TxnRequest, holds: (compares: readonly Compare[]) => boolean): boolean[] {
   const path: boolean[] = [];

@@ -39,7 +39,8 @@ describe("rows in etcd's form", () => {
       expect(() => rows.toEtcd(rowKey(5, 0), altered)).toThrow();
     }
     expect(() => rows.toEtcd(rowKey(5, 1), row)).toThrow();
-    // Another revision than the message's, a message that ends early or goes on, a deletion with a value, no message at all.
+    // Another revision than the message's, a message that ends early or goes on, a deletion with a
+    // value, no message at all.
     expect(() => rows.fromEtcd(revisionKey(6, 0, false), value)).toThrow("not the row of its position");
     expect(() => rows.fromEtcd(key, value.subarray(0, value.length - 1))).toThrow();
     expect(() => rows.fromEtcd(key, new Uint8Array([...value, 0]))).toThrow();

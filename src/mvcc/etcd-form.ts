@@ -1,6 +1,7 @@
 /**
- * Rows in the form in which etcd keeps them, for backups that etcd's own tools read and for restoring etcd's: the revision key of 17 or 18
- * bytes, and the bare KeyValue message without our checksum. The order of the keys is the same in both forms.
+ * Rows in the form in which etcd keeps them, for backups that etcd's own tools read and for
+ * restoring etcd's: the revision key of 17 or 18 bytes, and the bare KeyValue message without our
+ * checksum. The order of the keys is the same in both forms.
  */
 import { RowSpace } from "../backend/row-spaces.ts";
 import { readUint64 } from "../base/big-endian.ts";
@@ -47,7 +48,10 @@ export function parseRevisionKey(key: Uint8Array): { main: Revision; sub: number
   return { main, sub, tombstone };
 }
 
-/** One row, in both directions. The fields hold the last row ("registers"): a walk over millions of rows makes no objects for them. */
+/**
+ * One row, in both directions. The fields hold the last row ("registers"): a walk over millions of
+ * rows makes no objects for them.
+ */
 export class EtcdRows {
   main: Revision = 0;
   sub = 0;
@@ -68,7 +72,10 @@ export class EtcdRows {
     return [revisionKey(this.main, this.sub, this.tombstone), value.subarray(CHECKSUM_BYTES)];
   }
 
-  /** Reads etcd's pair into the fields. @throws RowCorruptError when it is not a change as etcd stores it */
+  /**
+   * Reads etcd's pair into the fields. @throws RowCorruptError when it is not a change as etcd
+   * stores it
+   */
   checkEtcd(key: Uint8Array, value: Uint8Array): void {
     const revision = parseRevisionKey(key);
     if (revision === undefined) throw new RowCorruptError({ main: 0, sub: 0, problem: "has an odd key" });

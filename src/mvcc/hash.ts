@@ -1,6 +1,7 @@
 /**
- * HashKV (docs/reference/semantics.md): CRC-32C over the bytes that etcd stores for every change. What is hashed depends only on the history of
- * the keys and on which compactions were asked for, never on how far their physical part has come.
+ * HashKV (docs/reference/semantics.md): CRC-32C over the bytes that etcd stores for every change.
+ * What is hashed depends only on the history of the keys and on which compactions were asked for,
+ * never on how far their physical part has come.
  */
 import { EMPTY_BYTES, utf8Bytes } from "../base/bytes.ts";
 import { crc32c } from "../base/crc32c.ts";

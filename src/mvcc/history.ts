@@ -68,8 +68,9 @@ class Page {
 }
 
 /**
- * Events of complete revisions in [from, upTo], oldest first. `compacted` is the compacted revision at the time of the call; of the
- * changes exactly at it, those that the compaction keeps are seen, whether or not it has removed the others yet. The caller pins the revision before `from`.
+ * Events of complete revisions in [from, upTo], oldest first. `compacted` is the compacted revision
+ * at the time of the call; of the changes exactly at it, those that the compaction keeps are seen,
+ * whether or not it has removed the others yet. The caller pins the revision before `from`.
  */
 export async function readHistory(
   parts: HistoryParts,
@@ -104,7 +105,10 @@ export async function readHistory(
   return { events: page.events, next };
 }
 
-/** The part that is only in the backend. Returns the first revision not added; above `upTo` if all were. */
+/**
+ * The part that is only in the backend. Returns the first revision not added; above `upTo` if all
+ * were.
+ */
 async function readRows(
   parts: HistoryParts,
   from: Revision,
@@ -145,11 +149,13 @@ function previousOf(index: TreeIndex, key: KeyString, main: number, compacted: n
 }
 
 /**
- * The hash over everything up to `upTo`, a revision not below `compacted`. The caller pins `compacted`.
+ * The hash over everything up to `upTo`, a revision not below `compacted`. The caller pins
+ * `compacted`.
  *
- * Of the changes at or below the compacted revision only those count that are visible at `upTo`. (Quirk: if nothing at all is visible
- * there, then whatever the compaction has left; a key that a transaction deleted and put again in revision `upTo` is not seen by this
- * question.) A deletion exactly at the compacted revision never counts.
+ * Of the changes at or below the compacted revision only those count that are visible at `upTo`.
+ * (Quirk: if nothing at all is visible there, then whatever the compaction has left; a key that a
+ * transaction deleted and put again in revision `upTo` is not seen by this question.) A deletion
+ * exactly at the compacted revision never counts.
  */
 export async function hashHistory(
   parts: HistoryParts,

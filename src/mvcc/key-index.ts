@@ -39,7 +39,10 @@ export function findChange(history: KeyHistory, revision: number): number {
   return (low - 1) * QUAD;
 }
 
-/** True if a compaction at `revision` keeps the change at `main`, given that it is the newest of its key at or below `revision`. */
+/**
+ * True if a compaction at `revision` keeps the change at `main`, given that it is the newest of its
+ * key at or below `revision`.
+ */
 export function staysAtCompaction(main: number, version: number, revision: number): boolean {
   return version !== 0 || main === revision;
 }

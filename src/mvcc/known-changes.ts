@@ -142,7 +142,10 @@ export interface Newest {
   readonly reached: number;
 }
 
-/** The first leaf with keys at or above `from` that has changed after that revision; undefined if there is none before `to`. */
+/**
+ * The first leaf with keys at or above `from` that has changed after that revision; undefined if
+ * there is none before `to`.
+ */
 function changedLeaf(node: Node, from: KeyString, to: KeyString | undefined, after: number): Leaf | undefined {
   if (node.lastMain <= after) return undefined;
   if (node.isLeaf) return node;
@@ -215,7 +218,7 @@ export class NewestProbe {
     // fewer changes than expected.
     const { after, upTo } = this.#span;
     const ofLeaves = new Greatest(this.#changesMax + Math.ceil(this.#changesMax / 4));
-    this.#look(root, ({ lastMain }) => this.#seen(ofLeaves, lastMain <= upTo ? lastMain : 0));
+    this.#visitNewLeaves(root, ({ lastMain }) => this.#seen(ofLeaves, lastMain <= upTo ? lastMain : 0));
     if (this.#gather(root) < this.#changesMax && this.#after > after) {
       this.#after = after;
       this.#gather(root);
@@ -228,7 +231,7 @@ export class NewestProbe {
     this.#found = [];
     this.#left = PROBED_CHANGES;
     const newest = new Greatest(this.#changesMax);
-    this.#look(root, (leaf) => this.#gatherIn(newest, leaf));
+    this.#visitNewLeaves(root, (leaf) => this.#gatherIn(newest, leaf));
     return this.#found.length;
   }
 
@@ -245,7 +248,7 @@ export class NewestProbe {
   }
 
   /** The leaves with something new, the newest ones first. */
-  #look(node: Node, visit: (leaf: Leaf) => void): void {
+  #visitNewLeaves(node: Node, visit: (leaf: Leaf) => void): void {
     if (node.isLeaf) {
       this.#left -= LEAF_WORK;
       visit(node);
@@ -259,7 +262,7 @@ export class NewestProbe {
     }
     for (const child of newer.sort((a, b) => b.lastMain - a.lastMain)) {
       if (this.#left <= 0 || child.lastMain <= this.#after) return;
-      this.#look(child, visit);
+      this.#visitNewLeaves(child, visit);
     }
   }
 
@@ -285,7 +288,10 @@ export class NewestProbe {
   }
 }
 
-/** Gathers the newest revisions of a span that have `changesMax` changes together, or one revision with more. */
+/**
+ * Gathers the newest revisions of a span that have `changesMax` changes together, or one revision
+ * with more.
+ */
 export class NewestChanges {
   readonly #span: Span;
   readonly #changesMax: number;
@@ -309,7 +315,7 @@ export class NewestChanges {
   }
 
   /** Scans one slice of a range. Returns the key to resume from. */
-  look(root: Node, from: KeyString, to: KeyString | undefined, leavesMax: number): KeyString | undefined {
+  scanSlice(root: Node, from: KeyString, to: KeyString | undefined, leavesMax: number): KeyString | undefined {
     const { upTo } = this.#span;
     let next: KeyString | undefined = from;
     for (let looked = 0; looked < leavesMax && next !== undefined; looked += 1) {

@@ -127,7 +127,7 @@ export class LongTxn extends WriteTxn {
     const prevKvs = (request.prevKv && this.#isAnswered ? (await this.#readMany(all, NEWEST, 0))?.kvs : undefined) ?? [];
     const before = this.#beginDeleting();
     for (let next: KeyString | undefined = from; next !== undefined; ) {
-      const end = index.keyBehind(next, to, DELETE_KEYS);
+      const end = index.keyAhead(next, to, DELETE_KEYS);
       index.removeRange(next, end ?? to, this.before + 1, this.count, before);
       this.#deleted(before);
       next = end;

@@ -46,7 +46,10 @@ export interface Opened {
   readonly unreadUpTo: Revision | undefined;
 }
 
-/** One ordered scan over all rows, or over those that a saved index does not know. @throws RowCorruptError, SavedIndexError */
+/**
+ * One ordered scan over all rows, or over those that a saved index does not know. @throws
+ * RowCorruptError, SavedIndexError
+ */
 export async function readAll(options: MvccOptions): Promise<Opened> {
   const { backend, onAttachment, onProgress } = options;
   const compactRevision = decodeMark(await backend.get(COMPACT_ASKED_KEY));

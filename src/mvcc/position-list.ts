@@ -17,8 +17,8 @@ function newChunk(): Chunk {
 }
 
 /**
- * Positions collected by a walk, in key order. In chunks, because a list of a million that grows by copying itself holds the event loop
- * for 50 ms.
+ * Positions collected by a walk, in key order. In chunks, because a list of a million that grows by
+ * copying itself holds the event loop for 50 ms.
  */
 export class PositionList {
   #last: Chunk = newChunk();

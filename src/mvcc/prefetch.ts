@@ -55,7 +55,10 @@ export class Needs {
     positions.appendTo(this.#mains, this.#subs, this.#places);
   }
 
-  /** What the compares need, and the branches that they choose now; if they cannot be evaluated yet, both. */
+  /**
+   * What the compares need, and the branches that they choose now; if they cannot be evaluated yet,
+   * both.
+   */
   addTxn(request: TxnRequest): void {
     for (const compare of request.compare) compareNeeds(this.#index, compare, NEWEST, this.#mains, this.#subs, this.#places);
     const succeeded = allHoldNow(this.#index, this.#rows, request.compare, NEWEST, false);

@@ -41,7 +41,10 @@ export function keyAfter(key: KeyString): KeyString {
   return `${key}\0` as KeyString;
 }
 
-/** The exclusive end that `rangeEnd` stands for; undefined: no end. An empty one stands for the single `key`. */
+/**
+ * The exclusive end that `rangeEnd` stands for; undefined: no end. An empty one stands for the
+ * single `key`.
+ */
 export function endOf(rangeEnd: Uint8Array, key: KeyString): KeyString | undefined {
   if (rangeEnd.length === 0) return keyAfter(key);
   return rangeEnd.length === 1 && rangeEnd[0] === 0 ? undefined : keyStringOf(rangeEnd);
@@ -186,7 +189,10 @@ export class RangeRead {
     return this.#response(headerRevision, count, kvs);
   }
 
-  /** Which rows `now` would load: what a prefetch must have. Appends main and sub revisions, and places in the range cache. */
+  /**
+   * Which rows `now` would load: what a prefetch must have. Appends main and sub revisions, and
+   * places in the range cache.
+   */
   needs(mains: number[], subs: number[], places: number[]): void {
     if (this.#request.countOnly || this.#fromIndex) return;
     this.#walk(this.#fetchMax, ALL);
@@ -229,9 +235,12 @@ export class RangeRead {
     return this.#response(headerRevision, count, kvs);
   }
 
-  // -- steps ----------------------------------------------------------------------------------------------------------------------------
+  // -- steps --
 
-  /** Collects until `lengthMax` pairs are there, looking at about `keysMax` keys; true when they are, or the range is finished. */
+  /**
+   * Collects until `lengthMax` pairs are there, looking at about `keysMax` keys; true when they
+   * are, or the range is finished.
+   */
   #walk(lengthMax: number, keysMax: number): boolean {
     if (this.#next === undefined || this.#found >= lengthMax) return true;
     const into = this.#filtered ? new PositionList() : this.#positions;
@@ -394,7 +403,7 @@ export class RangeRead {
     return kvs;
   }
 
-  // -- the answer -----------------------------------------------------------------------------------------------------------------------
+  // -- the answer --
 
   /** Pairs of the answer. */
   get #length(): number {

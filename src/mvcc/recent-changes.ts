@@ -33,7 +33,10 @@ export class RecentChanges {
   readonly #pending: PendingBatch[] = [];
   #writtenUpTo: number;
 
-  /** `revision` is the store's; what it and older ones changed is in the backend. Written revisions are kept within the two limits. */
+  /**
+   * `revision` is the store's; what it and older ones changed is in the backend. Written revisions
+   * are kept within the two limits.
+   */
   constructor(revision: number, options: { bytesMax: number; revisionsMax: number }) {
     this.#first = revision + 1;
     this.#writtenUpTo = revision;

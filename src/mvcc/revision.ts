@@ -92,7 +92,10 @@ export function isTombstoneKey(key: Uint8Array): boolean {
   return key.length === TOMBSTONE_KEY_BYTES;
 }
 
-/** The key of a change as etcd stores it: what HashKV hashes. `into` must have 18 bytes; the result is a view of it. */
+/**
+ * The key of a change as etcd stores it: what HashKV hashes. `into` must have 18 bytes; the result
+ * is a view of it.
+ */
 export function hashedKey(into: Uint8Array, main: number, sub: number, tombstone: boolean): Uint8Array {
   writeUint64(into, 0, main);
   into[8] = 0x5f; // "_"

@@ -1,9 +1,11 @@
 /**
- * Values of the rows: a checksum (4 bytes, big endian), then the KeyValue message exactly as etcd stores it (fields in order of their
- * numbers, zero fields left out; of a deletion only the key), so that it can be copied into answers and HashKV is the same.
+ * Values of the rows: a checksum (4 bytes, big endian), then the KeyValue message exactly as etcd
+ * stores it (fields in order of their numbers, zero fields left out; of a deletion only the key),
+ * so that it can be copied into answers and HashKV is the same.
  *
- * The checksum is CRC-32 over the message, seeded with the position of the row, so that a row that came back from another place does
- * not pass either (docs/internals/failure-catalogue.md: BW16, BW21).
+ * The checksum is CRC-32 over the message, seeded with the position of the row, so that a row that
+ * came back from another place does not pass either (docs/internals/failure-catalogue.md: BW16,
+ * BW21).
  */
 import type { KeyValue } from "../api/index.ts";
 import { readUint32, writeUint32 } from "../base/big-endian.ts";
@@ -93,7 +95,10 @@ export class StoredPair implements KeyValue {
   readonly #valueTo: number;
   #kv: KeyValue | undefined = undefined;
 
-  /** The message is `bytes[from, to)`; the other places are inside it. Without a value, `valueFrom` is `valueTo`. */
+  /**
+   * The message is `bytes[from, to)`; the other places are inside it. Without a value, `valueFrom`
+   * is `valueTo`.
+   */
   constructor(
     bytes: Uint8Array,
     from: number,
@@ -173,7 +178,10 @@ export class StoredPair implements KeyValue {
     };
   }
 
-  /** A copy in memory of the arena. Pairs too large for a slab have memory of their own and are returned as they are. */
+  /**
+   * A copy in memory of the arena. Pairs too large for a slab have memory of their own and are
+   * returned as they are.
+   */
   unslabbed(arena: ByteArena): StoredPair {
     const size = this.wireLength;
     if (size + CHECKSUM_BYTES > SLAB_PIECE_MAX) return this;
@@ -324,8 +332,9 @@ export function tombstoneWire(key: Uint8Array): Uint8Array {
 }
 
 /**
- * Reads rows that came back from the backend. Strict: anything but what `encodePut` and `encodeTombstone` write is corruption. The
- * fields of the reader hold the last row ("registers"), because a scan of millions of rows makes no objects that it does not keep.
+ * Reads rows that came back from the backend. Strict: anything but what `encodePut` and
+ * `encodeTombstone` write is corruption. The fields of the reader hold the last row ("registers"),
+ * because a scan of millions of rows makes no objects that it does not keep.
  */
 export class RowReader {
   /** The key's offsets in the row. */
@@ -348,7 +357,10 @@ export class RowReader {
     this.readMessage(row, CHECKSUM_BYTES, row.length, main, sub, tombstone);
   }
 
-  /** The same for the message in `row[from, end)`, without a checksum in front of it. @throws RowCorruptError */
+  /**
+   * The same for the message in `row[from, end)`, without a checksum in front of it. @throws
+   * RowCorruptError
+   */
   readMessage(row: Uint8Array, from: number, end: number, main: number, sub: number, tombstone: boolean): void {
     this.#at = from;
     if (row[this.#at] !== TAG_KEY) this.#fail(main, sub, "has no key");
@@ -392,7 +404,9 @@ export class RowReader {
     return keyStringIn(row, this.keyFrom, this.keyTo);
   }
 
-  /** The pair of the row that was read last, whose message is `row[from, to)`. It keeps `row` alive. */
+  /**
+   * The pair of the row that was read last, whose message is `row[from, to)`. It keeps `row` alive.
+   */
   pair(row: Uint8Array, main: number, from: number = CHECKSUM_BYTES, to: number = row.length): StoredPair {
     const { keyFrom, keyTo, valueFrom, valueTo, create, version, lease } = this;
     return new StoredPair(row, from, to, keyFrom, keyTo, valueFrom, valueTo, create, main, version, lease);

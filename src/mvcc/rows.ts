@@ -13,7 +13,10 @@ import type { RowList } from "./row-list.ts";
 import type { ValueCache } from "./value-cache.ts";
 import type { WireCache } from "./wire-cache.ts";
 
-/** Rows per `getMany`: enough to keep the backend busy, few enough that decoding them takes about a millisecond. */
+/**
+ * Rows per `getMany`: enough to keep the backend busy, few enough that decoding them takes about a
+ * millisecond.
+ */
 export const LOAD_CHUNK_ROWS = 512;
 
 /** Fewer are not worth opening a table for. */
@@ -31,7 +34,10 @@ export class Rows {
   readonly recent: RecentChanges;
   readonly wire: WireCache;
   readonly reader = new RowReader();
-  /** The request that is being executed, at `openMain`: later operations of a transaction read earlier ones' rows. */
+  /**
+   * The request that is being executed, at `openMain`: later operations of a transaction read
+   * earlier ones' rows.
+   */
   open: { changeAt(sub: number): ChangeEvent | undefined } | undefined = undefined;
   openMain = 0;
   readonly #pinned = new Set<PinnedRows>();
@@ -61,7 +67,9 @@ export class Rows {
     return this.reader.pair(bytes, main, offset, to);
   }
 
-  /** A copy of the wire form that the range cache has at that place, which the index has just named. */
+  /**
+   * A copy of the wire form that the range cache has at that place, which the index has just named.
+   */
   peekWire(main: number, place: number): Uint8Array | undefined {
     const arena = this.#arena;
     return this.wire.copyOne(place, main, arena) ? arena.view(arena.offset, arena.offset + this.wire.copied) : undefined;
@@ -79,7 +87,10 @@ export class Rows {
     return undefined;
   }
 
-  /** The pair put at that position; blocks the thread for a read if it is not in memory. Undefined if a compaction has removed the row. */
+  /**
+   * The pair put at that position; blocks the thread for a read if it is not in memory. Undefined
+   * if a compaction has removed the row.
+   */
   tryLoadNow(main: number, sub: number, place = 0): StoredPair | undefined {
     const known = this.peek(main, sub, place);
     if (known !== undefined) return known;
@@ -96,8 +107,9 @@ export class Rows {
   }
 
   /**
-   * The pairs put at these positions, in their order; undefined where a compaction has removed the row. At most about LOAD_CHUNK_ROWS positions: the
-   * caller slices. `keep` puts what was read into the cache. `places` is what the index said of them, now or earlier.
+   * The pairs put at these positions, in their order; undefined where a compaction has removed the
+   * row. At most about LOAD_CHUNK_ROWS positions: the caller slices. `keep` puts what was read into
+   * the cache. `places` is what the index said of them, now or earlier.
    */
   async tryLoadMany(
     mains: readonly number[],

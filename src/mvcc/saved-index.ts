@@ -49,7 +49,7 @@ export interface RestoredIndex {
   readonly leases: (readonly [KeyString, LeaseId])[];
 }
 
-// -- saving --------------------------------------------------------------------------------------------------------------------------------------
+// -- saving --
 
 /** What a block collects. */
 class Block {

@@ -46,7 +46,6 @@ import { CompactionHashes, HistoryHash, type RevisionHash } from "./hash.ts";
 import { type HistoryLimits, type HistoryPage, type HistoryParts, hashHistory, readHistory } from "./history.ts";
 import { HistoryView } from "./history-view.ts";
 import { LongTxn } from "./long-txn.ts";
-import { Look, type Turn } from "./look.ts";
 import { FIRST_REVISION, type Opened, readAll } from "./open.ts";
 import { PlaceList } from "./place-list.ts";
 import { Needs, type Prefetched } from "./prefetch.ts";
@@ -57,6 +56,7 @@ import type { RevisionPosition } from "./revision.ts";
 import type { StoredPair } from "./row.ts";
 import { LOAD_CHUNK_ROWS, missing, Rows } from "./rows.ts";
 import { saveIndex } from "./saved-index.ts";
+import { StoreBrowser, type Turn } from "./store-browser.ts";
 import type { TreeIndex } from "./tree-index.ts";
 import type { LeaseView, MvccOptions, Prepared, PrepareOptions, ReadOptions, WriteOutcome } from "./types.ts";
 import { checkRows, readUnread } from "./unread-rows.ts";
@@ -65,7 +65,9 @@ import { weightOf } from "./weight.ts";
 import { isWireRange, WireRange } from "./wire-range.ts";
 import { checkTxnRevision, WriteTxn, type WriteTxnParts } from "./write-txn.ts";
 
-/** Written changes kept as events: for watchers a little behind. Bytes are a share of the cache's. */
+/**
+ * Written changes kept as events: for watchers a little behind. Bytes are a share of the cache's.
+ */
 const RECENT_REVISIONS_MAX = 256;
 const RECENT_SHARE = 8;
 
@@ -170,8 +172,9 @@ export class MvccStore {
   }
 
   /**
-   * Bytes of all rows (key, value, a fixed overhead each), also of those not yet written. Exact, also after a restart, and equal on all
-   * members at the same applied index as long as no physical compaction is pending.
+   * Bytes of all rows (key, value, a fixed overhead each), also of those not yet written. Exact,
+   * also after a restart, and equal on all members at the same applied index as long as no physical
+   * compaction is pending.
    */
   get bytesInUse(): number {
     return this.#bytesInUse;
@@ -182,7 +185,7 @@ export class MvccStore {
     return this.#readers.count;
   }
 
-  // -- reads ----------------------------------------------------------------------------------------------------------------------------
+  // -- reads --
 
   /** Field validation, without state. @throws key-not-provided, invalid-sort-option */
   checkRange(request: RangeRequest): void {
@@ -190,8 +193,9 @@ export class MvccStore {
   }
 
   /**
-   * The answer if it needs no disk and little time (small, in memory); undefined: use `range`. The header has only `revision`.
-   * With `encoded` a range may be answered by an `EncodedRange`. @throws FutureRevisionError, CompactedError
+   * The answer if it needs no disk and little time (small, in memory); undefined: use `range`. The
+   * header has only `revision`. With `encoded` a range may be answered by an `EncodedRange`.
+   * @throws FutureRevisionError, CompactedError
    */
   rangeNow(request: RangeRequest, encoded = false): RangeResponse | undefined {
     const revision = this.#readRevision(request.revision);
@@ -201,8 +205,8 @@ export class MvccStore {
   }
 
   /**
-   * The same answer in slices of a few ms, at one fixed revision, whatever is written or compacted meanwhile. The header has only
-   * `revision`: the current one when the read began.
+   * The same answer in slices of a few ms, at one fixed revision, whatever is written or compacted
+   * meanwhile. The header has only `revision`: the current one when the read began.
    * @throws FutureRevisionError, CompactedError, RowCorruptError, the signal's reason
    */
   async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeResponse> {
@@ -221,7 +225,10 @@ export class MvccStore {
     }
   }
 
-  /** As `rangeNow`, for a transaction whose operations are all ranges: one view for compares and operations. */
+  /**
+   * As `rangeNow`, for a transaction whose operations are all ranges: one view for compares and
+   * operations.
+   */
   readOnlyTxnNow(request: TxnRequest): TxnResponse | undefined {
     const revision = this.#revision;
     const succeeded = allHoldNow(this.#index, this.#rows, request.compare, revision, false);
@@ -242,13 +249,17 @@ export class MvccStore {
     return { header: responseHeader(revision), succeeded, responses };
   }
 
-  /** As `range`, for a transaction whose operations are all ranges: one view for compares and operations. */
+  /**
+   * As `range`, for a transaction whose operations are all ranges: one view for compares and
+   * operations.
+   */
   async readOnlyTxn(request: TxnRequest, options: ReadOptions = {}): Promise<TxnResponse> {
     const revision = this.#revision;
     const compacted = this.#compactRevision;
     const slicer = this.#slicer(options);
     slicer.throwIfAborted();
-    // Past revisions that the operations ask for are pinned too; which of them are read is not known before the compares.
+    // Past revisions that the operations ask for are pinned too; which of them are read is not
+    // known before the compares.
     const lowest = Math.max(compacted, lowestRevision(request, revision));
     this.#readers.enter(lowest);
     try {
@@ -271,8 +282,9 @@ export class MvccStore {
   }
 
   /**
-   * The pair put at that position, from memory or, blocking the thread briefly, from the disk. Undefined if it was compacted away
-   * (decided by the compacted revision, not by how far the removal has come). @throws RowCorruptError
+   * The pair put at that position, from memory or, blocking the thread briefly, from the disk.
+   * Undefined if it was compacted away (decided by the compacted revision, not by how far the
+   * removal has come). @throws RowCorruptError
    */
   rowAt(position: RevisionPosition): KeyValue | undefined {
     const { main, sub } = position;
@@ -301,9 +313,10 @@ export class MvccStore {
   }
 
   /**
-   * History for watchers: events of complete revisions in [from, upTo], oldest first, at most `revisionsMax` revisions and about
-   * `bytesMax` bytes (at least one revision). `next` is the first revision not read; above `upTo`, or above the current revision, when
-   * nothing is left. @throws CompactedError when `from` is below the compacted revision
+   * History for watchers: events of complete revisions in [from, upTo], oldest first, at most
+   * `revisionsMax` revisions and about `bytesMax` bytes (at least one revision). `next` is the
+   * first revision not read; above `upTo`, or above the current revision, when nothing is left.
+   * @throws CompactedError when `from` is below the compacted revision
    */
   async history(from: Revision, upTo: Revision, limits: HistoryLimits): Promise<HistoryPage> {
     if (from < this.#compactRevision) throw new CompactedError({ requested: from, compacted: this.#compactRevision });
@@ -329,13 +342,19 @@ export class MvccStore {
    * Opens a browser at a revision (0 for the newest). It works in slices and calls `turn` between
    * them. Compaction waits until it is closed. @throws FutureRevisionError, CompactedError
    */
-  look(revision: Revision, turn: Turn): Look {
-    return new Look(this.#history, this.#readers, { revision: this.#readRevision(revision), compacted: this.#compactRevision, turn });
+  browse(revision: Revision, turn: Turn): StoreBrowser {
+    return new StoreBrowser(this.#history, this.#readers, {
+      revision: this.#readRevision(revision),
+      compacted: this.#compactRevision,
+      turn,
+    });
   }
 
-  // -- writes: synchronous, called by the applier only ------------------------------------------------------------------------------------
+  // -- writes: synchronous, called by the applier only --
 
-  /** Field validation before replication. @throws key-not-provided, value-provided, lease-provided */
+  /**
+   * Field validation before replication. @throws key-not-provided, value-provided, lease-provided
+   */
   checkPut(request: PutRequest): void {
     checkPut(request);
   }
@@ -345,7 +364,10 @@ export class MvccStore {
     checkDeleteRange(request);
   }
 
-  /** Field validation before replication, both branches, recursively. @throws too-many-ops, those of the operations, duplicate-key */
+  /**
+   * Field validation before replication, both branches, recursively. @throws too-many-ops, those of
+   * the operations, duplicate-key
+   */
   checkTxn(request: TxnRequest, opsMax: number, amongEtcd = false): void {
     checkTxn(request, opsMax, amongEtcd);
   }
@@ -366,7 +388,10 @@ export class MvccStore {
     return needs.load(this.#slicer({}));
   }
 
-  /** Executes at revision + 1. @throws lease-not-found, key-not-found (before any change); ExecutionFailedError: stop the instance */
+  /**
+   * Executes at revision + 1. @throws lease-not-found, key-not-found (before any change);
+   * ExecutionFailedError: stop the instance
+   */
   put(request: PutRequest, leases: LeaseView, batch: BackendBatch): WriteOutcome<PutResponse> {
     const txn = this.#writeTxn(leases, batch);
     try {
@@ -377,7 +402,10 @@ export class MvccStore {
     }
   }
 
-  /** Executes at revision + 1; without a match nothing changes and no revision is consumed. @throws ExecutionFailedError: stop the instance */
+  /**
+   * Executes at revision + 1; without a match nothing changes and no revision is consumed. @throws
+   * ExecutionFailedError: stop the instance
+   */
   deleteRange(request: DeleteRangeRequest, batch: BackendBatch): WriteOutcome<DeleteRangeResponse> {
     const txn = this.#writeTxn(undefined, batch);
     try {
@@ -388,8 +416,8 @@ export class MvccStore {
   }
 
   /**
-   * Executes at revision + 1. @throws future-revision, compacted, lease-not-found, key-not-found (before any change);
-   * ExecutionFailedError: stop the instance
+   * Executes at revision + 1. @throws future-revision, compacted, lease-not-found, key-not-found
+   * (before any change); ExecutionFailedError: stop the instance
    */
   txn(request: TxnRequest, leases: LeaseView, batch: BackendBatch): WriteOutcome<TxnResponse> {
     const txn = this.#writeTxn(leases, batch);
@@ -464,13 +492,13 @@ export class MvccStore {
   #commitLong<Response>(txn: LongTxn, response: Response): ReturnType<Prepared<Response>["commit"]> {
     const { changes } = txn;
     this.#halfWay = undefined;
-    this.#took(txn, changes, txn.rows);
+    this.#publish(txn, changes, txn.rows);
     return { response, refusal: txn.refusal, events: changes, revision: this.#revision };
   }
 
   /**
-   * The backend has this batch, and with it all before. Until then its rows are served from memory. Call it for every batch that was
-   * given to one of the functions above, in order.
+   * The backend has this batch, and with it all before. Until then its rows are served from memory.
+   * Call it for every batch that was given to one of the functions above, in order.
    */
   written(batch: BackendBatch): void {
     const recent = this.#recent;
@@ -488,9 +516,12 @@ export class MvccStore {
     recent.trim();
   }
 
-  // -- compaction -------------------------------------------------------------------------------------------------------------------------
+  // -- compaction --
 
-  /** Logical: from now on reads below fail. The mark goes into `batch`. @throws CompactedError, FutureRevisionError */
+  /**
+   * Logical: from now on reads below fail. The mark goes into `batch`. @throws CompactedError,
+   * FutureRevisionError
+   */
   compact(request: Pick<CompactionRequest, "revision">, batch: BackendBatch): void {
     const { revision } = request;
     if (revision <= this.#compactRevision) throw new CompactedError({ requested: revision, compacted: this.#compactRevision });
@@ -538,7 +569,7 @@ export class MvccStore {
     return this.#compactor.last;
   }
 
-  // -- saved index ------------------------------------------------------------------------------------------------------------------------
+  // -- saved index --
 
   /**
    * Serializes the index as of `revision` for a later `open`, in slices, while writes continue. The
@@ -563,7 +594,7 @@ export class MvccStore {
     this.#unreadUpTo = undefined;
   }
 
-  // -- integrity --------------------------------------------------------------------------------------------------------------------------
+  // -- integrity --
 
   /** Of the positions of all rows, as of everything that was put into batches so far. */
   get rowsDigest(): number {
@@ -575,9 +606,12 @@ export class MvccStore {
     return checkRows(this.#history);
   }
 
-  // -- hash -------------------------------------------------------------------------------------------------------------------------------
+  // -- hash --
 
-  /** HashKV, in slices; 0 is the current revision. @throws CompactedError, FutureRevisionError, RowCorruptError */
+  /**
+   * HashKV, in slices; 0 is the current revision. @throws CompactedError, FutureRevisionError,
+   * RowCorruptError
+   */
   async hashByRevision(revision: Revision): Promise<RevisionHash> {
     const kept = this.#hashes.at(revision);
     if (kept !== undefined) return kept;
@@ -609,9 +643,11 @@ export class MvccStore {
     this.#index.check();
   }
 
-  // -- helpers ----------------------------------------------------------------------------------------------------------------------------
+  // -- helpers --
 
-  /** The revision that a read outside transactions sees. @throws FutureRevisionError, CompactedError */
+  /**
+   * The revision that a read outside transactions sees. @throws FutureRevisionError, CompactedError
+   */
   #readRevision(requested: Revision): Revision {
     const current = this.#revision;
     if (requested <= 0) return current;
@@ -646,12 +682,12 @@ export class MvccStore {
 
   #commit<Response>(txn: WriteTxn, response: Response, batch: BackendBatch): WriteOutcome<Response> {
     const { events } = txn;
-    this.#took(txn, events, batch);
+    this.#publish(txn, events, batch);
     return { response, events, revision: this.#revision };
   }
 
   /** The changes become the newest revision, if there are any. */
-  #took({ bytes }: WriteTxn, events: ChangeList, batch: BackendBatch): void {
+  #publish({ bytes }: WriteTxn, events: ChangeList, batch: BackendBatch): void {
     if (events.length === 0) return;
     this.#revision += 1;
     this.#bytesInUse += bytes;
@@ -682,4 +718,4 @@ function lowestRevision(request: TxnRequest, current: Revision): Revision {
 }
 
 /** The store's public methods as a structural type, for fakes. */
-export type MvccStoreFace = Pick<MvccStore, keyof MvccStore>;
+export type MvccStoreInterface = Pick<MvccStore, keyof MvccStore>;

@@ -82,12 +82,18 @@ const OWN_KEYS = 16;
 const PLACE_KEYS = 8192;
 
 export class TreeIndex {
-  /** Registers: the change found, or, after `put` and `remove`, the newest change before. Version 0: none, or a deletion. */
+  /**
+   * Registers: the change found, or, after `put` and `remove`, the newest change before. Version 0:
+   * none, or a deletion.
+   */
   main = 0;
   sub = 0;
   create = 0;
   version = 0;
-  /** Register: the place of the change found, or, after `put`, that of the newest change before; 0 for none. */
+  /**
+   * Register: the place of the change found, or, after `put`, that of the newest change before; 0
+   * for none.
+   */
   place = 0;
   /** Registers after `put`: fields of the new change. */
   newCreate = 0;
@@ -129,7 +135,10 @@ export class TreeIndex {
     return this.#size;
   }
 
-  /** The newest change of `key`; false if the index does not know it. A deletion counts as found, with version 0. */
+  /**
+   * The newest change of `key`; false if the index does not know it. A deletion counts as found,
+   * with version 0.
+   */
   find(key: KeyString): boolean {
     const leaf = this.#leafOf(key);
     const slot = searchLeaf(leaf, key);
@@ -146,7 +155,9 @@ export class TreeIndex {
     return this.#loadAt(leaf, slot, revision);
   }
 
-  /** Records a put. The registers then hold what was before and the new create revision and version. */
+  /**
+   * Records a put. The registers then hold what was before and the new create revision and version.
+   */
   put(key: KeyString, main: number, sub: number): void {
     const slot = this.#slotFor(key);
     const leaf = this.#leafFound;
@@ -229,7 +240,10 @@ export class TreeIndex {
     return this.cellColumns[this.cell] === place;
   }
 
-  /** Records the deletion of a living key; false, and no change, if it is absent. The registers then hold what was before. */
+  /**
+   * Records the deletion of a living key; false, and no change, if it is absent. The registers then
+   * hold what was before.
+   */
   remove(key: KeyString, main: number, sub: number): boolean {
     const leaf = this.#descend(key);
     const slot = searchLeaf(leaf, key);
@@ -242,15 +256,19 @@ export class TreeIndex {
   }
 
   /**
-   * Deletes every living key in [from, to), ascending, with subs from `sub` on; `before` gets what was before. Returns how many.
-   * One pass over the leaves: the counters above are set once per leaf, not once per key.
+   * Deletes every living key in [from, to), ascending, with subs from `sub` on; `before` gets what
+   * was before. Returns how many. One pass over the leaves: the counters above are set once per
+   * leaf, not once per key.
    */
   removeRange(from: KeyString, to: KeyString | undefined, main: number, sub: number, before: PositionList): number {
     if (to !== undefined && to <= from) return 0;
     return this.#removeBelow(this.#root, from, to, main, sub, before);
   }
 
-  /** Rebuilding: the next change of `key` in revision order, as its row says. Version 0 records a deletion. True if there was an earlier one. */
+  /**
+   * Rebuilding: the next change of `key` in revision order, as its row says. Version 0 records a
+   * deletion. True if there was an earlier one.
+   */
   restore(key: KeyString, main: number, sub: number, create: number, version: number): boolean {
     const slot = this.#slotFor(key);
     const leaf = this.#leafFound;
@@ -391,7 +409,7 @@ export class TreeIndex {
    * The key about `keysMax` keys after `from` (whole leaves); undefined if there is none before
    * `to`.
    */
-  keyBehind(from: KeyString, to: KeyString | undefined, keysMax: number): KeyString | undefined {
+  keyAhead(from: KeyString, to: KeyString | undefined, keysMax: number): KeyString | undefined {
     let leaf: Leaf | undefined = this.#leafOf(from);
     for (let passed = 0; leaf !== undefined && passed < keysMax; leaf = leaf.next) passed += leaf.size;
     const key = leaf === undefined ? undefined : firstKey(leaf);
@@ -410,7 +428,10 @@ export class TreeIndex {
     return keys;
   }
 
-  /** True if a compaction at `revision` (not below this change) keeps the change of `key` at that position. */
+  /**
+   * True if a compaction at `revision` (not below this change) keeps the change of `key` at that
+   * position.
+   */
   isKept(key: KeyString, main: number, sub: number, revision: number): boolean {
     const leaf = this.#leafOf(key);
     const slot = searchLeaf(leaf, key);
@@ -477,7 +498,10 @@ export class TreeIndex {
         size += node.size;
         return live;
       }
-      assert(node.children.length === node.keys.length + 1 && node.children.length <= INNER_CHILDREN_MAX, "inner node has a wrong number of children");
+      assert(
+        node.children.length === node.keys.length + 1 && node.children.length <= INNER_CHILDREN_MAX,
+        "inner node has a wrong number of children",
+      );
       assert(node.children.length > 1 || node !== this.#root, "inner root has only one child");
       node.keys.forEach((key, slot) => {
         assert(
@@ -500,7 +524,7 @@ export class TreeIndex {
     assert(size === this.#size, "tree has a wrong key count");
   }
 
-  // -- finding --------------------------------------------------------------------------------------------------------------------------
+  // -- finding --
 
   /** The leaf that `#slotFor` found or made room in. */
   #leafFound!: Leaf;
@@ -561,7 +585,7 @@ export class TreeIndex {
     return this.#loadNewestAt(leaf, slot, revision) && this.version !== 0;
   }
 
-  // -- counting -------------------------------------------------------------------------------------------------------------------------
+  // -- counting --
 
   #liveBefore(key: KeyString): number {
     let before = 0;
@@ -604,7 +628,7 @@ export class TreeIndex {
     return undefined;
   }
 
-  // -- changing -------------------------------------------------------------------------------------------------------------------------
+  // -- changing --
 
   /** Pushes the newest change of a slot into its history. */
   #keepChange(leaf: Leaf, slot: number): void {
@@ -723,9 +747,12 @@ export class TreeIndex {
     return slot;
   }
 
-  // -- shape ----------------------------------------------------------------------------------------------------------------------------
+  // -- shape --
 
-  /** Splits a leaf that has several keys, found by the last descent, in which a key will go to `slot`. */
+  /**
+   * Splits a leaf that has several keys, found by the last descent, in which a key will go to
+   * `slot`.
+   */
   #splitLeaf(leaf: Leaf, slot: number): void {
     const right = new Leaf(this.#memory.take());
     // Ascending insertion fills leaves to the brim: nothing moves, the new key starts the new leaf.
@@ -822,7 +849,10 @@ export class TreeIndex {
     if (left !== undefined && fitTogether(left, leaf)) this.#joinLeaves(depth, slot - 1, left, leaf);
   }
 
-  /** Moves everything of `right`, the child after `left` at `slot` of the node at `depth`, into `left`. */
+  /**
+   * Moves everything of `right`, the child after `left` at `slot` of the node at `depth`, into
+   * `left`.
+   */
   #joinLeaves(depth: number, slot: number, left: Leaf, right: Leaf): void {
     const parent = this.#nodes[depth] as Inner;
     moveSlots(right, 0, left);

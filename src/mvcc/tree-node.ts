@@ -16,7 +16,10 @@ import { type KeyHistory, QUAD } from "./key-index.ts";
 
 export const LEAF_KEYS_MAX = 128;
 export const INNER_CHILDREN_MAX = 128;
-/** A node that shrinks below a quarter is joined with a neighbour if both then fill at most three quarters. */
+/**
+ * A node that shrinks below a quarter is joined with a neighbour if both then fill at most three
+ * quarters.
+ */
 export const LEAF_KEYS_LOW = LEAF_KEYS_MAX / 4;
 const LEAF_KEYS_JOINED = (LEAF_KEYS_MAX * 3) / 4;
 /**
@@ -118,9 +121,14 @@ export class Leaf {
 export class Inner {
   readonly isLeaf = false;
   readonly children: Node[] = [];
-  /** `keys[i]`, a separator, is above every key of `children[i]` and at or below every key of `children[i + 1]`. */
+  /**
+   * `keys[i]`, a separator, is above every key of `children[i]` and at or below every key of
+   * `children[i + 1]`.
+   */
   readonly keys: KeyString[] = [];
-  /** The heads of the separators; then, from LIVE on, the numbers of living keys below each child. */
+  /**
+   * The heads of the separators; then, from LIVE on, the numbers of living keys below each child.
+   */
   readonly columns: Float64Array = new Float64Array(2 * INNER_CHILDREN_MAX);
   /** What all separators begin with. */
   prefix = "";
@@ -199,7 +207,9 @@ export function cutKey(leaf: Leaf, slot: number, size: number): void {
 
 const HEAD_BYTES = 6;
 
-/** Six bytes of `text` from `from` on, as a number; bytes that do not come before `end` count as 0. */
+/**
+ * Six bytes of `text` from `from` on, as a number; bytes that do not come before `end` count as 0.
+ */
 export function headOf(text: string, from: number, end = text.length): number {
   // Two 24-bit halves: shifts work on 32 bits.
   let high = 0;
@@ -228,7 +238,10 @@ function commonLength(a: string, b: string): number {
   return i;
 }
 
-/** Sets the prefix of a node's `size` keys, or separators, to the longest one, and the heads to match. */
+/**
+ * Sets the prefix of a node's `size` keys, or separators, to the longest one, and the heads to
+ * match.
+ */
 export function setHeads(node: Node, size: number): void {
   node.prefix = "";
   node.prefixLength = 0;
@@ -260,7 +273,10 @@ export function headArrived(node: Node, slot: number, size: number, key: KeyStri
 /** True if the last `searchLeaf` found a key that is equal after the prefix. */
 let isMet = false;
 
-/** Slot of the first key at or above `key`, if the key begins with the leaf's prefix; otherwise any slot, but never that of an equal key. */
+/**
+ * Slot of the first key at or above `key`, if the key begins with the leaf's prefix; otherwise any
+ * slot, but never that of an equal key.
+ */
 export function searchLeaf(leaf: Leaf, key: KeyString): number {
   const { columns, base } = leaf;
   const head = headOf(key, leaf.prefixLength);
@@ -281,7 +297,10 @@ export function searchLeaf(leaf: Leaf, key: KeyString): number {
   return low;
 }
 
-/** Negative if the key at `slot` is below `key`, which has the same prefix and head; 0 if they are equal. */
+/**
+ * Negative if the key at `slot` is below `key`, which has the same prefix and head; 0 if they are
+ * equal.
+ */
 function compareTails({ text, columns, base, prefixLength }: Leaf, slot: number, key: KeyString): number {
   const begin = (columns[base + END + slot - 1] as number) | 0;
   const length = ((columns[base + END + slot] as number) | 0) - begin;

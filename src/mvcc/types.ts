@@ -67,10 +67,15 @@ export interface PrepareOptions extends ReadOptions {
   readonly isAnswered: boolean;
 }
 
-/** Result of executing one request. Responses carry no cluster/member/term: the service adds them. */
+/**
+ * Result of executing one request. Responses carry no cluster/member/term: the service adds them.
+ */
 export interface WriteOutcome<Response> {
   readonly response: Response;
-  /** In execution order; empty when nothing changed (then no revision was consumed). All have revision `revision`. */
+  /**
+   * In execution order; empty when nothing changed (then no revision was consumed). All have
+   * revision `revision`.
+   */
   readonly events: readonly ExecutedEvent[];
   readonly revision: Revision;
 }
@@ -98,7 +103,10 @@ export interface MvccOptions {
   readonly saved?: SavedIndex | undefined;
   /** While opening: rows read so far. */
   readonly onProgress?: ((rowsRead: number) => void) | undefined;
-  /** After opening, for every living key that has a lease, in no order: how the lessor gets its attachments back. */
+  /**
+   * After opening, for every living key that has a lease, in no order: how the lessor gets its
+   * attachments back.
+   */
   readonly onAttachment?: ((key: KeyString, lease: LeaseId) => void) | undefined;
   /** While opening: the links of the server's batches, in order. */
   readonly onLink?: ((key: Uint8Array, value: Uint8Array) => void) | undefined;

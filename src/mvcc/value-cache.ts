@@ -10,9 +10,15 @@
 import { ByteArena } from "../base/byte-arena.ts";
 import type { StoredPair } from "./row.ts";
 
-/** What a pair costs besides its bytes: the object, the map entry, and, about every other time, the message made for answers. */
+/**
+ * What a pair costs besides its bytes: the object, the map entry, and, about every other time, the
+ * message made for answers.
+ */
 export const CACHED_PAIR_OVERHEAD_BYTES = 400;
-/** Maps per generation, at most: a map of a hundred thousand entries would stop the world while it grows. */
+/**
+ * Maps per generation, at most: a map of a hundred thousand entries would stop the world while it
+ * grows.
+ */
 const SHARDS_MAX = 64;
 const SHARD_PAIRS = 1024;
 

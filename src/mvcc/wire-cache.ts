@@ -123,7 +123,9 @@ export class WireCache {
     return (frameBytes(pairBytes) + NOTED_BYTES) * PAIRS_PER_SLAB_MIN <= this.#slabBytes;
   }
 
-  /** Keeps the wire form of a pair that was put at `main`. Returns its place; 0 if it is too large. */
+  /**
+   * Keeps the wire form of a pair that was put at `main`. Returns its place; 0 if it is too large.
+   */
   add(pair: Uint8Array, main: number): number {
     if (!this.keeps(pair.length)) return 0;
     const size = frameBytes(pair.length);
@@ -163,8 +165,9 @@ export class WireCache {
   }
 
   /**
-   * The pairs of a list, in pieces; gaps are left out. `gapsAt` gets, for each gap, how many bytes are before it. The slabs that pieces lie in are added to `held`, for
-   * {@link release}: until then the pieces do not change.
+   * The pairs of a list, in pieces; gaps are left out. `gapsAt` gets, for each gap, how many bytes
+   * are before it. The slabs that pieces lie in are added to `held`, for {@link release}: until
+   * then the pieces do not change.
    */
   read(list: PlaceList, gapsAt: number[], held: WireSlab[]): Uint8Array[] {
     const { length, places, mains } = list;

@@ -87,26 +87,26 @@ export function writeFrame(bytes: Uint8Array, from: number, pair: Uint8Array): n
 
 /** The offset of the message in the frame at `from`, after its tag and length. */
 export function messageFrom(bytes: Uint8Array, from: number): number {
-  return behindVarint(bytes, from + 1);
+  return afterVarint(bytes, from + 1);
 }
 
 /** The offset of the key in the frame at `from`. */
 export function keyFromIn(bytes: Uint8Array, from: number): number {
-  return behindVarint(bytes, messageFrom(bytes, from) + 1);
+  return afterVarint(bytes, messageFrom(bytes, from) + 1);
 }
 
 /** The length of the key that begins there. */
 export function keyLengthAt(bytes: Uint8Array, from: number, keyFrom: number): number {
   let length = 0;
   let scale = 1;
-  for (let at = behindVarint(bytes, from + 1) + 1; at < keyFrom; at += 1) {
+  for (let at = afterVarint(bytes, from + 1) + 1; at < keyFrom; at += 1) {
     length += ((bytes[at] as number) & 0x7f) * scale;
     scale *= 0x80;
   }
   return length;
 }
 
-function behindVarint(bytes: Uint8Array, from: number): number {
+function afterVarint(bytes: Uint8Array, from: number): number {
   let at = from;
   while ((bytes[at] as number) >= 0x80) at += 1;
   return at + 1;

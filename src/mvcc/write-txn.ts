@@ -113,7 +113,7 @@ export class WriteTxn {
     return this.events[sub];
   }
 
-  // -- checks ---------------------------------------------------------------------------------------------------------------------------
+  // -- checks --
 
   /** @throws lease-not-found, key-not-found, in this order */
   checkPut(request: PutRequest): void {
@@ -155,7 +155,7 @@ export class WriteTxn {
     return taken;
   }
 
-  // -- operations -----------------------------------------------------------------------------------------------------------------------
+  // -- operations --
 
   put(request: PutRequest): PutResponse {
     const { index, rows, arena } = this.parts;
@@ -281,7 +281,7 @@ export class WriteTxn {
     return response;
   }
 
-  // -- helpers --------------------------------------------------------------------------------------------------------------------------
+  // -- helpers --
 
   /** The row and the event of a deletion that the index has recorded already. */
   #bury(key: KeyString, sub: number, previous: RevisionPosition | undefined): void {
@@ -298,7 +298,10 @@ export class WriteTxn {
     else (this.events as ChangeEvent[]).push(event);
   }
 
-  /** After the index took a change of `key` at `main` (and its registers hold what was before): what a read at `main - 1` sees. */
+  /**
+   * After the index took a change of `key` at `main` (and its registers hold what was before): what
+   * a read at `main - 1` sees.
+   */
   #previous(key: KeyString, main: number): RevisionPosition | undefined {
     const { index } = this.parts;
     if (index.main === main) return this.#visibleBefore(key, main);

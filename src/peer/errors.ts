@@ -9,7 +9,10 @@ export class PeerFrameError extends EtcdError {
   }
 }
 
-/** The peer cannot be reached now, or the connection broke while the answer was awaited: whether the request took effect is unknown. */
+/**
+ * The peer cannot be reached now, or the connection broke while the answer was awaited: whether the
+ * request took effect is unknown.
+ */
 export class PeerUnavailableError extends EtcdError {
   readonly peer: MemberId;
 

@@ -89,8 +89,8 @@ async function getText(url: string, path: string, options: FetchOptions): Promis
 }
 
 /**
- * Ids are JSON numbers of 64 bits, which `JSON.parse` would round: they are turned into strings first. `"id":` cannot stand inside a
- * JSON string, where its quotes would be escaped.
+ * Ids are JSON numbers of 64 bits, which `JSON.parse` would round: they are turned into strings
+ * first. `"id":` cannot stand inside a JSON string, where its quotes would be escaped.
  */
 export function parseMembers(text: string): FetchedMember[] {
   const parsed: unknown = JSON.parse(text.replace(/"id"\s*:\s*(\d{1,20})(?=\s*[,}])/g, '"id":"$1"'));

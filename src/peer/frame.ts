@@ -1,9 +1,12 @@
 /**
- * Frames on a connection between members: length, CRC-32 and a body that starts with its kind. Layout: docs/internals/formats.md, "Peer frames".
+ * Frames on a connection between members: length, CRC-32 and a body that starts with its kind.
+ * Layout: docs/internals/formats.md, "Peer frames".
  *
- *   | 4 bytes: length of the body, big-endian | 4 bytes: CRC-32 of the body, big-endian | 1 byte: kind | content |
+ *   | 4 bytes: length of the body, big-endian | 4 bytes: CRC-32 of the body, big-endian | 1 byte:
+ * kind | content |
  *
- * The checksum is against broken wires, proxies and memory, not against malice; that is what TLS is for.
+ * The checksum is against broken wires, proxies and memory, not against malice; that is what TLS is
+ * for.
  */
 
 import { assert } from "../base/assert.ts";
@@ -56,8 +59,8 @@ export const FrameKind = {
 export const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Completes a frame in place: `frame` has {@link FRAME_HEADER_BYTES} free bytes in front of its content.
- * Returns it, ready to be written.
+ * Completes a frame in place: `frame` has {@link FRAME_HEADER_BYTES} free bytes in front of its
+ * content. Returns it, ready to be written.
  */
 export function sealFrame(frame: Uint8Array, kind: number): Uint8Array {
   assert(frame.length >= FRAME_HEADER_BYTES, "frame has no space for its header");
@@ -110,17 +113,24 @@ export function numberContent(content: Uint8Array, options: { counter: boolean }
   return value;
 }
 
-/** Receives each frame. `content` is a view of memory which is never reused, so it may be kept. False ends the decoding for good. */
+/**
+ * Receives each frame. `content` is a view of memory which is never reused, so it may be kept.
+ * False ends the decoding for good.
+ */
 export type FrameHandler = (kind: number, content: Uint8Array) => boolean;
 
 /**
- * Cuts a byte stream into frames. Holds at most one incomplete frame, and of a long one only a few times the bytes that have arrived,
- * so a length without a body costs little. `push` throws {@link PeerFrameError} for anything that is no frame; the decoder is then unusable.
+ * Cuts a byte stream into frames. Holds at most one incomplete frame, and of a long one only a few
+ * times the bytes that have arrived, so a length without a body costs little. `push` throws
+ * {@link PeerFrameError} for anything that is no frame; the decoder is then unusable.
  */
 export class FrameDecoder {
   readonly #bytesMax: number;
   readonly #onFrame: FrameHandler;
-  /** The incomplete frame: `#held` bytes of it, `#wanted` to the next decision (the prefix, then all of it). */
+  /**
+   * The incomplete frame: `#held` bytes of it, `#wanted` to the next decision (the prefix, then all
+   * of it).
+   */
   #partial: Uint8Array | undefined;
   #held = 0;
   #wanted = PREFIX_BYTES;

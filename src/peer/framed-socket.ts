@@ -72,7 +72,10 @@ export class FramedSocket {
     return this.#gatheredBytes + this.#socket.writableLength;
   }
 
-  /** `onFlushed` is called when the kernel has taken the bytes; never after the end of the connection. */
+  /**
+   * `onFlushed` is called when the kernel has taken the bytes; never after the end of the
+   * connection.
+   */
   write(bytes: Uint8Array, onFlushed?: () => void): void {
     if (!this.#open) return;
     if (onFlushed === undefined) {
@@ -136,7 +139,8 @@ export class FramedSocket {
     // A peer that does not read must not keep the socket.
     const linger = this.#clock.timer(LINGER_MS, () => socket.destroy());
     socket.once("close", () => linger.cancel());
-    // Closing with unread bytes would reset the connection, and the peer could lose what was written last: read on and drop.
+    // Closing with unread bytes would reset the connection, and the peer could lose what was
+    // written last: read on and drop.
     socket.end();
     socket.resume();
     this.#handlers.onClose(undefined);

@@ -6,7 +6,10 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { type ClusterId, hexId, type MemberId } from "../base/ids.ts";
 
-/** Offered in the `Upgrade` header; the number is the protocol version and fixes the layout of all frames. */
+/**
+ * Offered in the `Upgrade` header; the number is the protocol version and fixes the layout of all
+ * frames.
+ */
 export const RAFT_PROTOCOL = "holdfast-raft/1";
 export const SNAPSHOT_PROTOCOL = "holdfast-snapshot/1";
 export const RAFT_PATH = "/raft/stream";
@@ -119,7 +122,10 @@ export function versionsFit(headers: IncomingHttpHeaders, serverVersion: string)
   return theirs >= ourMin && ours >= theirMin;
 }
 
-/** A number that orders like the version; undefined for what is no version. Pre-release and build parts are ignored. */
+/**
+ * A number that orders like the version; undefined for what is no version. Pre-release and build
+ * parts are ignored.
+ */
 function parseVersion(text: string | undefined): number | undefined {
   const match = /^(\d{1,4})\.(\d{1,4})\.(\d{1,4})(?:[-+][0-9A-Za-z.+-]{0,64})?$/.exec(text ?? "");
   if (match === null) return undefined;
@@ -174,7 +180,10 @@ export const BAD_CERTIFICATE_ANSWER = [
   ...["", BAD_CERTIFICATE],
 ].join("\r\n");
 
-/** The error of a dialler that got that answer, in etcd's words; undefined for any other answer. Members of release 0bc424f answer with 403. */
+/**
+ * The error of a dialler that got that answer, in etcd's words; undefined for any other answer.
+ * Members of release 0bc424f answer with 403.
+ */
 export function remoteTlsError(status: number | undefined, text: string): Error | undefined {
   return (status === 401 || status === 403) && text === BAD_CERTIFICATE ? new Error(`remote error: ${text}`) : undefined;
 }

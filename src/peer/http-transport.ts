@@ -78,9 +78,15 @@ interface Sender {
 }
 
 export interface HttpPeerTransport extends PeerTransport {
-  /** Binds the listeners before `start`, for those who must know their ports first. Connections are refused with 503 until `start`. */
+  /**
+   * Binds the listeners before `start`, for those who must know their ports first. Connections are
+   * refused with 503 until `start`.
+   */
   bind(): Promise<void>;
-  /** The listen URLs with the ports that were really bound; empty before `bind` or `start` has resolved. */
+  /**
+   * The listen URLs with the ports that were really bound; empty before `bind` or `start` has
+   * resolved.
+   */
   boundUrls(): readonly string[];
 }
 
@@ -473,7 +479,8 @@ class HttpTransport implements HttpPeerTransport {
     const path = (request.url ?? "").split("?", 1)[0];
     const protocol = path === RAFT_PATH ? RAFT_PROTOCOL : path === SNAPSHOT_PATH ? SNAPSHOT_PROTOCOL : undefined;
     if (protocol === undefined || request.method !== "GET") {
-      // An Upgrade header alone (h2c of some clients) does not change what the plain endpoints answer.
+      // An Upgrade header alone (h2c of some clients) does not change what the plain endpoints
+      // answer.
       const { status, headers, body } = this.#plain(request.method, request.url);
       this.#writeResponse(socket, status, headers, body);
       return;
@@ -491,7 +498,7 @@ class HttpTransport implements HttpPeerTransport {
     const { from } = outcome;
     const { instance, stamp } = senderOf(request.headers);
     if (this.#rejectDuplicate(from, instance, socket)) return;
-    if (path === RAFT_PATH || outcome.takesLateProposals) this.#links?.notePace(from, outcome.takesLateProposals);
+    if (path === RAFT_PATH || outcome.takesLateProposals) this.#links?.noteLateProposals(from, outcome.takesLateProposals);
     const streams = path === RAFT_PATH ? this.#streams : this.#snapshotsIn;
     const streamsMax = path === RAFT_PATH ? STREAMS_MAX : SNAPSHOT_STREAMS_MAX;
     if (streams.size >= streamsMax && !streams.has(from)) {

@@ -145,7 +145,7 @@ export class MemberLinks {
   }
 
   /** Records what a holdfast member's handshake declared. */
-  notePace(peer: MemberId, takesLateProposals: boolean): void {
+  noteLateProposals(peer: MemberId, takesLateProposals: boolean): void {
     if (!takesLateProposals) this.#lateTakers.delete(peer);
     else if (this.#links.has(peer)) this.#lateTakers.add(peer);
   }

@@ -15,7 +15,7 @@ import type { MemberId } from "../base/ids.ts";
 import { pauseUnlessAborted, settlesWithin, unlessAborted } from "../base/waiting.ts";
 import type { Message, SnapshotRequest } from "../raft/index.ts";
 import { errorFields, PeerTransportClosedError, PeerUnavailableError, SnapshotInProgressError } from "./errors.ts";
-import { MemoryWay } from "./etcd/memory-way.ts";
+import { MemoryEtcdCodec } from "./etcd/memory-codec.ts";
 import { isServedByEtcd, UnservedByEtcdError } from "./etcd/requests.ts";
 import { infoFromEtcd, requireFitForEtcd } from "./etcd/snapshot-offer.ts";
 import { type FetchedCluster, parseMembers } from "./fetch-members.ts";
@@ -48,8 +48,9 @@ const RECONNECT_MS = 50;
 export interface MemoryNetworkOptions {
   readonly clock: Clock;
   /**
-   * Carries what has no delay (ServerPorts.defer): a timer of the system's clock takes a millisecond at least. Default: a timer of 0 ms, which keeps
-   * everything in one order under a simulated clock.
+   * Carries what has no delay (ServerPorts.defer): a timer of the system's clock takes a
+   * millisecond at least. Default: a timer of 0 ms, which keeps everything in one order under a
+   * simulated clock.
    */
   readonly defer?: ((fn: () => void) => void) | undefined;
   /** Default: delivers everything without delay. */
@@ -178,7 +179,10 @@ export class MemoryNetwork {
     else known.add(to);
   }
 
-  /** Calls `deliver` once per copy, later, with the other end if it is there then. Returns the number of copies on their way. */
+  /**
+   * Calls `deliver` once per copy, later, with the other end if it is there then. Returns the
+   * number of copies on their way.
+   */
   carry(parcel: Parcel, deliver: (to: MemoryTransport | undefined) => void): number {
     if (this.reach(parcel.from, parcel.to) === undefined) return 0;
     const delays = this.#route(parcel);
@@ -205,7 +209,7 @@ interface Link {
   /** It has said that this member was removed. */
   saidRemoved: boolean;
   /** Set from the first message on if the link uses etcd's protocol. */
-  etcd: MemoryWay | undefined;
+  etcd: MemoryEtcdCodec | undefined;
 }
 
 export class MemoryTransport implements PeerTransport {
@@ -432,10 +436,10 @@ export class MemoryTransport implements PeerTransport {
     return this.kindOf(peer) === "etcd" ? undefined : this.#handlers?.stampFor?.(peer);
   }
 
-  #etcdWay(handlers: PeerHandlers, link: Link): MemoryWay | undefined {
+  #etcdWay(handlers: PeerHandlers, link: Link): MemoryEtcdCodec | undefined {
     const { peer } = link;
     if (link.etcd === undefined && this.kindOf(peer) === "etcd") {
-      link.etcd = new MemoryWay({ onUnsendable: (index) => void this.#later(0, () => handlers.onUnsendable?.(peer, index)) });
+      link.etcd = new MemoryEtcdCodec({ onUnsendable: (index) => void this.#later(0, () => handlers.onUnsendable?.(peer, index)) });
     }
     return link.etcd;
   }

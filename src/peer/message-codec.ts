@@ -1,9 +1,10 @@
 /**
- * Raft messages and the other contents of peer frames as MessagePack records. The records' fields and numbers are fixed by the protocol
- * version and never negotiated inside the stream, so both sides decode without state. Layout: docs/internals/formats.md, "Peer frames".
+ * Raft messages and the other contents of peer frames as MessagePack records. The records' fields
+ * and numbers are fixed by the protocol version and never negotiated inside the stream, so both
+ * sides decode without state. Layout: docs/internals/formats.md, "Peer frames".
  *
- * Decoding checks every type and range (see pack-reader.ts), so that a malformed message ends as a {@link PeerFrameError} and never reaches raft (failure
- * catalogue BR22, I14).
+ * Decoding checks every type and range (see pack-reader.ts), so that a malformed message ends as a
+ * {@link PeerFrameError} and never reaches raft (failure catalogue BR22, I14).
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { utf8Bytes, utf8Text } from "../base/bytes.ts";
@@ -163,7 +164,10 @@ function writeMessage(message: Message): void {
   }
 }
 
-/** Flat triples of type, term and data. The index is not sent: the first entry follows prevIndex, and so on. */
+/**
+ * Flat triples of type, term and data. The index is not sent: the first entry follows prevIndex,
+ * and so on.
+ */
 function writeEntries(entries: readonly Entry[], prevIndex: number): void {
   writer.array(entries.length * 3);
   let expected = prevIndex;
@@ -193,7 +197,10 @@ function writeIds(ids: readonly bigint[]): void {
   for (const one of ids) writer.id(id(one));
 }
 
-/** The body of a message frame: an array of records. `headerBytes` are left free in front for the frame's header. */
+/**
+ * The body of a message frame: an array of records. `headerBytes` are left free in front for the
+ * frame's header.
+ */
 export function encodeMessages(messages: readonly Message[], headerBytes = 0): Uint8Array {
   let bytesMax = ARRAY_HEAD_BYTES_MAX;
   for (let i = 0; i < messages.length; i++) bytesMax += messageBytesMax(messages[i] as Message);
@@ -203,7 +210,10 @@ export function encodeMessages(messages: readonly Message[], headerBytes = 0): U
   return writer.finish();
 }
 
-/** Throws {@link PeerFrameError} when any message of the frame is malformed; then none of them may be used. */
+/**
+ * Throws {@link PeerFrameError} when any message of the frame is malformed; then none of them may
+ * be used.
+ */
 export function decodeMessages(body: Uint8Array): Message[] {
   const reader = new PackReader(body);
   const count = reader.arrayLength();

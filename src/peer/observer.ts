@@ -9,7 +9,9 @@ export interface PeerObserver {
   received?(from: MemberId, bytes: number, messages: number): void;
   /** A message was dropped: no connection, full queue, too large. */
   sendFailed?(to: MemberId): void;
-  /** Malformed, wrongly addressed or refused: `from` is undefined when not even the sender is known. */
+  /**
+   * Malformed, wrongly addressed or refused: `from` is undefined when not even the sender is known.
+   */
   receiveFailed?(from: MemberId | undefined): void;
   roundTrip?(to: MemberId, ms: number): void;
   /** The connection on which this member sends to `peer` came up or went down. */

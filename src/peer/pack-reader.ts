@@ -3,13 +3,16 @@ import { PeerFrameError } from "./errors.ts";
 
 /**
  * Reads the part of MessagePack that peer frames use, and nothing else. Hostile bytes must not
- * reach a general decoder, which also understands in-band record definitions, dates, regular expressions, errors and
- * references. Here every value is asked for by type, sizes are checked against what is left, and nothing recurses.
+ * reach a general decoder, which also understands in-band record definitions, dates, regular
+ * expressions, errors and references. Here every value is asked for by type, sizes are checked
+ * against what is left, and nothing recurses.
  *
- * Understood: unsigned integers (0x00-0x3f, cc, cd, ce, and cb for those above 32 bits), 64-bit ids (cf, and d3 when not negative),
- * booleans, bytes (c4, c5, c6), arrays (0x90-0x9f, dc, dd) and record marks (0x40-0x7f).
+ * Understood: unsigned integers (0x00-0x3f, cc, cd, ce, and cb for those above 32 bits), 64-bit ids
+ * (cf, and d3 when not negative), booleans, bytes (c4, c5, c6), arrays (0x90-0x9f, dc, dd) and
+ * record marks (0x40-0x7f).
  *
- * Every method throws {@link PeerFrameError} when the next value is of another kind or out of range. Returned bytes are views.
+ * Every method throws {@link PeerFrameError} when the next value is of another kind or out of
+ * range. Returned bytes are views.
  */
 export class PackReader {
   readonly #bytes: Uint8Array;

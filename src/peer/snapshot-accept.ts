@@ -51,7 +51,10 @@ export class SnapshotAcceptor {
   /** Settles when the handler is through; never rejects. */
   finished: Promise<void> = Promise.resolve();
 
-  /** `ready` is awaited before the handlers are asked: the owner ends an older connection of the same sender there. */
+  /**
+   * `ready` is awaited before the handlers are asked: the owner ends an older connection of the
+   * same sender there.
+   */
   constructor(
     context: TransportContext,
     handlers: PeerHandlers,

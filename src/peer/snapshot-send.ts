@@ -41,8 +41,9 @@ type Outcome =
   | { readonly type: "broken"; readonly error: unknown };
 
 /**
- * Resolves when the receiver has stored the snapshot and handed the message to raft. Rejects with the receiver's EtcdError, with
- * PeerUnavailableError after too many attempts without progress, or with the signal's reason. Does not close `source`.
+ * Resolves when the receiver has stored the snapshot and handed the message to raft. Rejects with
+ * the receiver's EtcdError, with PeerUnavailableError after too many attempts without progress, or
+ * with the signal's reason. Does not close `source`.
  */
 export async function sendSnapshot(
   context: TransportContext,

@@ -14,7 +14,10 @@ export interface HttpPeerTransportOptions {
   readonly listenUrls: readonly string[];
   /** Shares the port with other listeners that also set this. No effect before Node 22.12. */
   readonly reusePort?: boolean | undefined;
-  /** This member's own advertised URLs: tell a peer that does not know this member yet where to answer. */
+  /**
+   * This member's own advertised URLs: tell a peer that does not know this member yet where to
+   * answer.
+   */
   readonly advertisedPeerUrls: readonly string[];
   /** Sent to peers and compared with theirs, e.g. `3.7.1`. */
   readonly serverVersion: string;
@@ -22,7 +25,10 @@ export interface HttpPeerTransportOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly observer?: PeerObserver | undefined;
-  /** For https URLs, listened on and dialled. Without it peers are dialled as any other server is, and nothing can be listened on. */
+  /**
+   * For https URLs, listened on and dialled. Without it peers are dialled as any other server is,
+   * and nothing can be listened on.
+   */
   readonly tls?: TlsIdentity | undefined;
   /** Where connections to peers come from, an IP address; default: the system's choice. */
   readonly localAddress?: string | undefined;
@@ -31,7 +37,10 @@ export interface HttpPeerTransportOptions {
 
 /** All have working defaults. */
 export interface PeerTransportLimits {
-  /** Largest frame, in bytes; one raft message must fit, so keep it well above the largest request. Default 64 MiB. */
+  /**
+   * Largest frame, in bytes; one raft message must fit, so keep it well above the largest request.
+   * Default 64 MiB.
+   */
   readonly frameBytesMax: number;
   /** Raft messages that wait for one peer. Default 4096. */
   readonly queueMessagesMax: number;
@@ -57,7 +66,10 @@ export interface PeerTransportLimits {
   readonly snapshotAttemptsMax: number;
   /** Largest snapshot that is accepted, in bytes. Default: no limit but 2^53. */
   readonly snapshotBytesMax: number;
-  /** A snapshot that arrives more slowly than this on average (after a first minute) is refused. Default 64 KiB/s. */
+  /**
+   * A snapshot that arrives more slowly than this on average (after a first minute) is refused.
+   * Default 64 KiB/s.
+   */
   readonly snapshotBytesPerSecondMin: number;
   /** Maximum concurrent TCP connections per listener. Default 1024. */
   readonly connectionsMax: number;

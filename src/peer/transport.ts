@@ -13,13 +13,19 @@ export interface PeerTransport {
    * True if request options may create their signal lazily, in which case they cannot be spread.
    */
   readonly takesEnding?: boolean;
-  /** Begins to accept and to dial. Handlers are called from then on, never from inside a call to the transport. */
+  /**
+   * Begins to accept and to dial. Handlers are called from then on, never from inside a call to the
+   * transport.
+   */
   start(handlers: PeerHandlers): Promise<void>;
-  /** The members to talk to, without this one. Called again after every membership change: connections to vanished members end. */
+  /**
+   * The members to talk to, without this one. Called again after every membership change:
+   * connections to vanished members end.
+   */
   setPeers(peers: readonly PeerAddress[]): void;
   /**
-   * Drops what it cannot queue (bounded per peer in messages and bytes). `message.to` picks the peer; unknown ones are dropped.
-   * Snapshot messages go through `sendSnapshot` only.
+   * Drops what it cannot queue (bounded per peer in messages and bytes). `message.to` picks the
+   * peer; unknown ones are dropped. Snapshot messages go through `sendSnapshot` only.
    */
   send(messages: readonly Message[]): void;
   /**
@@ -41,9 +47,14 @@ export interface PeerTransport {
    * there is none.
    */
   request(to: MemberId, kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Promise<Uint8Array>;
-  /** What that member answers to GET /version, as JSON: `etcdserver`, `etcdcluster` and, from 3.6 on, `storage`. Rejects when it does not answer. */
+  /**
+   * What that member answers to GET /version, as JSON: `etcdserver`, `etcdcluster` and, from 3.6
+   * on, `storage`. Rejects when it does not answer.
+   */
   fetchVersion?(peer: MemberId, options: { signal: AbortSignal }): Promise<string>;
-  /** Monotonic ms since when the peer has been connected without a break; undefined when it is not. */
+  /**
+   * Monotonic ms since when the peer has been connected without a break; undefined when it is not.
+   */
   activeSince(peer: MemberId): number | undefined;
   /**
    * True if some peer may append a proposal in a later term than the one in which it was made, as
@@ -66,7 +77,10 @@ export interface PeerAddress {
 
 export type PeerKind = "holdfast" | "etcd";
 
-/** Bodies and answers are the protobuf messages of the client API, but for "progress-reset", which is between our own members. */
+/**
+ * Bodies and answers are the protobuf messages of the client API, but for "progress-reset", which
+ * is between our own members.
+ */
 export type PeerRequestKind = "lease-renew" | "lease-time-to-live" | "member-promote" | "hash-kv" | "status" | "progress-reset";
 
 export interface PeerRequestOptions {
@@ -124,7 +138,9 @@ export interface PeerHandlers {
    * snapshot can be sent instead.
    */
   onUnsendable?(peer: MemberId, index: LogIndex): void;
-  /** True when that id was removed from the cluster: its connections are refused with that reason. */
+  /**
+   * True when that id was removed from the cluster: its connections are refused with that reason.
+   */
   isRemoved(peer: MemberId): boolean;
   /** This member learns from a peer that it has been removed. Called at most once for each. */
   onRemoved(by: MemberId): void;

@@ -108,7 +108,10 @@ interface Entry {
   isSymbolicLink(): boolean;
 }
 
-/** Directories have each certificate several times, under names for OpenSSL that lead to another one in the same directory. */
+/**
+ * Directories have each certificate several times, under names for OpenSSL that lead to another one
+ * in the same directory.
+ */
 function filesIn(directory: string): Uint8Array[] {
   const fs = builtin<typeof import("node:fs")>("node:fs");
   if (fs === undefined) return [];

@@ -51,7 +51,10 @@ export type PeerPlace =
   /** A socket file. */
   | { readonly path: string };
 
-/** Dials a peer with our certificate, and with the same demands on its certificate as on those of peers that dial us. */
+/**
+ * Dials a peer with our certificate, and with the same demands on its certificate as on those of
+ * peers that dial us.
+ */
 export function connectToPeer(identity: TlsIdentity | undefined, where: PeerPlace, clock: Clock): TLSSocket {
   const { ca, ...material } = identity?.current().dial ?? {};
   return connectSecurely({

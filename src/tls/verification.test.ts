@@ -1,4 +1,7 @@
-/** Each rule for certificates with one that follows it and one that does not. What Go says to thousands of others: `test/foreign/go-verify.test.ts`. */
+/**
+ * Each rule for certificates with one that follows it and one that does not. What Go says to
+ * thousands of others: `test/foreign/go-verify.test.ts`.
+ */
 import { generateKeyPairSync } from "node:crypto";
 import { describe, expect, it } from "vitest";
 import { encode, nested, oid, sequence, text } from "../../test/support/generated-chains/tree.ts";

@@ -4,10 +4,10 @@
  */
 import type { WatchCreateRequest, WatchResponse } from "../api/index.ts";
 import type { Revision } from "../base/ids.ts";
-import type { ManyEvents, MvccEvent, MvccStoreFace } from "../mvcc/index.ts";
+import type { ManyEvents, MvccEvent, MvccStoreInterface } from "../mvcc/index.ts";
 import type { Taps } from "./taps.ts";
 
-export type WatchSource = Pick<MvccStoreFace, "revision" | "compactRevision" | "history" | "rowAt" | "rowsAt">;
+export type WatchSource = Pick<MvccStoreInterface, "revision" | "compactRevision" | "history" | "rowAt" | "rowsAt">;
 
 export interface WatchHubOptions {
   readonly source: WatchSource;

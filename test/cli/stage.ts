@@ -1,6 +1,6 @@
 /** A process to run the command in, without a process. */
 import type { Clock, Timer } from "../../src/base/clock.ts";
-import { type Ending, type EndingSignal, type Failure, type ProcessFace, type RunningServer, runCli } from "../../src/cli/run.ts";
+import { type Ending, type EndingSignal, type Failure, type ProcessIo, type RunningServer, runCli } from "../../src/cli/run.ts";
 import type { EtcdConfig } from "../../src/embed/index.ts";
 
 export class ManualClock implements Clock {
@@ -94,7 +94,7 @@ export interface StageOptions {
   readonly whileStarting?: (onStatus: (status: string) => void, clock: Stage["clock"]) => void;
   readonly startFails?: unknown;
   /** What runs instead of the server's command. */
-  readonly run?: (words: readonly string[], face: ProcessFace) => Promise<Ending>;
+  readonly run?: (words: readonly string[], io: ProcessIo) => Promise<Ending>;
 }
 
 export function perform(words: readonly string[], options: StageOptions = {}): Stage {
@@ -108,7 +108,7 @@ export function perform(words: readonly string[], options: StageOptions = {}): S
   let stderr = "";
   let handler: ((signal: EndingSignal) => void) | undefined;
   const listening = deferred<void>();
-  const face: ProcessFace = {
+  const io: ProcessIo = {
     environment: options.environment ?? {},
     clock,
     pid: 42,
@@ -121,8 +121,8 @@ export function perform(words: readonly string[], options: StageOptions = {}): S
       stderr += text;
     },
     logStream(output) {
-      if (output === "stderr") return { write: face.stderr };
-      if (output === "stdout") return { write: face.stdout };
+      if (output === "stderr") return { write: io.stderr };
+      if (output === "stdout") return { write: io.stdout };
       if (output.startsWith("/nowhere/")) throw Object.assign(new Error("ENOENT"), { code: "ENOENT" });
       return { write: (text) => void files.set(output, (files.get(output) ?? "") + text) };
     },
@@ -147,7 +147,7 @@ export function perform(words: readonly string[], options: StageOptions = {}): S
     if (options.startFails !== undefined) throw options.startFails;
     return server;
   };
-  const ending = options.run?.(words, face) ?? runCli(words, face, { startEtcd });
+  const ending = options.run?.(words, io) ?? runCli(words, io, { startEtcd });
   return {
     ending,
     clock,

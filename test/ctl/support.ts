@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { runTool } from "../../src/cli/cobra/command.ts";
-import type { ToolFace } from "../../src/cli/cobra/face.ts";
+import type { ToolIo } from "../../src/cli/cobra/tool-io.ts";
 import { ctlTool } from "../../src/cli/ctl/tool.ts";
 
 export interface RunOptions {
@@ -20,8 +20,8 @@ export interface RunResult {
 }
 
 /** A face that keeps what is written to it. Programs it is asked to run are really run, their output kept, too. */
-export function recordingFace(options: RunOptions = {}): {
-  face: ToolFace;
+export function recordingIo(options: RunOptions = {}): {
+  io: ToolIo;
   stdout: () => Buffer;
   stderr: () => string;
   signal: () => void;
@@ -37,7 +37,7 @@ export function recordingFace(options: RunOptions = {}): {
     rest = end < 0 ? "" : rest.slice(end + 1);
     return line;
   };
-  const face: ToolFace = {
+  const io: ToolIo = {
     environment: options.environment ?? {},
     stdin: {
       isTerminal: options.terminal ?? false,
@@ -67,7 +67,7 @@ export function recordingFace(options: RunOptions = {}): {
     },
   };
   return {
-    face,
+    io,
     stdout: () => Buffer.concat(out),
     stderr: () => err,
     signal: () => {
@@ -77,8 +77,8 @@ export function recordingFace(options: RunOptions = {}): {
 }
 
 export async function runCtl(words: readonly string[], options: RunOptions = {}): Promise<RunResult> {
-  const { face, stdout, stderr } = recordingFace(options);
-  const status = await runTool(ctlTool, words, face, face);
+  const { io, stdout, stderr } = recordingIo(options);
+  const status = await runTool(ctlTool, words, io, io);
   return { status, stdout: stdout(), stderr: stderr() };
 }
 

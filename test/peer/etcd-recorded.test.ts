@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import type { MemberId } from "../../src/base/ids.ts";
-import { whyUnbearable } from "../../src/peer/etcd/bearable.ts";
 import { ByteParser } from "../../src/peer/etcd/byte-parser.ts";
+import { whyFatalToEtcd } from "../../src/peer/etcd/fatal-entries.ts";
 import { decodeEtcdMessage, type EtcdMessage, EtcdType, encodeEtcdMessage } from "../../src/peer/etcd/raft-message.ts";
 import { parseStream, StreamEncoder } from "../../src/peer/etcd/streams.ts";
 import type { RecordedPeers } from "../golden/etcd-peers/record.ts";
@@ -57,7 +57,7 @@ describe.each(VERSIONS)("messages of etcd %s", (version) => {
     expect(plain(read(777))).toEqual(plain(all));
     const entries = all.flatMap((message) => message.entries);
     expect(entries.length).toBeGreaterThan(10);
-    for (const entry of entries) expect(whyUnbearable(entry)).toBeUndefined();
+    for (const entry of entries) expect(whyFatalToEtcd(entry)).toBeUndefined();
     expect(new Set(all.filter(({ from }) => from !== 0n).map(({ from, to, type }) => `${from} ${to} ${type}`)).size).toBe(1);
     const encoder = new StreamEncoder("msgapp");
     const written = Buffer.concat(all.map((message) => encoder.encode(message)));

@@ -10,7 +10,7 @@ import { runTool } from "../../src/cli/cobra/command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startInCluster } from "../../src/embed/start-in-cluster.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
-import { recordingFace } from "../ctl/support.ts";
+import { recordingIo } from "../ctl/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { base64, call, oldestRevisionTime } from "./json-api.ts";
@@ -29,8 +29,8 @@ afterEach(() => members.close());
 
 /** `holdfastutl`, which must succeed. */
 async function utl(...words: readonly string[]): Promise<unknown> {
-  const { face, stdout, stderr } = recordingFace();
-  const status = await runTool(utlTool, words, face, face);
+  const { io, stdout, stderr } = recordingIo();
+  const status = await runTool(utlTool, words, io, io);
   expect({ words, status, stderr: status === 0 ? "" : stderr() }).toEqual({ words, status: 0, stderr: "" });
   const text = stdout().toString("utf8");
   return words.includes("json") ? JSON.parse(text) : text;

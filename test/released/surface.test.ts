@@ -4,14 +4,14 @@
  */
 import { describe, expect, it } from "vitest";
 import { runTool, type Tool } from "../../src/cli/cobra/command.ts";
-import type { ToolFace } from "../../src/cli/cobra/face.ts";
+import type { ToolIo } from "../../src/cli/cobra/tool-io.ts";
 import { ctlTool } from "../../src/cli/ctl/tool.ts";
 import { gateway } from "../../src/cli/proxy/gateway-command.ts";
 import { grpcProxy } from "../../src/cli/proxy/grpc-proxy-command.ts";
 import { runCli } from "../../src/cli/run.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startEtcd } from "../../src/index.ts";
-import { recordingFace } from "../ctl/support.ts";
+import { recordingIo } from "../ctl/support.ts";
 import { IS_FULL } from "../support/amounts.ts";
 import { NEWEST_RELEASE, RELEASES, releasesFrom } from "./releases.ts";
 import { type Answer, callEach, type Form, PEER_STEPS, play, STEPS, SURFACE_CONFIG } from "./surface/calls.ts";
@@ -66,7 +66,7 @@ describe.each(COMPARED)("the server's settings of %s", (release) => {
 });
 
 describe.each(COMPARED)("the tools of %s", (release) => {
-  const each: readonly ["holdfastctl" | "holdfastutl", Tool<ToolFace>][] = [
+  const each: readonly ["holdfastctl" | "holdfastutl", Tool<ToolIo>][] = [
     ["holdfastctl", ctlTool],
     ["holdfastutl", utlTool],
   ];
@@ -82,8 +82,8 @@ describe.each(COMPARED)("the tools of %s", (release) => {
         expect.arrayContaining(flags.map((flag) => expect.objectContaining(flag))),
       ]);
       // Help is shown when all that stands before it has been understood.
-      const { face, stdout, stderr } = recordingFace();
-      const status = await runTool(tool, [...names, ...[...everywhere, ...flags].flatMap(typed), "--help"], face, face);
+      const { io, stdout, stderr } = recordingIo();
+      const status = await runTool(tool, [...names, ...[...everywhere, ...flags].flatMap(typed), "--help"], io, io);
       expect({ names, status, stderr: stderr() }).toEqual({ names, status: 0, stderr: "" });
       expect(stdout().toString("utf8")).toContain(`${[name, ...names].join(" ")} `);
     }

@@ -9,7 +9,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { runTool } from "../../src/cli/cobra/command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startEtcd } from "../../src/embed/start-etcd.ts";
-import { recordingFace } from "../ctl/support.ts";
+import { recordingIo } from "../ctl/support.ts";
 import { someOf } from "../support/amounts.ts";
 import { everythingOf, writeAgain } from "../support/etcd-contents.ts";
 import { freePorts } from "../support/free-ports.ts";
@@ -94,8 +94,8 @@ test("probes find the member alive and not ready during the takeover, and get it
 
 test("a dry run reports what the takeover needs, or why it would be rejected, and changes nothing", async () => {
   const check = async (...flags: readonly string[]): Promise<string> => {
-    const { face, stdout } = recordingFace();
-    return `${await runTool(utlTool, ["check-migration", ...flags], face, face)} ${stdout()}`;
+    const { io, stdout } = recordingIo();
+    return `${await runTool(utlTool, ["check-migration", ...flags], io, io)} ${stdout()}`;
   };
   const { dataDir, seen } = etcdData(VERSIONS[0] as string);
   const before = stateOf(dataDir);

@@ -14,7 +14,7 @@ import { runTool } from "../../src/cli/cobra/command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import type { EtcdConfig } from "../../src/embed/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
-import { recordingFace } from "../ctl/support.ts";
+import { recordingIo } from "../ctl/support.ts";
 import { call } from "../released/json-api.ts";
 import { type PackedFiles, unpackFiles } from "../released/packed-files.ts";
 import { inFull } from "../support/amounts.ts";
@@ -55,8 +55,8 @@ async function refusalOf(dataDir: string, more: EtcdConfig = {}): Promise<string
 }
 
 async function utl(...words: readonly string[]): Promise<{ status: number; stdout: string; stderr: string }> {
-  const { face, stdout, stderr } = recordingFace();
-  const status = await runTool(utlTool, words, face, face);
+  const { io, stdout, stderr } = recordingIo();
+  const status = await runTool(utlTool, words, io, io);
   return { status, stdout: stdout().toString("utf8"), stderr: stderr() };
 }
 

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { LevelBackend } from "../../src/backend/index.ts";
 import { runTool } from "../../src/cli/cobra/command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
-import { type RunResult, recordingFace, runProgram } from "../ctl/support.ts";
+import { type RunResult, recordingIo, runProgram } from "../ctl/support.ts";
 
 const ORACLE_UTL = process.env.HOLDFAST_ORACLE_ETCDUTL;
 const UTL_MISSING = "HOLDFAST_ORACLE_ETCDUTL does not name an etcdutl binary";
@@ -115,8 +115,8 @@ function makeFiles(place: string): void {
 }
 
 async function runUtl(words: readonly string[]): Promise<RunResult> {
-  const { face, stdout, stderr } = recordingFace();
-  const status = await runTool(utlTool, words, face, face);
+  const { io, stdout, stderr } = recordingIo();
+  const status = await runTool(utlTool, words, io, io);
   return { status, stdout: stdout(), stderr: stderr() };
 }
 

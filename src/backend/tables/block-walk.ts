@@ -2,7 +2,10 @@ import { readUint32, readUint64 } from "../../base/big-endian.ts";
 import { Cursor, KEY_END_BYTES, uint32, VALUE } from "../level-format.ts";
 import { RowSpace } from "../row-spaces.ts";
 
-/** Row space, main and sub revision: all of the key of a put, and the beginning of all others among the revisions. */
+/**
+ * Row space, main and sub revision: all of the key of a put, and the beginning of all others among
+ * the revisions.
+ */
 const POSITION_BYTES = 13;
 
 /** Iterates over the entries of a block and parses their keys as positions, without allocating. */

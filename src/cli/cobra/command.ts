@@ -38,7 +38,10 @@ export interface Command<Context> {
 }
 
 export interface Tool<Context> extends Command<Context> {
-  /** The root's own flags are hidden in usages, because a command of its own shows them; this line points there. */
+  /**
+   * The root's own flags are hidden in usages, because a command of its own shows them; this line
+   * points there.
+   */
   readonly hint?: string;
   /** Repeats usage errors after the usage text, as some tools do. */
   readonly repeatsErrors?: boolean;

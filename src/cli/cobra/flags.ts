@@ -13,7 +13,9 @@ interface FlagBase {
   readonly help: string;
 }
 
-/** `default` is what is shown and used when the flag is not given; durations are texts like "5s". */
+/**
+ * `default` is what is shown and used when the flag is not given; durations are texts like "5s".
+ */
 export type FlagSpec = FlagBase &
   (
     | { readonly kind: "string" | "duration"; readonly default?: string }
@@ -34,7 +36,10 @@ export class NumberError extends Error {
   }
 }
 
-/** strconv.ParseInt and ParseUint for 64 bits. `base` 0 takes Go's prefixes and underscores. @throws NumberError */
+/**
+ * strconv.ParseInt and ParseUint for 64 bits. `base` 0 takes Go's prefixes and underscores. @throws
+ * NumberError
+ */
 export function parseInteger(text: string, options: { signed: boolean; base: 0 | 10 | 16 }): bigint {
   const { signed, base } = options;
   const call = signed ? "ParseInt" : "ParseUint";

@@ -2,8 +2,8 @@
 import * as api from "../../api/index.ts";
 import { equalBytes } from "../../base/bytes.ts";
 import type { Command } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import { quoted } from "../cobra/go-format.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";
 import { badArguments, type Call, withClient } from "./context.ts";
 import { goJson, goString } from "./go-json.ts";
@@ -28,13 +28,13 @@ function showDone<T extends { readonly header: api.ResponseHeader | undefined }>
   });
 }
 
-// -- auth ---------------------------------------------------------------------------------------------------------------------------------------
+// -- auth --
 
 function noArguments(call: Call, name: string): void {
   if (call.args.length > 0) throw badArguments(`auth ${name} command does not accept any arguments`);
 }
 
-const enable: Command<ToolFace> = {
+const enable: Command<ToolIo> = {
   use: "enable",
   short: "Enables authentication",
   run: async (call) => {
@@ -56,7 +56,7 @@ const enable: Command<ToolFace> = {
   },
 };
 
-const disable: Command<ToolFace> = {
+const disable: Command<ToolIo> = {
   use: "disable",
   short: "Disables authentication",
   run: async (call) => {
@@ -68,7 +68,7 @@ const disable: Command<ToolFace> = {
   },
 };
 
-const status: Command<ToolFace> = {
+const status: Command<ToolIo> = {
   use: "status",
   short: "Returns authentication status",
   run: async (call) => {
@@ -84,13 +84,13 @@ const status: Command<ToolFace> = {
   },
 };
 
-export const auth: Command<ToolFace> = {
+export const auth: Command<ToolIo> = {
   use: "auth",
   short: "Enable or disable authentication",
   commands: [enable, disable, status],
 };
 
-// -- user ---------------------------------------------------------------------------------------------------------------------------------------
+// -- user --
 
 const INTERACTIVE = {
   name: "interactive",
@@ -110,7 +110,7 @@ async function newPassword(call: Call, user: string): Promise<string> {
   return first;
 }
 
-const userAdd: Command<ToolFace> = {
+const userAdd: Command<ToolIo> = {
   use: "add <user name or user:password> [options]",
   short: "Adds a new user",
   flags: [
@@ -146,7 +146,7 @@ const userAdd: Command<ToolFace> = {
   },
 };
 
-const userDelete: Command<ToolFace> = {
+const userDelete: Command<ToolIo> = {
   use: "delete <user name>",
   short: "Deletes a user",
   run: async (call) => {
@@ -159,7 +159,7 @@ const userDelete: Command<ToolFace> = {
   },
 };
 
-const userGet: Command<ToolFace> = {
+const userGet: Command<ToolIo> = {
   use: "get <user name> [options]",
   short: "Gets detailed information of a user",
   flags: [{ name: "detail", kind: "bool", help: "Show permissions of roles granted to the user" }],
@@ -185,7 +185,7 @@ const userGet: Command<ToolFace> = {
   },
 };
 
-const userList: Command<ToolFace> = {
+const userList: Command<ToolIo> = {
   use: "list",
   short: "Lists all users",
   run: async (call) => {
@@ -201,7 +201,7 @@ const userList: Command<ToolFace> = {
   },
 };
 
-const userPasswd: Command<ToolFace> = {
+const userPasswd: Command<ToolIo> = {
   use: "passwd <user name> [options]",
   short: "Changes password of user",
   flags: [INTERACTIVE],
@@ -217,7 +217,7 @@ const userPasswd: Command<ToolFace> = {
   },
 };
 
-const userGrantRole: Command<ToolFace> = {
+const userGrantRole: Command<ToolIo> = {
   use: "grant-role <user name> <role name>",
   short: "Grants a role to a user",
   run: async (call) => {
@@ -232,7 +232,7 @@ const userGrantRole: Command<ToolFace> = {
   },
 };
 
-const userRevokeRole: Command<ToolFace> = {
+const userRevokeRole: Command<ToolIo> = {
   use: "revoke-role <user name> <role name>",
   short: "Revokes a role from a user",
   run: async (call) => {
@@ -249,15 +249,15 @@ const userRevokeRole: Command<ToolFace> = {
   },
 };
 
-export const user: Command<ToolFace> = {
+export const user: Command<ToolIo> = {
   use: "user",
   short: "User related commands",
   commands: [userAdd, userDelete, userGet, userList, userPasswd, userGrantRole, userRevokeRole],
 };
 
-// -- role ---------------------------------------------------------------------------------------------------------------------------------------
+// -- role --
 
-const roleAdd: Command<ToolFace> = {
+const roleAdd: Command<ToolIo> = {
   use: "add <role name>",
   short: "Adds a new role",
   run: async (call) => {
@@ -270,7 +270,7 @@ const roleAdd: Command<ToolFace> = {
   },
 };
 
-const roleDelete: Command<ToolFace> = {
+const roleDelete: Command<ToolIo> = {
   use: "delete <role name>",
   short: "Deletes a role",
   run: async (call) => {
@@ -287,7 +287,7 @@ function getRole(client: Client, role: string, timeoutMs: number): Promise<api.A
   return client.call(api.AuthService.roleGet, api.AuthRoleGetRequest.create({ role }), { timeoutMs });
 }
 
-const roleGet: Command<ToolFace> = {
+const roleGet: Command<ToolIo> = {
   use: "get <role name>",
   short: "Gets detailed information of a role",
   run: async (call) => {
@@ -297,7 +297,7 @@ const roleGet: Command<ToolFace> = {
   },
 };
 
-const roleList: Command<ToolFace> = {
+const roleList: Command<ToolIo> = {
   use: "list",
   short: "Lists all roles",
   run: async (call) => {
@@ -362,7 +362,7 @@ function permissionRange(call: Call, key: string, end: string | undefined): KeyR
   return { key: keyOf(key), rangeEnd: keyOf(end ?? "") };
 }
 
-function permissionFlags(verb: string): NonNullable<Command<ToolFace>["flags"]> {
+function permissionFlags(verb: string): NonNullable<Command<ToolIo>["flags"]> {
   return [
     { name: "prefix", kind: "bool", help: `${verb} a prefix permission` },
     { name: "from-key", kind: "bool", help: `${verb} a permission of keys from the given key on, in the order of their bytes` },
@@ -371,7 +371,7 @@ function permissionFlags(verb: string): NonNullable<Command<ToolFace>["flags"]> 
 
 const PERMISSIONS = new Map<string, number>(Object.entries(api.PermissionType));
 
-const grantPermission: Command<ToolFace> = {
+const grantPermission: Command<ToolIo> = {
   use: "grant-permission [options] <role name> <permission type> <key> [endkey]",
   short: "Grants a key to a role",
   flags: permissionFlags("grant"),
@@ -391,7 +391,7 @@ const grantPermission: Command<ToolFace> = {
   },
 };
 
-const revokePermission: Command<ToolFace> = {
+const revokePermission: Command<ToolIo> = {
   use: "revoke-permission <role name> <key> [endkey]",
   short: "Revokes a key from a role",
   flags: permissionFlags("revoke"),
@@ -410,7 +410,7 @@ const revokePermission: Command<ToolFace> = {
   },
 };
 
-export const role: Command<ToolFace> = {
+export const role: Command<ToolIo> = {
   use: "role",
   short: "Role related commands",
   commands: [roleAdd, roleDelete, roleGet, roleList, grantPermission, revokePermission],

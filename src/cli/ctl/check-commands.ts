@@ -4,8 +4,8 @@ import { randomBytes } from "node:crypto";
 import * as api from "../../api/index.ts";
 import { pause } from "../../base/waiting.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import type { FlagSpec } from "../cobra/flags.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";
 import { clock } from "./clock.ts";
 import { type Call, type Ctl, Status, withClient } from "./context.ts";
@@ -142,13 +142,13 @@ async function write(
 
 /** Redraws a progress bar, on a terminal only. */
 function progress(ctl: Ctl, done: number, total: number): void {
-  if (!ctl.face.stdin.isTerminal) return;
+  if (!ctl.io.stdin.isTerminal) return;
   const filled = Math.floor((done / total) * 40);
-  ctl.face.stdout(`\r ${done} / ${total} [${"=".repeat(filled).padEnd(40)}] ${((done / total) * 100).toFixed(2)}%`);
-  if (done >= total) ctl.face.stdout("\n");
+  ctl.io.stdout(`\r ${done} / ${total} [${"=".repeat(filled).padEnd(40)}] ${((done / total) * 100).toFixed(2)}%`);
+  if (done >= total) ctl.io.stdout("\n");
 }
 
-const perf: Command<ToolFace> = {
+const perf: Command<ToolIo> = {
   use: "perf [options]",
   short: "Check the performance of the etcd cluster",
   flags: flags("workload of the performance check", "/etcdctl-check-perf/"),
@@ -180,15 +180,15 @@ const perf: Command<ToolFace> = {
   },
 };
 
-function judge({ latencies, errors }: Measured, seconds: number, load: Load, face: ToolFace): void {
+function judge({ latencies, errors }: Measured, seconds: number, load: Load, io: ToolIo): void {
   let good = true;
   const verdict = (pass: boolean, passText: string, failText: string): void => {
     good &&= pass;
-    face.stdout(pass ? `PASS: ${passText}\n` : `FAIL: ${failText}\n`);
+    io.stdout(pass ? `PASS: ${passText}\n` : `FAIL: ${failText}\n`);
   };
   if (errors.size > 0) {
-    face.stdout("FAIL: too many errors\n");
-    for (const [text, count] of errors) face.stdout(`FAIL: ERROR(${text}) -> ${count}\n`);
+    io.stdout("FAIL: too many errors\n");
+    for (const [text, count] of errors) io.stdout(`FAIL: ERROR(${text}) -> ${count}\n`);
     good = false;
   }
   const rate = latencies.length / seconds;
@@ -203,7 +203,7 @@ function judge({ latencies, errors }: Measured, seconds: number, load: Load, fac
     `Slowest request took too long: ${slowest.toFixed(6)}s`,
   );
   verdict(deviation <= DEVIATION_SECONDS, `Stddev is ${deviation.toFixed(6)}s`, `Stddev too high: ${deviation.toFixed(6)}s`);
-  face.stdout(good ? "PASS\n" : "FAIL\n");
+  io.stdout(good ? "PASS\n" : "FAIL\n");
   if (!good) throw new ExitError(Status.error);
 }
 
@@ -222,7 +222,7 @@ async function memoryOf(endpoint: string): Promise<number> {
   return Number(value);
 }
 
-const dataScale: Command<ToolFace> = {
+const dataScale: Command<ToolIo> = {
   use: "datascale [options]",
   short: "Check the memory usage of holding data for different workloads on a given server endpoint.",
   long: "Only the first endpoint is used.",
@@ -263,7 +263,7 @@ const dataScale: Command<ToolFace> = {
   },
 };
 
-export const check: Command<ToolFace> = {
+export const check: Command<ToolIo> = {
   use: "check",
   short: "commands for checking properties of the etcd cluster",
   commands: [perf, dataScale],

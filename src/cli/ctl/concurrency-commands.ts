@@ -1,8 +1,11 @@
-/** lock and elect, by the server's own lock and election services; the session is a lease kept alive here. */
+/**
+ * lock and elect, by the server's own lock and election services; the session is a lease kept alive
+ * here.
+ */
 import * as api from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";
 import { badArguments, type Call, type Ctl, Status, withClient } from "./context.ts";
 import { GrpcError } from "./grpc-error.ts";
@@ -60,10 +63,10 @@ function ignoreRpc(error: unknown): void {
 }
 
 /** A promise of the first SIGINT or SIGTERM, and how to stop listening. */
-function stopped(face: ToolFace): { signal: Promise<"signal">; off: () => void } {
+function stopped(io: ToolIo): { signal: Promise<"signal">; off: () => void } {
   let off = (): void => undefined;
   const signal = new Promise<"signal">((resolve) => {
-    off = face.onSignal(() => resolve("signal"));
+    off = io.onSignal(() => resolve("signal"));
   });
   return { signal, off };
 }
@@ -88,7 +91,7 @@ async function showOwn(client: Client, { printer, timeoutMs }: Ctl, key: Uint8Ar
   return own;
 }
 
-export const lock: Command<ToolFace> = {
+export const lock: Command<ToolIo> = {
   use: "lock <lockname> [exec-command arg1 arg2 ...]",
   short: "Acquires a named lock",
   flags: [{ name: "ttl", kind: "int", default: 10, help: "timeout for session" }],
@@ -100,15 +103,15 @@ export const lock: Command<ToolFace> = {
 };
 
 async function holdLock(client: Client, ctl: Ctl, name: string, program: readonly string[], call: Call): Promise<void> {
-  const { face } = ctl;
-  const stop = stopped(face);
+  const { io } = ctl;
+  const stop = stopped(io);
   const session = await Session.open(client, Number(call.flags.integer("ttl")));
   try {
     const request = api.LockRequest.create({ name: keyOf(name), lease: session.id });
     const { key, header } = await untilStopped(stop.signal, (signal) => client.call(api.LockService.lock, request, { signal }));
     try {
       if (program.length > 0) {
-        const status = await face.runProgram(program, {
+        const status = await io.runProgram(program, {
           ETCD_LOCK_KEY: Buffer.from(key).toString("utf8"),
           ETCD_LOCK_REV: String(header?.revision ?? 0),
         });
@@ -126,7 +129,7 @@ async function holdLock(client: Client, ctl: Ctl, name: string, program: readonl
   }
 }
 
-export const elect: Command<ToolFace> = {
+export const elect: Command<ToolIo> = {
   use: "elect <election-name> [proposal]",
   short: "Observes and participates in leader election",
   flags: [{ name: "listen", short: "l", kind: "bool", help: "observation mode" }],
@@ -145,8 +148,8 @@ export const elect: Command<ToolFace> = {
   },
 };
 
-async function observe(client: Client, { printer, face }: Ctl, name: string): Promise<void> {
-  const stop = stopped(face);
+async function observe(client: Client, { printer, io }: Ctl, name: string): Promise<void> {
+  const stop = stopped(io);
   const abort = new AbortController();
   void stop.signal.then(() => abort.abort());
   try {
@@ -165,7 +168,7 @@ async function observe(client: Client, { printer, face }: Ctl, name: string): Pr
 }
 
 async function campaign(client: Client, ctl: Ctl, name: string, proposal: string): Promise<void> {
-  const stop = stopped(ctl.face);
+  const stop = stopped(ctl.io);
   const session = await Session.open(client, ELECTION_TTL_SECONDS);
   try {
     const request = api.CampaignRequest.create({ name: keyOf(name), lease: session.id, value: keyOf(proposal) });

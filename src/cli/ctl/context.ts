@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { MESSAGE_BYTES_MAX } from "../../base/message-limits.ts";
 import { ExitError, type Invocation } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import type { FlagSet, FlagSpec } from "../cobra/flags.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { Client } from "./client.ts";
 import type { Credentials } from "./credentials.ts";
 import { discoverEndpoints } from "./discovery.ts";
@@ -24,7 +24,7 @@ export const Status = {
   badArguments: 128,
 } as const;
 
-export type Call = Invocation<ToolFace>;
+export type Call = Invocation<ToolIo>;
 
 export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   { name: "endpoints", kind: "strings", default: ["127.0.0.1:2379"], help: "server endpoints" },
@@ -66,58 +66,60 @@ export function variableOf(flag: string): string {
 
 /** A line in the form of the logs of etcd's client. */
 export function logLine(
-  face: ToolFace,
+  io: ToolIo,
   level: "info" | "warn" | "fatal",
   message: string,
   fields: Readonly<Record<string, unknown>> = {},
 ): void {
-  face.stderr(`${JSON.stringify({ level, ts: new Date().toISOString(), logger: "etcd-client", msg: message, ...fields })}\n`);
+  io.stderr(`${JSON.stringify({ level, ts: new Date().toISOString(), logger: "etcd-client", msg: message, ...fields })}\n`);
 }
 
 /** Applies the environment variables. Setting both a flag and its variable is an error. */
-function readVariables(face: ToolFace, flags: FlagSet): void {
+function readVariables(io: ToolIo, flags: FlagSet): void {
   const known = new Set(OTHER_VARIABLES);
   for (const { name } of GLOBAL_FLAGS) {
     const variable = variableOf(name);
     known.add(variable);
-    const value = face.environment[variable];
+    const value = io.environment[variable];
     if (value === undefined || value === "") continue;
     if (flags.has(name)) {
       const text =
         "conflicting environment variable is shadowed by corresponding command-line flag (either unset environment variable or disable flag))";
-      logLine(face, "fatal", text, { "environment-variable": variable });
+      logLine(io, "fatal", text, { "environment-variable": variable });
       throw new ExitError(Status.error);
     }
     try {
       flags.set(name, value);
     } catch (error) {
-      logLine(face, "warn", "ignored an environment variable that cannot be read", {
+      logLine(io, "warn", "ignored an environment variable that cannot be read", {
         "environment-variable": variable,
         error: String(error),
       });
     }
   }
-  for (const [name, value] of Object.entries(face.environment)) {
+  for (const [name, value] of Object.entries(io.environment)) {
     if (name.startsWith(VARIABLE_PREFIX) && !known.has(name))
-      logLine(face, "warn", "unrecognized environment variable", { "environment-variable": `${name}=${value}` });
+      logLine(io, "warn", "unrecognized environment variable", { "environment-variable": `${name}=${value}` });
   }
 }
 
-/** Everything that talks to servers goes through here, after a command's own arguments were checked. */
+/**
+ * Everything that talks to servers goes through here, after a command's own arguments were checked.
+ */
 export class Ctl {
-  readonly face: ToolFace;
+  readonly io: ToolIo;
   readonly flags: FlagSet;
   readonly printer: Printer;
   readonly #clients = new Set<Client>();
 
   /** @throws ExitError when variables or the output format make no sense */
   constructor(call: Call) {
-    this.face = call.context;
+    this.io = call.context;
     this.flags = call.flags;
-    readVariables(this.face, this.flags);
+    readVariables(this.io, this.flags);
     const format = this.flags.string("write-out");
     if (!isFormat(format)) throw new ExitError(Status.badFeature, "unsupported output format");
-    this.printer = printerOf(format, this.flags.bool("hex"), this.face);
+    this.printer = printerOf(format, this.flags.bool("hex"), this.io);
   }
 
   get timeoutMs(): number {
@@ -131,9 +133,12 @@ export class Ctl {
     return discoverEndpoints(domain, this.flags.string("discovery-srv-name"), { insecure: this.flags.bool("insecure-discovery") });
   }
 
-  /** A client that has authenticated, if that was asked for. @throws ExitError when that is not possible */
+  /**
+   * A client that has authenticated, if that was asked for. @throws ExitError when that is not
+   * possible
+   */
   async connect(endpoints?: readonly string[], overrides: ConnectOverrides = {}): Promise<Client> {
-    const { flags, face } = this;
+    const { flags, io } = this;
     const chosen = endpoints ?? (await this.endpoints());
     if (chosen.length === 0) throw new ExitError(Status.badConnection, "etcdclient: no available endpoints");
     const credentials = overrides.credentials ?? (await this.#credentials());
@@ -156,7 +161,7 @@ export class Ctl {
         maxRecvBytes: Number(flags.integer("max-recv-bytes")) || MESSAGE_BYTES_MAX,
       },
       credentials,
-      (message, fields) => logLine(face, "warn", message, fields),
+      (message, fields) => logLine(io, "warn", message, fields),
     );
     this.#clients.add(client);
     try {
@@ -181,7 +186,7 @@ export class Ctl {
       if (user !== "") throw new ExitError(Status.badArguments, "--auth-jwt-token and --user cannot be set at the same time, choose one");
       return { token };
     }
-    return user === "" ? undefined : userCredentials(this.face, user, this.flags.string("password"));
+    return user === "" ? undefined : userCredentials(this.io, user, this.flags.string("password"));
   }
 }
 
@@ -197,12 +202,14 @@ export interface TlsPaths {
   readonly insecure: boolean;
 }
 
-/** `name`, `name:password`, or a name with the password apart; asks for a password that is nowhere. */
-export async function userCredentials(face: ToolFace, user: string, password: string): Promise<Credentials> {
+/**
+ * `name`, `name:password`, or a name with the password apart; asks for a password that is nowhere.
+ */
+export async function userCredentials(io: ToolIo, user: string, password: string): Promise<Credentials> {
   const colon = user.indexOf(":");
   if (password !== "") return { user, password };
   if (colon >= 0) return { user: user.slice(0, colon), password: user.slice(colon + 1) };
-  return { user, password: await face.stdin.readSecret("Password: ") };
+  return { user, password: await io.stdin.readSecret("Password: ") };
 }
 
 function readTls(files: TlsPaths, skipVerify: boolean): Pick<ConnectOptions, "tls" | "secureTls"> {

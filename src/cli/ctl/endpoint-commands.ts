@@ -3,8 +3,8 @@ import * as api from "../../api/index.ts";
 import { hexId } from "../../base/ids.ts";
 import { formatDurationMs } from "../../embed/index.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import { siBytes, table } from "../cobra/go-format.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";
 import { type Ctl, Status, withCtl } from "./context.ts";
 import { goJson, goString } from "./go-json.ts";
@@ -41,12 +41,12 @@ interface Health {
 
 const HEALTH_KEY = keyOf("health");
 
-const health: Command<ToolFace> = {
+const health: Command<ToolIo> = {
   use: "health",
   short: "Checks the healthiness of endpoints specified in `--endpoints` flag",
   run: (call) =>
     withCtl(call, async (ctl) => {
-      const { printer, face } = ctl;
+      const { printer, io } = ctl;
       const results: Health[] = [];
       await Promise.all(
         (await endpointsOf(ctl)).map(async (endpoint) => {
@@ -58,7 +58,7 @@ const health: Command<ToolFace> = {
         simple: () =>
           results.flatMap((result) => {
             if (result.error === "") return [`${result.endpoint} is healthy: successfully committed proposal: took = ${result.took}`];
-            face.stderr(`${result.endpoint} is unhealthy: failed to commit proposal: ${result.error}\n`);
+            io.stderr(`${result.endpoint} is unhealthy: failed to commit proposal: ${result.error}\n`);
             return [];
           }),
         json: () =>
@@ -156,12 +156,12 @@ function statusRow(endpoint: string, status: api.StatusResponse): string[] {
   ];
 }
 
-const status: Command<ToolFace> = {
+const status: Command<ToolIo> = {
   use: "status",
   short: "Prints out the status of endpoints specified in `--endpoints` flag",
   run: (call) =>
     withCtl(call, async (ctl) => {
-      const { printer, face, timeoutMs } = ctl;
+      const { printer, io, timeoutMs } = ctl;
       const answers: { endpoint: string; status: api.StatusResponse }[] = [];
       let failed = false;
       for (const endpoint of await endpointsOf(ctl)) {
@@ -169,7 +169,7 @@ const status: Command<ToolFace> = {
           client.call(api.MaintenanceService.status, api.StatusRequest.create(), { timeoutMs }),
         );
         if (answer instanceof GrpcError) {
-          face.stderr(`Failed to get the status of endpoint ${endpoint} (${answer.message})\n`);
+          io.stderr(`Failed to get the status of endpoint ${endpoint} (${answer.message})\n`);
           failed = true;
         } else {
           answers.push({ endpoint, status: answer });
@@ -208,20 +208,20 @@ const status: Command<ToolFace> = {
     }),
 };
 
-const hashKv: Command<ToolFace> = {
+const hashKv: Command<ToolIo> = {
   use: "hashkv",
   short: "Prints the KV history hash for each endpoint in --endpoints",
   flags: [{ name: "rev", kind: "int", help: "maximum revision to hash (default: latest revision)" }],
   run: (call) =>
     withCtl(call, async (ctl) => {
-      const { printer, face, timeoutMs } = ctl;
+      const { printer, io, timeoutMs } = ctl;
       const answers: { endpoint: string; hash: api.HashKVResponse }[] = [];
       let failure: GrpcError | undefined;
       const request = api.HashKVRequest.create({ revision: Number(call.flags.integer("rev")) });
       for (const endpoint of await endpointsOf(ctl)) {
         const answer = await ask(ctl, endpoint, (client) => client.call(api.MaintenanceService.hashKv, request, { timeoutMs }));
         if (answer instanceof GrpcError) {
-          face.stderr(`Failed to get the hash of endpoint ${endpoint} (${answer.message})\n`);
+          io.stderr(`Failed to get the hash of endpoint ${endpoint} (${answer.message})\n`);
           failure = answer;
         } else {
           answers.push({ endpoint, hash: answer });
@@ -246,7 +246,7 @@ const hashKv: Command<ToolFace> = {
     }),
 };
 
-export const endpoint: Command<ToolFace> = {
+export const endpoint: Command<ToolIo> = {
   use: "endpoint",
   short: "Endpoint related commands",
   persistentFlags: [{ name: "cluster", kind: "bool", help: "use all endpoints from the cluster member list" }],

@@ -1,4 +1,7 @@
-/** Messages as Go's encoding/json prints the structs that are generated for them: names of the .proto file, zero values left out, numbers as numbers. */
+/**
+ * Messages as Go's encoding/json prints the structs that are generated for them: names of the
+ * .proto file, zero values left out, numbers as numbers.
+ */
 import type { FieldDescriptor, MessageType } from "../../api/index.ts";
 import { base64Text } from "../../base/bytes.ts";
 

@@ -27,7 +27,10 @@ export interface CallOptions {
   readonly onFailure?: ((error: GrpcError, attempt: number) => void) | undefined;
 }
 
-/** A stream in both directions. Reading ends, or rejects with a GrpcError, when the call ends; leaving the loop ends the call. */
+/**
+ * A stream in both directions. Reading ends, or rejects with a GrpcError, when the call ends;
+ * leaving the loop ends the call.
+ */
 export interface DuplexCall<Request, Response> extends AsyncIterable<Response> {
   send(message: Request): void;
   cancel(): void;

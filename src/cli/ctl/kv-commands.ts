@@ -4,8 +4,8 @@ import * as api from "../../api/index.ts";
 import { pause } from "../../base/waiting.ts";
 import type { Command } from "../cobra/command.ts";
 import { ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import { NumberError, parseInteger } from "../cobra/flags.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";
 import { clock } from "./clock.ts";
 import { badArguments, Status, withClient } from "./context.ts";
@@ -14,7 +14,7 @@ import { counter, DEL_FLAGS, deleteRequest, GET_FLAGS, PUT_FLAGS, putRequest, ra
 
 const RANGE_DELETE_DELAY_MS = 2000;
 
-export const put: Command<ToolFace> = {
+export const put: Command<ToolIo> = {
   use: "put [options] <key> <value> (<value> can also be given from stdin)",
   short: "Puts the given key into the store",
   long: [
@@ -40,7 +40,7 @@ export const put: Command<ToolFace> = {
   },
 };
 
-export const get: Command<ToolFace> = {
+export const get: Command<ToolIo> = {
   use: "get [options] <key> [range_end]",
   short: "Gets the key or a range of keys",
   flags: GET_FLAGS,
@@ -72,7 +72,7 @@ async function streamed(client: Client, request: api.RangeRequest, timeoutMs: nu
   return whole;
 }
 
-export const del: Command<ToolFace> = {
+export const del: Command<ToolIo> = {
   use: "del [options] <key> [range_end]",
   short: "Removes the specified key or range of keys [key, range_end)",
   flags: DEL_FLAGS,
@@ -91,7 +91,7 @@ export const del: Command<ToolFace> = {
   },
 };
 
-export const compaction: Command<ToolFace> = {
+export const compaction: Command<ToolIo> = {
   use: "compaction [options] <revision>",
   short: "Compacts the event history in etcd",
   flags: [{ name: "physical", kind: "bool", help: "'true' to wait for compaction to physically remove all old revisions" }],

@@ -1,4 +1,7 @@
-/** put, get and del: from arguments and flags to requests. Used by the commands and, line by line, by transactions. */
+/**
+ * put, get and del: from arguments and flags to requests. Used by the commands and, line by line,
+ * by transactions.
+ */
 import * as api from "../../api/index.ts";
 import { ExitError } from "../cobra/command.ts";
 import { type FlagSet, type FlagSpec, NumberError, parseInteger } from "../cobra/flags.ts";

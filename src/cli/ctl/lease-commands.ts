@@ -1,9 +1,9 @@
 /** lease grant, revoke, timetolive, list and keep-alive. */
 import * as api from "../../api/index.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import { NumberError, parseInteger } from "../cobra/flags.ts";
 import { quoted } from "../cobra/go-format.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { badArguments, type Call, type Ctl, Status, withClient } from "./context.ts";
 import { goJson } from "./go-json.ts";
 import { GrpcError } from "./grpc-error.ts";
@@ -40,7 +40,7 @@ function badConnection(error: unknown): unknown {
   return error instanceof GrpcError ? new ExitError(Status.badConnection, error.message) : error;
 }
 
-const grant: Command<ToolFace> = {
+const grant: Command<ToolIo> = {
   use: "grant <ttl>",
   short: "Creates leases",
   run: async (call) => {
@@ -71,7 +71,7 @@ const grant: Command<ToolFace> = {
   },
 };
 
-const revoke: Command<ToolFace> = {
+const revoke: Command<ToolIo> = {
   use: "revoke <leaseID>",
   short: "Revokes leases",
   run: async (call) => {
@@ -93,7 +93,7 @@ const revoke: Command<ToolFace> = {
   },
 };
 
-const timeToLive: Command<ToolFace> = {
+const timeToLive: Command<ToolIo> = {
   use: "timetolive <leaseID> [options]",
   short: "Get lease information",
   flags: [{ name: "keys", kind: "bool", help: "Get keys attached to this lease" }],
@@ -136,7 +136,7 @@ function showTimeToLive(printer: Printer, response: api.LeaseTimeToLiveResponse,
   });
 }
 
-const list: Command<ToolFace> = {
+const list: Command<ToolIo> = {
   use: "list",
   short: "List all active leases",
   run: (call) =>
@@ -157,7 +157,7 @@ const list: Command<ToolFace> = {
     }),
 };
 
-const keepAliveCommand: Command<ToolFace> = {
+const keepAliveCommand: Command<ToolIo> = {
   use: "keep-alive [options] <leaseID>",
   short: "Keeps leases alive (renew)",
   flags: [{ name: "once", kind: "bool", help: "Send one keep-alive and exit" }],
@@ -194,7 +194,7 @@ function showKeepAlive({ printer }: Ctl, { header, id, ttl }: api.LeaseKeepAlive
   });
 }
 
-export const lease: Command<ToolFace> = {
+export const lease: Command<ToolIo> = {
   use: "lease",
   short: "Lease related commands",
   commands: [grant, revoke, timeToLive, list, keepAliveCommand],

@@ -5,9 +5,9 @@ import * as api from "../../api/index.ts";
 import { hexId } from "../../base/ids.ts";
 import { formatDurationMs } from "../../embed/index.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import { NumberError, parseInteger } from "../cobra/flags.ts";
 import { siBytes } from "../cobra/go-format.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";
 import { badArguments, type Call, type Ctl, logLine, Status, withClient, withCtl } from "./context.ts";
 import { endpointsOf } from "./endpoint-commands.ts";
@@ -15,7 +15,7 @@ import { goJson } from "./go-json.ts";
 import { GrpcError } from "./grpc-error.ts";
 import type { Printer } from "./printer.ts";
 
-// -- alarm --------------------------------------------------------------------------------------------------------------------------------------
+// -- alarm --
 
 function alarmName(alarm: number): string {
   return api.AlarmTypeDescriptor.names.get(alarm) ?? String(alarm);
@@ -37,7 +37,7 @@ function noArguments(call: Call, name: string): void {
   if (call.args.length > 0) throw badArguments(`${name} command accepts no arguments`);
 }
 
-const alarmList: Command<ToolFace> = {
+const alarmList: Command<ToolIo> = {
   use: "list",
   short: "Lists all alarms",
   run: async (call) => {
@@ -48,7 +48,7 @@ const alarmList: Command<ToolFace> = {
   },
 };
 
-const alarmDisarm: Command<ToolFace> = {
+const alarmDisarm: Command<ToolIo> = {
   use: "disarm",
   short: "Disarms all alarms",
   run: async (call) => {
@@ -65,17 +65,17 @@ const alarmDisarm: Command<ToolFace> = {
   },
 };
 
-export const alarm: Command<ToolFace> = { use: "alarm", short: "Alarm related commands", commands: [alarmDisarm, alarmList] };
+export const alarm: Command<ToolIo> = { use: "alarm", short: "Alarm related commands", commands: [alarmDisarm, alarmList] };
 
-// -- defrag -------------------------------------------------------------------------------------------------------------------------------------
+// -- defrag --
 
-export const defrag: Command<ToolFace> = {
+export const defrag: Command<ToolIo> = {
   use: "defrag",
   short: "Defragments the storage of the etcd members with given endpoints",
   flags: [{ name: "cluster", kind: "bool", help: "use all endpoints from the cluster member list" }],
   run: (call) =>
     withCtl(call, async (ctl) => {
-      const { face, timeoutMs } = ctl;
+      const { io, timeoutMs } = ctl;
       let failed = false;
       // Sequentially, because a defragmenting etcd member serves no other requests.
       for (const endpoint of await endpointsOf(ctl)) {
@@ -84,10 +84,10 @@ export const defrag: Command<ToolFace> = {
         const took = (): string => formatDurationMs(performance.now() - started);
         try {
           await client.call(api.MaintenanceService.defragment, api.DefragmentRequest.create(), { timeoutMs });
-          face.stdout(`Finished defragmenting etcd member[${endpoint}]. took ${took()}\n`);
+          io.stdout(`Finished defragmenting etcd member[${endpoint}]. took ${took()}\n`);
         } catch (error) {
           if (!(error instanceof GrpcError)) throw error;
-          face.stderr(`Failed to defragment etcd member[${endpoint}]. took ${took()}. (${error.message})\n`);
+          io.stderr(`Failed to defragment etcd member[${endpoint}]. took ${took()}. (${error.message})\n`);
           failed = true;
         }
       }
@@ -95,9 +95,9 @@ export const defrag: Command<ToolFace> = {
     }),
 };
 
-// -- move-leader ----------------------------------------------------------------------------------------------------------------------------
+// -- move-leader --
 
-export const moveLeader: Command<ToolFace> = {
+export const moveLeader: Command<ToolIo> = {
   use: "move-leader <transferee-member-id>",
   short: "Transfers leadership to another etcd cluster member.",
   run: async (call) => {
@@ -131,9 +131,9 @@ export const moveLeader: Command<ToolFace> = {
   },
 };
 
-// -- downgrade ----------------------------------------------------------------------------------------------------------------------------
+// -- downgrade --
 
-function downgradeCommand(name: "validate" | "enable" | "cancel", action: number, short: string): Command<ToolFace> {
+function downgradeCommand(name: "validate" | "enable" | "cancel", action: number, short: string): Command<ToolIo> {
   const wantsVersion = name !== "cancel";
   return {
     use: wantsVersion ? `${name} <TARGET_VERSION>` : name,
@@ -157,7 +157,7 @@ function downgradeCommand(name: "validate" | "enable" | "cancel", action: number
   };
 }
 
-export const downgrade: Command<ToolFace> = {
+export const downgrade: Command<ToolIo> = {
   use: "downgrade",
   short: "Downgrade related commands",
   commands: [
@@ -167,14 +167,14 @@ export const downgrade: Command<ToolFace> = {
   ],
 };
 
-// -- snapshot ---------------------------------------------------------------------------------------------------------------------------------
+// -- snapshot --
 
 const SECTOR_BYTES = 512;
 const DIGEST_BYTES = 32;
 /** How often a long download tells how far it is. */
 const PROGRESS_MS = 3000;
 
-const save: Command<ToolFace> = {
+const save: Command<ToolIo> = {
   use: "save <filename>",
   short: "Stores an etcd node backend snapshot to a given file",
   run: async (call) => {
@@ -195,8 +195,8 @@ const save: Command<ToolFace> = {
         if (error instanceof ExitError) throw error;
         throw new ExitError(Status.interrupted, (error as Error).message);
       }
-      ctl.face.stdout(`Snapshot saved at ${path}\n`);
-      if (version !== "") ctl.face.stdout(`Server version ${version}\n`);
+      ctl.io.stdout(`Snapshot saved at ${path}\n`);
+      if (version !== "") ctl.io.stdout(`Server version ${version}\n`);
     });
   },
 };
@@ -205,7 +205,7 @@ const save: Command<ToolFace> = {
  * Downloads to a temporary file and renames it once it is complete, verified and fsynced. Returns
  * the server's storage version.
  */
-async function download(client: Client, path: string, timeoutMs: number | undefined, { face }: Ctl): Promise<string> {
+async function download(client: Client, path: string, timeoutMs: number | undefined, { io }: Ctl): Promise<string> {
   const part = `${path}.part`;
   const file = await open(part, "w", 0o600).catch((error: unknown) => {
     const { code, message } = error as NodeJS.ErrnoException;
@@ -215,8 +215,8 @@ async function download(client: Client, path: string, timeoutMs: number | undefi
   const started = performance.now();
   let version = "";
   try {
-    logLine(face, "info", "created temporary db file", { path: part });
-    logLine(face, "info", "fetching snapshot", { endpoint: client.endpoints[0] });
+    logLine(io, "info", "created temporary db file", { path: part });
+    logLine(io, "info", "fetching snapshot", { endpoint: client.endpoints[0] });
     const digest = createHash("sha256");
     // The last bytes received. They may be the digest, so they are not hashed yet.
     let tail: Buffer = Buffer.alloc(0);
@@ -232,12 +232,12 @@ async function download(client: Client, path: string, timeoutMs: number | undefi
       tail = Buffer.from(known.subarray(end));
       if (performance.now() - toldMs < PROGRESS_MS) continue;
       toldMs = performance.now();
-      logLine(face, "info", "downloading", { received: siBytes(bytes), remaining: siBytes(response.remainingBytes) });
+      logLine(io, "info", "downloading", { received: siBytes(bytes), remaining: siBytes(response.remainingBytes) });
     }
     if (bytes % SECTOR_BYTES !== DIGEST_BYTES) throw new Error(`sha256 checksum not found [bytes: ${bytes}]`);
     if (!digest.digest().equals(tail)) throw new Error("the snapshot does not match its sha256 checksum");
     await file.sync();
-    logLine(face, "info", "fetched snapshot", {
+    logLine(io, "info", "fetched snapshot", {
       endpoint: client.endpoints[0],
       size: siBytes(bytes),
       took: formatDurationMs(performance.now() - started),
@@ -250,11 +250,11 @@ async function download(client: Client, path: string, timeoutMs: number | undefi
   }
   await file.close();
   await rename(part, path);
-  logLine(face, "info", "saved", { path });
+  logLine(io, "info", "saved", { path });
   return version;
 }
 
-export const snapshot: Command<ToolFace> = {
+export const snapshot: Command<ToolIo> = {
   use: "snapshot",
   short: "Manages etcd node snapshots",
   example: [

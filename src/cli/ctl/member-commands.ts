@@ -3,9 +3,9 @@ import * as api from "../../api/index.ts";
 import { compareIds, hexId } from "../../base/ids.ts";
 import { parseUrls } from "../../embed/index.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import { NumberError, parseInteger } from "../cobra/flags.ts";
 import { table } from "../cobra/go-format.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { badArguments, type Call, Status, withClient } from "./context.ts";
 import { goJson, goString, type HexNames } from "./go-json.ts";
 import type { Printer } from "./printer.ts";
@@ -41,7 +41,7 @@ function peerUrls(text: string): string[] {
   }
 }
 
-const add: Command<ToolFace> = {
+const add: Command<ToolIo> = {
   use: "add <memberName> [options]",
   short: "Adds a member into the cluster",
   flags: [
@@ -62,7 +62,8 @@ const add: Command<ToolFace> = {
         timeoutMs,
       });
       const newId = response.member?.id ?? 0n;
-      // The server lists the members in the order of their ids; the new one may be shown before it has a name.
+      // The server lists the members in the order of their ids; the new one may be shown before it
+      // has a name.
       const members = response.members
         .flatMap((member) => member.peerUrls.map((url) => `${member.id === newId ? name : member.name}=${url}`))
         .join(",");
@@ -82,7 +83,7 @@ const add: Command<ToolFace> = {
   },
 };
 
-const remove: Command<ToolFace> = {
+const remove: Command<ToolIo> = {
   use: "remove <memberID>",
   short: "Removes a member from the cluster",
   run: async (call) => {
@@ -98,7 +99,7 @@ const remove: Command<ToolFace> = {
   },
 };
 
-const update: Command<ToolFace> = {
+const update: Command<ToolIo> = {
   use: "update <memberID> [options]",
   short: "Updates a member in the cluster",
   flags: [{ name: "peer-urls", kind: "string", help: "comma separated peer URLs for the updated member." }],
@@ -118,7 +119,7 @@ const update: Command<ToolFace> = {
   },
 };
 
-const promote: Command<ToolFace> = {
+const promote: Command<ToolIo> = {
   use: "promote <memberID>",
   short: "Promotes a non-voting member in the cluster",
   long: "Promotes a non-voting learner member to a voting one in the cluster.",
@@ -135,7 +136,7 @@ const promote: Command<ToolFace> = {
   },
 };
 
-const list: Command<ToolFace> = {
+const list: Command<ToolIo> = {
   use: "list",
   short: "Lists all members in the cluster",
   long: [
@@ -187,7 +188,7 @@ function showMembers(printer: Printer, response: api.MemberListResponse): void {
   });
 }
 
-export const member: Command<ToolFace> = {
+export const member: Command<ToolIo> = {
   use: "member",
   short: "Membership related commands",
   commands: [add, remove, update, promote, list],

@@ -1,7 +1,7 @@
 /** make-mirror: copies keys to another cluster, then follows their changes. */
 import * as api from "../../api/index.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";
 import { badArguments, type Call, type Ctl, Status, userCredentials, withCtl } from "./context.ts";
 import { EVERYTHING, type KeyRange, keyOf, prefixRange } from "./key-ranges.ts";
@@ -11,7 +11,7 @@ import { WatchStream } from "./watcher.ts";
 const PAGE_KEYS = 1000;
 const REPORT_MS = 30_000;
 
-export const makeMirror: Command<ToolFace> = {
+export const makeMirror: Command<ToolIo> = {
   use: "make-mirror [options] <destination>",
   short: "Makes a mirror at the destination etcd cluster",
   flags: [
@@ -161,6 +161,6 @@ class MirrorWriter {
       this.total += 1;
     }
     await flush();
-    if (this.#ctl.flags.bool("debug")) this.#ctl.face.stderr(`mirrored ${this.total} changes\n`);
+    if (this.#ctl.flags.bool("debug")) this.#ctl.io.stderr(`mirrored ${this.total} changes\n`);
   }
 }

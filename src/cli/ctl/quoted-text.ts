@@ -2,7 +2,10 @@
 
 const SIMPLE_ESCAPES: Readonly<Record<string, number>> = { a: 7, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11, "\\": 0x5c, '"': 0x22, "'": 0x27 };
 
-/** A quoted text at the beginning of `line` (spaces may stand before it): its bytes and what follows. Undefined when there is none. */
+/**
+ * A quoted text at the beginning of `line` (spaces may stand before it): its bytes and what
+ * follows. Undefined when there is none.
+ */
 export function takeQuoted(line: string): { bytes: Uint8Array; rest: string } | undefined {
   const text = line.trimStart();
   if (text.startsWith("`")) {
@@ -43,7 +46,10 @@ function takeEscape(text: string, at: number): { bytes: Buffer; end: number } | 
   return { bytes: Buffer.from(String.fromCodePoint(code), "utf8"), end: at + 2 + digits };
 }
 
-/** The words of a line, as a shell would part them: in double quotes with escapes, in single quotes as they are. */
+/**
+ * The words of a line, as a shell would part them: in double quotes with escapes, in single quotes
+ * as they are.
+ */
 export function splitWords(line: string): string[] {
   return (line.match(/"(?:[^"\\]|\\.)*"|'[^']*'|[^'"\s]\S*[^'"\s]?/g) ?? []).map((word) => {
     if (word.length >= 2 && word.startsWith("'") && word.endsWith("'")) return word.slice(1, -1);

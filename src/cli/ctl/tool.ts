@@ -1,7 +1,7 @@
 /** All commands of the client tool, put together. */
 import type { Command, Tool } from "../cobra/command.ts";
 import { completionCommand } from "../cobra/completion.ts";
-import type { ToolFace } from "../cobra/face.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { flagLines } from "../cobra/usage.ts";
 import { versionText } from "../cobra/version.ts";
 import { auth, role, user } from "./auth-commands.ts";
@@ -27,26 +27,26 @@ const Group = {
   utility: "Utility commands",
 } as const;
 
-function grouped(group: string, commands: readonly Command<ToolFace>[]): Command<ToolFace>[] {
+function grouped(group: string, commands: readonly Command<ToolIo>[]): Command<ToolIo>[] {
   return commands.map((command) => {
     if (command.commands === undefined || command === snapshot) return { ...command, group };
     return { ...command, group, listed: `${command.short}. Use \`${NAME} ${command.use} --help\` to see subcommands` };
   });
 }
 
-const options: Command<ToolFace> = {
+const options: Command<ToolIo> = {
   use: "options",
   short: "Show the global command-line flags",
   run: ({ context }) => context.stdout(`The following options can be passed to any command:\n\n${flagLines(GLOBAL_FLAGS).join("\n")}\n`),
 };
 
-const version: Command<ToolFace> = {
+const version: Command<ToolIo> = {
   use: "version",
   short: `Prints the version of ${NAME}`,
   run: ({ context }) => context.stdout(versionText("etcdctl")),
 };
 
-const commands: readonly Command<ToolFace>[] = [
+const commands: readonly Command<ToolIo>[] = [
   ...grouped(Group.kv, [get, put, del, txn, compaction, watch, lease]),
   ...grouped(Group.cluster, [alarm, defrag, endpoint, moveLeader, member, snapshot, downgrade]),
   ...grouped(Group.concurrency, [lock, elect]),
@@ -54,7 +54,7 @@ const commands: readonly Command<ToolFace>[] = [
   ...grouped(Group.utility, [makeMirror, check, version, options]),
 ];
 
-export const ctlTool: Tool<ToolFace> = {
+export const ctlTool: Tool<ToolIo> = {
   use: NAME,
   short: "A command line client for etcd clusters, of holdfast or of etcd.",
   persistentFlags: GLOBAL_FLAGS,

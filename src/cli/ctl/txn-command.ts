@@ -1,9 +1,9 @@
 /** txn: compares and requests, line by line from the standard input. */
 import * as api from "../../api/index.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import { FlagError, FlagSet, type FlagSpec, NumberError, parseInteger } from "../cobra/flags.ts";
 import { quoted } from "../cobra/go-format.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { flagLines } from "../cobra/usage.ts";
 import { badArguments, Status, withClient } from "./context.ts";
 import { showTxn } from "./kv-answers.ts";
@@ -17,7 +17,7 @@ const RESULTS = new Map<string, number>([
   ["<", api.CompareResult.LESS],
 ]);
 
-export const txn: Command<ToolFace> = {
+export const txn: Command<ToolIo> = {
   use: "txn [options]",
   short: "Txn processes all the requests in one transaction",
   long: [
@@ -37,18 +37,18 @@ export const txn: Command<ToolFace> = {
   ].join("\n"),
   flags: [{ name: "interactive", short: "i", kind: "bool", help: "Prompt for each part of the transaction" }],
   run: async (call) => {
-    const { args, flags, context: face } = call;
+    const { args, flags, context: io } = call;
     if (args.length > 0) throw badArguments("txn command does not accept argument");
     const prompt = (text: string): void => {
-      if (flags.bool("interactive")) face.stdout(`${text}\n`);
+      if (flags.bool("interactive")) io.stdout(`${text}\n`);
     };
     const request = api.TxnRequest.create();
     prompt("compares:");
-    for (const line of await section(face)) request.compare.push(parseCompare(line));
+    for (const line of await section(io)) request.compare.push(parseCompare(line));
     prompt("success requests (get, put, del):");
-    for (const line of await section(face)) request.success.push(await parseOperation(line, face));
+    for (const line of await section(io)) request.success.push(await parseOperation(line, io));
     prompt("failure requests (get, put, del):");
-    for (const line of await section(face)) request.failure.push(await parseOperation(line, face));
+    for (const line of await section(io)) request.failure.push(await parseOperation(line, io));
     await withClient(call, async (client, { printer, timeoutMs }) =>
       showTxn(printer, await client.call(api.KvService.txn, request, { timeoutMs })),
     );
@@ -56,10 +56,10 @@ export const txn: Command<ToolFace> = {
 };
 
 /** Lines up to the next empty one. */
-async function section(face: ToolFace): Promise<string[]> {
+async function section(io: ToolIo): Promise<string[]> {
   const lines: string[] = [];
   for (;;) {
-    const line = await face.stdin.readLine();
+    const line = await io.stdin.readLine();
     if (line === undefined) throw new ExitError(Status.invalidInput, "EOF");
     const text = line.trim();
     if (text === "") return lines;
@@ -113,7 +113,7 @@ export function parseCompare(line: string): api.Compare {
 
 const OPERATIONS: Readonly<Record<string, readonly FlagSpec[]>> = { put: PUT_FLAGS, get: GET_FLAGS, del: DEL_FLAGS };
 
-async function parseOperation(line: string, face: ToolFace): Promise<api.RequestOp> {
+async function parseOperation(line: string, io: ToolIo): Promise<api.RequestOp> {
   const [name = "", ...words] = splitWords(line);
   if (words.length === 0) throw new ExitError(Status.invalidInput, `invalid txn compare request: ${line}`);
   const specs = OPERATIONS[name];
@@ -124,7 +124,7 @@ async function parseOperation(line: string, face: ToolFace): Promise<api.Request
     ({ words: args } = flags.parse(words));
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
-    face.stderr(`Error: ${error.message}\nFlags of ${name}:\n${flagLines(specs).join("\n")}\n\n`);
+    io.stderr(`Error: ${error.message}\nFlags of ${name}:\n${flagLines(specs).join("\n")}\n\n`);
     throw new ExitError(Status.invalidInput, `invalid txn request: ${line}`);
   }
   if (name === "put") return api.RequestOp.create({ requestPut: await putRequest(args, flags, async () => undefined) });

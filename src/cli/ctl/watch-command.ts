@@ -1,9 +1,9 @@
 /** watch, also with programs to run for events, and interactively with several watches. */
 import * as api from "../../api/index.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import { FlagError, FlagSet, type FlagSpec } from "../cobra/flags.ts";
 import { quoted } from "../cobra/go-format.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";
 import { badArguments, type Ctl, Status, withClient } from "./context.ts";
 import { type KeyRange, keyOf, prefixRange } from "./key-ranges.ts";
@@ -23,7 +23,7 @@ const LINE_FLAGS: readonly FlagSpec[] = [
 ];
 const PROGRESS_FLAG: FlagSpec = { name: "progress-notify", kind: "bool", help: "get periodic watch progress notification from server" };
 
-export const watch: Command<ToolFace> = {
+export const watch: Command<ToolIo> = {
   use: "watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
   short: "Watches events stream on keys or prefixes",
   flags: [{ name: "interactive", short: "i", kind: "bool", help: "Interactive mode" }, PROGRESS_FLAG, ...LINE_FLAGS],
@@ -58,11 +58,11 @@ interface Wanted {
   readonly program: readonly string[];
 }
 
-function wantedOf(args: readonly string[], dash: number, flags: FlagSet, face: ToolFace): Wanted {
+function wantedOf(args: readonly string[], dash: number, flags: FlagSet, io: ToolIo): Wanted {
   const keys = [...(dash < 0 ? args : args.slice(0, dash))];
   const program = dash < 0 ? [] : args.slice(dash);
-  const variableKey = face.environment[KEY_VARIABLE] ?? "";
-  const variableEnd = face.environment[END_VARIABLE] ?? "";
+  const variableKey = io.environment[KEY_VARIABLE] ?? "";
+  const variableEnd = io.environment[END_VARIABLE] ?? "";
   if (variableKey === "" && variableEnd !== "")
     throw badArguments(`${KEY_VARIABLE} is empty but got ${END_VARIABLE}=${JSON.stringify(variableEnd)}`);
   if (variableKey !== "" && keys.length > 0) throw badArguments("bad number of arguments (found conflicting environment key)");
@@ -83,30 +83,30 @@ function wantedOf(args: readonly string[], dash: number, flags: FlagSet, face: T
 function add(stream: WatchStream, wanted: Wanted, progressNotify: boolean, ctl: Ctl, onCanceled: () => void): void {
   const { range, startRevision, prevKv, program } = wanted;
   const request = api.WatchCreateRequest.create({ ...range, startRevision, prevKv, progressNotify });
-  const { face, printer } = ctl;
+  const { io, printer } = ctl;
   stream.add(request, async (response) => {
     if (response.canceled) {
       const why = response.compactRevision > 0 ? api.RPC_ERRORS.compacted[1] : response.cancelReason || api.RPC_ERRORS["watch-canceled"][1];
-      face.stderr(`watch was canceled (${why})\n`);
+      io.stderr(`watch was canceled (${why})\n`);
     }
-    if (isProgressNotify(response)) face.stdout(`progress notify: ${response.header?.revision}\n`);
+    if (isProgressNotify(response)) io.stdout(`progress notify: ${response.header?.revision}\n`);
     showWatch(printer, response);
     if (program.length > 0) {
-      for (const event of response.events) await runFor(event, response, program, face);
+      for (const event of response.events) await runFor(event, response, program, io);
     }
     if (response.canceled) onCanceled();
   });
 }
 
 /** Runs the program for one event. Its failure ends everything. */
-async function runFor(event: api.Event, response: api.WatchResponse, program: readonly string[], face: ToolFace): Promise<void> {
+async function runFor(event: api.Event, response: api.WatchResponse, program: readonly string[], io: ToolIo): Promise<void> {
   const fail = (why: string): ExitError => {
-    face.stderr(`command [${program.map((word) => quoted(word)).join(" ")}] error (${why})\n`);
+    io.stderr(`command [${program.map((word) => quoted(word)).join(" ")}] error (${why})\n`);
     return new ExitError(Status.error);
   };
   let status: number;
   try {
-    status = await face.runProgram(program, {
+    status = await io.runProgram(program, {
       ETCD_WATCH_REVISION: String(response.header?.revision ?? 0),
       ETCD_WATCH_EVENT_TYPE: event.type === api.EventType.DELETE ? '"DELETE"' : '"PUT"',
       ETCD_WATCH_KEY: quoted(event.kv?.key ?? ""),
@@ -131,36 +131,36 @@ async function interactive(client: Client, ctl: Ctl): Promise<void> {
 }
 
 async function readLines(stream: WatchStream, ctl: Ctl, progressNotify: boolean): Promise<void> {
-  const { face } = ctl;
+  const { io } = ctl;
   for (;;) {
-    const line = await face.stdin.readLine();
+    const line = await io.stdin.readLine();
     if (line === undefined) throw new ExitError(Status.invalidInput, "error reading watch request line: EOF");
     const words = splitWords(line);
     const [command, ...rest] = words;
     if (command === undefined) {
-      face.stderr(`Invalid command: ${line.trim()} (watch and progress supported)\n`);
+      io.stderr(`Invalid command: ${line.trim()} (watch and progress supported)\n`);
     } else if (command === "progress") {
       stream.progress();
     } else if (command !== "watch") {
-      face.stderr(`Invalid command ${line} (only support watch)\n`);
-    } else if (rest.length === 0 && (face.environment[KEY_VARIABLE] ?? "") === "") {
-      face.stderr(`Invalid command ${line} (command type or key is not provided)\n`);
+      io.stderr(`Invalid command ${line} (only support watch)\n`);
+    } else if (rest.length === 0 && (io.environment[KEY_VARIABLE] ?? "") === "") {
+      io.stderr(`Invalid command ${line} (command type or key is not provided)\n`);
     } else {
       try {
-        add(stream, lineWanted(rest, face), progressNotify, ctl, () => undefined);
+        add(stream, lineWanted(rest, io), progressNotify, ctl, () => undefined);
       } catch (error) {
         if (!(error instanceof KeyRangeError)) throw error;
-        face.stderr(`Invalid command ${line} (${error.message})\n`);
+        io.stderr(`Invalid command ${line} (${error.message})\n`);
       }
     }
   }
 }
 
-function lineWanted(words: readonly string[], face: ToolFace): Wanted {
+function lineWanted(words: readonly string[], io: ToolIo): Wanted {
   const flags = new FlagSet(LINE_FLAGS);
   try {
     const { words: args, dash } = flags.parse(words);
-    return wantedOf(args, dash, flags, face);
+    return wantedOf(args, dash, flags, io);
   } catch (error) {
     throw error instanceof FlagError ? badArguments(error.message) : error;
   }

@@ -18,7 +18,10 @@ function changed(watchId: bigint, at: readonly number[], revision: number): Resp
   return api.WatchResponse.create({ watchId, header: headerAt(revision), events });
 }
 
-/** Streams that say what is given and then break; the last one ends the test's signal. What was asked on each is kept. */
+/**
+ * Streams that say what is given and then break; the last one ends the test's signal. What was
+ * asked on each is kept.
+ */
 function scripted(
   streams: readonly (readonly Response[])[],
   end: () => void,

@@ -12,7 +12,10 @@ import { isPassing } from "./grpc-error.ts";
 
 export type WatchRequest = Omit<api.WatchCreateRequest, "watchId">;
 
-/** Called for every response but the one that a watch was created. Nothing else of the watch happens before it has resolved. */
+/**
+ * Called for every response but the one that a watch was created. Nothing else of the watch happens
+ * before it has resolved.
+ */
 export type OnResponse = (response: api.WatchResponse) => Promise<void>;
 
 interface Watch {

@@ -1,7 +1,10 @@
 /** What the executable carries beside its code. */
 import { getRawAsset } from "node:sea";
 
-/** Not a copy: part of the program's own memory, which cannot be written. @throws for a name that it does not have */
+/**
+ * Not a copy: part of the program's own memory, which cannot be written. @throws for a name that it
+ * does not have
+ */
 export function asset(name: string): Uint8Array {
   return new Uint8Array(getRawAsset(name) as ArrayBuffer);
 }

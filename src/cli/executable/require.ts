@@ -1,4 +1,7 @@
-/** Takes the place of `base/require-system.ts` in the executable: packages are in the same file, and native code is in its assets. */
+/**
+ * Takes the place of `base/require-system.ts` in the executable: packages are in the same file, and
+ * native code is in its assets.
+ */
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { loadAddon } from "./addons.ts";
 import { asset, textOf } from "./assets.ts";

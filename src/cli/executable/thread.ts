@@ -1,4 +1,7 @@
-/** Takes the place of `embed/thread/thread-program.ts` in the executable, whose only threads of that kind serve clients. */
+/**
+ * Takes the place of `embed/thread/thread-program.ts` in the executable, whose only threads of that
+ * kind serve clients.
+ */
 import { Worker } from "node:worker_threads";
 import { asset, textOf } from "./assets.ts";
 

@@ -1,8 +1,11 @@
-/** `holdfast join URL,URL,URL [--kubernetes[=DIRECTORY]] [flags]`: a server that finds its place in a cluster by itself. */
+/**
+ * `holdfast join URL,URL,URL [--kubernetes[=DIRECTORY]] [flags]`: a server that finds its place in
+ * a cluster by itself.
+ */
 import { parseUrls, ValueError } from "../../embed/index.ts";
 import { startInCluster } from "../../embed/start-in-cluster.ts";
 import { createLogger } from "../log.ts";
-import { type Ending, type ProcessFace, type RunningServer, runCli } from "../run.ts";
+import { type Ending, type ProcessIo, type RunningServer, runCli } from "../run.ts";
 import { isScaledAway, SERVICE_ACCOUNT } from "./stateful-set.ts";
 
 const HELP = `Usage:
@@ -30,9 +33,9 @@ interface Wanted {
 }
 
 /** Until the server has ended; `started` is told of it. */
-export async function runJoin(words: readonly string[], face: ProcessFace, started: (server: RunningServer) => void): Promise<Ending> {
+export async function runJoin(words: readonly string[], io: ProcessIo, started: (server: RunningServer) => void): Promise<Ending> {
   if (words.some((word) => /^--?(h|help)$/.test(word))) {
-    face.stdout(HELP);
+    io.stdout(HELP);
     return { status: 0 };
   }
   let wanted: Wanted;
@@ -40,21 +43,21 @@ export async function runJoin(words: readonly string[], face: ProcessFace, start
     wanted = readWords(words);
   } catch (error) {
     if (!(error instanceof ValueError)) throw error;
-    face.stderr(`${error.message}\n`);
+    io.stderr(`${error.message}\n`);
     return { status: 2 };
   }
   // The server has no signal handlers yet, and a container's PID 1 ignores unhandled signals.
   let waiting = true;
-  face.onSignal((signal) => {
-    if (waiting) face.end({ signal });
+  io.onSignal((signal) => {
+    if (waiting) io.end({ signal });
   });
-  const [username = "", ...password] = (face.environment.ETCDCTL_USER ?? "").split(":");
-  return runCli(wanted.flags, face, {
+  const [username = "", ...password] = (io.environment.ETCDCTL_USER ?? "").split(":");
+  return runCli(wanted.flags, io, {
     async startEtcd(config, options) {
       const server = await startInCluster(config, options, {
         founders: wanted.founders,
         credentials: username === "" ? undefined : { username, password: password.join(":") },
-        endsForGood: () => endsForGood(wanted.serviceAccount, config.name ?? "", face),
+        endsForGood: () => endsForGood(wanted.serviceAccount, config.name ?? "", io),
       });
       waiting = false;
       started(server);
@@ -63,14 +66,14 @@ export async function runJoin(words: readonly string[], face: ProcessFace, start
   });
 }
 
-async function endsForGood(serviceAccount: string | undefined, podName: string, face: ProcessFace): Promise<boolean> {
+async function endsForGood(serviceAccount: string | undefined, podName: string, io: ProcessIo): Promise<boolean> {
   if (serviceAccount === undefined) return false;
   try {
-    return await isScaledAway({ serviceAccount, podName, environment: face.environment });
+    return await isScaledAway({ serviceAccount, podName, environment: io.environment });
   } catch (error) {
     const log = createLogger({
-      ...{ level: "info", format: "json", streams: [{ write: (text) => face.stderr(text) }] },
-      ...{ wallMs: () => face.clock.wallMs(), callerOf: face.callerOf },
+      ...{ level: "info", format: "json", streams: [{ write: (text) => io.stderr(text) }] },
+      ...{ wallMs: () => io.clock.wallMs(), callerOf: io.callerOf },
     });
     log.warn({ error: String(error) }, "cannot tell whether this pod comes back; it stays a member");
     return false;

@@ -6,14 +6,14 @@ import { systemText } from "../../embed/index.ts";
 import { ExitError, type Invocation } from "../cobra/command.ts";
 import type { FlagSet } from "../cobra/flags.ts";
 import { createLogger, type ProcessLogger } from "../log.ts";
-import { type Ending, firstSignal, type ProcessFace } from "../run.ts";
+import { type Ending, firstSignal, type ProcessIo } from "../run.ts";
 import { ServiceManager } from "../systemd/service-manager.ts";
 
 const CLOSE_MS = 5000;
 
 /** One run of a proxy's command. */
 export interface ProxyContext {
-  readonly face: ProcessFace;
+  readonly io: ProcessIo;
   readonly words: readonly string[];
   /** Set by a command that a signal has ended. */
   ending?: Ending;
@@ -28,24 +28,24 @@ export interface Running {
 }
 
 export class ProxyRun {
-  readonly face: ProcessFace;
+  readonly io: ProcessIo;
   readonly flags: FlagSet;
   readonly log: ProcessLogger;
   readonly #context: ProxyContext;
 
   constructor({ context, flags }: Invocation<ProxyContext>, level: "info" | "debug" = "info") {
-    const { face, words } = context;
+    const { io, words } = context;
     this.#context = context;
-    this.face = face;
+    this.io = io;
     this.flags = flags;
-    const streams = [{ write: (text: string) => face.stderr(text) }];
-    this.log = createLogger({ level, format: "json", streams, wallMs: () => face.clock.wallMs(), callerOf: face.callerOf });
+    const streams = [{ write: (text: string) => io.stderr(text) }];
+    this.log = createLogger({ level, format: "json", streams, wallMs: () => io.clock.wallMs(), callerOf: io.callerOf });
     this.log.info({ args: ["holdfast", ...words] }, "Running: ");
   }
 
   /** Ends the run with status 1. @throws ExitError */
   refuse(message: string): never {
-    return refuse(this.face, message);
+    return refuse(this.io, message);
   }
 
   /** The file that a flag names; undefined without one. @throws ExitError */
@@ -72,11 +72,11 @@ export class ProxyRun {
 
   /** Until a signal comes, or it fails. */
   async untilStopped(running: Running): Promise<void> {
-    const { face, log } = this;
-    const manager = new ServiceManager({ ...face, log, notify: (socket, state) => face.notifySystemd(socket, state) });
+    const { io, log } = this;
+    const manager = new ServiceManager({ ...io, log, notify: (socket, state) => io.notifySystemd(socket, state) });
     void manager.ready();
     const failed = running.failed?.then((error) => ({ error }));
-    const first = await Promise.race([firstSignal(log, face), ...(failed === undefined ? [] : [failed])]);
+    const first = await Promise.race([firstSignal(log, io), ...(failed === undefined ? [] : [failed])]);
     const told = manager.stopping();
     await this.#closeWithin(running);
     manager.close();
@@ -89,7 +89,7 @@ export class ProxyRun {
   async #closeWithin(running: Running): Promise<void> {
     let timer: Timer | undefined;
     const late = new Promise<void>((resolve) => {
-      timer = this.face.clock.timer(CLOSE_MS, () => {
+      timer = this.io.clock.timer(CLOSE_MS, () => {
         this.log.warn({ "waited-ms": CLOSE_MS }, "closing took too long; leaving");
         resolve();
       });
@@ -100,8 +100,8 @@ export class ProxyRun {
 }
 
 /** Ends a run with status 1 and this line. @throws ExitError */
-export function refuse(face: ProcessFace, line: string): never {
-  face.stderr(`${line}\n`);
+export function refuse(io: ProcessIo, line: string): never {
+  io.stderr(`${line}\n`);
   throw new ExitError(1);
 }
 

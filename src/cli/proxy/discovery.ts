@@ -1,4 +1,7 @@
-/** `--discovery-srv` of both proxies: the members that a domain's SRV records name, and whether they can be trusted. */
+/**
+ * `--discovery-srv` of both proxies: the members that a domain's SRV records name, and whether they
+ * can be trusted.
+ */
 import type { Clock } from "../../base/clock.ts";
 import { tlsReason } from "../../base/tls-reasons.ts";
 import { secureSocket } from "../../grpc/index.ts";
@@ -12,7 +15,7 @@ const HANDSHAKE_MS = 5000;
  * certificate for the domain. @throws ExitError if the domain has no such records
  */
 export async function discoverMembers(run: ProxyRun, ca: string | Buffer | undefined): Promise<readonly SrvClient[]> {
-  const { flags, log, face } = run;
+  const { flags, log, io } = run;
   const domain = flags.string("discovery-srv");
   if (domain === "") return [];
   let found: readonly SrvClient[];
@@ -25,7 +28,7 @@ export async function discoverMembers(run: ProxyRun, ca: string | Buffer | undef
   log.info({ "srv-server": domain, endpoints }, "discovered cluster from SRV");
   if (flags.bool("insecure-discovery")) return found;
   log.info({ "srv-server": domain, endpoints }, "validating discovered SRV endpoints");
-  const reasons = await Promise.all(found.map((client) => distrust(client, domain, ca, face.clock)));
+  const reasons = await Promise.all(found.map((client) => distrust(client, domain, ca, io.clock)));
   const trusted = found.filter((_, at) => reasons[at] === undefined);
   const fields = { "srv-server": domain, endpoints: trusted.map(({ url }) => url) };
   const problems = reasons.filter((reason) => reason !== undefined);

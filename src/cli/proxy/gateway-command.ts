@@ -38,7 +38,7 @@ export const gateway: Command<ProxyContext> = {
 
 async function startGateway(invocation: Invocation<ProxyContext>): Promise<void> {
   const run = new ProxyRun(invocation);
-  const { flags, face, log } = run;
+  const { flags, io, log } = run;
   const discovered = await discoverMembers(run, run.file("trusted-ca-file"));
   const targets = discovered.length > 0 ? discovered : flags.strings("endpoints").map((endpoint) => targetOf(run, endpoint));
   if (targets.length === 0) run.refuse("no endpoints found");
@@ -53,7 +53,7 @@ async function startGateway(invocation: Invocation<ProxyContext>): Promise<void>
     retryDelayMs: flags.durationMs("retry-delay") || RETRY_DELAY_MS,
     // Each takes one for the client and one for the member.
     connectionsMax: Math.max(1, Math.floor((descriptorLimit() - OTHER_DESCRIPTORS) / 2)),
-    clock: face.clock,
+    clock: io.clock,
     random: systemRandom(),
     logger: log,
   });

@@ -92,13 +92,13 @@ export const grpcProxy: Command<ProxyContext> = {
 async function startGrpcProxy(invocation: Invocation<ProxyContext>): Promise<void> {
   checkFlags(invocation);
   const run = new ProxyRun(invocation, invocation.flags.bool("debug") ? "debug" : "info");
-  const { flags: given, face, log } = run;
+  const { flags: given, io, log } = run;
   const address =
     splitHostPort(given.string("listen-addr")) ?? run.refuse(`listen tcp: address ${given.string("listen-addr")}: missing port in address`);
   const upstream = await upstreamOf(run);
   const [resolverPrefix, advertisedUrl] = [given.string("resolver-prefix"), given.string("advertise-client-url")];
   const options: GrpcProxyOptions = {
-    ...{ clock: face.clock, random: systemRandom(), logger: log, upstream, advertisedUrl },
+    ...{ clock: io.clock, random: systemRandom(), logger: log, upstream, advertisedUrl },
     address: { kind: "tcp", ...address },
     metricsAddress: metricsAddressOf(run),
     tls: await listenerTls(run, address.host),
@@ -132,7 +132,7 @@ async function startGrpcProxy(invocation: Invocation<ProxyContext>): Promise<voi
 /** Rejects conflicting flags before starting, with etcd's texts. @throws ExitError */
 function checkFlags({ flags: given, context }: Invocation<ProxyContext>): void {
   const [prefix, ttl] = [given.string("resolver-prefix"), given.integer("resolver-ttl")];
-  const refuse = (message: string): never => refuseWith(context.face, message);
+  const refuse = (message: string): never => refuseWith(context.io, message);
   if (prefix !== "" && ttl < 1n) refuse(`invalid resolver-ttl ${ttl}`);
   if (prefix === "" && ttl > 0n) refuse(`invalid resolver-prefix ${JSON.stringify(prefix)}`);
   if (prefix !== "" && given.string("advertise-client-url") === "") refuse('invalid advertise-client-url ""');

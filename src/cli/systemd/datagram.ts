@@ -26,7 +26,10 @@ export interface DatagramSocket {
   close(): void;
 }
 
-/** Connects to a socket file, or to an abstract socket when the name begins with "@". Throws the system's error, or `MODULE_NOT_FOUND` without koffi. */
+/**
+ * Connects to a socket file, or to an abstract socket when the name begins with "@". Throws the
+ * system's error, or `MODULE_NOT_FOUND` without koffi.
+ */
 export function connectDatagram(path: string): DatagramSocket {
   if (process.platform !== "linux") throw Object.assign(new Error("unix datagrams are for Linux only"), { code: "ENOTSUP" });
   const koffi = loadKoffi();
@@ -62,7 +65,10 @@ function loadKoffi(): Koffi {
   }
 }
 
-/** `struct sockaddr_un`: the family in the machine's order, then the path; an abstract name begins with a zero and has no end. */
+/**
+ * `struct sockaddr_un`: the family in the machine's order, then the path; an abstract name begins
+ * with a zero and has no end.
+ */
 function addressOf(path: string): Buffer {
   const family = Buffer.from(new Uint16Array([AF_UNIX]).buffer);
   return Buffer.concat([family, path.startsWith("@") ? Buffer.from(`\0${path.slice(1)}`) : Buffer.from(`${path}\0`)]);

@@ -1,4 +1,7 @@
-/** Log lines to systemd's journal, in its own protocol: fields of which the line is one, with the level as priority. */
+/**
+ * Log lines to systemd's journal, in its own protocol: fields of which the line is one, with the
+ * level as priority.
+ */
 import type { DatagramSocket } from "./datagram.ts";
 
 export const JOURNAL_SOCKET = "/run/systemd/journal/socket";

@@ -1,4 +1,7 @@
-/** Sends a state to systemd's socket from this very process, because a unit's `NotifyAccess` is usually "main". */
+/**
+ * Sends a state to systemd's socket from this very process, because a unit's `NotifyAccess` is
+ * usually "main".
+ */
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { connectDatagram } from "./datagram.ts";

@@ -1,14 +1,17 @@
-/** check-migration: checks a running etcd cluster, or the data directory of one member. Changes nothing. */
+/**
+ * check-migration: checks a running etcd cluster, or the data directory of one member. Changes
+ * nothing.
+ */
 import * as api from "../../api/index.ts";
 import { dryRunTakeover } from "../../embed/offline-dry-run.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { GLOBAL_FLAGS as CLIENT_FLAGS, type Ctl, withCtl } from "../ctl/context.ts";
 import { type Call, exactly, orFail, Status } from "./context.ts";
 import { dryRunLines } from "./dry-run-lines.ts";
 import { findingLines, judge, type SeenMember } from "./migration-findings.ts";
 
-export const checkMigration: Command<ToolFace> = {
+export const checkMigration: Command<ToolIo> = {
   use: "check-migration",
   short: "Checks whether the members of an etcd cluster can be replaced by holdfast",
   long: [

@@ -1,17 +1,24 @@
-/** What the commands on files share: global flags, the output formats, and what becomes of errors. */
+/**
+ * What the commands on files share: global flags, the output formats, and what becomes of errors.
+ */
 import { EtcdError } from "../../base/errors.ts";
 import { ValueError } from "../../embed/index.ts";
 import { type Patience, StoreBusyError } from "../../embed/offline.ts";
 import { ExitError, type Invocation } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import type { FlagSpec } from "../cobra/flags.ts";
 import { table } from "../cobra/go-format.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { createLogger, type ProcessLogger } from "../log.ts";
 
-export type Call = Invocation<ToolFace>;
+export type Call = Invocation<ToolIo>;
 
 export const GLOBAL_FLAGS: readonly FlagSpec[] = [
-  { name: "timeout", kind: "duration", default: "10s", help: "time to wait for a store that another process has locked, 0 to wait forever" },
+  {
+    name: "timeout",
+    kind: "duration",
+    default: "10s",
+    help: "time to wait for a store that another process has locked, 0 to wait forever",
+  },
   {
     name: "write-out",
     short: "w",
@@ -86,7 +93,10 @@ export function problemText(error: unknown, verb: "open" | "stat"): string | und
   return code === "ENOENT" && path !== undefined ? `${verb} ${path}: no such file or directory` : message;
 }
 
-/** Runs a command; what is known to go wrong becomes its status, anything else a crash with its stack. */
+/**
+ * Runs a command; what is known to go wrong becomes its status, anything else a crash with its
+ * stack.
+ */
 export async function orFail<T>(
   verb: "open" | "stat",
   work: () => Promise<T>,

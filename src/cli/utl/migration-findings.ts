@@ -45,10 +45,7 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
     const called = name === "" ? id : name;
     if (name === "") add("stop", `member ${id} was added and has never started: start it, or remove it`);
     else if (status === undefined)
-      add(
-        "stop",
-        `member ${called} does not respond: start it before you stop another member, to keep quorum`,
-      );
+      add("stop", `member ${called} does not respond: start it before you stop another member, to keep quorum`);
     if (isLearner) add("note", `member ${called} is a learner: promote it first, or replace it like the others; it counts in no quorum`);
     if (status === undefined) continue;
     const [major = 0, minor = 0] = status.version.split(".").map(Number);

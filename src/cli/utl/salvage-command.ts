@@ -2,10 +2,10 @@
 import { shellWord } from "../../base/shell-word.ts";
 import { salvageMember } from "../../embed/offline-salvage.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { exactly, formatOf, logTo, orFail, patienceOf, Status, show } from "./context.ts";
 
-export const salvage: Command<ToolFace> = {
+export const salvage: Command<ToolIo> = {
   use: "salvage <filename> --data-dir {data dir} [options]",
   short: "Creates a snapshot file from the readable data in a damaged data directory",
   long: [

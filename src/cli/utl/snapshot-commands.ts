@@ -2,8 +2,8 @@
 import { hexId } from "../../base/ids.ts";
 import { restoreSnapshot, snapshotStatus } from "../../embed/offline.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import { siBytes } from "../cobra/go-format.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { type Call, formatOf, logTo, orFail, patienceOf, Status, show } from "./context.ts";
 
 function fileArgument({ args }: Call, command: string): string {
@@ -12,7 +12,7 @@ function fileArgument({ args }: Call, command: string): string {
   return path;
 }
 
-const status: Command<ToolFace> = {
+const status: Command<ToolIo> = {
   use: "status <filename>",
   short: "Gets backend snapshot status of a given file",
   long: "Reads and checks a whole snapshot file and prints a summary. Instead of a file, the store of a stopped member may be named: <data-dir>/member/snap/db.",
@@ -43,7 +43,7 @@ const status: Command<ToolFace> = {
 const DEFAULT_NAME = "default";
 const DEFAULT_PEER_URL = "http://localhost:2380";
 
-const restore: Command<ToolFace> = {
+const restore: Command<ToolIo> = {
   use: "restore <filename> --data-dir {output dir} [options]",
   short: "Restores an etcd member snapshot to an etcd directory",
   flags: [
@@ -115,7 +115,7 @@ const restore: Command<ToolFace> = {
   },
 };
 
-export const snapshot: Command<ToolFace> = {
+export const snapshot: Command<ToolIo> = {
   use: "snapshot",
   short: "Manages etcd node snapshots",
   commands: [restore, status],

@@ -5,11 +5,11 @@ import { shellWord } from "../../base/shell-word.ts";
 import { defragmentOffline, offlineHashKv, storeOf } from "../../embed/offline.ts";
 import { migrateMember } from "../../embed/offline-migrate.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
 import { siBytes } from "../cobra/go-format.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { type Call, exactly, formatOf, logTo, orFail, patienceOf, Status, show } from "./context.ts";
 
-export const hashKv: Command<ToolFace> = {
+export const hashKv: Command<ToolIo> = {
   use: "hashkv <filename>",
   short: "Prints the KV history hash of a given file",
   long: "Prints the KV history hash of a snapshot file, or of the store of a stopped member: <data-dir>/member/snap/db. Nothing is changed.",
@@ -34,7 +34,7 @@ export const hashKv: Command<ToolFace> = {
   },
 };
 
-export const defrag: Command<ToolFace> = {
+export const defrag: Command<ToolIo> = {
   use: "defrag",
   short: "Defragments the storage of the etcd",
   flags: [{ name: "data-dir", kind: "string", help: "Required. The data directory of a stopped member." }],
@@ -82,7 +82,7 @@ async function toEtcd(call: Call): Promise<void> {
 /** Storage versions that etcd's tool knows; of them holdfast's store has only the present one. */
 const KNOWN_MINOR_MIN = 5;
 
-export const migrate: Command<ToolFace> = {
+export const migrate: Command<ToolIo> = {
   use: "migrate",
   short: "Migrates schema of etcd data dir files to make them compatible with different etcd version",
   long: [
@@ -95,7 +95,11 @@ export const migrate: Command<ToolFace> = {
     { name: "data-dir", kind: "string", help: "The data directory of a stopped member" },
     { name: "wal-dir", kind: "string", help: "The member's --wal-dir, if it has one" },
     { name: "to", kind: "string", help: "etcd-3.5, etcd-3.6 or etcd-3.7" },
-    { name: "output-dir", kind: "string", help: "The new data directory (default: the data directory's name, a dot, and the value of --to)" },
+    {
+      name: "output-dir",
+      kind: "string",
+      help: "The new data directory (default: the data directory's name, a dot, and the value of --to)",
+    },
     { name: "target-version", kind: "string", help: 'Version to migrate to, as "X.Y". Minimal value 3.5.' },
     { name: "force", kind: "bool", help: "Accepted for compatibility with etcd; there is nothing to override" },
   ],

@@ -1,7 +1,7 @@
 /** All commands of the tool for files, put together. */
 import type { Command, Tool } from "../cobra/command.ts";
 import { completionCommand } from "../cobra/completion.ts";
-import type { ToolFace } from "../cobra/face.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { versionText } from "../cobra/version.ts";
 import { checkMigration } from "./check-migration-command.ts";
 import { GLOBAL_FLAGS } from "./context.ts";
@@ -12,15 +12,15 @@ import { wal } from "./wal-commands.ts";
 
 const NAME = "holdfastutl";
 
-const version: Command<ToolFace> = {
+const version: Command<ToolIo> = {
   use: "version",
   short: `Prints the version of ${NAME}`,
   run: ({ context }) => context.stdout(versionText("etcdutl")),
 };
 
-const commands: readonly Command<ToolFace>[] = [checkMigration, defrag, hashKv, migrate, salvage, snapshot, version, wal];
+const commands: readonly Command<ToolIo>[] = [checkMigration, defrag, hashKv, migrate, salvage, snapshot, version, wal];
 
-export const utlTool: Tool<ToolFace> = {
+export const utlTool: Tool<ToolIo> = {
   use: NAME,
   short: "An administrative tool for the files of holdfast members, and for snapshots of holdfast and of etcd.",
   persistentFlags: GLOBAL_FLAGS,

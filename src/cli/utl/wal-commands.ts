@@ -4,7 +4,7 @@ import { describeEntry, type WalInspection } from "../../backup/index.ts";
 import { hexId } from "../../base/ids.ts";
 import { inspectLog } from "../../embed/offline.ts";
 import type { Command } from "../cobra/command.ts";
-import type { ToolFace } from "../cobra/face.ts";
+import type { ToolIo } from "../cobra/tool-io.ts";
 import { type Call, exactly, formatOf, logTo, orFail, patienceOf, show } from "./context.ts";
 
 const HEADINGS = ["TERM", "INDEX", "TYPE", "BYTES", "WHAT"];
@@ -27,7 +27,7 @@ function ids(list: readonly bigint[]): string {
   return list.map(hexId).join(",");
 }
 
-const inspect: Command<ToolFace> = {
+const inspect: Command<ToolIo> = {
   use: "inspect <data-dir or wal-dir>",
   short: "Verifies a write-ahead log and prints its contents",
   long: [
@@ -97,7 +97,7 @@ const inspect: Command<ToolFace> = {
   },
 };
 
-export const wal: Command<ToolFace> = {
+export const wal: Command<ToolIo> = {
   use: "wal",
   short: "Inspects write-ahead logs",
   commands: [inspect],

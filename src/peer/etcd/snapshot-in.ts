@@ -26,7 +26,10 @@ export interface SnapshotReceipt {
   readonly check: (message: EtcdMessage) => void;
 }
 
-/** A length, a message, and etcd's database until the body ends. Resolves when raft has been given the message. @throws HttpRefusal */
+/**
+ * A length, a message, and etcd's database until the body ends. Resolves when raft has been given
+ * the message. @throws HttpRefusal
+ */
 export async function receiveSnapshot({ context, handlers, snapshotsIn, request, check }: SnapshotReceipt): Promise<void> {
   const { clock, limits, observer, logger } = context;
   const body = bodyOf(context, request, limits.snapshotSilenceMs);

@@ -9,7 +9,7 @@ import type { LogIndex } from "../../base/ids.ts";
 import type { EtcdEntry } from "../../etcd-files/raft-messages.ts";
 import { EntryUntranslatableError, fromEtcd, toEtcd } from "../../etcd-raft/index.ts";
 import type { Entry, Message, Propose } from "../../raft/index.ts";
-import { whyUnbearable } from "./bearable.ts";
+import { whyFatalToEtcd } from "./fatal-entries.ts";
 import { HeartbeatContexts } from "./heartbeat-contexts.ts";
 import { type EtcdMessage, EtcdType, etcdMessage } from "./raft-message.ts";
 
@@ -173,7 +173,7 @@ export class Translator {
 function translate(entry: Entry): EtcdEntry | string {
   try {
     const translated = toEtcd(entry);
-    return whyUnbearable(translated) ?? translated;
+    return whyFatalToEtcd(translated) ?? translated;
   } catch (error) {
     if (!isUntranslatable(error)) throw error;
     return error.message;
@@ -181,7 +181,7 @@ function translate(entry: Entry): EtcdEntry | string {
 }
 
 function proposedByEtcd(entry: EtcdEntry): Propose["entries"] {
-  if (entry.data.length === 0 || whyUnbearable(entry) !== undefined) return [];
+  if (entry.data.length === 0 || whyFatalToEtcd(entry) !== undefined) return [];
   try {
     const { type, data } = fromEtcd(entry);
     return [{ type, data }];

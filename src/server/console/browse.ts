@@ -2,7 +2,7 @@
 import type { KeyString } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { Folder, KeysAnswer, TreeAnswer } from "../../console/contract.ts";
-import type { Look } from "../../mvcc/index.ts";
+import type { StoreBrowser } from "../../mvcc/index.ts";
 import { rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";
 import { foldersBelow } from "./folders.ts";
@@ -22,17 +22,17 @@ export const tree: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return withReadView(core, context, page?.revision ?? revision, async (look, budget): Promise<TreeAnswer> => {
-    const count = await look.count(prefix, to);
-    const found = await foldersBelow(look, budget, prefix, separator, notBefore(prefix, page?.key), limit);
+  return withReadView(core, context, page?.revision ?? revision, async (browser, budget): Promise<TreeAnswer> => {
+    const count = await browser.count(prefix, to);
+    const found = await foldersBelow(browser, budget, prefix, separator, notBefore(prefix, page?.key), limit);
     const folders: Folder[] = [];
-    for (const folder of found.folders) folders.push(await folderOf(look, folder, separator));
+    for (const folder of found.folders) folders.push(await folderOf(browser, folder, separator));
     reader.confirm();
     return {
-      revision: String(look.revision),
+      revision: String(browser.revision),
       count,
       folders,
-      ...(found.next === undefined ? {} : { next: nextPage(look.revision, found.next) }),
+      ...(found.next === undefined ? {} : { next: nextPage(browser.revision, found.next) }),
     };
   });
 };
@@ -42,10 +42,10 @@ export function notBefore(prefix: KeyString, key: KeyString = prefix): KeyString
   return key > prefix ? key : prefix;
 }
 
-async function folderOf(look: Look, prefix: KeyString, separator: KeyString): Promise<Folder> {
+async function folderOf(browser: StoreBrowser, prefix: KeyString, separator: KeyString): Promise<Folder> {
   const name = prefix.slice(0, prefix.length - separator.length) as KeyString;
-  const isKey = name !== "" && (await look.count(name, `${name}\0` as KeyString)) === 1;
-  return { prefix: encoded(prefix), count: await look.count(prefix, endOfPrefix(prefix)), isKey };
+  const isKey = name !== "" && (await browser.count(name, `${name}\0` as KeyString)) === 1;
+  return { prefix: encoded(prefix), count: await browser.count(prefix, endOfPrefix(prefix)), isKey };
 }
 
 export const keys: ConsoleHandler = async (core, request, context) => {
@@ -61,13 +61,13 @@ export const keys: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return withReadView(core, context, revision, async (look, budget): Promise<KeysAnswer> => {
-    const count = await look.count(prefix, to);
-    const begin = first === undefined ? await look.keyAt(prefix, to, rank) : notBefore(prefix, first);
-    const found = begin === undefined || begin >= to ? [] : await look.keys(begin, to, limit);
-    const place = begin === undefined || begin >= to ? count : first === undefined ? rank : await look.count(prefix, begin);
-    const rows = await rowsOf(look, budget, found, valueBytes);
+  return withReadView(core, context, revision, async (browser, budget): Promise<KeysAnswer> => {
+    const count = await browser.count(prefix, to);
+    const begin = first === undefined ? await browser.keyAt(prefix, to, rank) : notBefore(prefix, first);
+    const found = begin === undefined || begin >= to ? [] : await browser.keys(begin, to, limit);
+    const place = begin === undefined || begin >= to ? count : first === undefined ? rank : await browser.count(prefix, begin);
+    const rows = await rowsOf(browser, budget, found, valueBytes);
     reader.confirm();
-    return { revision: String(look.revision), count, rank: place, keys: rows };
+    return { revision: String(browser.revision), count, rank: place, keys: rows };
   });
 };

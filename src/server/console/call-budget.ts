@@ -5,7 +5,7 @@ import { base64Text } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { KeyRow } from "../../console/contract.ts";
-import type { KnownChange, Look } from "../../mvcc/index.ts";
+import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";
 import type { ServiceCore } from "../services/core.ts";
 import type { ConsoleContext } from "./console.contract.ts";
 import type { ConsoleCore } from "./console-core.ts";
@@ -82,17 +82,17 @@ export async function withReadView<Result>(
   core: ConsoleCore,
   context: ConsoleContext,
   revision: Revision | undefined,
-  work: (look: Look, budget: CallBudget) => Promise<Result>,
+  work: (browser: StoreBrowser, budget: CallBudget) => Promise<Result>,
 ): Promise<Result> {
   // A page makes several calls concurrently, so even the first slice is scheduled.
   await core.scheduler.next();
   return core.member.reading(endingOf(context), async ({ store }) => {
     const budget = new CallBudget(core, endingOf(context));
-    const look = store.look(revision ?? 0, budget.maybeYield);
+    const browser = store.browse(revision ?? 0, budget.maybeYield);
     try {
-      return await work(look, budget);
+      return await work(browser, budget);
     } finally {
-      look.close();
+      browser.close();
     }
   });
 }
@@ -101,9 +101,14 @@ export async function withReadView<Result>(
  * Returns each key's state after its change, with up to `valueBytes` of the value while the budget
  * lasts.
  */
-export async function rowsOf(look: Look, budget: CallBudget, changes: readonly KnownChange[], valueBytes: number): Promise<KeyRow[]> {
+export async function rowsOf(
+  browser: StoreBrowser,
+  budget: CallBudget,
+  changes: readonly KnownChange[],
+  valueBytes: number,
+): Promise<KeyRow[]> {
   const rows: KeyRow[] = [];
-  await look.pairs(changes, (pair, at) => {
+  await browser.pairs(changes, (pair, at) => {
     const { key, main, create, version } = changes[at] as KnownChange;
     const value = pair?.valueBytes;
     const shown = valueBytes === 0 || budget.valueBytesLeft <= 0 ? undefined : value?.subarray(0, valueBytes);

@@ -2,7 +2,7 @@
 import type { KeyString } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { ActivityAnswer, ChangeGroup, ChangesAnswer } from "../../console/contract.ts";
-import type { ChangedTogether, KnownChange, Look } from "../../mvcc/index.ts";
+import type { ChangedTogether, KnownChange, StoreBrowser } from "../../mvcc/index.ts";
 import { type CallBudget, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { timed, toKeyChanges } from "./history.ts";
@@ -24,16 +24,16 @@ export const changes: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return withReadView(core, context, undefined, async (look, budget): Promise<ChangesAnswer> => {
+  return withReadView(core, context, undefined, async (browser, budget): Promise<ChangesAnswer> => {
     const span = { after, upTo: Math.min(upTo, page?.revision ?? upTo) };
-    const { groups, reached } = await look.changes(prefix, to, span, limit, LISTED_MAX);
-    const described = await describeGroups(core, look, budget, groups, valueBytes, sizes);
+    const { groups, reached } = await browser.changes(prefix, to, span, limit, LISTED_MAX);
+    const described = await describeGroups(core, browser, budget, groups, valueBytes, sizes);
     reader.confirm();
-    const more = reached > Math.max(after, look.compacted, 1);
+    const more = reached > Math.max(after, browser.compacted, 1);
     return {
-      revision: String(look.revision),
+      revision: String(browser.revision),
       groups: described,
-      compactRevision: String(look.compacted),
+      compactRevision: String(browser.compacted),
       ...(more ? { next: nextPage(reached, prefix) } : {}),
     };
   });
@@ -45,15 +45,15 @@ export const changes: ConsoleHandler = async (core, request, context) => {
  */
 async function describeGroups(
   core: ConsoleCore,
-  look: Look,
+  browser: StoreBrowser,
   budget: CallBudget,
   groups: readonly ChangedTogether[],
   valueBytes: number,
   previousSizes: boolean,
 ): Promise<ChangeGroup[]> {
   const all = groups.flatMap(({ changes: some }) => some);
-  const described = await toKeyChanges(core, look, budget, all, valueBytes);
-  const sizes = previousSizes ? await sizesBefore(look, budget, all) : [];
+  const described = await toKeyChanges(core, browser, budget, all, valueBytes);
+  const sizes = previousSizes ? await sizesBefore(browser, budget, all) : [];
   let from = 0;
   return groups.map(({ main, count, changes: { length } }) => {
     const begin = from;
@@ -74,17 +74,17 @@ async function describeGroups(
  * The value size of each key just before its change. Undefined if the key did not exist or that
  * version is compacted.
  */
-async function sizesBefore(look: Look, budget: CallBudget, all: readonly KnownChange[]): Promise<(number | undefined)[]> {
+async function sizesBefore(browser: StoreBrowser, budget: CallBudget, all: readonly KnownChange[]): Promise<(number | undefined)[]> {
   const sizes = new Array<number | undefined>(all.length).fill(undefined);
   const known: KnownChange[] = [];
   const places: number[] = [];
   for (const [at, { key, main }] of all.entries()) {
-    const before = look.before(key, main);
+    const before = browser.before(key, main);
     if (before !== undefined) places.push(at);
     if (before !== undefined) known.push(before);
     await budget.maybeYield();
   }
-  await look.pairs(known, (pair, i) => {
+  await browser.pairs(known, (pair, i) => {
     sizes[places[i] as number] = pair?.valueBytes.length;
   });
   return sizes;
@@ -99,13 +99,13 @@ export const activity: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return withReadView(core, context, undefined, async (look): Promise<ActivityAnswer> => {
-    const upTo = Math.min(asked.upTo ?? look.revision, look.revision);
-    const after = Math.max(asked.after ?? 0, look.compacted, 1);
+  return withReadView(core, context, undefined, async (browser): Promise<ActivityAnswer> => {
+    const upTo = Math.min(asked.upTo ?? browser.revision, browser.revision);
+    const after = Math.max(asked.after ?? 0, browser.compacted, 1);
     if (after > upTo) throw wrongRequest('"after" and the compaction revision must not be greater than "upTo"');
     const width = Math.max(1, Math.ceil((upTo - after) / bars));
-    const counts = await look.activity(prefix, to, { after, upTo }, width);
+    const counts = await browser.activity(prefix, to, { after, upTo }, width);
     reader.confirm();
-    return { revision: String(look.revision), after: String(after), width, bars: counts };
+    return { revision: String(browser.revision), after: String(after), width, bars: counts };
   });
 };

@@ -4,7 +4,7 @@
  */
 import type { KeyString } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
-import type { Look } from "../../mvcc/index.ts";
+import type { StoreBrowser } from "../../mvcc/index.ts";
 import type { CallBudget } from "./call-budget.ts";
 
 export interface FolderPage {
@@ -18,7 +18,7 @@ export interface FolderPage {
  * progress, however slow the machine is.
  */
 export async function foldersBelow(
-  look: Look,
+  browser: StoreBrowser,
   budget: CallBudget,
   prefix: KeyString,
   separator: KeyString,
@@ -36,7 +36,7 @@ export async function foldersBelow(
   let next: KeyString | undefined = from;
   do {
     // This skips any number of keys that are in no subfolder.
-    const found = await look.search(next, to, part, 1, budget.isExhausted);
+    const found = await browser.search(next, to, part, 1, budget.isExhausted);
     const [key] = found.keys;
     if (key === undefined) next = found.next;
     else {

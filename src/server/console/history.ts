@@ -4,7 +4,7 @@
 import type { KeyString } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { DeletedAnswer, DeletedKey, HistoryAnswer, KeyChange } from "../../console/contract.ts";
-import type { KnownChange, Look } from "../../mvcc/index.ts";
+import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";
 import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { encoded, Fields, nextPage } from "./request.ts";
@@ -18,13 +18,13 @@ export function timed(core: ConsoleCore, revision: number): { readonly time?: nu
 /** Converts changes to the console's wire format, preserving their order. */
 export async function toKeyChanges(
   core: ConsoleCore,
-  look: Look,
+  browser: StoreBrowser,
   budget: CallBudget,
   changes: readonly KnownChange[],
   valueBytes: number,
 ): Promise<KeyChange[]> {
   const rows = await rowsOf(
-    look,
+    browser,
     budget,
     changes.filter(({ version }) => version !== 0),
     valueBytes,
@@ -44,15 +44,15 @@ export const history: ConsoleHandler = async (core, request, context) => {
   fields.end();
   const reader = await Reader.of(core, context);
   reader.requireKey(key);
-  return withReadView(core, context, undefined, async (look, budget): Promise<HistoryAnswer> => {
+  return withReadView(core, context, undefined, async (browser, budget): Promise<HistoryAnswer> => {
     const [passed = 0] = page?.numbers ?? [];
     // Ignore changes newer than the first page, so that the offset stays valid.
-    const all = look.history(key).filter(({ main }) => page === undefined || main <= page.revision);
+    const all = browser.history(key).filter(({ main }) => page === undefined || main <= page.revision);
     const some = all.slice(passed, passed + limit);
-    const changes = await toKeyChanges(core, look, budget, some, valueBytes);
+    const changes = await toKeyChanges(core, browser, budget, some, valueBytes);
     reader.confirm();
-    const next = passed + some.length < all.length ? { next: nextPage(page?.revision ?? look.revision, key, passed + some.length) } : {};
-    return { revision: String(look.revision), changes, compactRevision: String(look.compacted), ...next };
+    const next = passed + some.length < all.length ? { next: nextPage(page?.revision ?? browser.revision, key, passed + some.length) } : {};
+    return { revision: String(browser.revision), changes, compactRevision: String(browser.compacted), ...next };
   });
 };
 
@@ -67,11 +67,11 @@ export const deleted: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return withReadView(core, context, undefined, async (look, budget): Promise<DeletedAnswer> => {
+  return withReadView(core, context, undefined, async (browser, budget): Promise<DeletedAnswer> => {
     const begin = page === undefined || page.key < prefix ? prefix : page.key;
-    const found = await look.deleted(begin, to, limit, budget.isExhausted);
+    const found = await browser.deleted(begin, to, limit, budget.isExhausted);
     const rows = await rowsOf(
-      look,
+      browser,
       budget,
       found.keys.map(({ last }) => last),
       valueBytes,
@@ -84,10 +84,10 @@ export const deleted: ConsoleHandler = async (core, request, context) => {
     });
     reader.confirm();
     return {
-      revision: String(look.revision),
+      revision: String(browser.revision),
       keys: leased ? keys : keys.filter(({ leaseGone }) => !leaseGone),
-      compactRevision: String(look.compacted),
-      ...(found.next === undefined ? {} : { next: nextPage(look.revision, found.next) }),
+      compactRevision: String(browser.compacted),
+      ...(found.next === undefined ? {} : { next: nextPage(browser.revision, found.next) }),
     };
   });
 };

@@ -10,7 +10,7 @@ import { hexId, type LeaseId } from "../../base/ids.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { Claim, Lock, LocksAnswer } from "../../console/contract.ts";
 import type { Lessor } from "../../lease/index.ts";
-import type { KnownChange, Look } from "../../mvcc/index.ts";
+import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";
 import { type CallBudget, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
 import { timed } from "./history.ts";
@@ -34,15 +34,19 @@ export const locks: ConsoleHandler = async (core, request, context) => {
   fields.end();
   const reader = await Reader.of(core, context);
   reader.require(prefix, endOfPrefix(prefix));
-  return withReadView(core, context, undefined, async (look, budget): Promise<LocksAnswer> => {
+  return withReadView(core, context, undefined, async (browser, budget): Promise<LocksAnswer> => {
     const names = new FirstNames(page?.key ?? prefix, prefix, limit);
     await budget.each(leasedKeys(core.member.state.lessor), ([key, lease, end]) => {
       if (key.endsWith(end)) names.add(key.slice(0, -end.length) as KeyString, key, lease);
     });
     const { found, next } = names.end();
-    const described = await describeLocks(core, look, budget, found, new RemainingTtls(core, context));
+    const described = await describeLocks(core, browser, budget, found, new RemainingTtls(core, context));
     reader.confirm();
-    return { revision: String(look.revision), locks: described, ...(next === undefined ? {} : { next: nextPage(look.revision, next) }) };
+    return {
+      revision: String(browser.revision),
+      locks: described,
+      ...(next === undefined ? {} : { next: nextPage(browser.revision, next) }),
+    };
   });
 };
 
@@ -97,7 +101,7 @@ class FirstNames {
 /** Describes the locks that still have claims. Their values are read in one batch. */
 async function describeLocks(
   core: ConsoleCore,
-  look: Look,
+  browser: StoreBrowser,
   budget: CallBudget,
   names: readonly (readonly [KeyString, readonly [KeyString, LeaseId][]])[],
   left: RemainingTtls,
@@ -105,7 +109,7 @@ async function describeLocks(
   const locks: (Lock & { readonly claims: Claim[] })[] = [];
   const shown: (Found & { readonly claims: Claim[]; readonly seconds: number | undefined })[] = [];
   for (const [name, claims] of names) {
-    const found = claimsThere(look, claims);
+    const found = claimsThere(browser, claims);
     if (found.length === 0) continue;
     const described: Claim[] = [];
     locks.push({ name: encoded(name), claims: described, count: found.length });
@@ -114,7 +118,7 @@ async function describeLocks(
     shown.push(...some.map((one, i) => ({ ...one, claims: described, seconds: times[i] })));
     await budget.maybeYield();
   }
-  await look.pairs(
+  await browser.pairs(
     shown.map(({ change }) => change),
     (pair, at) => {
       const { lease, change, claims, seconds } = shown[at] as (typeof shown)[0];
@@ -135,10 +139,10 @@ async function describeLocks(
 }
 
 /** Returns the claims that still exist, oldest first. */
-function claimsThere(look: Look, claims: readonly [KeyString, LeaseId][]): Found[] {
+function claimsThere(browser: StoreBrowser, claims: readonly [KeyString, LeaseId][]): Found[] {
   const found: Found[] = [];
   for (const [key, lease] of claims) {
-    const change = look.find(key);
+    const change = browser.find(key);
     if (change !== undefined) found.push({ lease, change });
   }
   return found.sort((a, b) => a.change.create - b.change.create || a.change.sub - b.change.sub);

@@ -2,7 +2,7 @@
 import { type KeyString, keyStringOf } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { SearchAnswer } from "../../console/contract.ts";
-import type { Look } from "../../mvcc/index.ts";
+import type { StoreBrowser } from "../../mvcc/index.ts";
 import { notBefore } from "./browse.ts";
 import { type CallBudget, withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";
@@ -38,33 +38,40 @@ export const search: ConsoleHandler = async (core, request, context) => {
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
   const find = ignoreCase ? anyCase(text) : exactly(text);
-  return withReadView(core, context, page?.revision ?? revision, async (look, budget): Promise<SearchAnswer> => {
+  return withReadView(core, context, page?.revision ?? revision, async (browser, budget): Promise<SearchAnswer> => {
     // Count first: counting gets slower as more changes follow the read revision.
-    const count = await look.count(prefix, to);
+    const count = await browser.count(prefix, to);
     const begin = notBefore(prefix, page?.key);
     const { keys: found, next } = inValues
-      ? await searchValues(look, budget, begin, to, find, limit)
-      : await look.search(begin, to, { find, length: text.length }, limit, budget.isExhausted);
-    const looked = next === undefined ? count : Math.min(count, look.countNow(prefix, next));
+      ? await searchValues(browser, budget, begin, to, find, limit)
+      : await browser.search(begin, to, { find, length: text.length }, limit, budget.isExhausted);
+    const looked = next === undefined ? count : Math.min(count, browser.countNow(prefix, next));
     reader.confirm();
     return {
-      revision: String(look.revision),
+      revision: String(browser.revision),
       keys: found.map(encoded),
       looked,
       count,
-      ...(next === undefined ? {} : { next: nextPage(look.revision, next) }),
+      ...(next === undefined ? {} : { next: nextPage(browser.revision, next) }),
     };
   });
 };
 
-async function searchValues(look: Look, budget: CallBudget, from: KeyString, to: KeyString, find: Find, max: number): Promise<Found> {
+async function searchValues(
+  browser: StoreBrowser,
+  budget: CallBudget,
+  from: KeyString,
+  to: KeyString,
+  find: Find,
+  max: number,
+): Promise<Found> {
   const keys: KeyString[] = [];
   let next: KeyString | undefined = from;
   let bytes = 0;
   do {
-    const changes = await look.keys(next, to, VALUES);
+    const changes = await browser.keys(next, to, VALUES);
     let stopped: KeyString | undefined;
-    await look.pairs(changes, (pair, at) => {
+    await browser.pairs(changes, (pair, at) => {
       const { key } = changes[at] as (typeof changes)[0];
       if (keys.length === max) stopped ??= key;
       else if (pair !== undefined && find(keyStringOf(pair.valueBytes), 0) >= 0) keys.push(key);

@@ -2,7 +2,7 @@
 import type { KeyString } from "../../base/bytes.ts";
 import { endOfPrefix } from "../../base/range-end.ts";
 import type { StorageAnswer, Usage } from "../../console/contract.ts";
-import type { KnownChange, Look } from "../../mvcc/index.ts";
+import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";
 import { quotaBytes } from "../services/kv.ts";
 import { withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";
@@ -23,31 +23,31 @@ export const storage: ConsoleHandler = async (core, request, context) => {
   if (separator === "") throw wrongRequest('"separator" must not be empty');
   const reader = await Reader.of(core, context);
   reader.require(prefix, endOfPrefix(prefix));
-  return withReadView(core, context, undefined, async (look, budget): Promise<StorageAnswer> => {
-    const keys = await look.count(prefix, endOfPrefix(prefix));
-    const sample = await draw(look, prefix, keys, SAMPLED);
-    const all = await usageOf(look, prefix, keys, sample);
+  return withReadView(core, context, undefined, async (browser, budget): Promise<StorageAnswer> => {
+    const keys = await browser.count(prefix, endOfPrefix(prefix));
+    const sample = await draw(browser, prefix, keys, SAMPLED);
+    const all = await usageOf(browser, prefix, keys, sample);
     const begin = page !== undefined && page.key > prefix ? page.key : prefix;
-    const { folders, next } = await foldersBelow(look, budget, prefix, separator, begin, limit);
+    const { folders, next } = await foldersBelow(browser, budget, prefix, separator, begin, limit);
     const described: StorageAnswer["folders"][number][] = [];
     for (const folder of folders) {
-      const inside = await look.count(folder, endOfPrefix(folder));
+      const inside = await browser.count(folder, endOfPrefix(folder));
       const share = sample.filter(({ key }) => key.startsWith(folder));
-      const own = share.length >= sampledOf(inside, SAMPLED_LEAST) ? share : await draw(look, folder, inside, SAMPLED_LEAST);
-      described.push({ prefix: encoded(folder), ...(await usageOf(look, folder, inside, own)) });
+      const own = share.length >= sampledOf(inside, SAMPLED_LEAST) ? share : await draw(browser, folder, inside, SAMPLED_LEAST);
+      described.push({ prefix: encoded(folder), ...(await usageOf(browser, folder, inside, own)) });
     }
     reader.confirm();
     const { state, config } = core.member;
     const quota = quotaBytes(config.quotaBackendBytes);
     return {
-      revision: String(look.revision),
+      revision: String(browser.revision),
       storeBytes: state.sizeAllocated,
       storeBytesInUse: state.sizeInUse,
       ...(Number.isFinite(quota) ? { quotaBytes: quota } : {}),
-      compactRevision: String(look.compacted),
+      compactRevision: String(browser.compacted),
       all,
       folders: described,
-      ...(next === undefined ? {} : { next: nextPage(look.revision, next) }),
+      ...(next === undefined ? {} : { next: nextPage(browser.revision, next) }),
     };
   });
 };
@@ -58,13 +58,13 @@ interface Drawn {
   readonly bytes: number;
 }
 
-async function usageOf(look: Look, prefix: KeyString, keys: number, sample: readonly Drawn[]): Promise<Usage> {
+async function usageOf(browser: StoreBrowser, prefix: KeyString, keys: number, sample: readonly Drawn[]): Promise<Usage> {
   const bytes = sample.reduce((sum, one) => sum + one.bytes, 0);
   return {
     keys,
     bytes: Math.round((bytes / Math.max(1, sample.length)) * keys),
     sampled: sample.length,
-    oldVersions: await look.oldVersions(prefix, endOfPrefix(prefix)),
+    oldVersions: await browser.oldVersions(prefix, endOfPrefix(prefix)),
   };
 }
 
@@ -74,7 +74,7 @@ function sampledOf(keys: number, wanted: number): number {
 }
 
 /** Samples evenly by position among the `keys` keys under the prefix. */
-async function draw(look: Look, prefix: KeyString, keys: number, wanted: number): Promise<Drawn[]> {
+async function draw(browser: StoreBrowser, prefix: KeyString, keys: number, wanted: number): Promise<Drawn[]> {
   const to = endOfPrefix(prefix);
   const sampled = sampledOf(keys, wanted);
   const changes: KnownChange[] = [];
@@ -83,15 +83,15 @@ async function draw(look: Look, prefix: KeyString, keys: number, wanted: number)
   let passed = 0;
   for (let i = 0; i < sampled; i += 1) {
     const rank = Math.floor(((i + 0.5) * keys) / sampled);
-    const key = await look.keyAt(from, to, rank - passed);
+    const key = await browser.keyAt(from, to, rank - passed);
     if (key === undefined) continue;
     from = key;
     passed = rank;
-    const change = look.find(key);
+    const change = browser.find(key);
     if (change !== undefined) changes.push(change);
   }
   const drawn: Drawn[] = [];
-  await look.pairs(changes, (pair, at) => {
+  await browser.pairs(changes, (pair, at) => {
     const { key } = changes[at] as KnownChange;
     drawn.push({ key, bytes: key.length + (pair?.valueBytes.length ?? 0) });
   });

@@ -12,13 +12,13 @@ import { resolveConfig } from "../../embed/index.ts";
 import { MemoryNetwork } from "../../peer/index.ts";
 import { inThreadHasher, Server, type ServerConfig, type ServerOptions } from "../../server/index.ts";
 import { gatedClock } from "../gate.ts";
+import { ClientHost, type Target } from "./client-network.ts";
 import type { PlannedFault } from "./fault-plan.ts";
-import { Life } from "./life.ts";
 import { SimClock } from "./sim-clock.ts";
 import { SimDisk } from "./sim-disk.ts";
 import { realTurn } from "./sim-globals.ts";
 import { SimLock } from "./sim-lock.ts";
-import { ClientHost, type Target } from "./way.ts";
+import { SimProcess } from "./sim-process.ts";
 
 /** A machine: its disk stays when its process dies. */
 class Seat implements Target {
@@ -26,16 +26,16 @@ class Seat implements Target {
   readonly disk = new SimDisk();
   readonly lock = new SimLock();
   readonly stores = new Map<string, MemoryStorage>();
-  life: Life | undefined;
+  incarnation: SimProcess | undefined;
   memberId: MemberId | undefined;
-  lives = 0;
+  starts = 0;
 
   constructor(name: string) {
     this.name = name;
   }
 
   services(): Server["services"] {
-    const { server } = this.life as Life;
+    const { server } = this.incarnation as SimProcess;
     return (server as Server).services;
   }
 }
@@ -79,9 +79,9 @@ export class World {
       route: ({ from, to }) => [this.#peerDelay(from, to)],
       carry: ({ to }, delayMs, arrive) => {
         this.clock.timer(delayMs, () => {
-          const { life } = this.#seats.find(({ memberId }) => memberId === to) ?? {};
-          if (life === undefined) arrive();
-          else life.gate.pass(arrive);
+          const { incarnation } = this.#seats.find(({ memberId }) => memberId === to) ?? {};
+          if (incarnation === undefined) arrive();
+          else incarnation.gate.pass(arrive);
         });
       },
     });
@@ -95,10 +95,13 @@ export class World {
     for (const seat of this.#seats) this.#boot(seat);
     const endMs = this.clock.monotonicMs() + START_WITHIN_MS;
     await this.drive(
-      () => this.#seats.every(({ life }) => life?.ready === true) || this.failure !== undefined || this.clock.monotonicMs() > endMs,
+      () =>
+        this.#seats.every(({ incarnation }) => incarnation?.ready === true) ||
+        this.failure !== undefined ||
+        this.clock.monotonicMs() > endMs,
     );
     if (this.failure !== undefined) throw this.failure;
-    if (!this.#seats.every(({ life }) => life?.ready === true)) throw new Error("the simulated members did not become ready");
+    if (!this.#seats.every(({ incarnation }) => incarnation?.ready === true)) throw new Error("the simulated members did not become ready");
     this.#startMs = this.clock.monotonicMs();
   }
 
@@ -146,45 +149,45 @@ export class World {
 
   end(): void {
     for (const { client } of this.#hosts) client.close();
-    for (const { life } of this.#seats) life?.die();
+    for (const { incarnation } of this.#seats) incarnation?.die();
     this.#deferred.length = 0;
   }
 
-  // -- members -----------------------------------------------------------------------------------------------------------------------------
+  // -- members --
 
   #boot(seat: Seat): void {
-    seat.lives += 1;
-    const life = new Life(seat.name, this.clock, this.random);
-    seat.life = life;
-    this.#run(seat, life).catch((error: unknown) => {
-      if (!life.dead) this.failure ??= error;
+    seat.starts += 1;
+    const incarnation = new SimProcess(seat.name, this.clock, this.random);
+    seat.incarnation = incarnation;
+    this.#run(seat, incarnation).catch((error: unknown) => {
+      if (!incarnation.dead) this.failure ??= error;
     });
   }
 
-  async #run(seat: Seat, life: Life): Promise<void> {
-    const server = await Server.start(this.#optionsOf(seat, life));
-    life.server = server;
+  async #run(seat: Seat, incarnation: SimProcess): Promise<void> {
+    const server = await Server.start(this.#optionsOf(seat, incarnation));
+    incarnation.server = server;
     void server.failed.then((error) => {
-      if (!life.dead) this.failure ??= error;
+      if (!incarnation.dead) this.failure ??= error;
     });
     await server.ready;
-    life.ready = !life.dead;
+    incarnation.ready = !incarnation.dead;
   }
 
-  #optionsOf(seat: Seat, life: Life): ServerOptions {
-    const transport = this.#network.transport({ clock: life.clock });
-    life.transport = transport;
-    const disk = seat.disk.for(life);
+  #optionsOf(seat: Seat, incarnation: SimProcess): ServerOptions {
+    const transport = this.#network.transport({ clock: incarnation.clock });
+    incarnation.transport = transport;
+    const disk = seat.disk.for(incarnation);
     return {
       config: this.#configOf(seat),
       ports: {
-        clock: life.clock,
+        clock: incarnation.clock,
         random: this.random,
         disk,
         logger: silentLogger,
-        lockDirectories: async () => seat.lock.take(life),
+        lockDirectories: async () => seat.lock.take(incarnation),
         openBackend: (directory) => openStore(seat, disk, directory),
-        defer: (fn) => void this.#deferred.push(() => life.run(fn)),
+        defer: (fn) => void this.#deferred.push(() => incarnation.run(fn)),
         passwords: inThreadHasher(),
       },
       transport,
@@ -201,14 +204,14 @@ export class World {
    */
   #startOthers(): void {
     for (const seat of this.#seats) {
-      const { life } = seat;
-      if (life?.dead !== false) continue;
-      const other = new Life(seat.name, this.clock, this.random);
+      const { incarnation } = seat;
+      if (incarnation?.dead !== false) continue;
+      const other = new SimProcess(seat.name, this.clock, this.random);
       const options = this.#optionsOf(seat, other);
       const lockDirectories = async (): Promise<DirectoryLock> => {
         // The member may die while the second process inspects the data, which then belongs to its
         // restart.
-        if (life.dead) throw new DataDirectoryLockedError("the simulated one", undefined);
+        if (incarnation.dead) throw new DataDirectoryLockedError("the simulated one", undefined);
         return seat.lock.take(other);
       };
       Server.start({ ...options, ports: { ...options.ports, lockDirectories } }).then(
@@ -248,23 +251,25 @@ export class World {
     return arrivesMs - nowMs;
   }
 
-  // -- faults ------------------------------------------------------------------------------------------------------------------------------
+  // -- faults --
 
   #note(what: string): void {
     this.events.push({ atMs: Math.round(this.nowMs), what });
   }
 
   #chosenSeat({ leader, choice }: PlannedFault): Seat {
-    const leading = this.#seats.find(({ life }) => life?.ready === true && !life.gate.shut && life.server?.isLeader === true);
+    const leading = this.#seats.find(
+      ({ incarnation }) => incarnation?.ready === true && !incarnation.gate.shut && incarnation.server?.isLeader === true,
+    );
     if (leader && leading !== undefined) return leading;
     return this.#seats[choice % this.#seats.length] as Seat;
   }
 
   #kill(seat: Seat): () => void {
-    const { life } = seat;
-    if (life === undefined || life.dead) return () => undefined;
+    const { incarnation } = seat;
+    if (incarnation === undefined || incarnation.dead) return () => undefined;
     this.#note(`${seat.name} is killed`);
-    life.die();
+    incarnation.die();
     for (const storage of seat.stores.values()) storage.kill();
     let down = true;
     return () => {
@@ -276,14 +281,14 @@ export class World {
   }
 
   #pause(seat: Seat): () => void {
-    const { life } = seat;
-    if (life === undefined || life.dead || life.gate.shut) return () => undefined;
+    const { incarnation } = seat;
+    if (incarnation === undefined || incarnation.dead || incarnation.gate.shut) return () => undefined;
     this.#note(`${seat.name} is paused`);
-    life.gate.close();
+    incarnation.gate.close();
     return () => {
-      if (!life.gate.shut) return;
+      if (!incarnation.gate.shut) return;
       this.#note(`${seat.name} goes on`);
-      life.gate.open();
+      incarnation.gate.open();
     };
   }
 
@@ -325,7 +330,10 @@ export class World {
   }
 }
 
-/** A store is a file that names it: so renaming and removing its directory does to it what it does to a real one. */
+/**
+ * A store is a file that names it: so renaming and removing its directory does to it what it does
+ * to a real one.
+ */
 async function openStore(seat: Seat, disk: Disk, directory: string): Promise<MemoryBackend> {
   await disk.makeDirectory(directory);
   const path = `${directory}/${STORE_FILE}`;
@@ -334,7 +342,7 @@ async function openStore(seat: Seat, disk: Disk, directory: string): Promise<Mem
     const known = seat.stores.get(utf8Text(await file.read(0, await file.sizeBytes())));
     if (known !== undefined) return new MemoryBackend(known);
   }
-  const id = `${seat.lives}-${seat.stores.size}`;
+  const id = `${seat.starts}-${seat.stores.size}`;
   const storage = new MemoryStorage();
   seat.stores.set(id, storage);
   const file = await disk.open(path, { create: true });

@@ -75,7 +75,10 @@ function hashOf(reader: DerReader): string {
   return id;
 }
 
-/** Of a public key with its algorithm; undefined for one of which nothing is known. Throws {@link DerError} for one that is malformed. */
+/**
+ * Of a public key with its algorithm; undefined for one of which nothing is known. Throws
+ * {@link DerError} for one that is malformed.
+ */
 export function publicKeyKindOf(info: Uint8Array): KeyKind | undefined {
   const reader = new DerReader(info);
   const algorithm = reader.inside(Tag.sequence);

@@ -1,4 +1,7 @@
-/** Reads DER (X.690) as strictly as Go does: there is one way to write each value, and every other way is refused. */
+/**
+ * Reads DER (X.690) as strictly as Go does: there is one way to write each value, and every other
+ * way is refused.
+ */
 import { hexText, latin1Text } from "../../base/bytes.ts";
 
 export const Tag = {
@@ -116,7 +119,9 @@ export function integerBytes(content: Uint8Array): Uint8Array {
   return content;
 }
 
-/** A signed number of at most 64 bits. Large ones lose precision, which no comparison here notices. */
+/**
+ * A signed number of at most 64 bits. Large ones lose precision, which no comparison here notices.
+ */
 export function int64Of(content: Uint8Array): number {
   const bytes = integerBytes(content);
   if (bytes.length > 8) throw new DerError("a number out of range");

@@ -18,7 +18,9 @@ export interface GeneralNames {
   readonly uris: readonly UriName[];
 }
 
-/** How the kinds of names are marked, here and in {@link readNameConstraints}. Others do not count. */
+/**
+ * How the kinds of names are marked, here and in {@link readNameConstraints}. Others do not count.
+ */
 export const Kind = { mailbox: 0x81, host: 0x82, uri: 0x86, address: 0x87 } as const;
 
 export function readGeneralNames(extension: Uint8Array): GeneralNames {

@@ -123,7 +123,10 @@ function compare<Name, Rule>(
 
 type Covers<Name, Rule> = (rule: Rule, name: Name, excluding: boolean) => boolean;
 
-/** A domain covers itself and what is below it; one that begins with a dot only the latter; the empty one everything. */
+/**
+ * A domain covers itself and what is below it; one that begins with a dot only the latter; the
+ * empty one everything.
+ */
 function isBelow(domain: string, host: string, excluding: boolean): boolean {
   if (domain === "" || host === domain || host.endsWith(domain.startsWith(".") ? domain : `.${domain}`)) return true;
   // A wildcard certificate also covers the excluded host.

@@ -1,6 +1,7 @@
 /**
  * The host of a URI name, found as Go's net/url finds it. Name constraints are checked against this
- * host, so any other reading would let a name escape them. The WHATWG `URL` class reads differently.
+ * host, so any other reading would let a name escape them. The WHATWG `URL` class reads
+ * differently.
  */
 import { ipBytes } from "../../base/ip-address.ts";
 
@@ -9,7 +10,9 @@ const USER_INFO = /^[\w\-.:~!$&'()*+,;=%@]*$/;
 /** Other escapes are invalid in a host, or stand for characters that a domain cannot have. */
 const HOST = /^(?:[\w\-.:~!$&'()*+,;=\]<>"]|%25)*$/;
 
-/** With its port; empty if the URI has no host; undefined if the URI is malformed. `uri` is ASCII. */
+/**
+ * With its port; empty if the URI has no host; undefined if the URI is malformed. `uri` is ASCII.
+ */
 export function hostAndPortOf(uri: string): string | undefined {
   // The fragment and the query end the authority, whatever they contain.
   const [, beforeFragment = "", fragment = ""] = /^([^#]*)#?(.*)$/s.exec(uri) ?? [];

@@ -1,5 +1,5 @@
 /** One run of a build's server command up to the point where a member would start. */
-import type { ProcessFace, RunningServer, runCli } from "../../../src/cli/run.ts";
+import type { ProcessIo, RunningServer, runCli } from "../../../src/cli/run.ts";
 import type { EtcdConfig } from "../../../src/index.ts";
 
 export interface Given {
@@ -23,7 +23,7 @@ export async function runServerCommand(run: typeof runCli, { words = [], environ
   const say = (text: string): void => {
     said += text;
   };
-  const face: ProcessFace = {
+  const io: ProcessIo = {
     environment,
     clock: { monotonicMs: () => 0, wallMs: () => 0, timer: () => ({ cancel: () => undefined }) },
     pid: 1,
@@ -51,7 +51,7 @@ export async function runServerCommand(run: typeof runCli, { words = [], environ
     config = given;
     return server;
   };
-  await run(words, face, { startEtcd });
+  await run(words, io, { startEtcd });
   if (config === undefined) return { config, said };
   const { logger: _, ...rest } = config;
   return { config: rest, said };

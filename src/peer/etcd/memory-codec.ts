@@ -6,7 +6,7 @@ import { Translator, type TranslatorHooks } from "./translator.ts";
  * For in-process members that treat each other as etcd: translates and encodes raft messages
  * exactly as on the wire.
  */
-export class MemoryWay {
+export class MemoryEtcdCodec {
   readonly #translator: Translator;
 
   constructor(hooks: TranslatorHooks) {

@@ -11,7 +11,10 @@ import { decodeConfChange, type EtcdEntry } from "../../etcd-files/raft-messages
 
 const BYTES = 2;
 const HEADER = 100;
-/** Field numbers of the requests that all versions from 3.5 on can apply: keys, leases and alarms; users and roles; versions and members. */
+/**
+ * Field numbers of the requests that all versions from 3.5 on can apply: keys, leases and alarms;
+ * users and roles; versions and members.
+ */
 const REQUESTS: readonly (readonly [number, number])[] = [
   [3, 11],
   [1000, 1000],
@@ -22,7 +25,7 @@ const REQUESTS: readonly (readonly [number, number])[] = [
 ];
 
 /** Why the entry would crash etcd. Undefined if every etcd member can apply or reject it. */
-export function whyUnbearable({ type, data }: EtcdEntry): string | undefined {
+export function whyFatalToEtcd({ type, data }: EtcdEntry): string | undefined {
   if (data.length === 0) return type === "normal" ? undefined : "a configuration change without content";
   try {
     return type === "normal" ? whyNoRequest(data) : whyNoChange(data);

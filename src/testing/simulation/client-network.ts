@@ -16,11 +16,11 @@ import {
   type WatchSession,
 } from "../../client/index.ts";
 import { Gate } from "../gate.ts";
-import type { Life } from "./life.ts";
+import type { SimProcess } from "./sim-process.ts";
 
 /** A member as clients see it. It may have no running process. */
 export interface Target extends LocalMember {
-  readonly life: Life | undefined;
+  readonly incarnation: SimProcess | undefined;
 }
 
 /** One client program. */
@@ -125,11 +125,11 @@ class SimChannel implements Channel {
     const { connections } = host;
     await this.#link.travel("out");
     if (host.connections !== connections) throw broken(this.endpoint);
-    const { life } = this.#target;
+    const { incarnation } = this.#target;
     let answer: { readonly value: T } | { readonly error: unknown };
     try {
-      if (life?.ready !== true) throw refused(this.endpoint);
-      answer = { value: await life.serve(act) };
+      if (incarnation?.ready !== true) throw refused(this.endpoint);
+      answer = { value: await incarnation.serve(act) };
     } catch (error) {
       answer = { error };
     }
@@ -152,7 +152,7 @@ class SimWatch implements WatchSession {
   readonly #target: Target;
   readonly #link: Link;
   readonly #connections: number;
-  readonly #opened: Promise<{ life: Life; session: WatchSession }>;
+  readonly #opened: Promise<{ incarnation: SimProcess; session: WatchSession }>;
   #last: Promise<void>;
   #closed = false;
   #end: { readonly promise: Promise<undefined>; readonly close: () => void; readonly fail: (error: unknown) => void };
@@ -180,8 +180,8 @@ class SimWatch implements WatchSession {
     this.#last = this.#last.then(async () => {
       await this.#link.travel("out");
       if (this.#closed || this.#broken()) return;
-      const { life, session } = await this.#opened;
-      life.run(() => session.send(request));
+      const { incarnation, session } = await this.#opened;
+      incarnation.run(() => session.send(request));
     });
     this.#last.catch((error: unknown) => this.#end.fail(error));
   }
@@ -195,18 +195,18 @@ class SimWatch implements WatchSession {
     this.#closed = true;
     this.#end.close();
     this.#opened.then(
-      ({ life, session }) => life.run(() => session.close()),
+      ({ incarnation, session }) => incarnation.run(() => session.close()),
       () => undefined, // There is nothing to close.
     );
   }
 
-  async #open(open: () => WatchSession): Promise<{ life: Life; session: WatchSession }> {
+  async #open(open: () => WatchSession): Promise<{ incarnation: SimProcess; session: WatchSession }> {
     await this.#link.travel("out");
-    const { life } = this.#target;
-    if (life?.ready !== true) throw refused(this.#target.name);
-    life.onDeath(() => this.#end.fail(life.gone()));
+    const { incarnation } = this.#target;
+    if (incarnation?.ready !== true) throw refused(this.#target.name);
+    incarnation.onDeath(() => this.#end.fail(incarnation.gone()));
     const session = await new Promise<WatchSession>((resolve, reject) => {
-      life.run(() => {
+      incarnation.run(() => {
         try {
           resolve(open());
         } catch (error) {
@@ -214,13 +214,13 @@ class SimWatch implements WatchSession {
         }
       });
     });
-    return { life, session };
+    return { incarnation, session };
   }
 
   async #next(): ReturnType<WatchSession["next"]> {
-    const { life, session } = await this.#opened;
+    const { incarnation, session } = await this.#opened;
     const responses = await session.next();
-    await new Promise<void>((resolve) => life.run(resolve));
+    await new Promise<void>((resolve) => incarnation.run(resolve));
     await this.#link.travel("back");
     if (this.#broken()) throw broken(this.#target.name);
     return this.#closed ? undefined : responses;

@@ -13,7 +13,7 @@ import type { DiskUser } from "./sim-disk.ts";
 /** Milliseconds, more or less. */
 const LATENCY_MS = { write: 0, read: 0.1, sync: 1 } as const;
 
-export class Life implements DiskUser {
+export class SimProcess implements DiskUser {
   readonly name: string;
   readonly clock: Clock;
   /** Shut while the process is paused. */

@@ -6,7 +6,7 @@ import type { Output } from "./command.ts";
 
 export type StopSignal = "SIGINT" | "SIGTERM";
 
-export interface ToolFace extends Output {
+export interface ToolIo extends Output {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly stdin: ToolInput;
   /**
@@ -34,7 +34,7 @@ export interface ToolInput {
 }
 
 /** Node's own process. */
-export function processFace(): ToolFace {
+export function processIo(): ToolIo {
   for (const stream of [process.stdout, process.stderr]) {
     // The reader of the output has gone, so there is nothing left to do or report.
     stream.on("error", () => process.exit(1));

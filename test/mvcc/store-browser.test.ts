@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { type KeyString, keyStringOf, utf8Bytes } from "../../src/base/bytes.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { OPEN_END } from "../../src/base/range-end.ts";
-import type { Look } from "../../src/mvcc/index.ts";
+import type { StoreBrowser } from "../../src/mvcc/index.ts";
 import { deleteOp, MvccHarness, putOp, reasonOf } from "../support/mvcc-harness.ts";
 
 interface Event {
@@ -31,14 +31,14 @@ const events: Event[] = [];
 const ofKey = new Map<string, Event[]>();
 let turns = 0;
 
-async function looking<Result>(revision: number, work: (look: Look) => Promise<Result>): Promise<Result> {
-  const look = harness.store.look(revision, async () => {
+async function looking<Result>(revision: number, work: (browser: StoreBrowser) => Promise<Result>): Promise<Result> {
+  const browser = harness.store.browse(revision, async () => {
     turns += 1;
   });
   try {
-    return await work(look);
+    return await work(browser);
   } finally {
-    look.close();
+    browser.close();
   }
 }
 
@@ -96,12 +96,12 @@ describe("a look", () => {
     for (const revision of [newest, newest - 1, COMPACTED + 400, COMPACTED]) {
       for (const range of RANGES) {
         const expected = visible(revision, range);
-        await looking(revision, async (look) => {
-          expect(await look.count(...range)).toBe(expected.length);
-          expect((await look.keys(...range, KEYS)).map(({ key, main }) => [key, main])).toEqual(expected);
-          expect((await look.keys(...range, 7)).map(({ key }) => key)).toEqual(expected.slice(0, 7).map(([key]) => key));
+        await looking(revision, async (browser) => {
+          expect(await browser.count(...range)).toBe(expected.length);
+          expect((await browser.keys(...range, KEYS)).map(({ key, main }) => [key, main])).toEqual(expected);
+          expect((await browser.keys(...range, 7)).map(({ key }) => key)).toEqual(expected.slice(0, 7).map(([key]) => key));
           for (const rank of [0, 1, 127, 128, 129, Math.floor(expected.length / 2), expected.length - 1, expected.length, 1_000_000])
-            expect([rank, await look.keyAt(...range, rank)]).toEqual([rank, expected[rank]?.[0]]);
+            expect([rank, await browser.keyAt(...range, rank)]).toEqual([rank, expected[rank]?.[0]]);
         });
       }
     }
@@ -109,7 +109,7 @@ describe("a look", () => {
   });
 
   test("sees only revisions that are there", () => {
-    const at = (revision: number) => () => harness.store.look(revision, async () => undefined).close();
+    const at = (revision: number) => () => harness.store.browse(revision, async () => undefined).close();
     expect([reasonOf(at(COMPACTED - 1)), reasonOf(at(COMPACTED)), reasonOf(at(harness.store.revision + 1))]).toEqual([
       "compacted",
       "accepted",
@@ -137,15 +137,15 @@ describe("a look", () => {
         .filter((key) => key.includes(text, behind) && key.length >= behind + text.length);
       expect(expected.length).toBeGreaterThanOrEqual(least / (range === ALL ? 1 : 8));
       const found: string[] = [];
-      await looking(newest, async (look) => {
+      await looking(newest, async (browser) => {
         for (let next: KeyString | undefined = range[0]; next !== undefined; ) {
-          const page = await look.search(next, range[1], part, 40, () => false);
+          const page = await browser.search(next, range[1], part, 40, () => false);
           expect(page.keys.length).toBeLessThanOrEqual(40);
           found.push(...page.keys);
           next = page.next;
         }
         // However little time there is, it gets on.
-        const little = await look.search("" as KeyString, OPEN_END, { find: () => -1, length: 1 }, 4, () => true);
+        const little = await browser.search("" as KeyString, OPEN_END, { find: () => -1, length: 1 }, 4, () => true);
         expect([little.keys, (little.next ?? "") > ""]).toEqual([[], true]);
       });
       expect(found).toEqual(expected);
@@ -154,17 +154,17 @@ describe("a look", () => {
 
   test("tells the history of a key, from what was there at the compaction on", async () => {
     const newest = harness.store.revision;
-    await looking(0, async (look) => {
+    await looking(0, async (browser) => {
       for (const key of new Set(events.filter((_, n) => n % 23 === 0).map((event) => event.key))) {
         const before = visible(COMPACTED, [key, `${key}\0`]).map(([, revision]) => [revision, false]);
         const expected = [
           ...before,
           ...changesIn([key, `${key}\0`], COMPACTED, newest).map(({ revision, deleted }) => [revision, deleted]),
         ].reverse();
-        const history = look.history(key as KeyString);
+        const history = browser.history(key as KeyString);
         expect([key, history.map(({ main, version }) => [main, version === 0])]).toEqual([key, expected]);
       }
-      expect(look.history("nothing" as KeyString)).toEqual([]);
+      expect(browser.history("nothing" as KeyString)).toEqual([]);
     });
   });
 
@@ -175,13 +175,13 @@ describe("a look", () => {
       const expected = new Map<string, number>();
       for (const { key, revision } of changesIn(range, COMPACTED, newest)) if (!there.has(key)) expected.set(key, revision);
       const found: [string, number][] = [];
-      await looking(0, async (look) => {
+      await looking(0, async (browser) => {
         for (let next: KeyString | undefined = range[0]; next !== undefined; ) {
-          const page = await look.deleted(next, range[1], 9, () => false);
+          const page = await browser.deleted(next, range[1], 9, () => false);
           for (const { deleted, last } of page.keys) {
             found.push([last.key, deleted]);
             expect(visible(deleted - 1, [last.key, `${last.key}\0`])).toEqual([[last.key, last.main]]);
-            expect(look.before(last.key, deleted)).toEqual(last);
+            expect(browser.before(last.key, deleted)).toEqual(last);
           }
           next = page.next;
         }
@@ -194,9 +194,9 @@ describe("a look", () => {
     const newest = harness.store.revision;
     for (const range of RANGES) {
       const found: [number, number][] = [];
-      await looking(0, async (look) => {
+      await looking(0, async (browser) => {
         for (let upTo = newest; ; ) {
-          const { groups, reached } = await look.changes(...range, { after: 0, upTo }, 20, 3);
+          const { groups, reached } = await browser.changes(...range, { after: 0, upTo }, 20, 3);
           for (const { main, count, changes } of groups) {
             found.push([main, count]);
             expect(changes.length).toBe(Math.min(count, 3));
@@ -216,7 +216,7 @@ describe("a look", () => {
   test("counts changes by time", async () => {
     const newest = harness.store.revision;
     for (const range of RANGES) {
-      const bars = await looking(0, (look) => look.activity(...range, { after: COMPACTED + 100, upTo: newest }, 100));
+      const bars = await looking(0, (browser) => browser.activity(...range, { after: COMPACTED + 100, upTo: newest }, 100));
       expect(bars).toEqual(
         bars.map((_, i) => changesIn(range, COMPACTED + 100 + i * 100, Math.min(newest, COMPACTED + 200 + i * 100)).length),
       );
@@ -225,10 +225,10 @@ describe("a look", () => {
   });
 
   test("loads pairs, and leaves out what is gone", async () => {
-    await looking(0, async (look) => {
-      const keys = await look.keys(...ALL, 40);
+    await looking(0, async (browser) => {
+      const keys = await browser.keys(...ALL, 40);
       const values: unknown[] = [];
-      await look.pairs([...keys, { main: 99_999, sub: 0 }], (pair, at) => {
+      await browser.pairs([...keys, { main: 99_999, sub: 0 }], (pair, at) => {
         values[at] = pair === undefined ? undefined : keyStringOf(pair.valueBytes);
       });
       const valueAt = (key: string, main: number): string | undefined =>
@@ -239,19 +239,19 @@ describe("a look", () => {
   });
 
   test("keeps a compaction from taking what it sees, until it is closed", async () => {
-    const look = harness.store.look(COMPACTED, async () => undefined);
+    const browser = harness.store.browse(COMPACTED, async () => undefined);
     harness.compact(COMPACTED + 500);
     await harness.flush();
     const finished = harness.finishCompaction(100_000);
-    const keys = await look.keys(...ALL, KEYS);
+    const keys = await browser.keys(...ALL, KEYS);
     expect(keys.map(({ key, main }) => [key, main])).toEqual(visible(COMPACTED, ALL));
     let lost = 0;
-    await look.pairs(keys, (pair) => {
+    await browser.pairs(keys, (pair) => {
       if (pair === undefined) lost += 1;
     });
     expect(lost).toBe(0);
-    look.close();
-    look.close();
+    browser.close();
+    browser.close();
     await finished;
     expect(harness.store.readerCount).toBe(0);
   });
@@ -265,15 +265,15 @@ test("the newest changes are the same while they are in memory as when only the 
   }
   const upTo = own.store.revision;
   const changes = async (): Promise<unknown[]> => {
-    const look = own.store.look(0, async () => undefined);
+    const browser = own.store.browse(0, async () => undefined);
     const found: unknown[] = [];
     for (const range of RANGES) {
       for (const [span, max] of [[{ after: 0, upTo }, 5] as const, [{ after: 30, upTo: upTo - 3 }, 1000] as const]) {
-        const { groups, reached } = await look.changes(...range, span, max, 100);
+        const { groups, reached } = await browser.changes(...range, span, max, 100);
         found.push(reached, ...groups.map((group) => ({ ...group, changes: group.changes.map((one) => ({ ...one, place: 0 })) })));
       }
     }
-    look.close();
+    browser.close();
     return found;
   };
   const inMemory = await changes();

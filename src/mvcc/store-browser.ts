@@ -40,7 +40,7 @@ const ROWS = 16;
 /** Returns undefined if the next step may run immediately. */
 export type Turn = () => Promise<void> | undefined;
 
-export interface LookOptions {
+export interface BrowseOptions {
   readonly revision: Revision;
   readonly compacted: Revision;
   /** Yields to the event loop when due, and throws to abort the query. */
@@ -54,7 +54,7 @@ export interface Found {
   readonly next: KeyString | undefined;
 }
 
-export class Look {
+export class StoreBrowser {
   readonly revision: Revision;
   /** Older changes are visible only if they were current at this revision. */
   readonly compacted: Revision;
@@ -63,7 +63,7 @@ export class Look {
   readonly #turn: Turn;
   #open = true;
 
-  constructor(parts: HistoryParts, readers: Readers, { revision, compacted, turn }: LookOptions) {
+  constructor(parts: HistoryParts, readers: Readers, { revision, compacted, turn }: BrowseOptions) {
     this.#parts = parts;
     this.#readers = readers;
     this.revision = revision;
@@ -227,7 +227,8 @@ export class Look {
     const newest = new NewestChanges(within, probe.after(this.#parts.index.root), max, listed);
     for (const change of probe.found ?? []) newest.add(change);
     await this.#turn();
-    if (probe.found === undefined) await this.#inSlices(from, (begin) => newest.look(this.#parts.index.root, begin, endIn(to), LEAVES));
+    if (probe.found === undefined)
+      await this.#inSlices(from, (begin) => newest.scanSlice(this.#parts.index.root, begin, endIn(to), LEAVES));
     const { groups, reached } = newest;
     return { groups, reached };
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { growingPercent } from "./garbage.ts";
+import { growingPercent } from "./gc-tuning.ts";
 
 test("a small heap may grow by 64 MB between two collections, a large one by what V8 thinks", () => {
   const MB = 1024 * 1024;
