@@ -1,14 +1,15 @@
 /**
- * The earlier changes of one key, kept only for keys that have some: a flat array of quads, oldest first,
+ * The earlier changes of one key, as a flat array of quads, oldest first:
  *
  *     main, sub, create revision, version
  *
- * where version 0 marks a deletion. The newest change is not in here but in the leaf of the tree (`tree-index.ts`), so a key that was
- * put once and never changed costs nothing here. One array per key instead of objects per life of the key keeps a million of them small.
+ * Version 0 marks a deletion. The newest change is stored in the tree's leaf (`tree-index.ts`), so
+ * a key that was put only once has no history. One array per key, rather than objects per
+ * generation, keeps a million histories small.
  *
- * Worked example. Key "k": put at 4, put at 6, deleted at 9 (as the third change of that revision), put at 12.
+ * Example: key "k" is put at 4 and 6, deleted at 9 (third change of that revision) and put at 12.
  *
- *     history  [4, 0, 4, 1,   6, 0, 4, 2,   9, 2, 0, 0]        newest (in the leaf)  12, 0, 12, 1
+ *     history  [4, 0, 4, 1,   6, 0, 4, 2,   9, 2, 0, 0]     newest (in the leaf)  12, 0, 12, 1
  *
  *     read at 3   nothing at or below 3            absent
  *     read at 5   4/0                              created 4, version 1
@@ -16,10 +17,10 @@
  *     read at 9   9/2, a deletion                  absent
  *     read at 20  the newest                       created 12, version 1
  *
- *     compacted at 5    4/0 stays: it is what a read at 5 sees
+ *     compacted at 5    4/0 stays, because a read at 5 sees it
  *     compacted at 8    4/0 goes, 6/0 stays
- *     compacted at 9    4/0 and 6/0 go; the deletion stays, because it is exactly at 9 and a watch from 9 must still see it
- *     compacted at 10   the deletion goes too: the history is empty and dropped
+ *     compacted at 9    4/0 and 6/0 go; the deletion stays, because a watch from 9 must see it
+ *     compacted at 10   the deletion goes too, and the empty history is dropped
  *     compacted at 12   only the newest stays
  */
 export type KeyHistory = number[];

@@ -1,12 +1,12 @@
 /**
- * Keys of the rows (layout: docs/internals/formats.md, "MVCC rows"):
+ * Row keys (layout: docs/internals/formats.md, "MVCC rows"). Numbers are big-endian, so keys sort
+ * in the order of the changes:
  *
- *     "k", main revision (8 bytes, big endian), sub revision (4 bytes, big endian)            a put
- *     the same, "t"                                                                           a deletion
+ *     "k", main revision (8 bytes), sub revision (4 bytes), "t" for a deletion
  *
- * so that the order of the keys is the order of the changes. And the form of the same key that etcd stores and hashes:
+ * etcd stores and hashes the same key in this form:
  *
- *     main (8 bytes, big endian), "_", sub (8 bytes, big endian), "t" for a deletion
+ *     main (8 bytes), "_", sub (8 bytes), "t" for a deletion
  */
 
 import { RowSpace } from "../backend/row-spaces.ts";

@@ -1,29 +1,31 @@
 /**
- * The ordered index of all keys, in memory: which changes each key has had and where its values stand. A B+tree over latin1 key
- * strings, whose leaves hold one string with all their keys, and seven numbers per key in a Float64Array: its head and its end, and position, create
- * revision, version and place of the newest change. A million keys of 16 bytes cost about 100 bytes each. Only keys with earlier changes have
- * more: a `KeyHistory` (see `key-index.ts`, which has a worked example).
+ * The ordered in-memory index of all keys and their changes. It is a B+tree over latin1 strings. A
+ * leaf holds one string with all its keys, and seven numbers per key in a Float64Array: the key's
+ * head and end, and the main and sub revision, create revision, version and cache place of its
+ * newest change. A million keys of 16 bytes cost about 100 bytes each. Only keys with earlier
+ * changes also have a `KeyHistory` (see the example in `key-index.ts`).
  *
- * A deleted key stays, as a key whose newest change is a deletion (version 0), until a compaction prunes it. Every node counts the
- * living keys below it, so counting a range of any size at the current revision costs two descents. Every node also knows the newest
- * revision below it: whatever has not changed since the revision of a read is counted and read without looking into histories.
+ * A deleted key remains, with version 0, until compaction prunes it. Every node counts the live
+ * keys below it, so counting any range at the current revision takes two descents. Every node also
+ * records the newest revision below it, so a read skips the histories of unchanged subtrees.
  *
- * Worked example, with leaves of at most 4 keys. The keys a, c, e, g were put at 2, 3, 4, 5; then c was deleted at 6 and f put at 7,
- * which split the full leaf:
+ * Example, with at most 4 keys per leaf. The keys a, c, e, g were put at 2, 3, 4, 5. Then c was
+ * deleted at 6, and f was put at 7, which split the full leaf:
  *
- *     inner   separators [e]     living below [1, 3]     newest below: left 6, right 7
+ *     inner   separators [e]     live below [1, 3]     newest below: left 6, right 7
  *             /                 \
  *     leaf  a  2/0  2 1          leaf  e  4/0 4 1
  *           c  6/0  0 0                f  7/0 7 1
  *              history of c:           g  5/0 5 1
  *              [3, 0, 3, 1]
  *
- *     count of [a, g) now          living before g (3) - living before a (0) = 3: a, e, f
- *     read [a, z) at 5             left leaf has newer changes: a is 2/0; c is in its history, 3/0; right leaf too: e, no f, g
- *     compaction at 6              c's put goes, its deletion is exactly at 6 and stays; at 7 the key c goes altogether
+ * - Count [a, g) now: 3 live keys before g, minus 0 before a, is 3 (a, e, f).
+ * - Read [a, z) at 5: both leaves have newer changes, so each key is checked. The result is a, c
+ *   (3/0, from its history), e and g.
+ * - Compact at 6: the put of c goes, and its deletion, exactly at 6, stays. At 7 the key goes too.
  *
- * Results come back in the fields of the index ("registers"), because an object per lookup would cost more than the lookup. They are
- * valid until the next call.
+ * Results are returned in fields of the index ("registers"), because an object per lookup would
+ * cost more than the lookup. They are valid until the next call.
  */
 import { assert } from "../base/assert.ts";
 import type { KeyString } from "../base/bytes.ts";

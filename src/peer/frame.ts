@@ -1,12 +1,10 @@
 /**
- * Frames on a connection between members: length, CRC-32 and a body that starts with its kind.
- * Layout: docs/internals/formats.md, "Peer frames".
+ * Frames on a connection between members (docs/internals/formats.md, "Peer frames"):
  *
- *   | 4 bytes: length of the body, big-endian | 4 bytes: CRC-32 of the body, big-endian | 1 byte:
- * kind | content |
+ *     body length (4 bytes) | CRC-32 of the body (4 bytes) | body: kind (1 byte), content
  *
- * The checksum is against broken wires, proxies and memory, not against malice; that is what TLS is
- * for.
+ * Numbers are big-endian. The checksum detects faulty networks, proxies and memory. Only TLS
+ * protects against tampering.
  */
 
 import { assert } from "../base/assert.ts";

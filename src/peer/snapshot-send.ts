@@ -1,15 +1,15 @@
 /**
- * Streams a state snapshot to one member over a connection of its own:
+ * Streams a state snapshot to one member over a dedicated connection:
  *
- *   sender                                receiver
- *   offer (id, size, raft message)  --->
- *                                   <---  from (bytes it already holds)
- *   chunk, chunk, ...               --->
- *   end (SHA-256 of these chunks)   --->
- *                                   <---  done (stored and handed to raft), or failure
+ *     sender                                receiver
+ *     offer (id, size, raft message)  --->
+ *                                     <---  from (bytes it already holds)
+ *     chunk, chunk, ...               --->
+ *     end (SHA-256 of these chunks)   --->
+ *                                     <---  done (stored and handed to raft), or failure
  *
- * Both sides send signs of life meanwhile. A broken connection is dialled again and goes on where the receiver is; a failure that the
- * receiver pronounces is final.
+ * Both sides send keep-alives meanwhile. A broken connection is redialled and resumes at the
+ * receiver's offset. A failure reported by the receiver is final.
  */
 import { createHash } from "node:crypto";
 import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";

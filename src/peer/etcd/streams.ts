@@ -1,11 +1,13 @@
 /**
- * The two endless streams between etcd members, after their HTTP headers. Numbers outside of protobuf have 8 bytes, most significant first.
+ * The two long-lived streams between etcd members, after their HTTP headers. Numbers outside
+ * protobuf are 8 bytes, big-endian.
  *
- *   message   length, Message; and so on
- *   msgapp    one byte that says what follows:
- *             0  nothing: a sign of life
- *             1  the number of entries; of each its length and the Entry; the commit index. All else is as the message before lets expect
- *             2  length, Message
+ *     message   length, Message; repeated
+ *     msgapp    a type byte, then:
+ *               0  nothing (a link heartbeat)
+ *               1  entry count, length and Entry for each, commit index; the other fields
+ *                  follow from the previous message
+ *               2  length, Message
  */
 import { Reader } from "../../api/wire/reader.ts";
 import { Writer } from "../../api/wire/writer.ts";

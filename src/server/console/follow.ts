@@ -71,8 +71,8 @@ function changesIn(
   context: ConsoleContext,
   { from, to, after, upTo }: Stretch,
 ): Promise<{ readonly count: number; readonly isWhole: boolean }> {
-  return withReadView(core, context, undefined, async (look) => {
-    const [count = 0] = await look.activity(from, to, { after, upTo }, upTo - after);
-    return { count, isWhole: look.compacted <= after };
+  return withReadView(core, context, undefined, async (browser) => {
+    const [count = 0] = await browser.activity(from, to, { after, upTo }, upTo - after);
+    return { count, isWhole: browser.compacted <= after };
   });
 }
