@@ -108,7 +108,7 @@ describe("a bbolt file", () => {
   it("is refused when a bucket is larger than it was said to be, or has long keys", () => {
     const writer = new BoltWriter(new Map(), [{ name: "key", bytesMax: 100_000 }]);
     writer.beginBucket("key");
-    expect(() => writer.put(new Uint8Array(33), new Uint8Array(0))).toThrow("short");
+    expect(() => writer.put(new Uint8Array(33), new Uint8Array(0))).toThrow("too long");
     for (const [key, value] of numbered(2000, 100)) writer.put(key, value);
     expect(() => writer.endBucket()).toThrow("exceeds its declared size");
   });
