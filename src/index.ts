@@ -4,7 +4,7 @@ export type { Disk, DiskFile } from "./base/disk.ts";
 export { EtcdError, GrpcCode } from "./base/errors.ts";
 export type { LogFields, Logger } from "./base/logger.ts";
 export type { Random } from "./base/random.ts";
-// What `server.client` needs at hand; everything else of the client is in `holdfast/client`.
+// The types and helpers needed for `server.client`. The rest of the client is in `holdfast/client`.
 export { compare, type EtcdClient, type KeyValue, mayHaveHappened, op, type View, type WatchBatch, type Watcher } from "./client/index.ts";
 export type { ConfigProblem, EtcdConfig } from "./embed/index.ts";
 export { ConfigError, startEtcd } from "./embed/start.ts";

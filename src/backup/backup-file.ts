@@ -1,6 +1,6 @@
 /**
- * Backup files as operators hold them, of holdfast or of etcd: a database, usually with the SHA-256 of it at the end. What can be told about one
- * without a server, and the checks before anything is made from it.
+ * Inspects and verifies backup files of holdfast or etcd without a server. A backup is a bbolt
+ * database, usually followed by its SHA-256.
  */
 import { createHash } from "node:crypto";
 import { equalBytes, keyStringOf, utf8Text } from "../base/bytes.ts";
@@ -15,7 +15,10 @@ import { META_KEYS } from "../server/snapshots/etcd-records.ts";
 const SECTOR_BYTES = 512;
 const DIGEST_BYTES = 32;
 const READ_BYTES = 1024 * 1024;
-/** True when the file's length says that a digest follows the database: pages are multiples of a sector. */
+/**
+ * True when the file's length says that a digest follows the database: pages are multiples of a
+ * sector.
+ */
 export function hasDigest(source: BoltSource): boolean {
   return source.sizeBytes % SECTOR_BYTES === DIGEST_BYTES;
 }
@@ -48,13 +51,16 @@ export interface BackupStatus {
   readonly revision: Revision;
   /** Keys that live at that revision. */
   readonly totalKey: number;
-  /** Of the database, without the digest. */
+  /** The database's size without the digest. */
   readonly totalSizeBytes: number;
   /** Storage version; empty when the file does not tell. */
   readonly version: string;
 }
 
-/** Reads and checks the whole file. @throws BoltCorruptError, BackupRefusedError when it has a digest that does not fit */
+/**
+ * Reads and checks the whole file. @throws BoltCorruptError, BackupRefusedError when it has a
+ * digest that does not fit
+ */
 export async function backupStatus(source: BoltSource): Promise<BackupStatus> {
   await checkDigest(source, { required: false });
   const file = await BoltFile.open(source);
@@ -85,13 +91,15 @@ interface Change {
   readonly main: Revision;
   readonly sub: number;
   readonly tombstone: boolean;
-  /** One char per byte. Empty for the record that etcd's restore writes when it bumps the revision. */
+  /**
+   * One char per byte. Empty for the record that etcd's restore writes when it bumps the revision.
+   */
   readonly key: string;
 }
 
 const TAG_KEY = 10;
 
-/** What a pair of the key bucket changes; its message is looked at as far as the key. */
+/** Parses a record of the key bucket, as far as its key. */
 function changeOf(revisionKey: Uint8Array, message: Uint8Array): Change {
   const revision = parseRevisionKey(revisionKey);
   if (revision === undefined) throw new BackupRefusedError("the key bucket holds something that is no revision");
@@ -111,8 +119,10 @@ function changeOf(revisionKey: Uint8Array, message: Uint8Array): Change {
 }
 
 /**
- * HashKV of the file (docs/reference/semantics.md) as of a revision, 0 for the newest; what a server that runs on it would answer.
- * @throws BoltCorruptError; BackupRefusedError for a revision that is compacted or not reached, or a malformed file
+ * HashKV of the file (docs/reference/semantics.md) as of a revision, 0 for the newest; what a
+ * server that runs on it would answer.
+ * @throws BoltCorruptError; BackupRefusedError for a revision that is compacted or not reached, or
+ * a malformed file
  */
 export async function backupHashKv(source: BoltSource, wanted: Revision): Promise<RevisionHash> {
   const file = await BoltFile.open(source);
@@ -123,7 +133,8 @@ export async function backupHashKv(source: BoltSource, wanted: Revision): Promis
   const revision = wanted === 0 ? current : wanted;
   if (revision < asked) throw new BackupRefusedError("mvcc: required revision has been compacted");
   if (revision > current) throw new BackupRefusedError("mvcc: required revision is a future revision");
-  // Of the changes at or below the compacted revision those count that are visible; when nothing is, those that the compaction has left.
+  // Of the changes at or below the compacted revision those count that are visible; when nothing
+  // is, those that the compaction has left.
   const counting = visible.changes.size > 0 ? visible : await newestChanges(file, asked);
   const hash = new HistoryHash();
   for await (const { keys, values } of file.leaves("key")) {
@@ -141,7 +152,9 @@ export async function backupHashKv(source: BoltSource, wanted: Revision): Promis
   return { hash: hash.value, compactRevision: asked, hashRevision: revision };
 }
 
-/** The newest change of each key that lives at `upTo`, and the last revision of the whole bucket. */
+/**
+ * The newest change of each key that lives at `upTo`, and the last revision of the whole bucket.
+ */
 async function newestChanges(file: BoltFile, upTo: Revision): Promise<{ changes: LargeMap<string, Change>; last: Revision }> {
   const changes = new LargeMap<string, Change>(hashOfText);
   let last = 0;

@@ -1,4 +1,4 @@
-/** Work on files, without a member that runs: backups, what is restored from them, and stores at rest. */
+/** Offline operations: backups, restores, and tools for stores that are not in use. */
 export { type BackupStatus, backupHashKv, backupStatus } from "./backup-file.ts";
 export { MIGRATION_TARGETS, type Migrated, type MigrationTarget, migrateToEtcd } from "./migrate.ts";
 export {

@@ -1,5 +1,6 @@
 /**
- * A data directory for etcd out of one of holdfast: the way back from `takeover`. Contents, revisions, ids, term and vote are the member's; its own directory is only read.
+ * Converts a holdfast data directory to an etcd one, as the rollback of a takeover. It keeps the
+ * data, revisions, IDs, term and vote. The source directory is only read.
  */
 import { compareMinor } from "../api/versions.ts";
 import type { Backend } from "../backend/index.ts";
@@ -18,7 +19,7 @@ import { StoreUnusableError } from "./offline.ts";
 import { decidesAlone, replay } from "./salvage/replay.ts";
 import { saveBackup } from "./save-backup.ts";
 
-/** Of etcd, by minor version. */
+/** The supported etcd minor versions. */
 export const MIGRATION_TARGETS = ["3.5", "3.6", "3.7"] as const;
 export type MigrationTarget = (typeof MIGRATION_TARGETS)[number];
 
@@ -42,7 +43,10 @@ export interface Migrated {
   readonly index: LogIndex;
 }
 
-/** @throws StoreUnusableError for a directory that does not do; errors of damage; the disk's error. Then there is no `output` */
+/**
+ * @throws StoreUnusableError for a directory that does not do; errors of damage; the disk's error.
+ * Then there is no `output`
+ */
 export async function migrateToEtcd(options: MigrateOptions): Promise<Migrated> {
   const { disk, outputDisk, output, dataDirectory, walDirectory, logger } = options;
   if (((await outputDisk.list(output)) ?? []).length > 0) throw new StoreUnusableError(`${output} exists already: name a new directory`);
@@ -113,8 +117,9 @@ async function writeInto(directory: string, log: WalContents, options: MigrateOp
 }
 
 /**
- * What stands in the log and not in the store yet, as far as it is certain: of a lone member that is all of it. The others of a cluster may have replaced what comes behind, or
- * count on it. Gives whether the member is alone.
+ * Applies the committed entries that are not in the store yet. In a single-node cluster, all
+ * entries are committed. In a larger one, later entries may have been overwritten or may be needed
+ * by other members. Returns whether this is the only member.
  */
 async function applyCommitted(
   state: State,
@@ -151,7 +156,10 @@ function forLog(entry: Entry): EtcdEntry {
   }
 }
 
-/** What the cluster has agreed on, which an etcd of that version must be able to read. @throws StoreUnusableError */
+/**
+ * What the cluster has agreed on, which an etcd of that version must be able to read. @throws
+ * StoreUnusableError
+ */
 function clusterVersionFor(target: MigrationTarget, { clusterVersion }: State): string {
   if (clusterVersion === undefined)
     throw new StoreUnusableError("the members have not agreed on a version yet: start them until one leads");

@@ -1,6 +1,6 @@
 /**
- * What tools do with a member's data directory while no member runs on it: hashing, backing up and defragmenting its store, and looking into its
- * log. Whoever calls has locked the directory.
+ * Offline operations on a data directory: hashing, backing up and defragmenting the store, and
+ * inspecting the WAL. The caller must hold the directory lock.
  */
 import type * as api from "../api/index.ts";
 import { decodeMemberChange } from "../api/member-change.ts";
@@ -38,10 +38,15 @@ export class StoreUnusableError extends EtcdError {
   }
 }
 
-/** What LevelDB's directory always holds. Looked for first, because opening makes a store where there is none. */
+/**
+ * What LevelDB's directory always holds. Looked for first, because opening makes a store where
+ * there is none.
+ */
 const STORE_MARK = "CURRENT";
 
-/** @throws StoreUnusableError; DataDirectoryLockedError while somebody uses it; the backend's error */
+/**
+ * @throws StoreUnusableError; DataDirectoryLockedError while somebody uses it; the backend's error
+ */
 async function openStore({ directory, disk, openBackend }: OfflineStoreOptions): Promise<Backend> {
   if (!(await disk.exists(`${directory}/${STORE_MARK}`))) throw new StoreUnusableError(`${directory} holds no store`);
   if (await disk.exists(`${directory}/../${SWITCH_MARKER}`)) {
@@ -61,7 +66,8 @@ async function withState<T>(options: OfflineStoreOptions, work: (state: State) =
 
 /**
  * HashKV of the store, as of what it holds: the log may be ahead of it. 0 is the newest revision.
- * @throws StoreUnusableError, CompactedError, FutureRevisionError; BackendBrokenError and its like for a damaged store
+ * @throws StoreUnusableError, CompactedError, FutureRevisionError; BackendBrokenError and its like
+ * for a damaged store
  */
 export function storeHashKv(options: OfflineStoreOptions, revision: Revision): Promise<RevisionHash> {
   return withState(options, ({ store }) => store.hashByRevision(revision));
@@ -73,8 +79,9 @@ export interface StoreBackup extends BoltSource {
 }
 
 /**
- * The store as a backup file without a digest, beside the store: tools read it here and there. `tag`, `[0-9a-z]{1,32}`, tells it from others. What a tool that died
- * leaves is removed when the member starts. @throws as storeHashKv
+ * Writes the store as a temporary backup file without a digest, for tools that need random access.
+ * `tag` (`[0-9a-z]{1,32}`) makes its name unique. The member removes leftovers at startup.
+ * @throws as storeHashKv
  */
 export function storeBackup(options: OfflineStoreOptions, tag: string): Promise<StoreBackup> {
   const { disk, directory } = options;
@@ -121,7 +128,10 @@ export interface WalInspection extends WalContents {
   readonly files: readonly { readonly name: string; readonly bytes: number }[];
 }
 
-/** Reads and checks a whole log without changing it. @throws WalMissingError, WalCorruptError, the disk's error */
+/**
+ * Reads and checks a whole log without changing it. @throws WalMissingError, WalCorruptError, the
+ * disk's error
+ */
 export async function inspectWal(options: {
   readonly disk: Disk;
   readonly directory: string;
@@ -139,7 +149,7 @@ export async function inspectWal(options: {
   return { ...contents, directory, files };
 }
 
-/** What an entry asks for, in one line. Values are told by their length, secrets not at all. */
+/** Describes an entry in one line. Values are shown as their length, and secrets are omitted. */
 export function describeEntry(entry: Entry): string {
   if (entry.data.byteLength === 0) return "";
   try {

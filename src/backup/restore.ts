@@ -1,7 +1,7 @@
 /**
- * A member's data directory out of a backup file, of holdfast or of etcd: all keys with all revisions, leases,
- * alarms, users and roles, under the identity of a new cluster. Everything is checked before the first byte is written, and what was written is read back before the log
- * makes a member of it, so that a directory that this leaves behind is one that a member boots from.
+ * Restores a data directory from a holdfast or etcd backup: all revisions, leases, alarms, users
+ * and roles, under a new cluster identity. The input is validated before anything is written. The
+ * store is read back before the WAL is created, so a directory that results is always bootable.
  */
 
 import { encodeMemberChange, type MemberRecord } from "../api/member-change.ts";
@@ -33,11 +33,20 @@ export interface RestoreOptions
     "name" | "dataDirectory" | "walDirectory" | "initialCluster" | "initialClusterToken" | "initialAdvertisePeerUrls"
   > {
   readonly source: BoltSource;
-  /** Also take a file without a digest, or with a wrong one: a database copied out of etcd's data directory has none. */
+  /**
+   * Also take a file without a digest, or with a wrong one: a database copied out of etcd's data
+   * directory has none.
+   */
   readonly skipHashCheck: boolean;
-  /** Added to the newest revision, so that no revision that clients may have seen comes again with other content (docs/internals/failure-catalogue.md: BS8). */
+  /**
+   * Added to the newest revision, so that no revision that clients may have seen comes again with
+   * other content (docs/internals/failure-catalogue.md: BS8).
+   */
   readonly bumpRevision: number;
-  /** Marks everything up to the (bumped) newest revision as compacted, so that watchers of older revisions notice. */
+  /**
+   * Marks everything up to the (bumped) newest revision as compacted, so that watchers of older
+   * revisions notice.
+   */
   readonly markCompacted: boolean;
 
   readonly disk: Disk;
@@ -68,8 +77,9 @@ export class RestoreRefusedError extends EtcdError {
 const TERM = 1;
 
 /**
- * @throws RestoreRefusedError for options that do not fit or directories in use; BackupRefusedError and BoltCorruptError for a file that is no
- * (intact) backup; the disk's error. Directories that it made are removed again when it fails.
+ * @throws RestoreRefusedError for options that do not fit or directories in use; BackupRefusedError
+ * and BoltCorruptError for a file that is no (intact) backup; the disk's error. Directories that it
+ * made are removed again when it fails.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<Restored> {
   const founders = await foundersOf(options);
@@ -89,7 +99,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
 /** Returns the number of live keys. */
 async function write(file: BoltFile, contents: DatabaseContents, founders: Founders, options: RestoreOptions): Promise<number> {
   const { disk, dataDirectory, walDirectory } = options;
-  // Somebody may have come and gone since they were found empty.
+  // Another process may have used the directories before the lock was taken.
   if ((await disk.exists(snapshotDirectory(options))) || (await Wal.exists(disk, walDirectory))) {
     throw new RestoreRefusedError(`data-dir "${dataDirectory}" not empty or could not be read`);
   }
@@ -103,14 +113,14 @@ async function write(file: BoltFile, contents: DatabaseContents, founders: Found
     await writeLog(founders, options);
     return keyCount;
   } catch (error) {
-    // But for the locks there was nothing in them before, so everything is ours.
+    // The directories were empty except for the locks, so everything in them can be removed.
     await removeContents(disk, walDirectory);
     await removeContents(disk, dataDirectory);
     throw error;
   }
 }
 
-// -- before anything is written ---------------------------------------------------------------------------------------------------------------
+// -- validation --
 
 interface Founders {
   readonly own: MemberRecord;
@@ -121,7 +131,9 @@ interface Founders {
   readonly clusterVersion?: string | undefined;
 }
 
-/** Who the members of the new cluster are: computed from the options alone, so that each member's restore arrives at the same. */
+/**
+ * Computes the new cluster's members from the options alone, so that every member's restore agrees.
+ */
 async function foundersOf(options: RestoreOptions): Promise<Founders> {
   const { initialCluster, initialClusterToken, name } = options;
   const members = initialCluster
@@ -188,13 +200,16 @@ async function removeContents(disk: Disk, directory: string): Promise<void> {
   for (const name of (await disk.list(directory)) ?? []) await disk.removeTree(`${directory}/${name}`);
 }
 
-// -- writing ------------------------------------------------------------------------------------------------------------------------------------
+// -- writing --
 
 function snapshotDirectory(options: RestoreOptions): string {
   return `${options.dataDirectory}/member/snap`;
 }
 
-/** The log of a member whose cluster has just been founded, and which has applied that: what its store holds, no entry can give again. */
+/**
+ * Writes the WAL of a newly founded cluster, with a snapshot marker because the store's data cannot
+ * be replayed from entries.
+ */
 async function writeLog(founders: Founders, options: RestoreOptions): Promise<void> {
   const { disk, clock, logger, walDirectory } = options;
   const { members, own, clusterId, confState } = founders;
@@ -214,7 +229,7 @@ async function writeLog(founders: Founders, options: RestoreOptions): Promise<vo
     const append = (part: Parameters<Wal["append"]>[0]): Promise<void> =>
       new Promise((resolve, reject) => wal.append(part, (error) => (error === undefined ? resolve() : reject(error))));
     await append({ hardState: { term: TERM, vote: NO_MEMBER, commit: index }, entries, mustSync: true });
-    // Whoever joins later must get the store, not these entries.
+    // A member that joins later must receive a snapshot, not these entries.
     await append({ snapshot: { index, term: TERM, confState }, entries: [], mustSync: true });
   } finally {
     await wal.close();

@@ -10,7 +10,10 @@ export interface SaveOptions {
   readonly clusterVersion?: string | undefined;
 }
 
-/** Writes a state into a file as clients of `Maintenance.Snapshot` save it; returns the size without the digest. Nothing is synced. @throws the store's or the disk's error */
+/**
+ * Writes a state into a file as clients of `Maintenance.Snapshot` save it; returns the size without
+ * the digest. Nothing is synced. @throws the store's or the disk's error
+ */
 export async function saveBackup(state: State, file: DiskFile, { clock, defer, clusterVersion }: SaveOptions): Promise<number> {
   const begun = await beginBackup(state, clusterVersion);
   await file.truncate(0);

@@ -5,8 +5,8 @@ import { JwtTokens, noTokens, type TokenProvider } from "../server/index.ts";
 import { type AuthTokens, ConfigError } from "./config.ts";
 
 /**
- * How the member knows callers by their tokens; undefined for simple tokens, which it makes itself.
- * @throws ConfigError when a key file cannot be read or its key cannot be used
+ * Creates the token provider. Undefined for simple tokens, which the server provides itself.
+ * @throws ConfigError if a key file cannot be read or its key cannot be used
  */
 export async function openTokens(tokens: AuthTokens, clock: Clock): Promise<TokenProvider | undefined> {
   switch (tokens.kind) {

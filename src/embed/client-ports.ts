@@ -1,4 +1,4 @@
-/** The ports on which a member serves clients, as its settings have them. */
+/** Creates the client listeners from the settings. */
 import type { Socket } from "node:net";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
@@ -12,7 +12,7 @@ export interface ClientPortParts {
   readonly connections: ConnectionLimit;
   readonly identity: TlsIdentity | undefined;
   readonly reusePort: boolean;
-  /** What is served there. It may come later than the first connection. */
+  /** The handlers. They may become available after the first connection arrives. */
   readonly http: (() => HttpApp | undefined) | undefined;
   readonly grpc: (() => GrpcServer | undefined) | undefined;
 }
@@ -51,7 +51,7 @@ export function handOver<Peer>(socket: Socket, peer: Peer, app: { handle(socket:
   else app.handle(socket, peer);
 }
 
-/** URLs of one place together: `http://` and `https://` may share a port. */
+/** Groups URLs by address, because `http://` and `https://` may share a port. */
 export function byAddress(urls: readonly ListenUrl[]): [ListenUrl, ...ListenUrl[]][] {
   const places = new Map<string, [ListenUrl, ...ListenUrl[]]>();
   for (const url of urls) {

@@ -1,4 +1,4 @@
-/** Where a member listens, what it advertises and which cluster it founds: etcd's rules of how these settings hang together. */
+/** Resolves the listen URLs, the advertised URLs and the initial cluster by etcd's rules. */
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
@@ -39,13 +39,16 @@ export interface Advertised {
   readonly fromListeners: boolean;
 }
 
-/** What is advertised: what was given, else what is listened on (as given), else the default. */
+/** The advertised URLs: the given ones, else the given listen URLs, else the default. */
 export function advertisedUrls(given: boolean, texts: readonly string[], listen: readonly ParsedUrl[], listenGiven: boolean): Advertised {
   const fromListeners = !given && listenGiven && listen.length > 0;
   return { urls: fromListeners ? [...listen] : parseUrls(texts), fromListeners };
 }
 
-/** etcd's way out for "listen on 0.0.0.0, advertise the default": the machine's address. Gives the address if it was used. */
+/**
+ * As in etcd, a member that listens on 0.0.0.0 and advertises the default URL advertises the
+ * machine's address instead. Returns that address if it was used.
+ */
 export function replaceDefaultHosts(
   peer: Advertised,
   listenPeer: readonly ParsedUrl[],
@@ -88,7 +91,7 @@ export function checkAdvertised(peer: readonly ParsedUrl[], client: Advertised, 
         `"unixs:/path/to/socket" (unexpected empty host (${emptyClient.text}))`,
     );
   }
-  // Nobody can dial "every interface", and the machine's own address could not be told.
+  // A wildcard address cannot be dialled, and the machine's address is unknown.
   if (client.fromListeners && client.urls.some((url) => url.host === "0.0.0.0" || url.host === "::")) {
     problem("advertise-client-urls", ADVERTISE_REQUIRED);
   }
@@ -115,7 +118,10 @@ export function resolveInitialCluster(
   });
 }
 
-/** `name=url,name=url`: each name once, with its URLs. `seen` is told each part and its URL, or why that is none; then it is left out. */
+/**
+ * Parses `name=url,name=url` and groups the URLs by name. `seen` receives each part with its URL or
+ * parse error. Invalid URLs are omitted.
+ */
 export function parseInitialCluster(
   text: string,
   seen: (part: string, url: ParsedUrl | ValueError) => void,
@@ -158,7 +164,10 @@ export function toListenUrl(url: ParsedUrl): ListenUrl {
   return { kind: "tcp", url: url.text, secure: isSecure(url), host: url.host === "localhost" ? "127.0.0.1" : url.host, port: url.port };
 }
 
-/** The IPv4 address of the interface that the default route goes through. Linux only; undefined elsewhere and when there is none. */
+/**
+ * The IPv4 address of the interface that the default route goes through. Linux only; undefined
+ * elsewhere and when there is none.
+ */
 export function defaultRouteAddress(): string | undefined {
   let routes: string;
   try {
@@ -175,7 +184,10 @@ function joined(urls: readonly ParsedUrl[]): string {
   return urls.map((url) => url.text).join(",");
 }
 
-/** The first advertised peer URL's address that others can see; undefined when all are names, loopback or unspecified. */
+/**
+ * The first advertised peer URL's address that others can see; undefined when all are names,
+ * loopback or unspecified.
+ */
 export function localAddressOf(peerUrls: readonly string[]): string | undefined {
   for (const url of peerUrls) {
     const { host } = parseUrl(url);

@@ -6,11 +6,13 @@ export interface ConfigProblem {
   readonly setting: string;
   /** One line; etcd's text where etcd has one. */
   readonly message: string;
-  /** etcd finds some problems only when it starts and then logs another line. Default: "verify". */
+  /**
+   * The stage at which etcd finds this problem, which determines the log line. Default: "verify".
+   */
   readonly stage?: "verify" | "start";
 }
 
-/** Everything that is wrong with a configuration. `message` is one line: the problems' messages, separated by "; ". */
+/** Lists every problem of a configuration. `message` joins the problems' messages with "; ". */
 export class ConfigError extends EtcdError {
   readonly problems: readonly ConfigProblem[];
 

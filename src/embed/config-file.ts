@@ -1,7 +1,8 @@
 /**
- * etcd's configuration file: YAML (or JSON, which is a part of it) whose keys are the flags' names. Durations are integer nanoseconds, most lists are one
- * comma-separated string, TLS, discovery and socket settings are nested, unknown keys are not an error. The texts for wrong types are those of Go's JSON
- * decoder, because that is what operators find when they search for them.
+ * etcd's configuration file: YAML (or JSON, which is a part of it) whose keys are the flags' names.
+ * Durations are integer nanoseconds, most lists are one comma-separated string, TLS, discovery and
+ * socket settings are nested, unknown keys are not an error. The texts for wrong types are those of
+ * Go's JSON decoder, because that is what operators find when they search for them.
  */
 import type * as Yaml from "yaml";
 import { requirePackage } from "../base/require-system.ts";
@@ -27,7 +28,10 @@ export interface ConfigFile {
   readonly outdatedKeys: readonly { readonly key: string; readonly successor: string }[];
 }
 
-/** The nested parts, with their Go types as the decoder names them: of whom each is a field, what its own fields belong to, and what it is. */
+/**
+ * The nested groups, with the Go names that etcd's decoder errors use: the owning struct, the
+ * prefix of the group's fields, and the group's type.
+ */
 const GROUPS: Readonly<Record<string, { readonly owner: string; readonly path: string; readonly type: string }>> = {
   "client-transport-security": { owner: "configYAML.configJSON", path: "securityConfig.configJSON", type: "embed.securityConfig" },
   "peer-transport-security": { owner: "configYAML.configJSON", path: "securityConfig.configJSON", type: "embed.securityConfig" },
@@ -47,8 +51,8 @@ const WITHOUT_FLAG: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Reads the text of a configuration file. Values are checked for their types only: give the result to `resolveConfig`, which does the rest.
- * Throws {@link ConfigError} with all problems.
+ * Reads the text of a configuration file. Values are checked for their types only: give the result
+ * to `resolveConfig`, which does the rest. Throws {@link ConfigError} with all problems.
  */
 export function parseConfigFile(text: string): ConfigFile {
   const root = readYaml(text);
@@ -74,7 +78,7 @@ export function parseConfigFile(text: string): ConfigFile {
   return { config: withEtcdAdvertiseDefaults(toConfig(values)), unknownKeys, outdatedKeys };
 }
 
-/** Keys that mean nothing today. Today's name goes before, if the file has both. */
+/** Reads keys of older etcd versions. If the file has both names, the current one wins. */
 function readOldKeys(
   old: readonly (readonly [string, unknown])[],
   values: Map<SettingName, unknown>,
@@ -107,8 +111,8 @@ function readOldKeys(
 }
 
 /**
- * A program that names where to listen and nothing else means to advertise just that. In a file or on a command line etcd's defaults stay, and the ids come
- * from them.
+ * For an embedded member, the advertised URLs default to the listen URLs. Files and flags keep
+ * etcd's defaults instead, because the IDs are derived from them.
  */
 export function withEtcdAdvertiseDefaults(config: EtcdConfig): EtcdConfig {
   return {
@@ -194,7 +198,7 @@ function readGroup(
     else if (isSet(part) && WITHOUT_FLAG.has(`${group}.${key}`)) {
       problems.push({ setting: group, message: `${group} has ${key}, but holdfast has no such setting yet` });
     }
-    // Of clients nobody compares names and addresses anyway.
+    // Client certificates are never checked against addresses, so that key is ignored.
     else if (group !== "client-transport-security" || !/^skip-client-san-verification$/i.test(key)) unknownKeys.push(`${group}.${key}`);
   }
 }

@@ -1,4 +1,4 @@
-/** What the settings other than addresses must fulfil, and what the operator is told about them. */
+/** Validates the settings other than addresses, and collects warnings for the operator. */
 import { resolve } from "node:path";
 import { DurationError, formatDurationMs, parseDurationMs } from "../base/go-duration.ts";
 import type { LogFields } from "../base/logger.ts";
@@ -19,7 +19,7 @@ export interface ConfigNotice {
   readonly fields: LogFields;
 }
 
-/** When a log file is put aside, and what becomes of it then. */
+/** When the log file is rotated, and how long old files are kept. */
 export interface LogRotation {
   readonly maxBytes: number;
   /** 0: for ever. */
@@ -36,7 +36,7 @@ export interface LogConfig {
   readonly format: "json" | "console";
   /** "stderr", "stdout", "systemd/journal" or paths of files. */
   readonly outputs: readonly string[];
-  /** Of the only file among the outputs. */
+  /** Applies to the single file among the outputs. */
   readonly rotation: LogRotation | undefined;
 }
 
@@ -112,7 +112,7 @@ export function readLogLevel(text: string): LogLevel | undefined {
   return level === "warning" ? "warn" : LOG_LEVELS.find((one) => one === level);
 }
 
-/** How the founders of a new cluster are found; undefined when they are named. */
+/** The discovery settings. Undefined if the initial cluster is listed explicitly. */
 export function resolveDiscovery(
   values: SettingValues,
   isGiven: (name: SettingName) => boolean,
@@ -212,7 +212,7 @@ export function resolveRetention(values: SettingValues, problem: Report, notices
   }
 }
 
-/** Numbers that etcd takes and that leave a member which cannot work. */
+/** Rejects values that etcd accepts but that make the member unusable. */
 export function checkAmounts(values: SettingValues, problem: Report): void {
   if (values["max-request-bytes"] === 0) problem("max-request-bytes", "--max-request-bytes must be >0 (set to 0)");
   if (values["max-learners"] < 0) problem("max-learners", "membership: too many learner members in cluster", "start");
@@ -233,7 +233,7 @@ export function checkAmounts(values: SettingValues, problem: Report): void {
   }
 }
 
-/** How callers are known by tokens. Paths of key files are as they were given. */
+/** The auth token provider. Key file paths are as given. */
 export type AuthTokens =
   | { readonly kind: "simple" }
   | { readonly kind: "none" }
@@ -262,7 +262,7 @@ export function resolveAuthTokens(values: SettingValues, problem: Report, notice
     problem("auth-token", message, "start");
     return { kind: "simple" };
   };
-  // etcd takes this, too: then nobody can log in by password.
+  // etcd also accepts this. It disables password logins.
   if (text === "") return { kind: "none" };
   const [kind, ...parts] = text.split(",");
   const options = new Map<string, string>();
@@ -306,7 +306,7 @@ export function resolveBcryptCost(values: SettingValues, notices: ConfigNotice[]
   return BCRYPT_COST_DEFAULT;
 }
 
-/** Where traces go, and which. */
+/** The tracing collector and the sampling rate. */
 export interface TracingConfig {
   /** `host:port` */
   readonly address: string;
@@ -344,7 +344,7 @@ export function resolveTracing(values: SettingValues, problem: Report): TracingC
 
 const THREADS_MAX = 64;
 
-/** Threads that serve clients all listen on the same port, which takes a system and a Node that let them. */
+/** Several client threads share one port, which requires SO_REUSEPORT. */
 export function resolveThreads(threads: number, share: boolean, problem: Report, notices: ConfigNotice[]): number {
   if (threads > THREADS_MAX) problem("threads", `must be at most ${THREADS_MAX}`);
   if (threads < 2 || share) return threads;

@@ -1,4 +1,4 @@
-/** TLS as the settings ask for it: etcd's rules of what goes with what, and whether the files are there and fit together. */
+/** Resolves the TLS settings by etcd's rules, and checks that the files exist and match. */
 import type { SecureVersion } from "node:tls";
 import type { ConfigProblem, Report } from "./config-error.ts";
 import type { ConfigNotice } from "./config-rules.ts";
@@ -17,9 +17,9 @@ export interface ListenUrls {
 export interface ResolvedTls {
   /** For the listeners of clients and metrics; undefined when none of them speaks TLS. */
   readonly client: TlsSettings | undefined;
-  /** For peers, dialled ones too; undefined when nothing is said about them. */
+  /** For incoming and outgoing peer connections. Undefined without peer TLS settings. */
   readonly peer: TlsSettings | undefined;
-  /** Years that certificates last which the member makes for itself. */
+  /** The validity of self-signed certificates, in years. */
   readonly selfSignedYears: number;
 }
 
@@ -158,7 +158,7 @@ function resolvePeer(values: SettingValues, listen: readonly ParsedUrl[], contex
   );
 }
 
-/** Whether the member makes its certificate itself: only if none is given. */
+/** Whether to generate a self-signed certificate. A given certificate takes precedence. */
 function ownCertificate(
   values: SettingValues,
   setting: "auto-tls" | "peer-auto-tls",

@@ -1,6 +1,7 @@
 /**
- * From what a program, a command line or a file says to what a member runs with: defaults filled in, etcd's rules checked, all problems reported together,
- * the result frozen. Nothing here touches the data directory or the network.
+ * Resolves the configuration from a program, the command line or a file. It fills in defaults,
+ * checks etcd's rules, reports all problems together and freezes the result. It touches neither the
+ * data directory nor the network.
  */
 import { resolve } from "node:path";
 import type { Clock } from "../base/clock.ts";
@@ -63,39 +64,44 @@ export { ConfigError, type ConfigProblem } from "./config-error.ts";
 export type { AuthTokens, ConfigNotice } from "./config-rules.ts";
 
 /**
- * Settings of one member. Every flag of etcd in camelCase (`listenClientUrls` for `--listen-client-urls`, see the table in `settings-table.ts`), durations in
- * milliseconds or as text ("1m30s"), plus what only a program can give. All are optional; the defaults are etcd's, so that an empty config serves on the
- * ports 2379 and 2380 and keeps its data in `default.etcd` below the working directory.
+ * The settings of one member: every etcd flag in camelCase (`listenClientUrls` for
+ * `--listen-client-urls`), plus options for embedding. Durations are milliseconds or strings such
+ * as "1m30s".
  *
- * Differences from the flags: an empty list of URLs means none (no port is opened); port 0 lets the system choose; advertised URLs that are not given are
- * those that the member listens on.
+ * All settings are optional and have etcd's defaults. An empty config serves on ports 2379 and 2380
+ * and stores its data in `default.etcd` in the working directory.
+ *
+ * Differences from the flags:
+ * - An empty URL list opens no port.
+ * - Port 0 lets the operating system choose the port.
+ * - Advertised URLs default to the listen URLs.
  */
 export interface EtcdConfig extends SettingInputs {
-  /** Keeps everything in memory: nothing is read or written below the data directory, everything is gone at the end. */
+  /** Keeps all data in memory. The data directory is not used, and the data is lost on close. */
   readonly inMemory?: boolean | undefined;
   /**
-   * True: the member runs in a thread of its own, so that a program which keeps its event loop busy does not cost it heartbeats and leadership. Calls cross between the
-   * threads. Default: false.
+   * Runs the member in a worker thread, so that a busy event loop in your program cannot delay
+   * heartbeats and cause elections. Calls are passed between the threads. Default: false.
    */
   readonly thread?: boolean | undefined;
   /** Default: nothing is logged. */
   readonly logger?: Logger | undefined;
-  /** Default: the system's. */
+  /** Default: the system clock. */
   readonly clock?: Clock | undefined;
-  /** Default: the system's. */
+  /** Default: the system's random source. */
   readonly random?: Random | undefined;
-  /** Default: the system's. */
+  /** Default: the file system. */
   readonly disk?: Disk | undefined;
   /**
-   * How members reach each other. Default: over the peer URLs. A function is asked again when the member begins another life (after its disk was full); with an
-   * object such a member ends.
+   * The peer transport. Default: HTTP on the peer URLs. A function is called again for each
+   * in-process restart, for example after a full disk. With an object, such a failure is fatal.
    */
   readonly transport?: PeerTransport | (() => PeerTransport) | undefined;
   /** Default: `setImmediate`. */
   readonly defer?: ServerPorts["defer"] | undefined;
-  /** Where passwords are hashed. Default: a worker thread. */
+  /** The password hasher. Default: a worker thread. */
   readonly passwords?: ServerPorts["passwords"];
-  /** @deprecated without effect; accepted because earlier versions knew it */
+  /** @deprecated Has no effect. It is accepted for compatibility with earlier versions. */
   readonly mutants?: ReadonlySet<string> | undefined;
 }
 
@@ -108,20 +114,20 @@ export interface ResolvedConfig {
     readonly clientHttp: readonly ListenUrl[];
     readonly metrics: readonly ListenUrl[];
     readonly reusePort: boolean;
-    /** Threads that serve `client`; 0: the member's own does. */
+    /** The number of threads that serve `client`. 0 means the member's own thread. */
     readonly threads: number;
   };
   readonly tls: ResolvedTls;
   /** Undefined: the initial cluster is named. */
   readonly discovery: Discovery | undefined;
-  /** What relative paths count from. */
+  /** The base directory of relative paths. */
   readonly workingDirectory: string;
   /** Origins, or just "*". */
   readonly cors: readonly string[];
   /** Host names, or just "*". */
   readonly hostWhitelist: readonly string[];
   readonly enableGrpcGateway: boolean;
-  /** `off` unless a program asks for it; the command does. */
+  /** Default: `off` for an embedded member. The command passes its own default. */
   readonly console: SettingValues["console"];
   /** Profiles over HTTP: asked for, or because the log level is debug. */
   readonly enableProfiling: boolean;
@@ -132,7 +138,7 @@ export interface ResolvedConfig {
     /** 0: an unanswered ping does not end the connection. */
     readonly keepaliveTimeoutMs: number;
     readonly maxConcurrentStreams: number;
-    /** Bytes of the largest message taken: requests, their wrapping and some room. */
+    /** The maximum gRPC message size: the request limit plus overhead. */
     readonly receiveBytesMax: number;
   };
   /** Which requests of clients are logged. */
@@ -156,7 +162,9 @@ export interface ResolveOptions {
   readonly problems?: readonly ConfigProblem[];
   /** Base of relative paths. Default: the working directory. */
   readonly workingDirectory?: string;
-  /** Address of the interface with the default route, if it can be told. Default: asks the system. */
+  /**
+   * Address of the interface with the default route, if it can be told. Default: asks the system.
+   */
   readonly defaultHost?: () => string | undefined;
 }
 
@@ -169,7 +177,8 @@ const AUTH_TOKEN_TTL_SECONDS_DEFAULT = 300;
 const INJECTED = ["inMemory", "thread", "logger", "clock", "random", "disk", "transport", "defer", "passwords", "mutants"] as const;
 
 /**
- * Checks and completes a configuration. Throws {@link ConfigError} with every problem at once. Resolving what was resolved from gives the same again.
+ * Validates a configuration and fills in defaults. Throws a {@link ConfigError} that lists every
+ * problem. The same input always gives the same result.
  */
 export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = {}): ResolvedConfig {
   const problems: ConfigProblem[] = [];
@@ -277,7 +286,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   if (all.length > 0) throw new ConfigError(all);
 
   const dataDirectory = resolve(workingDirectory, dataDirectoryName);
-  // A program's event loop is not ours to block.
+  // Do not block the embedding program's event loop by default.
   const walInlineSyncMs = isGiven("wal-inline-sync-duration") ? values["wal-inline-sync-duration"] : 0;
   const consoleMode = isGiven("console") ? values.console : "off";
   return {
@@ -383,8 +392,9 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
 }
 
 /**
- * The configuration with the ports that the system chose: advertised URLs with port 0 get the port of the listener with the same host (or the first one), also
- * in the initial cluster. Call it after binding and before the member's identity is computed. `bound` are the URLs really listened on.
+ * The configuration with the ports that the system chose: advertised URLs with port 0 get the port
+ * of the listener with the same host (or the first one), also in the initial cluster. Call it after
+ * binding and before the member's identity is computed. `bound` are the URLs really listened on.
  */
 export function withBoundPorts(
   config: ResolvedConfig,
@@ -457,14 +467,14 @@ function wrongValue(name: SettingName, raw: unknown, why: string): string {
   // The only choice that a configuration file or a program can get wrong and etcd has a text for.
   if (name === "initial-cluster-state") return `unexpected clusterState ${JSON.stringify(raw)}`;
   if (name === "feature-gates") return why;
-  // What is meant to be a file may be a secret.
+  // The value may be a private key, so do not print it.
   if (SETTINGS[name].kind === "file") return `invalid value for --${name}: ${why}`;
   const shown = Array.isArray(raw) ? raw.join(",") : String(raw);
   return `invalid value ${JSON.stringify(shown)} for --${name}: ${why}`;
 }
 
 function freeze<Value>(value: Value): Value {
-  // Memory cannot be frozen.
+  // Typed arrays cannot be frozen.
   if (typeof value !== "object" || value === null || value instanceof Set || ArrayBuffer.isView(value)) return value;
   for (const part of Object.values(value)) freeze(part);
   return Object.freeze(value);

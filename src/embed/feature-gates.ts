@@ -49,7 +49,10 @@ export function isFeatureGate(name: string): name is FeatureGate {
   return Object.hasOwn(GATES, name);
 }
 
-/** Every gate with its value: what was given, then AllAlpha and AllBeta for the rest of their stage, then the default. */
+/**
+ * Every gate with its value: what was given, then AllAlpha and AllBeta for the rest of their stage,
+ * then the default.
+ */
 export function resolveFeatureGates(given: Partial<Record<FeatureGate, boolean>>): FeatureGates {
   const resolved = {} as Record<FeatureGate, boolean>;
   for (const name of NAMES) {

@@ -1,6 +1,9 @@
 /** Numbers and booleans as Go's flag package reads them, with its words for what is wrong. */
 
-/** A value that cannot be read. `message` is the part after the colon in etcd's `invalid value "x" for flag -y: message`. */
+/**
+ * A value that cannot be read. `message` is the part after the colon in etcd's `invalid value "x"
+ * for flag -y: message`.
+ */
 export class ValueError extends Error {}
 
 export const INTEGER_RANGES = {
@@ -18,8 +21,8 @@ const PREFIXED = /^0([xX](_?[0-9a-fA-F])+|[bB](_?[01])+|[oO](_?[0-7])+)$/;
 const OLD_OCTAL = /^0(_?[0-7])+$/;
 
 /**
- * An integer in Go's notation. Values beyond 2^53 count as out of range: what is configured here never needs them, and they could not be kept exactly.
- * Throws {@link ValueError}.
+ * An integer in Go's notation. Values beyond 2^53 count as out of range: what is configured here
+ * never needs them, and they could not be kept exactly. Throws {@link ValueError}.
  */
 export function parseInteger(text: string, type: GoInteger): number {
   // The one unsigned 32-bit flag is a type of its own in etcd, with strconv's words.

@@ -1,4 +1,7 @@
-/** What `cli` and the package's surface take from here. `startEtcd` is apart, so that reading a configuration does not load the server. */
+/**
+ * Exports for `cli` and the package. `startEtcd` is separate, so that reading a configuration does
+ * not load the server.
+ */
 
 export { DurationError, formatDurationMs, parseDurationMs } from "../base/go-duration.ts";
 export { ConfigError, type ConfigProblem, canReusePort, type EtcdConfig, type ResolvedConfig, resolveConfig } from "./config.ts";

@@ -1,8 +1,9 @@
-/** Changes of leaders as an async iterable: for programs that follow them in a loop. */
+/** Leader changes as an async iterable. */
 
 /**
- * Hex ids of leaders, the present one first if there is one, then each new one. Who reads slowly misses those in between, never the newest. Each loop over it is
- * its own; all end when the member is closed.
+ * Yields the hex ID of the current leader, if any, and then of each new one. A slow reader skips
+ * intermediate leaders but never the latest. Each loop is independent, and all end when the member
+ * is closed.
  */
 export class LeaderChanges implements AsyncIterable<string> {
   readonly #current: () => string | undefined;
@@ -11,7 +12,7 @@ export class LeaderChanges implements AsyncIterable<string> {
   #number = 0;
   #ended = false;
 
-  /** @param current the leader of now */
+  /** @param current returns the current leader */
   constructor(current: () => string | undefined) {
     this.#current = current;
   }

@@ -1,4 +1,7 @@
-/** Directories that somebody else still uses are waited for, if whoever asks is patient: a member may be started while the last process on its data is leaving. */
+/**
+ * Waits for a locked data directory, because a member may start while its previous process is still
+ * shutting down.
+ */
 
 import {
   DataDirectoryLockedError,
@@ -13,7 +16,7 @@ import { pauseUnlessAborted } from "../base/waiting.ts";
 
 export interface LockWait {
   readonly clock: Clock;
-  /** 0: not at all. */
+  /** 0 means do not wait. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
   /** Called once, when there is something to wait for. */
@@ -22,7 +25,10 @@ export interface LockWait {
 
 const RETRY_MS = 100;
 
-/** Calls `open` until it finds the directories free. @throws DataDirectoryLockedError when the time is up; the signal's reason; what `open` throws else */
+/**
+ * Calls `open` until it finds the directories free. @throws DataDirectoryLockedError when the time
+ * is up; the signal's reason; what `open` throws else
+ */
 export async function whenUnlocked<T>(open: () => Promise<T>, { clock, timeoutMs, signal, onWait }: LockWait): Promise<T> {
   const deadline = clock.monotonicMs() + timeoutMs;
   for (let tries = 0; ; tries += 1) {

@@ -1,4 +1,7 @@
-/** What a member's caches take of the memory that it may use. What they have no room for is read from the files, of which the system keeps what it can. */
+/**
+ * Sizes the caches as a share of the available memory. Cache misses read the files, which the OS
+ * page cache may hold.
+ */
 const MIB = 1024 ** 2;
 const SHARE = 16;
 

@@ -6,7 +6,10 @@ import { readOnlyDisk } from "../base/disk-system.ts";
 
 export { type DryRun, megabytes } from "../backup/index.ts";
 
-/** Returns the reason and the advice as text if the takeover would be rejected. @throws the system's error */
+/**
+ * Returns the reason and the advice as text if the takeover would be rejected. @throws the system's
+ * error
+ */
 export async function dryRunTakeover(dataDir: string, walDir: string | undefined): Promise<DryRun | string> {
   const dataDirectory = resolve(dataDir);
   const directories = { dataDirectory, walDirectory: resolve(walDir ?? `${dataDirectory}/member/wal`) };

@@ -1,4 +1,6 @@
-/** `holdfastutl migrate --to`: a data directory for etcd out of that of a member that does not run. */
+/**
+ * `holdfastutl migrate --to`: a data directory for etcd out of that of a member that does not run.
+ */
 import { stat } from "node:fs/promises";
 import { resolve } from "node:path";
 import { lockForReading, openCopy, systemFileLocks } from "../backend/index.ts";
@@ -14,12 +16,15 @@ export interface MigrateSettings {
   readonly walDir?: string | undefined;
   /** Such as `etcd-3.6`. */
   readonly to: string;
-  /** Default: the data directory's name with that behind it. */
+  /** Default: `<dataDir>.<to>`. */
   readonly outputDir?: string | undefined;
   readonly logger: Logger;
 }
 
-/** @throws StoreBusyError, StoreUnusableError, errors of damage, the system's error. Then nothing was written */
+/**
+ * @throws StoreBusyError, StoreUnusableError, errors of damage, the system's error. Then nothing
+ * was written
+ */
 export async function migrateMember(settings: MigrateSettings, patience: Patience): Promise<Migrated & { readonly output: string }> {
   const target = MIGRATION_TARGETS.find((one) => settings.to === `etcd-${one}`);
   if (target === undefined) {

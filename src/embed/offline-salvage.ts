@@ -1,4 +1,7 @@
-/** `holdfastutl salvage`: a backup out of the directory of a member that cannot start. The directory is only read; all work is done in one beside the backup. */
+/**
+ * `holdfastutl salvage` makes a backup from the directory of a member that cannot start. That
+ * directory is only read. The work is done in a temporary directory next to the backup.
+ */
 import type { Stats } from "node:fs";
 import { mkdtemp, readdir, realpath, rm, stat } from "node:fs/promises";
 import { dirname, join, resolve, sep } from "node:path";
@@ -18,9 +21,10 @@ export interface SalvageSettings {
 }
 
 /**
- * Writes the new file `output`, and beside it, when there are such, `<output>.in-doubt.jsonl` with the changes that could not be taken into it.
- * @throws StoreBusyError, or StoreUnusableError when somebody writes into the directories all the same; that also for names that will not do; NothingToSalvageError; the
- * system's error. Then there is no output
+ * Writes the new file `output`. Changes that could not be included go to `<output>.in-doubt.jsonl`.
+ * After an error there is no output.
+ * @throws StoreBusyError; StoreUnusableError for unusable paths or if the directories change
+ * meanwhile; NothingToSalvageError; system errors
  */
 export async function salvageMember(output: string, settings: SalvageSettings, patience: Patience): Promise<SalvageReport> {
   const data = resolve(settings.dataDir);
@@ -74,7 +78,10 @@ async function salvageInto(path: string, data: string, log: string, logger: Logg
   }
 }
 
-/** A backup is never overwritten: it may be the last one. And what is to be saved must not get smaller by saving it. */
+/**
+ * Never overwrite a backup, which may be the last one, and never write into the directories being
+ * salvaged.
+ */
 async function refuseOutput(path: string, directories: readonly string[]): Promise<void> {
   const parent = await realpath(dirname(path));
   for (const directory of directories) {

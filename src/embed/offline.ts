@@ -1,6 +1,7 @@
 /**
- * Work on files and data directories without a member: what `holdfastutl` does. Paths of backups may name a backup file, of
- * holdfast or of etcd, or the store in a data directory on which no member runs (`<data-dir>/member/snap/db`).
+ * Work on files and data directories without a member: what `holdfastutl` does. Paths of backups
+ * may name a backup file, of holdfast or of etcd, or the store in a data directory on which no
+ * member runs (`<data-dir>/member/snap/db`).
  */
 import { open, realpath, stat } from "node:fs/promises";
 import { type DirectoryLock, LevelBackend, lockDirectories, lockForReading, systemFileLocks } from "../backend/index.ts";
@@ -29,7 +30,7 @@ import { parseInitialCluster } from "./config-addresses.ts";
 import { whenUnlocked } from "./lock-wait.ts";
 import { parseUrls } from "./urls.ts";
 
-/** Somebody else kept the store for longer than one wanted to wait. */
+/** Another process held the store's lock beyond the timeout. */
 export class StoreBusyError extends EtcdError {
   constructor(cause: DataDirectoryLockedError) {
     super("store-busy", GrpcCode.FailedPrecondition, `timeout: ${cause.message}`, { cause });
@@ -37,7 +38,7 @@ export class StoreBusyError extends EtcdError {
   }
 }
 
-/** How long a store that somebody uses is waited for, in milliseconds; 0: for ever. */
+/** The lock timeout in milliseconds. 0 means no timeout. */
 export interface Patience {
   readonly lockTimeoutMs: number;
 }
@@ -65,7 +66,10 @@ export function snapshotStatus(path: string, patience: Patience): Promise<Backup
   return withBackup(path, patience, backupStatus);
 }
 
-/** The hash over keys and their history as of a revision; 0 is the newest. @throws as snapshotStatus, or that the revision is compacted or to come */
+/**
+ * The hash over keys and their history as of a revision; 0 is the newest. @throws as
+ * snapshotStatus, or that the revision is compacted or to come
+ */
 export async function offlineHashKv(
   path: string,
   revision: number,
@@ -75,7 +79,10 @@ export async function offlineHashKv(
   return withBackup(path, patience, (source) => backupHashKv(source, revision));
 }
 
-/** Makes a data directory out of a backup. @throws as snapshotStatus; EtcdError for settings that do not fit. Then nothing was written */
+/**
+ * Makes a data directory out of a backup. @throws as snapshotStatus; EtcdError for settings that do
+ * not fit. Then nothing was written
+ */
 export function restoreSnapshot(path: string, settings: RestoreSettings, patience: Patience): Promise<Restored> {
   const initialCluster = parseInitialCluster(settings.initialCluster, (_part, url) => {
     if (url instanceof Error) throw url;
@@ -104,14 +111,20 @@ export function restoreSnapshot(path: string, settings: RestoreSettings, patienc
   );
 }
 
-/** Rewrites the store of a data directory compactly. @throws EtcdError when there is none or it is in use for too long */
+/**
+ * Rewrites the store of a data directory compactly. @throws EtcdError when there is none or it is
+ * in use for too long
+ */
 export async function defragmentOffline(dataDir: string, patience: Patience): Promise<Defragmented> {
   const directory = storeOf(dataDir);
   if (!(await stat(directory)).isDirectory()) throw new StoreUnusableError(`${directory} is a database of etcd, not a store of holdfast`);
   return withStore(directory, patience, defragmentStore);
 }
 
-/** Reads and checks a log: a data directory, or the directory of its segments. @throws EtcdError, also when it is in use for too long */
+/**
+ * Reads and checks a log: a data directory, or the directory of its segments. @throws EtcdError,
+ * also when it is in use for too long
+ */
 export async function inspectLog(path: string, logger: Logger, patience: Patience): Promise<WalInspection> {
   const disk = systemDisk();
   const inside = `${path}/member/wal`;
@@ -158,7 +171,10 @@ async function withBackup<T>(path: string, patience: Patience, work: (source: Bo
   }
 }
 
-/** Where the store of a data directory lies, which then is locked, too. A copy of a store that lies elsewhere has only its own lock. */
+/**
+ * Matches a store inside a data directory, which is then locked too. A copy elsewhere has only its
+ * own lock.
+ */
 const STORE_PLACE = /^(.*)\/member\/snap\/db$/;
 
 async function withStore<T>(path: string, patience: Patience, work: (store: OfflineStoreOptions) => Promise<T>): Promise<T> {
@@ -178,7 +194,7 @@ async function withStore<T>(path: string, patience: Patience, work: (store: Offl
   );
 }
 
-/** Does `work` while it holds that lock. @throws StoreBusyError when somebody else kept it for too long */
+/** Runs `work` while holding the lock. @throws StoreBusyError on a lock timeout */
 export async function withLock<T>(lock: () => Promise<DirectoryLock>, patience: Patience, work: () => Promise<T>): Promise<T> {
   const held = await patiently(lock, patience);
   try {

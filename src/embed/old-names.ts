@@ -1,4 +1,4 @@
-/** Names that etcd gave up: what stands in start scripts, variables and configuration files that are older than the server. */
+/** Maps the setting names of older etcd versions to their successors. */
 import type { FeatureGate } from "./feature-gates.ts";
 import type { SettingName } from "./settings.ts";
 
@@ -44,7 +44,10 @@ export type Successor = { readonly shown: string } & (
   | { readonly gate: FeatureGate; readonly setting?: never }
 );
 
-/** What a setting of that name is today; undefined for names that never were, that are today's, or that nothing follows. */
+/**
+ * The successor of an old setting name. Undefined for unknown names, current names and removed
+ * settings.
+ */
 export function successorOf(name: string): Successor | undefined {
   if (!name.startsWith(EXPERIMENTAL)) return undefined;
   const rest = name.slice(EXPERIMENTAL.length);

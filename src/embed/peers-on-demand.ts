@@ -1,11 +1,14 @@
-/** The transport of a member that listens for no others. As long as there are none, nothing of what talks to them is loaded: that would be a fifth of the first start in a process. */
+/**
+ * The transport of a member without peer listeners. The peer code is loaded only when there are
+ * peers, because loading it takes a fifth of the first start in a process.
+ */
 import type { MemberId } from "../base/ids.ts";
 import type { PeerAddress, PeerHandlers, PeerKind, PeerTransport } from "../peer/index.ts";
 
 export interface PeersOnDemandOptions {
   /** Gives the transport that takes over as soon as there is another member. */
   readonly load: () => Promise<PeerTransport>;
-  /** It could not be loaded, or did not start, when a member came to a running one. */
+  /** Called if the transport fails to load or start when a peer is added to a running member. */
   readonly onError: (error: unknown) => void;
 }
 
@@ -33,7 +36,7 @@ export class PeersOnDemand implements PeerTransport {
     else if (peers.length > 0 && this.#handlers !== undefined) this.#load(this.#handlers).catch(this.#options.onError);
   }
 
-  /** What comes before it is loaded is lost, as on a network: raft says it again. */
+  /** Messages sent before the transport is loaded are dropped. Raft retransmits them. */
   send(messages: Parameters<PeerTransport["send"]>[0]): void {
     this.#loaded?.send(messages);
   }

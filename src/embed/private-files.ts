@@ -1,4 +1,4 @@
-/** A member's data is for its user only: it holds everybody's values, and the hashes of passwords. */
+/** Restricts a member's files to its own user, because they hold all values and password hashes. */
 import { chmod, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "../base/logger.ts";
@@ -20,7 +20,10 @@ export async function warnOfOpenDirectories(paths: readonly string[], logger: Lo
   }
 }
 
-/** LevelDB makes its files as the process's mask allows, and those of an older start may be open to others. */
+/**
+ * LevelDB creates files according to the umask, so files from an earlier start may be readable by
+ * others.
+ */
 export async function closeFilesToOthers(directory: string): Promise<void> {
   if (process.platform === "win32") return;
   for (const name of await readdir(directory).catch(() => [])) {
@@ -31,7 +34,10 @@ export async function closeFilesToOthers(directory: string): Promise<void> {
   }
 }
 
-/** From now on, or until the returned function is called. For a process that does nothing else than run a member. */
+/**
+ * Tightens the process-wide umask until the returned function is called. Use it only in a process
+ * dedicated to the member.
+ */
 export function makeFilesPrivate(): () => void {
   const before = process.umask(process.umask() | OF_OTHERS);
   return () => void process.umask(before);

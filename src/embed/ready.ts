@@ -4,20 +4,20 @@ import type { Logger } from "../base/logger.ts";
 
 export interface ReadyOptions {
   readonly ready: Promise<void>;
-  /** What it waits for, in words; undefined: that is not known, or it is over. */
+  /** Describes what the member waits for. Undefined if that is unknown or it is ready. */
   awaited(): string | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** Who looks at the log of a program that hangs should not have to wait for long. */
+/** How often the reason is checked. */
 const LOOK_MS = 1000;
-/** The same again after so many looks, for whoever looks at the end of the log. */
+/** An unchanged reason is logged again after this many checks. */
 const REPEAT_AFTER = 30;
 
 /**
- * `ready`, with its reasons while it does not come: after a second they are in the log, again whenever they change, and after `timeoutMs` in the error. 0: it waits for
- * as long as it takes.
+ * Wraps `ready`. After a second it logs why the member is not ready, and again whenever the reason
+ * changes. After `timeoutMs` it rejects with the reason. 0 means no timeout.
  */
 export function readyWithin(timeoutMs: number, { ready, awaited, clock, logger }: ReadyOptions): Promise<void> {
   let told: string | undefined;
@@ -51,7 +51,7 @@ export function readyWithin(timeoutMs: number, { ready, awaited, clock, logger }
       (error: unknown) => end(() => reject(error)),
     );
   });
-  // Whoever waits for it sees the rejection; that nobody waits is no error.
+  // Avoid an unhandled rejection if no caller awaits it.
   within.catch(() => undefined);
   return within;
 }

@@ -1,8 +1,9 @@
 /**
- * The one table of settings. The command line's flags, the `ETCD_*` variables, the keys of the configuration file, `--help` and the embedder's
- * {@link EtcdConfig} all come from here. Names, types and defaults are etcd 3.7's.
+ * The table of settings. The flags, the `ETCD_*` variables, the configuration file's keys, `--help`
+ * and {@link EtcdConfig} are all derived from it. Names, types and defaults are those of etcd 3.7.
  *
- * A setting that tunes something which holdfast does not have carries `noEffect`: it is accepted, because runbooks set it, and a warning says so.
+ * A setting for something that holdfast does not have carries `noEffect`. It is accepted with a
+ * warning, because runbooks set it.
  */
 
 import type { FeatureGate } from "./feature-gates.ts";
@@ -25,13 +26,16 @@ interface SettingBase {
   readonly section: (typeof SECTIONS)[number];
   /** One sentence for `--help`. */
   readonly help: string;
-  /** The default as `--help` shows it, where the value itself would not tell. */
+  /** The default as shown by `--help`, if the value itself would be misleading. */
   readonly shown?: string;
   /** Why a value other than the default changes nothing: it is accepted with a warning. */
   readonly noEffect?: string;
   /** etcd's own warning for a deprecated setting, given whenever it is set. */
   readonly deprecated?: string;
-  /** Place in the configuration file when it is not the flag's name at the top; "none" when etcd has none. */
+  /**
+   * Place in the configuration file when it is not the flag's name at the top; "none" when etcd has
+   * none.
+   */
   readonly file?: readonly [string, string] | "none";
 }
 

@@ -16,7 +16,7 @@ type NameOfKey = { [Name in SettingName as KeyOf<Name>]: Name };
 /** A setting's name in {@link EtcdConfig}: `listenClientUrls` for `listen-client-urls`. */
 export type SettingKey = keyof NameOfKey;
 
-/** The path of a file ("": none), or what is in it. */
+/** A file's path ("" for none) or its contents. */
 export type FileValue = string | Uint8Array;
 
 interface KindValues {
@@ -31,16 +31,16 @@ interface KindValues {
   gates: Partial<Record<FeatureGate, boolean>>;
 }
 interface KindInputs {
-  /** A path, or the contents: bytes, or a text in PEM. */
+  /** A path, or the contents as bytes or a PEM string. */
   file: string | Uint8Array;
   text: string;
-  /** One string is split at commas. */
+  /** A single string is split at commas. */
   list: string | readonly string[];
   urls: string | readonly string[];
   origins: string | readonly string[];
   switch: boolean;
   integer: number;
-  /** Milliseconds, or a text such as "1m30s". */
+  /** Milliseconds, or a string such as "1m30s". */
   duration: number | string;
   gates: Partial<Record<FeatureGate, boolean>> | string;
 }
@@ -50,9 +50,9 @@ type OfSpec<Spec, Kinds> = Spec extends { kind: "choice"; choices: readonly (inf
     ? Kinds[Kind]
     : never;
 
-/** What each setting is once read. */
+/** The parsed value of each setting. */
 export type SettingValues = { readonly [Name in SettingName]: OfSpec<(typeof SETTINGS)[Name], KindValues> };
-/** Settings as a program gives them; an absent or undefined one has its default. */
+/** Settings as a program passes them. An absent or undefined setting has its default. */
 export type SettingInputs = { readonly [Key in SettingKey]?: OfSpec<(typeof SETTINGS)[NameOfKey[Key]], KindInputs> | undefined };
 
 export const SETTING_NAMES = Object.keys(SETTINGS) as SettingName[];
@@ -75,7 +75,10 @@ export function environmentVariableOf(flag: string): string {
   return `ETCD_${flag.toUpperCase().replaceAll("-", "_")}`;
 }
 
-/** Reads a value as typed on a command line or in a variable. Throws ValueError with the text that Go's flag package would give. */
+/**
+ * Reads a value as typed on a command line or in a variable. Throws ValueError with the text that
+ * Go's flag package would give.
+ */
 export function parseSetting(name: SettingName, text: string): unknown {
   const spec = settingSpec(name);
   switch (spec.kind) {
@@ -116,7 +119,8 @@ export function parseSetting(name: SettingName, text: string): unknown {
 }
 
 /**
- * Reads a value as a program gives it (which may be plain JavaScript, so its type is checked). Throws ValueError; the text says what was expected.
+ * Reads a value as a program gives it (which may be plain JavaScript, so its type is checked).
+ * Throws ValueError; the text says what was expected.
  */
 export function readSettingInput(name: SettingName, input: unknown): unknown {
   const spec = settingSpec(name);

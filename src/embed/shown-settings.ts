@@ -1,4 +1,4 @@
-/** The settings in force, as a member tells them when it starts: under the flags' names, wherever they came from. */
+/** The effective settings for the startup log line, keyed by flag name. */
 import { formatDurationMs } from "../base/go-duration.ts";
 import { SETTING_NAMES, type SettingName, type SettingValues, settingSpec } from "./settings.ts";
 
@@ -6,7 +6,7 @@ const SECRETS: ReadonlySet<SettingName> = new Set(["discovery-password"]);
 /** Whole milliseconds on the command line; etcd shows them as durations. */
 const MILLISECONDS: ReadonlySet<SettingName> = new Set(["heartbeat-interval", "election-timeout"]);
 
-/** `inForce`: what the values came to, where that is something else. */
+/** `inForce` holds the effective values that differ from the given ones. */
 export function shownSettings(
   values: SettingValues,
   inForce: Partial<Record<SettingName, unknown>>,

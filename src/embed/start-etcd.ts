@@ -1,6 +1,6 @@
 /**
- * A whole member inside this process: `startEtcd(config)` gives what Go programs get from etcd's embed package. It installs no signal handlers, never exits
- * the process, keeps no state at package level, and leaves nothing behind after `close()`.
+ * Runs a complete member in this process, like etcd's embed package for Go. It installs no signal
+ * handlers, never exits the process, keeps no global state, and releases everything on `close()`.
  */
 
 import { existsSync } from "node:fs";
@@ -70,44 +70,64 @@ import type { ClientThreads } from "./thread/client-threads.ts";
 import { isSecure, parseUrl } from "./urls.ts";
 
 /**
- * "starting": until it serves for the first time; "waiting": it serves nobody because its disk is full, its process is out of file descriptors or it restarts to repair damaged data, and goes on by itself; "failed": ended
- * by itself for good, see `failed`, but not closed yet.
+ * The state of a member. Apart from "ready", "closing" and "closed":
+ * - "starting": it has not served yet.
+ * - "waiting": it cannot serve because the disk is full, file descriptors ran out, or it is
+ *   restarting to repair damaged data. It recovers automatically.
+ * - "failed": it stopped permanently (see `failed`) and has not been closed yet.
  */
 export type EtcdStatus = "starting" | "ready" | "waiting" | "failed" | "closing" | "closed";
 
 /** A running member. */
 export interface EtcdServer {
   readonly name: string;
-  /** As etcd prints it: lower-case hex. */
+  /** The member ID in lower-case hex, as etcd prints it. */
   readonly id: string;
   readonly clusterId: string;
-  /** Resolves when it serves: joined, published, with a leader. Rejects when it ended before, or at the deadline of {@link StartOptions.readyTimeoutMs}. */
+  /**
+   * Resolves when the member has joined the cluster, has a leader and serves requests. Rejects if
+   * it stops first, or after {@link StartOptions.readyTimeoutMs}.
+   */
   readonly ready: Promise<void>;
   /**
-   * Resolves with the reason when the member ended by itself for good (failed disk, broken invariant, removed from the cluster); stays pending otherwise. A full disk
-   * is no such reason, nor is a process without file descriptors: then the member answers nobody until there is some, and goes on.
+   * Resolves with the reason if the member stops permanently by itself: a disk failure, an
+   * invariant violation or its removal from the cluster. Otherwise it stays pending. A full disk or
+   * a lack of file descriptors is not fatal: the member rejects requests until the resource is
+   * available, then resumes.
    */
   readonly failed: Promise<ServerFailedError>;
-  /** Hex id of the leader that this member knows; undefined while there is none. */
+  /** The leader's ID in hex. Undefined if no leader is known. */
   readonly leader: string | undefined;
   readonly isLeader: boolean;
-  /** Where it is in its life. */
+  /** The member's current state. */
   readonly status: EtcdStatus;
-  /** A client of this member without sockets: the interface of `holdfast/client`. It is closed with the member. */
+  /**
+   * An in-process client with the interface of `holdfast/client`. It uses no sockets and is closed
+   * with the member.
+   */
   readonly client: EtcdClient;
-  /** The hex id of the leader, then of each new one: `for await (const leader of server.leaderChanged)`. Ends with the member. */
+  /**
+   * Yields the hex ID of the current leader and then of each new one, until the member is closed:
+   * `for await (const leader of server.leaderChanged)`.
+   */
   readonly leaderChanged: AsyncIterable<string>;
-  /** Calls `listener` with the hex id of each new leader. Returns how to stop that. */
+  /** Calls `listener` with the hex ID of each new leader. Returns an unsubscribe function. */
   onLeaderChanged(listener: (leader: string) => void): () => void;
-  /** The v3 services, in process: no sockets, no encoding. The same object for as long as the member exists. */
+  /**
+   * The v3 services, called in process without sockets or encoding. The object stays the same
+   * across in-process restarts.
+   */
   readonly services: Services;
-  /** Where clients are served, with the ports really bound. */
+  /** The client URLs, with the ports that were actually bound. */
   readonly clientUrls: readonly string[];
   readonly peerUrls: readonly string[];
   readonly metrics: ServerMetrics;
-  /** For tests and tools that look inside: the present life of the member. Not covered by semantic versioning. */
+  /** The current server instance, for tests and tools. Not covered by semantic versioning. */
   readonly server: Server;
-  /** Hands leadership over, stops, and releases everything. Idempotent, in any state. */
+  /**
+   * Transfers leadership, shuts down gracefully and releases all resources. Idempotent, and allowed
+   * in any state.
+   */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
@@ -115,25 +135,44 @@ export interface EtcdServer {
 const PEER_FRAME_BYTES = 64 * 1024 * 1024;
 /** How long clients' running calls may take to end when the member closes. */
 const CLOSE_GRACE_MS = 500;
-/** Connections that other members, and strangers at their door, may have open: at most this many, and of few descriptors not more than the others leave. */
+/**
+ * Bounds for incoming peer connections. Between them, the limit is a share of the file descriptor
+ * limit.
+ */
 const PEER_CONNECTIONS_MAX = 1024;
 const PEER_CONNECTIONS_MIN = 96;
-/** Connections to the URLs for metrics. They do not count with those of clients, so that operators are answered when clients have to wait. */
+/**
+ * Metrics connections have their own limit, so that monitoring works when client connections are
+ * exhausted.
+ */
 const METRICS_CONNECTIONS_MAX = 32;
 
 export interface StartOptions {
-  /** Aborted, it ends the start, leaves nothing behind and rejects with its reason; later it has no effect. */
+  /**
+   * Aborting it cancels the start, releases everything and rejects with its reason. It has no
+   * effect afterwards.
+   */
   readonly signal?: AbortSignal | undefined;
-  /** How long to wait for a data directory that another member still uses, here or in another process. Default 0: it is refused at once. */
+  /**
+   * How long to wait for a data directory that another member has locked, in this or another
+   * process. Default 0: fail immediately.
+   */
   readonly lockTimeoutMs?: number | undefined;
   /**
-   * How long `ready` may take once the member is started: then it rejects (`reason` "not-ready") and says what the member waits for. The member goes on, so close it if
-   * you give up. Default 0: as long as it takes; what it waits for is in the log.
+   * The timeout for `ready`, counted from the start. It then rejects with `reason` "not-ready" and
+   * says what the member is waiting for. The member keeps running, so close it if you give up.
+   * Default 0: no timeout, and the reason is logged.
    */
   readonly readyTimeoutMs?: number | undefined;
-  /** Only the process's user may read what the process writes from now on, as etcd has it. For a process that does nothing else: it is one mask for everything. */
+  /**
+   * Makes new files readable only by the process's user, as etcd does. This sets the process-wide
+   * umask, so use it only in a process dedicated to the member.
+   */
   readonly privateFiles?: boolean | undefined;
-  /** Gets a line of text about once a second while the start takes over a data directory of etcd. Not with `thread`. */
+  /**
+   * Gets a line of text about once a second while the start takes over a data directory of etcd.
+   * Not with `thread`.
+   */
   readonly onStatus?: ((status: string) => void) | undefined;
 }
 
@@ -171,15 +210,15 @@ class Member implements EtcdServer {
   #descriptors: ClientDescriptors | undefined;
   /** Instead of ports of this thread. */
   #clientThreads: ClientThreads | undefined;
-  /** Bound before the first life begins, so that the ports are known; taken by it. */
+  /** Bound early so that the ports are known. The first server instance takes it over. */
   #boundTransport: PeerTransport | undefined;
-  /** An injected transport that cannot be made again has been used. */
+  /** True once an injected transport object has been used. It cannot be reused after a restart. */
   #transportSpent = false;
   #http: HttpApp | undefined;
   #metricsHttp: HttpApp | undefined;
   #grpc: GrpcServer | undefined;
   #tracer: Tracer | undefined;
-  /** What the console remembers; only with one. */
+  /** The console's recorder, if the console is enabled. */
   #memory: ConsoleRecorder | undefined;
   #tokens: ServerPorts["tokens"];
   #clientIdentity: TlsIdentity | undefined;
@@ -199,7 +238,7 @@ class Member implements EtcdServer {
   #ready: Promise<void>;
   readonly #readyTimeoutMs: number;
   readonly #lockTimeoutMs: number;
-  /** Ends what a start waits for when the member is closed meanwhile. */
+  /** Cancels a pending start when the member is closed. */
   readonly #abort = new AbortController();
 
   constructor(config: ResolvedConfig, lockTimeoutMs: number, readyTimeoutMs: number) {
@@ -228,7 +267,7 @@ class Member implements EtcdServer {
         const passes = (failure === "space" || failure === "descriptors") && !this.#transportSpent;
         return passes ? shortageError(failure, { cause: error }) : undefined;
       },
-      // A port may be in use because somebody took it meanwhile, and gives it back.
+      // Another process may have taken the port temporarily.
       mayRetry: (error) => shortageIn(error) !== undefined || (error as { code?: unknown }).code === "EADDRINUSE",
       toFailure,
     });
@@ -331,7 +370,7 @@ class Member implements EtcdServer {
     const { inMemory, dataDirectory } = this.#config.server;
     if (!inMemory)
       await warnOfOpenDirectories([dataDirectory, join(dataDirectory, "member"), join(dataDirectory, "member/snap")], this.#logger);
-    // Behind the listeners: who may connect to a socket file is another question.
+    // Only after binding, so that the umask does not affect the permissions of socket files.
     if (options.privateFiles === true) makeFilesPrivate();
     await this.#supervisor.start();
     this.#takeoverStatus = undefined;
@@ -344,7 +383,10 @@ class Member implements EtcdServer {
     await this.#serve(this.#config.server);
   }
 
-  /** Before clients can connect: it may take minutes, and other members serve them meanwhile. */
+  /**
+   * Runs before the client ports are bound. It may take minutes, and other members serve clients
+   * meanwhile.
+   */
   async #takeOver({ privateFiles, onStatus }: StartOptions): Promise<void> {
     if (!(await needsTakeover(this.#config.server, this.#disk))) return;
     const report = (status: string): void => {
@@ -382,7 +424,7 @@ class Member implements EtcdServer {
     this.#logger.info(fields, "starting an etcd server");
   }
 
-  /** One life: all that the member is made of, but what faces its clients. */
+  /** Starts one server instance: everything except the client-facing listeners. */
   async #begin(): Promise<Server> {
     const { server: config } = this.#config;
     // Deleted files look like damage. A restart without them would found a new, empty cluster.
@@ -408,7 +450,7 @@ class Member implements EtcdServer {
         observer: metricsObserver(this.metrics, () => this.#memberId, this.#clock),
         onIdentity: ({ memberId }) => {
           if (this.#memberId !== undefined) return;
-          // Only now: a member that does not get as far has nothing to say about tokens.
+          // Log this only now, so that a start that fails earlier does not warn about tokens.
           if (this.#config.authTokens.kind === "simple") this.#logger.warn({}, "simple token is not cryptographically signed");
           this.#memberId = memberId;
           Object.assign(this.#peerObserver, this.metrics.peerObserver(memberId));
@@ -439,7 +481,7 @@ class Member implements EtcdServer {
         return backend;
       },
       defer: injected.defer ?? ((fn) => void setImmediate(fn)),
-      // Of all lives, so closed behind the last one.
+      // Shared by all instances, so it is closed only after the last one.
       ...(passwords === undefined
         ? {}
         : {
@@ -459,7 +501,7 @@ class Member implements EtcdServer {
     return () => discoverCluster({ discovery, config, clock: this.#clock, logger: this.#logger, signal: this.#abort.signal });
   }
 
-  /** Each life has its own. */
+  /** Each server instance gets its own transport. */
   async #takeTransport(): Promise<PeerTransport> {
     const { transport } = this.#config.injected;
     if (typeof transport === "function") return transport();
@@ -496,7 +538,10 @@ class Member implements EtcdServer {
     });
   }
 
-  /** Feature gate SetMemberLocalAddr: peers that go by addresses must see the one that this member advertises. */
+  /**
+   * Feature gate SetMemberLocalAddr: dial from the advertised address, for peers that check source
+   * addresses.
+   */
   #localAddress(advertised: readonly string[]): string | undefined {
     const address = localAddressOf(advertised);
     if (address === undefined) this.#logger.warn({}, "unable to set a member local address due to lack of suitable local addresses");
@@ -616,7 +661,10 @@ class Member implements EtcdServer {
     return this.#descriptors;
   }
 
-  /** The first is for the address, and all are for who may come: with and without TLS. */
+  /**
+   * The first URL gives the address. All URLs together decide whether TLS, plaintext or both are
+   * accepted.
+   */
   #clientPort(
     urls: readonly [ListenUrl, ...ListenUrl[]],
     connections: ConnectionLimit,
@@ -679,7 +727,8 @@ class Member implements EtcdServer {
       tracer: this.#tracer,
       onBug,
     });
-    // Who cannot serve yet for a reason that lasts says so, to probes as well; else clients wait the moment until it can.
+    // During a lasting outage, respond with errors, also to probes. Otherwise clients wait briefly
+    // until the member is ready.
     if (services.health.outage() !== undefined) this.#answerClients();
     this.#supervisor.ready.then(
       () => {
@@ -700,7 +749,7 @@ class Member implements EtcdServer {
     );
   }
 
-  /** Loaded when everybody is served. */
+  /** Loads the console's recorder once clients are being served. */
   async #remember(): Promise<void> {
     const { inMemory, dataDirectory } = this.#config.server;
     if (consoleMode(this.#config) === "off") return;
@@ -750,8 +799,9 @@ class Member implements EtcdServer {
     this.#abort.abort();
     this.#client?.close();
     this.#leaderChanges.end();
-    // Clients first: they must not see the parts end one by one.
-    // A port has closed when its last connection has, and a watch or an idle connection only ends with the HTTP server that holds it.
+    // Close the client side first, so that clients do not see a partly stopped member. A port
+    // closes with its last connection, and watches and idle connections end only with their HTTP
+    // server.
     const portsClosed = Promise.all([...this.#clientPorts, ...this.#metricsPorts].map((port) => port.close()));
     const threadsClosed = this.#clientThreads?.close(CLOSE_GRACE_MS);
     await Promise.all([this.#http?.close({ graceMs: CLOSE_GRACE_MS }), this.#grpc?.close({ graceMs: CLOSE_GRACE_MS })]);
@@ -761,7 +811,7 @@ class Member implements EtcdServer {
     this.#descriptors?.close();
     // All calls have ended; their last spans need not wait for the rest.
     const tracesSent = this.#tracer?.close();
-    // While the directory is still this member's.
+    // Close it while the directory lock is still held.
     await this.#memory?.close();
     await this.#supervisor.close();
     await this.#boundTransport?.close();
@@ -770,7 +820,7 @@ class Member implements EtcdServer {
   }
 }
 
-/** For good: the data does not fit any more, or something else than space is missing. */
+/** Wraps a restart error that cannot be retried. */
 function toFailure(error: unknown): ServerFailedError {
   const cause = error instanceof Error ? error : new Error(String(error));
   return new ServerFailedError("storage", cause.message, { cause });

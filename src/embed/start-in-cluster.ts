@@ -1,6 +1,7 @@
 /**
- * `startInCluster`: a member that finds its place by itself, for machines where nobody is there to say `member add`. With data it goes on from them; without, it founds
- * the cluster with the others or joins it as a learner, and is promoted when it has caught up. Told to end for good, it leaves the cluster.
+ * `startInCluster` runs a member that joins automatically, without an operator running `member
+ * add`. With data, it restarts from that data. Without data, it creates the cluster, or joins as a
+ * learner and is promoted when it has caught up. On a permanent shutdown it leaves the cluster.
  */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,7 +20,9 @@ import { findPlace } from "./joining/place.ts";
 import { type EtcdServer, type StartOptions, startEtcd } from "./start-etcd.ts";
 import { openTls } from "./tls/open.ts";
 
-/** A process that is told to end is given some ten seconds: leaving may take this long. */
+/**
+ * The time limit for leaving. Process managers typically allow about ten seconds for a shutdown.
+ */
 const LEAVE_MS = 8000;
 const PROMOTE_PAUSE_MS = 500;
 /**
@@ -27,15 +30,18 @@ const PROMOTE_PAUSE_MS = 500;
  * found until the cluster serves, so that a founder that crashes in between resumes the founding.
  */
 const FOUNDING = "founding";
-/** Below the data directory: what a member had that is not in the cluster any more. The next such one replaces it. */
+/** The subdirectory that keeps a removed member's data. The next removal replaces it. */
 const REMOVED = "removed";
 
 export interface ClusterToJoin {
-  /** Peer URLs of the founders, the same for all members. The first one begins the cluster; those who come later are not named. */
+  /**
+   * The peer URLs of the founding members, identical on all members. The first one creates the
+   * cluster. Members that join later are not listed.
+   */
   readonly founders: readonly string[];
-  /** Of root, where the cluster has users. */
+  /** Root's credentials, if authentication is enabled. */
   readonly credentials?: Credentials | undefined;
-  /** Asked when the member is to end: true when nobody will start it again. */
+  /** Called at shutdown. Returns true if the member will not be started again. */
   readonly endsForGood: () => Promise<boolean>;
   /** How long leaving may take, before the member ends without having left. Default 8000. */
   readonly leaveWithinMs?: number | undefined;
@@ -95,10 +101,10 @@ export async function startInCluster(config: EtcdConfig, options: StartOptions, 
       await pause(clock, PROMOTE_PAUSE_MS, ending.signal);
     }
   };
-  // It ends with the member; whatever else happens is told by `ready`.
+  // The loop ends with the member. `ready` reports other failures.
   becomeVoter().catch((error: unknown) => logger.debug({ error: String(error) }, "no longer waiting for the promotion"));
 
-  /** True when the cluster goes on without this member. */
+  /** Returns true if this member has left the cluster. */
   const leave = async (): Promise<boolean> => {
     const rest = endpoints();
     if (rest.length === 0 || !(await cluster.endsForGood())) return false;
@@ -148,7 +154,10 @@ function interruptedFounding(path: string): Pick<EtcdConfig, "initialClusterStat
   return { initialClusterState: "new", ...(token === "" ? {} : { initialClusterToken: token }) };
 }
 
-/** So that the next start here gets a new seat. The cluster has everything that this member had. */
+/**
+ * Moves the data aside, so that the next start joins as a new member. The cluster has all of this
+ * data.
+ */
 function setAside(dataDirectory: string): void {
   const aside = join(dataDirectory, REMOVED);
   rmSync(aside, { recursive: true, force: true });

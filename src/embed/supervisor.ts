@@ -8,7 +8,7 @@ import type { Clock, Timer } from "../base/clock.ts";
 import type { EtcdError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 
-/** What can be started again and again. */
+/** One run of the server, from a start to a stop. */
 export interface Life<Failure extends Error> {
   readonly ready: Promise<void>;
   readonly failed: Promise<Failure>;
@@ -20,29 +20,34 @@ export interface Life<Failure extends Error> {
 export interface SupervisorOptions<L extends Life<Failure>, Failure extends Error> {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Begins a life; leaves nothing behind when it rejects. */
+  /** Starts an instance. Releases everything if it rejects. */
   begin(): Promise<L>;
-  /** A life has begun, and answers for itself from now on. It may not be ready yet. */
+  /** An instance has started and receives requests from now on. It may not be ready yet. */
   onBegun(life: L): void;
-  /** A life has ended, and there will be another one. */
+  /** An instance has failed and will be restarted. */
   onOutage(outage: EtcdError): void;
-  /** A life ended with this: undefined when that is for good, else what to tell clients until the next one. */
+  /**
+   * For a recoverable failure, returns the error that clients get until the restart. Undefined
+   * means fatal.
+   */
   passes(failure: Failure): EtcdError | undefined;
-  /** `begin` rejected with this when there had been a life before: true to try again later. */
+  /** Whether to retry a restart that failed with this error. */
   mayRetry(error: unknown): boolean;
-  /** As {@link Life.failed} for a `begin` that failed for good. */
+  /** Converts a fatal error of `begin` to a failure like that of {@link Life.failed}. */
   toFailure(error: unknown): Failure;
 }
 
 const PAUSE_MIN_MS = 1000;
 const PAUSE_MAX_MS = 10_000;
-/** Ready for so long, a life counts as a success, and the next pause is a short one again. */
+/** The restart backoff is reset after an instance has been ready for this long. */
 const STEADY_MS = 60_000;
 
 export class Supervisor<L extends Life<Failure>, Failure extends Error> {
-  /** Resolves when a life is ready for the first time; rejects when the member ended for good before. */
+  /**
+   * Resolves when an instance is first ready. Rejects if the member stops permanently before that.
+   */
   readonly ready: Promise<void>;
-  /** Resolves when the member has ended by itself for good; stays pending otherwise. */
+  /** Resolves after a fatal failure, and otherwise stays pending. */
   readonly failed: Promise<Failure>;
 
   readonly #options: SupervisorOptions<L, Failure>;
@@ -50,12 +55,12 @@ export class Supervisor<L extends Life<Failure>, Failure extends Error> {
   #settleFailed: (failure: Failure) => void = nothing;
   #life: L | undefined;
   #outage: EtcdError | undefined;
-  /** The log has been told of an outage, and not yet of its end. */
+  /** True if an outage has been logged but its end has not. */
   #told = false;
   #pauseMs = PAUSE_MIN_MS;
   #readySinceMs: number | undefined;
   #pause: { timer: Timer; wake: () => void } | undefined;
-  /** Ending one life and beginning the next. */
+  /** The restart in progress. */
   #between: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
@@ -64,38 +69,38 @@ export class Supervisor<L extends Life<Failure>, Failure extends Error> {
     this.ready = new Promise((resolve, reject) => {
       this.#settleReady = { resolve, reject };
     });
-    // Whoever waits for it sees the rejection; that nobody waits is no error.
+    // Avoid an unhandled rejection if no caller awaits `ready`.
     this.ready.catch(nothing);
     this.failed = new Promise((resolve) => {
       this.#settleFailed = resolve;
     });
   }
 
-  /** The present life, or the last one; undefined before the first. */
+  /** The current or most recent instance. Undefined before the first start. */
   get life(): L | undefined {
     return this.#life;
   }
 
-  /** Why nobody is served now; undefined when there is a life, which answers for itself. */
+  /** The error for clients between instances. Undefined while an instance runs. */
   get outage(): EtcdError | undefined {
     return this.#outage;
   }
 
-  /** Begins the first life. That it cannot be begun is the caller's to hear. */
+  /** Starts the first instance. A failure is not retried. */
   async start(): Promise<void> {
     const life = await this.#options.begin();
     if (this.#closing === undefined) this.#live(life);
     else await life.close();
   }
 
-  /** Ends the present life, in order, or the wait for the next. Idempotent. */
+  /** Shuts the instance down gracefully, or cancels the pending restart. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
   }
 
   async #close(): Promise<void> {
-    // Let `#closing` be set before anybody is woken.
+    // Yield, so that `#closing` is set before the restart loop wakes.
     await Promise.resolve();
     this.#pause?.wake();
     await this.#between;
@@ -149,7 +154,7 @@ export class Supervisor<L extends Life<Failure>, Failure extends Error> {
     try {
       await this.#life?.close({ transfer: false });
     } catch (error) {
-      // What it held may still be held, so nothing can follow it.
+      // The old instance may still hold its resources, so a restart is not safe.
       this.#giveUp(toFailure(error));
       return;
     }
@@ -159,7 +164,7 @@ export class Supervisor<L extends Life<Failure>, Failure extends Error> {
       this.#pauseMs = Math.min(PAUSE_MAX_MS, 2 * this.#pauseMs);
       if (this.#closing !== undefined) return;
       try {
-        // Closed meanwhile: `close` waits for this, and then ends that life.
+        // If `close` was called meanwhile, it waits for this start and then closes the instance.
         this.#live(await begin());
         return;
       } catch (error) {
@@ -194,5 +199,5 @@ export class Supervisor<L extends Life<Failure>, Failure extends Error> {
 }
 
 function nothing(): void {
-  // Somebody else is told.
+  // The error is reported elsewhere.
 }

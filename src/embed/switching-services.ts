@@ -1,12 +1,12 @@
 /**
- * Services with a fixed identity over those of a member that may be in another life tomorrow: what skins and programs hold stays valid, and refuses while there is
- * no life that could answer.
+ * Services that stay valid across in-process restarts. They forward to the current server instance,
+ * and reject calls while there is none.
  */
 import { type MethodKind, methodKind } from "../api/index.ts";
 import type { EtcdError } from "../base/errors.ts";
 import { forwardingServices, type Services, servicesFrom } from "../server/index.ts";
 
-/** `now` gives the services of the present life, or those of {@link refusingServices}. */
+/** `now` returns the current instance's services, or those of {@link refusingServices}. */
 export function switchingServices(now: () => Services): Services {
   return { ...forwardingServices(now), health: switchingHealth(() => now().health) };
 }
@@ -23,7 +23,10 @@ export function switchingHealth(now: () => Services["health"]): Services["health
   };
 }
 
-/** Every call fails with that error, every stream too. `versions` are those of the last life. */
+/**
+ * Services whose calls and streams all fail with `error`. `versions` are those of the last
+ * instance.
+ */
 export function refusingServices(error: EtcdError, versions: Services["health"]["versions"]): Services {
   const no = (): Promise<never> => Promise.reject(error);
   // biome-ignore lint/correctness/useYield: a stream without anything in it

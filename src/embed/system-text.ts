@@ -1,4 +1,6 @@
-/** What the system says, in Go's words: operators find them when they search for them. */
+/**
+ * System error texts as Go words them, so that operators find the same search results as for etcd.
+ */
 export const SYSTEM_TEXTS: Readonly<Record<string, string>> = {
   EACCES: "permission denied",
   EADDRINUSE: "address already in use",

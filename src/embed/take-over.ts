@@ -1,4 +1,6 @@
-/** Takes over the etcd data that a member finds in its data directory, or rejects it with advice. */
+/**
+ * Takes over the etcd data that a member finds in its data directory, or rejects it with advice.
+ */
 import { constants, open } from "node:fs/promises";
 import { SERVER_VERSION } from "../api/versions.ts";
 import { systemFileLocks } from "../backend/index.ts";
@@ -20,9 +22,12 @@ export interface TakeoverControl {
   readonly onStatus: (status: string) => void;
 }
 
-/** @throws BootstrapError when it cannot be taken over: nothing was changed then; the signal's reason; the disk's error */
+/**
+ * @throws BootstrapError when it cannot be taken over: nothing was changed then; the signal's
+ * reason; the disk's error
+ */
 export async function takeOverEtcd(config: ServerConfig, ports: ServerPorts, control: TakeoverControl): Promise<void> {
-  // Loaded for the one start in the life of a member that needs it.
+  // Loaded on demand, because only one start ever needs it.
   const { adviceFor, takeOver, TakeoverRefusedError } = await import("../backup/index.ts");
   try {
     await takeOver({ ...config, ...ports, ...control, lockLogFile });
@@ -34,7 +39,7 @@ export async function takeOverEtcd(config: ServerConfig, ports: ServerPorts, con
   }
 }
 
-/** As etcd locks it; without such locks nobody can be noticed. */
+/** Takes the same lock as etcd. Without file locks, a running etcd cannot be detected here. */
 async function lockLogFile(path: string): Promise<{ close(): Promise<void> } | undefined> {
   const file = await open(path, constants.O_RDWR);
   if (systemFileLocks()?.tryLock(file.fd, "exclusive") !== false) return file;
@@ -42,7 +47,9 @@ async function lockLogFile(path: string): Promise<{ close(): Promise<void> } | u
   return undefined;
 }
 
-/** The health of a member that is taking over: alive, but not ready, with `status` as the reason. */
+/**
+ * The health of a member that is taking over: alive, but not ready, with `status` as the reason.
+ */
 export function takeoverHealth(status: string): Services["health"] {
   const error = new EtcdError("taking-over", GrpcCode.Unavailable, status);
   const { health } = refusingServices(error, () => ({ server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" }));

@@ -1,6 +1,6 @@
 /**
- * URLs of listeners and members, by etcd's rules: http and https need an explicit port and have no path; unix and unixs name a socket file by everything
- * after the two slashes.
+ * URLs of listeners and members, by etcd's rules: http and https need an explicit port and have no
+ * path; unix and unixs name a socket file by everything after the two slashes.
  */
 import { isIP } from "node:net";
 import { ValueError } from "./go-values.ts";

@@ -8,14 +8,14 @@ import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 
 /**
- * What one member runs with: resolved, validated and frozen by `embed/config.ts` (all problems reported together), so nothing here is checked
- * again. Units are in the names.
+ * What one member runs with: resolved, validated and frozen by `embed/config.ts` (all problems
+ * reported together), so nothing here is checked again. Units are in the names.
  */
 export interface ServerConfig {
   readonly name: string;
   /** Absolute. Ignored when `inMemory`. */
   readonly dataDirectory: string;
-  /** Absolute; `<dataDirectory>/member/wal` unless set apart. */
+  /** Absolute. Default: `<dataDirectory>/member/wal`. */
   readonly walDirectory: string;
   readonly inMemory: boolean;
 
@@ -51,32 +51,42 @@ export interface ServerConfig {
   readonly watchProgressNotifyMs: number;
   readonly warningApplyMs: number;
   readonly leaseCheckpoint: boolean;
-  /** Clients may revoke leases when so much waits to be applied that other requests are refused (feature gate PriorityRequest). */
+  /**
+   * Accept lease revocations even while apply lag causes other requests to be rejected (feature
+   * gate PriorityRequest).
+   */
   readonly urgentRevocations?: boolean;
-  /** gRPC health checks fail during a defragmentation, so that clients go elsewhere (feature gate StopGRPCServiceOnDefrag). */
+  /**
+   * gRPC health checks fail during a defragmentation, so that clients go elsewhere (feature gate
+   * StopGRPCServiceOnDefrag).
+   */
   readonly unhealthyWhileDefragmenting?: boolean;
-  /** Compare the data with that of the other members before serving; a difference ends the start. */
+  /**
+   * Compare the data with that of the other members before serving; a difference ends the start.
+   */
   readonly initialCorruptCheck: boolean;
-  /** Between two comparisons of all members' data by the leader; 0: none. */
+  /** Interval of the leader's periodic corruption check. 0 disables it. */
   readonly corruptCheckMs: number;
-  /** Between two comparisons of the hashes that compactions computed; 0: none. */
+  /** Interval of the compaction hash check. 0 disables it. */
   readonly compactHashCheckMs: number;
 
-  /** Of new password hashes: each step doubles the work. */
+  /** The bcrypt cost of new password hashes. Each step doubles the work. */
   readonly bcryptCost: number;
   /** How long a simple token lives after its last use. */
   readonly authTokenTtlMs: number;
-  /** Verified client certificates name their users. */
+  /** Use the CN of a verified client certificate as the user name. */
   readonly clientCertAuth: boolean;
 
   /** Bytes of recently used values kept in memory. */
   readonly valueCacheBytes: number;
-  /** Bytes of pairs kept ready for ranges; default: as many as of values. */
+  /** Size of the range cache. Default: the size of the value cache. */
   readonly rangeCacheBytes?: number | undefined;
-  /** The member's own thread waits for syncs of the log while they take less than this on average. Default 0: never. */
+  /**
+   * WAL fsyncs run on the event loop while they take less than this on average. Default 0: never.
+   */
   readonly walInlineSyncMs?: number | undefined;
   readonly unsafeNoFsync: boolean;
-  /** Other bounds than the ones built in, so that tests reach them with little; undefined in production. */
+  /** Overrides the built-in limits so that tests reach them cheaply. Undefined in production. */
   readonly limits?: Partial<ServerLimits> | undefined;
 }
 
@@ -90,25 +100,34 @@ export interface ServerLimits {
   readonly committedBytesMax: number;
   readonly watchStreamBytesMax: number;
   readonly catchUpRevisionsMax: number;
-  /** With fewer keys no index is saved. */
+  /** The key index is not saved to disk if the store has fewer keys. */
   readonly savedIndexKeysMin: number;
   /** The apply loop waits while the store has more unwritten bytes than this. */
   readonly pendingBytesMax: number;
 }
 
-/** The world around one member, passed in. */
+/** The member's injected dependencies. */
 export interface ServerPorts {
   readonly clock: Clock;
-  /** Monotonic real time, for measuring stalls when a test can put `clock` forward. Default: `clock`. */
+  /**
+   * Monotonic real time, for measuring stalls when a test can put `clock` forward. Default:
+   * `clock`.
+   */
   readonly realMs?: (() => number) | undefined;
   readonly random: Random;
   readonly disk: Disk;
   readonly logger: Logger;
-  /** Keeps everybody else out of them until closed; rejects with DataDirectoryLockedError when somebody is there. The system releases it at death. */
+  /**
+   * Locks the directories until the lock is closed or the process exits. Rejects with
+   * DataDirectoryLockedError if they are already locked.
+   */
   readonly lockDirectories: (directories: MemberDirectories) => Promise<DirectoryLock>;
   /** Opens (creating it when absent) the store in that directory; one opener at a time. */
   readonly openBackend: (directory: string) => Promise<Backend>;
-  /** Calls `fn` in a later turn of the event loop, after pending I/O had a chance (setImmediate). Calls keep their order. */
+  /**
+   * Calls `fn` in a later event-loop iteration, after pending I/O (setImmediate). Calls keep their
+   * order.
+   */
   readonly defer: (fn: () => void) => void;
   /** Closed with the member. Default: a worker thread of its own, started by the first password. */
   readonly passwords?: PasswordHasher | undefined;

@@ -1,4 +1,4 @@
-/** One member, as those see it who start it: `embed`, `cli` and the kit for tests. */
+/** The server's interface to `embed`, `cli` and the test kit. */
 export {
   inThreadHasher,
   type JwtMethod,

@@ -5,7 +5,7 @@ import type { TimedWork } from "./services/core.ts";
 import type { State } from "./state/state.ts";
 import type { OperationCounts } from "./state/state-machine.ts";
 
-/** What happened inside, for metrics. All optional. */
+/** Optional hooks for metrics. */
 export interface ServerObserver {
   onWalSync?(milliseconds: number): void;
   onBackendCommit?(milliseconds: number): void;
@@ -24,7 +24,7 @@ export interface ServerObserver {
   onAlarm?(change: { action: "activated" | "deactivated"; alarm: string }): void;
   onTimed?(work: TimedWork, milliseconds: number): void;
   onDefragment?(running: boolean): void;
-  /** A state from the leader takes the place of this member's. */
+  /** A snapshot from the leader is being installed. */
   onInstall?(running: boolean): void;
   onCompacted?(revisions: number): void;
   onScrubbed?(bytes: number): void;

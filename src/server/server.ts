@@ -1,6 +1,6 @@
 /**
- * One member, assembled: it wires the log, the raft core, the state, the transport and the services, and owns their start and end. What each part does is in
- * the part; what happens when one of them breaks is here.
+ * Assembles one member from the WAL, the Raft core, the state, the transport and the services. It
+ * starts and stops them, and handles their failures.
  */
 
 import * as api from "../api/index.ts";
@@ -72,14 +72,14 @@ export interface ServerOptions {
   readonly ports: ServerPorts;
   readonly transport: PeerTransport;
   readonly askMembers: AskMembers;
-  /** Only asked when there is no data yet. Default: the configuration names the members. */
+  /** Called only if there is no data yet. Default: the configuration lists the members. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   readonly observer?: ServerObserver | undefined;
-  /** Called once, as soon as the member knows who it is, before it talks to anybody. */
+  /** Called once, when the IDs are known and before any peer is contacted. */
   readonly onIdentity?: ((identity: { memberId: MemberId; clusterId: ClusterId }) => void) | undefined;
 }
 
-/** Between two lines about a large store that is being opened. */
+/** Interval between progress log lines while a large store is opened. */
 const PROGRESS_MS = 1000;
 const APPEND_BYTES_MAX = 1024 * 1024;
 const INFLIGHT_MESSAGES_MAX = 512;
@@ -97,7 +97,10 @@ export class Server {
   readonly services: ServerServices;
   readonly memberId: MemberId;
   readonly clusterId: ClusterId;
-  /** Resolves when the member has published itself through the log and can serve; rejects when it ended before. */
+  /**
+   * Resolves when the member has published itself through the log and can serve; rejects when it
+   * ended before.
+   */
   readonly ready: Promise<void>;
   /** Resolves with the reason when the member ended by itself; never on `close`. */
   readonly failed: Promise<ServerFailedError>;
@@ -137,11 +140,11 @@ export class Server {
   #console: Promise<ConsoleService> | undefined;
   #stopped: EtcdError | undefined;
   #closing: Promise<void> | undefined;
-  /** It is not known yet whether the data is good. */
+  /** True during the initial corruption check. */
   #checking = false;
-  /** As of the last heartbeat interval. */
+  /** Whether any peer runs etcd, as of the last tick. */
   #etcdPeers = false;
-  /** A received state is taking the place of the present one. */
+  /** True while a snapshot is being installed. */
   #replacing = false;
   #settleReady: { resolve: () => void; reject: (error: EtcdError) => void };
   #settleFailed: (error: ServerFailedError) => void = () => undefined;
@@ -182,7 +185,8 @@ export class Server {
       askMembers: options.askMembers,
       discoverCluster: options.discoverCluster,
       walHooks: {
-        // In a cluster, a hung fsync must leave the event loop free to hand over and to forward keep-alives.
+        // In a cluster, a hung fsync must leave the event loop free to hand over and to forward
+        // keep-alives.
         mayBlock: () => late.isAlone?.() ?? false,
         onSyncMs: (ms) => options.observer?.onWalSync?.(ms),
         ...(options.observer?.onTimed === undefined ? {} : { onWriteMs: (ms: number) => options.observer?.onTimed?.("wal-write", ms) }),
@@ -227,7 +231,7 @@ export class Server {
     this.ready = new Promise((resolve, reject) => {
       this.#settleReady = { resolve, reject };
     });
-    // Whoever waits for it sees the rejection; that nobody waits is no error.
+    // Avoid an unhandled rejection if no caller awaits `ready`.
     this.ready.catch(() => undefined);
     this.failed = new Promise((resolve) => {
       this.#settleFailed = resolve;
@@ -286,7 +290,8 @@ export class Server {
         onFatal: (error) => this.#failStorage(error),
         onLateHeartbeat: () => this.#observer.onLateHeartbeat?.(),
         onTick: () => {
-          // A member that is not written to must notice, too: a lone one answers reads by itself.
+          // An idle member must also notice a lost lock, because a single-node cluster serves reads
+          // locally.
           booted.lock.confirm();
           this.#leases.tick();
           this.#guard.tick();
@@ -556,7 +561,7 @@ export class Server {
     });
   }
 
-  // -- what an embedder and the skins look at -----------------------------------------------------------------------------------------
+  // -- accessors for the embedder and the transports --
 
   get state(): State {
     return this.#state;
@@ -591,7 +596,7 @@ export class Server {
     return this.#state.appliedIndex;
   }
 
-  /** Why this member serves nobody at present, although it runs; undefined when it serves. */
+  /** Why this running member cannot serve clients. Undefined if it can. */
   get outage(): string | undefined {
     return this.#healer === undefined ? undefined : new HealingError().message;
   }
@@ -617,7 +622,7 @@ export class Server {
     return this.#driver.status();
   }
 
-  /** What the console's page asks. Loaded when somebody opens it; what the first call gives stays. */
+  /** The console's service, loaded on first use. The arguments of the first call are kept. */
   console(memory?: () => ConsoleMemory | undefined, certificates?: ConsoleCertificates): Promise<ConsoleService> {
     this.#console ??= import("./console/index.ts").then(({ createConsole }) =>
       createConsole({ member: this.#core, services: this.services, memory, certificates }),
@@ -625,7 +630,10 @@ export class Server {
     return this.#console;
   }
 
-  /** Called with each new leader (not with "none"). Returns how to stop it. */
+  /**
+   * Calls `listener` with each new leader, but not when the leader is lost. Returns an unsubscribe
+   * function.
+   */
   onLeaderChanged(listener: (leader: MemberId) => void): () => void {
     return this.#leadership.onChanged(listener);
   }
@@ -636,18 +644,19 @@ export class Server {
     await this.#closing;
   }
 
-  /** Something that must not happen did, in a part above: the member stops. */
+  /** Stops the member because of a fatal error in a higher layer. */
   fail(error: unknown): void {
     this.#failStorage(error instanceof Error ? error : new Error(String(error)));
   }
 
-  // -- start and end ---------------------------------------------------------------------------------------------------------------------
+  // -- startup and shutdown --
 
   async #begin(): Promise<void> {
     await this.#snapshots.start();
     const { soleMemberFrom } = this.#booted;
     if (soleMemberFrom > 0) {
-      // The others may still run: nothing is said to them, or heard from them, before they have left.
+      // The other members may still be running. Start the transport only after their removal is
+      // applied.
       this.#driver.start();
       await this.#applyLoop.waitFor(soleMemberFrom, REPLAY_MS, undefined);
     }
@@ -714,7 +723,8 @@ export class Server {
   #join(): void {
     this.#joining.join().then(
       async () => {
-        // The first clients of a new cluster find its version decided, unless others have to be asked for theirs.
+        // Decide the cluster version before the first client is served, unless that requires
+        // querying the peers.
         if (!this.#amongEtcd) await this.#decidingVersion;
         // A member that entered quarantine meanwhile comes here again when it is healed.
         if (this.#healer === undefined) this.#settleReady.resolve();
@@ -781,7 +791,7 @@ export class Server {
     await this.#booted.lock.close();
   }
 
-  /** No more answers, no more work. What is pending is told so; its outcome may be unknown. */
+  /** Stops all work and rejects pending requests, whose outcome may be unknown. */
   #stop(error: EtcdError): void {
     if (this.#stopped !== undefined) return;
     this.#stopped = error;
@@ -805,7 +815,10 @@ export class Server {
     this.#fail(new ServerFailedError(reason, error.message, { cause: error }));
   }
 
-  /** The member cannot keep its promises any more: it stops sending and answering at once, and never guesses on. */
+  /**
+   * Fail-stop: the member can no longer uphold its guarantees, so it immediately stops sending and
+   * responding.
+   */
   #fail(error: ServerFailedError): void {
     if (this.#stopped !== undefined) return;
     this.#ports.logger.error(
@@ -832,12 +845,12 @@ export class Server {
     this.#stop(new RestartingError({ cause: damage }));
   }
 
-  /** Etcd members have, or may get, what is proposed now. */
+  /** True if new proposals may be replicated to etcd members. */
   get #amongEtcd(): boolean {
     return this.#state.etcdRules || this.#etcdPeers;
   }
 
-  // -- raft's side -------------------------------------------------------------------------------------------------------------------------
+  // -- Raft callbacks --
 
   #onSoftState(state: SoftState, term: Term): void {
     const before = this.#leadership.leader;
@@ -889,7 +902,7 @@ export class Server {
     };
   }
 
-  /** Connections, metrics and the file beside the log go by the members as they are now. */
+  /** Updates the peer connections, the metrics and the identity file to the current membership. */
   #followMembers(): void {
     const members = this.#state.membership.list();
     this.#booted.identity?.update(members);
@@ -904,14 +917,17 @@ export class Server {
     this.#ports.logger.info({ action: change.action, "member-id": hexId(change.member.id) }, "applied a configuration change through raft");
     if (change.action !== "remove" || change.member.id !== this.memberId) return;
     const { leader } = this.#driver;
-    // Without another leader it may have it from its own log alone, when it was started again.
+    // Without another leader, this member may know of the removal only from replaying its own log.
     this.#ownRemoval.heard(leader !== NO_MEMBER && leader !== this.memberId);
   }
 
-  /** The empty entry of a term is applied: if it is this member's term, its leadership begins for everything that goes by the clock. */
+  /**
+   * Called when a term's empty entry is applied. If this member leads that term, it takes over
+   * lease expiry.
+   */
   #onTermStart(term: Term): void {
     this.#proposals.proposeLostAgain(term, this.#amongEtcd || this.#transport.takesLateProposals?.());
-    // Nobody could confirm a read before.
+    // ReadIndex requests could not be confirmed before this point.
     this.#barrier.retryNow();
     if (!this.#driver.isLeader || this.#driver.term !== term) return;
     this.#leases.promote();
@@ -959,9 +975,9 @@ export class Server {
     if (this.#hub.lagging) this.#catchUp.kick();
   }
 
-  // -- the services' side -------------------------------------------------------------------------------------------------------------------
+  // -- support for the services --
 
-  /** Also before anything is applied. */
+  /** Works even before any entry is applied. */
   #peerIds(): readonly MemberId[] {
     const members = this.#state.membership.list();
     const ids = (members.length > 0 ? members : this.#booted.peers).map((member) => member.id);
@@ -1000,7 +1016,8 @@ export class Server {
 
   #makeCore(): ServiceCore {
     const server = this;
-    // V8 keeps an object literal with getters as a hash table, in which every call would look up all that it uses.
+    // V8 keeps an object literal with getters as a hash table, in which every call would look up
+    // all that it uses.
     class Present {
       get state() {
         return server.#state;

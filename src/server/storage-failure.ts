@@ -1,7 +1,10 @@
-/** Telling what passes, a disk that is full or a process without file descriptors, from a disk that fails, which does not. */
+/** Distinguishes recoverable failures (a full disk, no file descriptors) from a failing disk. */
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 
-/** What clients are told while there is no space: nothing that was acknowledged is lost, and nothing is acknowledged. */
+/**
+ * The error that clients receive while the disk is full. No acknowledged write is lost, and no new
+ * write is acknowledged.
+ */
 export class OutOfSpaceError extends EtcdError {
   constructor(options?: { cause?: unknown }) {
     super("out-of-space", GrpcCode.Unavailable, "holdfast: the data directory is out of space; waiting for space", options);
@@ -9,7 +12,7 @@ export class OutOfSpaceError extends EtcdError {
   }
 }
 
-/** The same while files cannot be opened: the program around the member, or a flood of connections, has taken all descriptors. */
+/** The error that clients receive while the process is out of file descriptors. */
 export class OutOfDescriptorsError extends EtcdError {
   constructor(options?: { cause?: unknown }) {
     super("out-of-descriptors", GrpcCode.Unavailable, "holdfast: the process is out of file descriptors; waiting for some", options);
@@ -17,7 +20,7 @@ export class OutOfDescriptorsError extends EtcdError {
   }
 }
 
-/** What a member can wait for, and then go on from the same data. */
+/** A resource that a member can wait for before it resumes with the same data. */
 export type Shortage = "space" | "descriptors";
 
 export function shortageError(shortage: Shortage, options?: { cause?: unknown }): EtcdError {
@@ -25,7 +28,7 @@ export function shortageError(shortage: Shortage, options?: { cause?: unknown })
 }
 
 const CODES: Readonly<Record<string, Shortage>> = { ENOSPC: "space", EDQUOT: "space", EMFILE: "descriptors", ENFILE: "descriptors" };
-/** LevelDB tells only the text of the error. */
+/** LevelDB reports only the error's text, without an errno. */
 const TEXTS: readonly (readonly [Shortage, RegExp])[] = [
   ["space", /No space left on device|Disk quota exceeded/],
   ["descriptors", /Too many open files/],
@@ -33,8 +36,8 @@ const TEXTS: readonly (readonly [Shortage, RegExp])[] = [
 const CAUSES_MAX = 10;
 
 /**
- * What was short when the first cause of the error is that something could not be written, or opened, for want of it. Not when a sync said so: then pages that were
- * written before may be lost, and the kernel does not tell which (docs/internals/failure-catalogue.md: BW19).
+ * The shortage that caused an error, if any. A failed fsync never counts: earlier writes may be
+ * lost, and the kernel does not report which (docs/internals/failure-catalogue.md: BW19).
  */
 export function shortageIn(error: unknown): Shortage | undefined {
   let at = error;

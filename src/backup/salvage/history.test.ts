@@ -1,4 +1,7 @@
-/** Which entries of a broken log follow a state. Pieces are told as "after index/term: terms of the entries", a term with "+" for an empty entry. */
+/**
+ * Which entries of a broken log follow a state. Pieces are told as "after index/term: terms of the
+ * entries", a term with "+" for an empty entry.
+ */
 import { expect, test } from "vitest";
 import type { LogPiece, PlacedEntry } from "../../wal/index.ts";
 import { committedOf, entriesBehind } from "./history.ts";

@@ -1,8 +1,11 @@
-/** Which pieces of a broken log belong to one history, and in which order: pure, by the rules that every raft log keeps. */
+/**
+ * Determines which pieces of a damaged log belong to one history, and their order. Pure functions
+ * based on Raft's log matching property.
+ */
 import type { LogIndex, Term } from "../../base/ids.ts";
 import type { LogPiece, PlacedEntry } from "../../wal/index.ts";
 
-/** An entry is known by its index and its term; equal ones have everything before them in common. */
+/** Index and term identify an entry. Logs that share an entry share all entries before it. */
 export interface LogPosition {
   readonly index: LogIndex;
   readonly term: Term;
@@ -21,7 +24,7 @@ export function entriesBehind(pieces: readonly LogPiece[], from: LogPosition): P
 }
 
 function entryBehind(pieces: readonly LogPiece[], at: LogPosition): PlacedEntry | undefined {
-  // A log is only ever written at its end, so of two versions the later one holds, if it fits.
+  // The log is append-only, so the later of two versions wins if it fits.
   for (let i = pieces.length - 1; i >= 0; i -= 1) {
     const piece = pieces[i] as LogPiece;
     const entry = piece.entries[at.index - piece.before.index];
@@ -33,7 +36,8 @@ function entryBehind(pieces: readonly LogPiece[], at: LogPosition): PlacedEntry 
 /** `known` is the term of the entry before it, if its piece tells. */
 function follows(entry: PlacedEntry, known: Term | undefined, term: Term): boolean {
   if (known !== undefined) return known === term;
-  // One leader wrote all entries of a term, one behind the other. A new one begins with an empty entry; with changes of the members where a cluster is founded or forced.
+  // One leader wrote all entries of a term consecutively. A new term begins with an empty entry, or
+  // with a configuration change when a cluster is created or forced.
   return entry.term === term || (entry.term > term && (entry.bytes === 0 || entry.type === "conf-change"));
 }
 
@@ -42,7 +46,10 @@ export function termAt({ before, entries }: LogPiece, index: LogIndex): Term | u
   return index === before.index ? before.term : entries[index - before.index - 1]?.term;
 }
 
-/** Up to where a history is known to be committed: by a commit index that was written into a log with the same entries. */
+/**
+ * The highest index known to be committed, from commit indexes in pieces that share the history's
+ * entries.
+ */
 export function committedOf(pieces: readonly LogPiece[], history: readonly PlacedEntry[]): LogIndex {
   const first = history[0];
   if (first === undefined) return 0;

@@ -1,6 +1,7 @@
 /**
- * Changes that were found in a log but cannot be said to belong into the backup: one line of JSON each, for people to look at and for scripts to do again. `path` and
- * `request` are what a server takes at its JSON gateway; what would mean something else there has none.
+ * Lists changes that were found in the WAL but could not be included in the backup, one JSON line
+ * each, for review or replay. `path` and `request` are in the JSON gateway's format. They are
+ * omitted for changes that would mean something else if replayed.
  */
 import { KvService, LeaseService, type MethodDescriptor, printJson } from "../../api/index.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
@@ -17,7 +18,10 @@ const METHODS = new Map<RaftRequestKind, MethodDescriptor<object, object>>([
   ["lease-revoke", LeaseService.leaseRevoke],
 ] as unknown as [RaftRequestKind, MethodDescriptor<object, object>][]);
 
-/** They change nothing that a backup holds, or only who the members are, which a restore decides anew. */
+/**
+ * They change nothing that a backup holds, or only who the members are, which a restore decides
+ * anew.
+ */
 const WITHOUT_EFFECT: ReadonlySet<RaftRequestKind> = new Set([
   "lease-checkpoint",
   "cluster-version-set",

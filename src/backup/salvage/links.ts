@@ -1,4 +1,4 @@
-/** What the links between the batches of a store tell about the log that it came from. */
+/** Derives facts about the log from the links between a store's batches. */
 import { type Backend, isLinkKey } from "../../backend/index.ts";
 import { readUint64 } from "../../base/big-endian.ts";
 import type { LogIndex, Revision, Term } from "../../base/ids.ts";
@@ -40,7 +40,11 @@ export async function readLinks(source: Backend): Promise<StoreLinks> {
   return { newest, terms };
 }
 
-/** The newest revision when a store stood at that entry, or at the last one before it for which it tells; 0 when it does not. @throws the store's error */
+/**
+ * The store's revision at that log index, or at the nearest earlier index with a link. 0 if there
+ * is none.
+ * @throws the store's error
+ */
 export async function revisionAt(source: Backend, index: LogIndex): Promise<Revision> {
   let revision = 0;
   for await (const rows of slicesOf(source, REVISION_ROWS)) {

@@ -1,4 +1,6 @@
-/** All that can be read of a member's log: where it should be, and where healing has put earlier ones. */
+/**
+ * Reads whatever is readable of a member's WAL, including earlier WALs that healing moved aside.
+ */
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -41,7 +43,7 @@ export async function readMemberLog({ dataDirectory, walDirectory, disk, logger 
   let lastIndex = 0;
   for (const directory of directories) {
     let log = await readPieces(disk, directory, identity);
-    // A directory may have been put together from two; the log is better than none.
+    // The directory may mix two members' files. A WAL with another identity is better than none.
     if (log.pieces.length === 0 && identity !== undefined) log = await readPieces(disk, directory, undefined);
     pieces.push(...log.pieces);
     holes.push(...log.holes);

@@ -1,6 +1,6 @@
 /**
- * A new store out of a damaged one: every row proves itself by its own checksum, so those that do are taken, and what they show to be missing is looked for in another
- * state of the same member.
+ * Builds a new store from a damaged one. Rows with valid checksums are copied, and missing rows are
+ * looked up in another state of the same member.
  */
 import { type Backend, createBatch, isLinkKey, RowSpace } from "../../backend/index.ts";
 import { readUint32, readUint64 } from "../../base/big-endian.ts";
@@ -16,18 +16,18 @@ import { readSmallRows } from "../../server/state/small-rows.ts";
 import type { StorePosition } from "./links.ts";
 import { ALL_ROWS, RowWriter, slicesOf } from "./rows.ts";
 
-/** What is lost, as far as the rest shows it. */
+/** The detectable data loss. */
 export interface Loss {
-  /** Of which something is missing. */
+  /** The number of incomplete revisions. */
   readonly revisions: number;
   /** The first and the last of them; 0 for none. */
   readonly firstRevision: Revision;
   readonly lastRevision: Revision;
   /** Rows that are no changes of keys: leases, users, roles and the like. */
   readonly otherRows: number;
-  /** What the store had been compacted to; -1 for never. Of what happened up to there nothing tells what is missing. */
+  /** The compact revision, or -1. Losses up to it cannot be detected. */
   readonly compacted: Revision;
-  /** The newest revision whose changes were left out, because the log is to bring them; 0 for none. */
+  /** The newest revision that was omitted because the log will replay it, or 0. */
   readonly leftOut: Revision;
   /** The digests of the store's last link show a loss that the rows themselves do not. */
   readonly hidden: { readonly revisions: boolean; readonly otherRows: boolean };
@@ -36,13 +36,16 @@ export interface Loss {
 export interface RebuildOptions {
   /** An intact state of the same member as of another time. */
   readonly other: Backend | undefined;
-  /** The log goes on from the store's position: what the store has from behind it would come twice. */
+  /**
+   * True if the log is replayed from the store's position. Later rows are then omitted, to avoid
+   * applying them twice.
+   */
   readonly isFollowed: boolean;
 }
 
 /**
- * Fills the empty store `target` with the intact rows of `source`. Up to the last revision of which something is missing the past is marked as compacted, so that nobody
- * takes it for whole.
+ * Copies the intact rows of `source` to the empty store `target`. History up to the last incomplete
+ * revision is marked as compacted, so that clients cannot mistake it for complete.
  * @throws the stores' errors
  */
 export async function rebuild(
@@ -101,7 +104,10 @@ async function digestsOf(store: Backend): Promise<Digests> {
   return { revisions: list.digest, smallRows: await readSmallRows(store) };
 }
 
-/** The changes that `other` has and the target lacks, but for those that a compaction may have removed. */
+/**
+ * The changes that `other` has and the target lacks, but for those that a compaction may have
+ * removed.
+ */
 async function addMissing(other: Backend, writer: RowWriter, { after, upTo }: { after: Revision; upTo: Revision }): Promise<void> {
   for await (const rows of slicesOf(other, REVISION_ROWS)) {
     const wanted = rows.filter(([key]) => !isLinkKey(key) && readUint64(key, 1) > after && readUint64(key, 1) <= upTo);
@@ -112,8 +118,9 @@ async function addMissing(other: Backend, writer: RowWriter, { after, upTo }: { 
 }
 
 /**
- * Behind the compaction each revision has at least one row; `damaged` are those that have lost one. And each key's lease must exist: one that is lost is made again, with
- * the longest time, because nobody knows any more when it would have ended.
+ * Finds incomplete revisions: after the compact revision, each must have at least one row, and
+ * `damaged` are known to have lost one. Also recreates the lost leases of keys, with the maximum
+ * TTL because their expiry is unknown.
  */
 async function missingRevisions(
   writer: RowWriter,

@@ -1,16 +1,19 @@
-/** Applying entries of a log to a state as a running member does, without a member. */
+/** Applies log entries to a state offline, as a running member would. */
 import type { LogIndex, MemberId, Revision } from "../../base/ids.ts";
 import { changeConf, type Entry, isProblem } from "../../raft/index.ts";
 import type { State } from "../../server/state/state.ts";
 import { type ApplySinks, StateMachine } from "../../server/state/state-machine.ts";
 
-/** How far a state is certain to be what the cluster had agreed on. */
+/** The position up to which a state is known to be committed. */
 export interface Certainty {
   readonly index: LogIndex;
   readonly revision: Revision;
 }
 
-/** An entry could not be applied. The state has a part of it and must be thrown away; everything up to the entry before can be applied to another one. */
+/**
+ * An entry could not be applied. The state is partly changed and must be discarded. The earlier
+ * entries can be applied to a fresh copy.
+ */
 export class ReplayStoppedError extends Error {
   readonly index: LogIndex;
 
@@ -22,7 +25,8 @@ export class ReplayStoppedError extends Error {
 }
 
 /**
- * Applies `batches`, which go on where the state stands. An entry is certain when the log says that it was committed, or when this member decided alone as it was written.
+ * Applies `batches`, which must follow the state's applied index. An entry is certain if the log
+ * records it as committed, or if this member was the only voter.
  * @throws ReplayStoppedError, the log's and the store's errors
  */
 export async function replay(
@@ -49,13 +53,16 @@ export async function replay(
   return certain;
 }
 
-/** What is in its log is committed then, whether it had noted that or not. */
+/**
+ * True if this member is the only voter. All its entries are then committed, regardless of the
+ * stored commit index.
+ */
 export function decidesAlone({ confState }: State, memberId: MemberId | undefined): boolean {
   const [voter] = confState.voters;
   return confState.voters.length === 1 && confState.votersOutgoing.length === 0 && (memberId === undefined || voter === memberId);
 }
 
-/** Nobody waits, watches or leads here; only the configuration of the members has to go on. */
+/** There are no waiters or watchers offline. Only the Raft configuration is maintained. */
 function sinksOf(state: State): ApplySinks {
   const nothing = (): void => undefined;
   return {

@@ -1,4 +1,7 @@
-/** What a salvaged backup is worth: up to where it is whole, what was found, and what may be missing or too much. */
+/**
+ * The report of a salvage: the revision up to which the backup is complete, the damage found, and
+ * what may be missing or uncommitted.
+ */
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { LogIndex, Revision } from "../../base/ids.ts";
@@ -18,7 +21,10 @@ export interface SalvageReport {
   readonly completeRevision: Revision;
   /** What was damaged or missing, whether something was lost with it or not. One line each. */
   readonly found: readonly string[];
-  /** What may be missing from the backup, or too much in it. Empty when it holds everything that the member had. */
+  /**
+   * What may be missing from the backup or wrongly included. Empty if it holds everything that the
+   * member had.
+   */
   readonly inDoubt: readonly string[];
   /** Changes of the log that are not in the backup, in a file of their own; undefined for none. */
   readonly changes: { readonly path: string; readonly count: number } | undefined;
@@ -31,7 +37,10 @@ export function inDoubtPath(output: string): string {
   return `${output}.in-doubt.jsonl`;
 }
 
-/** Writes what is in doubt beside the backup. `states` is what was wrong with the states. @throws the disks' errors */
+/**
+ * Writes what is in doubt beside the backup. `states` is what was wrong with the states. @throws
+ * the disks' errors
+ */
 export async function makeReport(
   options: SalvageOptions,
   log: MemberLog,
@@ -72,7 +81,8 @@ export async function makeReport(
 }
 
 /**
- * The entries of the log that do not belong to the backup's history; and, if there is a second history beside it, the last entry that both have in common for certain.
+ * The entries of the log that do not belong to the backup's history; and, if there is a second
+ * history beside it, the last entry that both have in common for certain.
  */
 async function compareLog(
   { pieces, holes, memberId }: MemberLog,
@@ -80,7 +90,8 @@ async function compareLog(
 ): Promise<{ left: PlacedEntry[]; forkedAt: LogIndex | undefined }> {
   const reached = state.appliedIndex;
   const first = entries[0]?.index ?? reached + 1;
-  // Entries from before the state are known by their terms alone, and only several pieces can contradict each other.
+  // Entries from before the state are known by their terms alone, and only several pieces can
+  // contradict each other.
   const terms = pieces.length < 2 ? undefined : (loss?.terms ?? (await readLinks(state.backend)).terms);
   const belongs = (entry: LogPosition): boolean =>
     entry.index >= first ? entries[entry.index - first]?.term === entry.term : (terms?.allow(entry) ?? true);
@@ -93,9 +104,10 @@ async function compareLog(
     left.some(({ index }) => index <= reached) ||
     pieces.some(({ before: { index, term } }) => term !== undefined && index > 0 && index <= reached && !belongs({ index, term }));
   if (!contradicts) return { left, forkedAt: undefined };
-  // Among several members an entry gives way to another one when nobody had agreed on it. One that decides alone never takes anything back.
+  // With several voters, an uncommitted entry can be overwritten. A sole voter never overwrites
+  // entries.
   if (!decidesAlone(state, memberId)) return { left: left.filter(({ index }) => index > reached), forkedAt: undefined };
-  // One by one: there may be more of them than a call takes arguments.
+  // A loop, because spreading could exceed the argument limit.
   let forkedAt = reached;
   for (const { index } of left) forkedAt = Math.min(forkedAt, index - 1);
   for (const { after } of holes) forkedAt = Math.min(forkedAt, after);

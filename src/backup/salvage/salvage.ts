@@ -1,6 +1,7 @@
 /**
- * A backup out of the data of a member that cannot start: the newest state that can be read, and what the log adds to it without a gap. What was written behind a gap has
- * happened, too, but on something that nobody knows any more: it is listed beside the backup. Nothing in the member's own directories is changed.
+ * Makes a backup from the data of a member that cannot start: the newest readable state, plus the
+ * log entries that follow it without a gap. Entries after a gap were applied to a state that is now
+ * unknown, so they are listed in a separate file. The member's directories are not changed.
  */
 import type { Backend } from "../../backend/index.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -22,7 +23,7 @@ import { writeBackup } from "./write-backup.ts";
 export interface SalvageOptions extends StateSources {
   readonly dataDirectory: string;
   readonly walDirectory: string;
-  /** Of the backup, which must not exist; what is in doubt goes beside it. */
+  /** The backup's path, which must not exist. The in-doubt file is written next to it. */
   readonly output: string;
   readonly outputDisk: Disk;
   readonly logger: Logger;
@@ -49,7 +50,7 @@ export interface Salvaged {
   readonly state: State;
   readonly entries: readonly PlacedEntry[];
   readonly certain: Certainty;
-  /** Of a state that was made from a damaged store. */
+  /** Set if the state was rebuilt from a damaged store. */
   readonly loss:
     | (Loss & Pick<StoreLinks, "terms"> & { /** Whole files or blocks of it were gone. */ readonly recovered: boolean })
     | undefined;
@@ -72,7 +73,7 @@ export async function salvage(options: SalvageOptions): Promise<SalvageReport> {
     try {
       return await makeReport(options, log, salvaged, work.found);
     } catch (error) {
-      // Without it nobody knows what the backup is worth.
+      // Without the report, the backup's completeness is unknown.
       for (const path of [options.output, inDoubtPath(options.output)]) await options.outputDisk.remove(path);
       throw error;
     }
@@ -114,12 +115,13 @@ class Salvage {
       const base = await this.#tryOpen(path, () => stateOfFile(this.#options, path));
       if (base !== undefined) best = await this.#better(best, base);
     }
-    // Without a state the log tells everything, if it begins at the beginning; else there is at least what was written later, to be listed.
+    // Without a state, replay the log from the beginning. If its beginning is missing, its entries
+    // can at least be listed.
     if (best === undefined && this.#log.pieces.some(({ entries }) => entries.length > 0)) {
       best = await this.#tryOpen("", async () => openState(this.#options, await scratch.empty()));
     }
     const intact = best === undefined ? undefined : await this.#addLog(best, undefined);
-    // A store may be without fault and older than its own files, when the list of them has lost its end.
+    // A store that opens cleanly may be older than its own files, if its manifest was truncated.
     const { lastIndex } = this.#log;
     const isBehind = intact === undefined || lastIndex === 0 || intact.state.appliedIndex < lastIndex;
     return (await this.#fromDamaged(isBehind ? stores : damaged, intact)) ?? intact;
@@ -139,7 +141,7 @@ class Salvage {
     try {
       const state = await again();
       const { appliedIndex: index, appliedTerm: term, store } = state;
-      // One that was still being made when the member died has rows, but stands nowhere.
+      // A store that was still being built at the crash has rows but no position.
       if (index > 0 || store.revision === 1) return { state, again, entries: entriesBehind(this.#log.pieces, { index, term }) };
       await this.#drop(state);
       this.found.push(`${path}: it is not finished`);
@@ -180,7 +182,7 @@ class Salvage {
     }
   }
 
-  /** A damaged store may know more than everything else. */
+  /** A damaged store may be more recent than any intact state. */
   async #fromDamaged(paths: readonly string[], intact: Salvaged | undefined): Promise<Salvaged | undefined> {
     let best: { readonly path: string; readonly newest: StorePosition; readonly reach: LogIndex } | undefined;
     for (const path of paths) {
@@ -214,7 +216,10 @@ class Salvage {
     return this.#addLog(options.isFollowed ? base : { ...base, entries: [] }, loss);
   }
 
-  /** Reads a damaged store as it is, so that removed rows stay removed; if that does not go, what is left of it. */
+  /**
+   * Reads a damaged store as it is, so that deleted rows stay deleted. If that fails, reads what
+   * can be recovered.
+   */
   async #readDamaged<T>(
     path: string,
     read: (source: Backend, links: StoreLinks, recovered: boolean) => Promise<T>,

@@ -1,4 +1,7 @@
-/** The states of a member that lie in its data directory: the store, and what exchanges of the store, healing and snapshots between members have left beside it. */
+/**
+ * Finds the states in a data directory: the store, and leftovers of snapshot installation, healing
+ * and snapshot transfers.
+ */
 import { ProtoDecodeError } from "../../api/index.ts";
 import { type Backend, createBatch } from "../../backend/index.ts";
 import { InvariantError } from "../../base/assert.ts";
@@ -12,11 +15,16 @@ import { putFirstLink } from "../../server/state/backend-writer.ts";
 import { openState } from "../../server/state/open-state.ts";
 import type { State } from "../../server/state/state.ts";
 
-/** Stores to work on. What is done with them never reaches the member's directory. */
+/** Scratch stores. Changes to them never affect the member's directory. */
 export interface Scratch {
-  /** What lies in that directory. @throws the backend's error, one that tells of damage among them */
+  /**
+   * What lies in that directory. @throws the backend's error, one that tells of damage among them
+   */
   copyOf(directory: string): Promise<Backend>;
-  /** What is left of a store that `copyOf` refuses or that cannot be read to its end: rows may be missing, and removed ones be back. */
+  /**
+   * What is left of a store that `copyOf` refuses or that cannot be read to its end: rows may be
+   * missing, and removed ones be back.
+   */
   recoveredFrom(directory: string): Promise<Backend>;
   empty(): Promise<Backend>;
 }
@@ -47,14 +55,17 @@ export async function findStates(disk: Disk, directories: readonly string[]): Pr
   return { stores, files };
 }
 
-/** What was stored is to blame, in contrast to a disk that is full or cannot be read. */
+/** True for corrupt data, as opposed to a full or unreadable disk. */
 export function isUnusable(error: unknown): error is Error {
   if (isDamage(error) || error instanceof SnapshotCorruptError) return true;
   // Rows whose checksums match and which make no sense all the same.
   return error instanceof InvariantError || error instanceof SyntaxError || error instanceof ProtoDecodeError;
 }
 
-/** The beginning of a state snapshot says which state it is; undefined for other files, and for one that is cut off or damaged there. */
+/**
+ * The beginning of a state snapshot says which state it is; undefined for other files, and for one
+ * that is cut off or damaged there.
+ */
 export async function stateHeader(disk: Disk, path: string): Promise<SnapshotHeader | undefined> {
   const file = await disk.open(path);
   const reader = new SnapshotReader();
@@ -68,7 +79,10 @@ export async function stateHeader(disk: Disk, path: string): Promise<SnapshotHea
   return reader.header;
 }
 
-/** The state in that file. @throws SnapshotCorruptError unless all of it is there and as it was written */
+/**
+ * The state in that file. @throws SnapshotCorruptError unless all of it is there and as it was
+ * written
+ */
 export async function stateOfFile(sources: StateSources, path: string): Promise<State> {
   const backend = await sources.scratch.empty();
   const file = await sources.disk.open(path);

@@ -3,7 +3,10 @@ import type { Disk } from "../../base/disk.ts";
 import type { State } from "../../server/state/state.ts";
 import { type SaveOptions, saveBackup } from "../save-backup.ts";
 
-/** Writes the new file `path`, which is an absolute one; durable when it resolves. Leaves nothing behind when it fails. @throws the store's or the disk's error */
+/**
+ * Writes the new file `path`, which is an absolute one; durable when it resolves. Leaves nothing
+ * behind when it fails. @throws the store's or the disk's error
+ */
 export async function writeBackup(state: State, disk: Disk, path: string, options: SaveOptions): Promise<void> {
   const directory = path.slice(0, path.lastIndexOf("/")) || "/";
   const temporary = `${path}.part`;

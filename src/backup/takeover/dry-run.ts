@@ -1,4 +1,7 @@
-/** Checks whether an etcd data directory can be taken over, and what that costs. etcd may be running. */
+/**
+ * Checks whether an etcd data directory can be taken over, and what that costs. etcd may be
+ * running.
+ */
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";

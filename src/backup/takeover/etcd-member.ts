@@ -1,4 +1,7 @@
-/** A member of etcd as its files have it: read and judged, in the order in which a refusal costs least. Nothing is changed. */
+/**
+ * Reads and validates the files of an etcd member, with the cheapest checks first. Nothing is
+ * changed.
+ */
 import { compareMinor, STORAGE_VERSION } from "../../api/versions.ts";
 import type { Disk } from "../../base/disk.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -18,12 +21,12 @@ import { TakeoverRefusedError } from "./refused.ts";
 export interface EtcdMember {
   readonly log: EtcdLog;
   readonly database: BoltBuckets;
-  /** What the store is to say of the member and of the cluster. */
+  /** The cluster metadata for the new store. */
   readonly seat: StoreSeat;
   readonly hardState: HardState;
-  /** What the database does not have yet. */
+  /** The entries that the database has not applied yet. */
   readonly entries: readonly Entry[];
-  /** Of the cluster, `3.5.0`; empty when it was not decided yet. */
+  /** The cluster version, such as `3.5.0`. Empty if it is not decided yet. */
   readonly version: string;
 }
 
@@ -79,7 +82,7 @@ export async function readEtcdMember(places: Places, options: ReadOptions): Prom
     database,
     seat: { ...seat, etcdRules },
     entries,
-    // A commit index is not synced by itself; what is applied was committed.
+    // The commit index gets no fsync of its own, but applied entries were committed.
     hardState: { ...hardState, term: Math.max(hardState.term, seat.position.term), commit: Math.max(hardState.commit, index) },
     version,
   };
@@ -126,7 +129,7 @@ async function openNewestDatabase({ snap, wal }: Places, { disk, signal, open }:
 function translated(entry: EtcdEntry): Entry {
   try {
     const ours = fromEtcd(entry);
-    // What is not known would end the member when it is applied.
+    // An unknown request would stop the member at apply time.
     if (ours.type === "normal" && ours.data.length > 0) decodeRaftRequest(ours.data);
     return ours;
   } catch (error) {
@@ -157,7 +160,7 @@ function hasOthers(seat: StoreSeat, entries: readonly Entry[], { memberId, hardS
   return ids.size > 1;
 }
 
-/** A member has both. @throws TakeoverRefusedError for what is there without the rest */
+/** Requires both a database and a WAL. @throws TakeoverRefusedError if one is missing */
 export async function refuseIncomplete(disk: Disk, places: Places, has: { database: boolean; log: boolean }): Promise<void> {
   if (has.database && has.log) return;
   if (has.database && (await segmentsIn(disk, places.wal)).length > 0) {

@@ -1,9 +1,13 @@
 /**
- * The step from etcd's files to ours, so that a crash at any point leaves a directory from which one of the two goes on with everything.
+ * Replaces etcd's files with holdfast's. After a crash at any point, exactly one of the two can
+ * start with all data.
  *
- * Before: etcd's files stay as they are and where they are. Ours are complete and durable in `taking-over`, and so are second names of etcd's files.
- * The decision is one rename: a note takes the place of etcd's database. From then on etcd refuses the directory, and every start of holdfast finishes what is left:
- * etcd's names go, ours come, and the second names get their place for good, `etcd-<n>`, from which etcd can be started.
+ * - Preparation: etcd's files stay untouched. holdfast's files, and hard links to etcd's, are made
+ *   durable in `taking-over`.
+ * - Commit point: one rename replaces etcd's database with a note. From then on etcd rejects the
+ *   directory.
+ * - Completion, which every start of holdfast resumes: etcd's files are unlinked, holdfast's are
+ *   moved into place, and the hard links move to `etcd-<n>`, from which etcd can be started.
  */
 import { utf8Bytes } from "../../base/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -24,16 +28,19 @@ export interface KeptFiles {
   readonly walDirectory: string | undefined;
 }
 
-/** True when the decision has been made, and perhaps not everything that follows from it: everything was complete, and the note has left. */
+/**
+ * True if the commit point has passed but completion may not have finished: the work directory
+ * exists without its note.
+ */
 export async function isDecided(disk: Disk, { work }: Places): Promise<boolean> {
   return (await disk.exists(work)) && !(await disk.exists(`${work}/${NOTE}`));
 }
 
-/** Whatever an attempt left that did not get as far as the decision. */
+/** Removes the files of an attempt that did not reach the commit point. */
 export async function removeAttempt(disk: Disk, places: Places): Promise<void> {
   const { work, workPart, logWork, logWorkPart, member } = places;
   if (await disk.exists(work)) {
-    // In one step: without its note it would look decided.
+    // Rename first, because a partly deleted directory without its note would look committed.
     await disk.removeTree(workPart);
     await disk.rename(work, workPart);
     await disk.syncDirectory(member);
@@ -41,7 +48,7 @@ export async function removeAttempt(disk: Disk, places: Places): Promise<void> {
   for (const path of [workPart, logWorkPart, logWork]) if (await disk.exists(path)) await disk.removeTree(path);
 }
 
-/** Gives etcd's files their second names, and with them everything is complete. Durable when it resolves. */
+/** Hard-links etcd's files, which finishes the preparation. Durable when it resolves. */
 export async function complete(disk: Disk, places: Places): Promise<void> {
   const { member, snap, wal, work, workPart, logWork, logWorkPart } = places;
   const kept = keptAs(places, 1 + (await lastKept(disk, places)));
@@ -64,7 +71,7 @@ export async function complete(disk: Disk, places: Places): Promise<void> {
   await disk.syncDirectory(member);
 }
 
-/** The file systems that have no second names get a copy. */
+/** Creates a hard link, or a copy on file systems without hard links. */
 async function secondName(disk: Disk, from: string, to: string): Promise<void> {
   try {
     if (disk.link !== undefined) return await disk.link(from, to);
@@ -89,16 +96,16 @@ async function secondName(disk: Disk, from: string, to: string): Promise<void> {
 const NO_LINKS: ReadonlySet<unknown> = new Set(["EXDEV", "EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EMLINK"]);
 const COPY_BYTES = 1024 * 1024;
 
-/** Behind this the directory is holdfast's. */
+/** The commit point. Afterwards the directory belongs to holdfast. */
 export async function decide(disk: Disk, { work, snap }: Places): Promise<void> {
   await disk.rename(`${work}/${NOTE}`, `${snap}/db`);
   await disk.syncDirectory(snap);
 }
 
-/** All that follows from the decision, from wherever it was interrupted. */
+/** Completes a committed takeover, resuming after any interruption. */
 export async function finish(disk: Disk, places: Places): Promise<KeptFiles> {
   const { member, snap, wal, work, logWork } = places;
-  // The log first: what lies at the place of the database keeps etcd away until ours is there.
+  // Move the WAL first. The note in place of the database keeps etcd from starting meanwhile.
   for (const name of await segmentsIn(disk, wal)) if (!(await isOwnSegment(disk, `${wal}/${name}`))) await disk.remove(`${wal}/${name}`);
   await disk.syncDirectory(wal);
   for (const name of await segmentsIn(disk, `${logWork}/${LOG}`)) await disk.rename(`${logWork}/${LOG}/${name}`, `${wal}/${name}`);
@@ -117,7 +124,7 @@ export async function finish(disk: Disk, places: Places): Promise<KeptFiles> {
     await disk.syncDirectory(to);
   }
   const kept = keptAs(places, await lastKept(disk, places));
-  // The other one last: as long as it is there, this goes on.
+  // Remove `work` last, because its presence makes the next start resume.
   await disk.removeTree(logWork);
   await disk.syncDirectory(wal);
   await disk.removeTree(work);

@@ -1,13 +1,14 @@
 /**
- * Where things lie while a data directory of etcd becomes one of holdfast. Until that is decided, everything of ours is in two directories: one beside the store, one in the
- * directory of the log, because that may be another file system. etcd does not look at them. They are made as `taking-over.part`, and named `taking-over` when they are complete.
+ * The paths used during a takeover. Until the commit point, holdfast's files are in two directories
+ * that etcd ignores: one next to the store, and one in the WAL directory, which may be on another
+ * file system. They are created as `taking-over.part` and renamed to `taking-over` when complete.
  */
 
 export interface Places {
   /** `<data directory>/member`. */
   readonly member: string;
   readonly snap: string;
-  /** May lie elsewhere. */
+  /** May be outside the data directory. */
   readonly wal: string;
   /** Beside the store. */
   readonly work: string;

@@ -3,7 +3,10 @@ import { EtcdError, GrpcCode } from "../../base/errors.ts";
 /** The kinds of refusal whose advice depends on the member's cluster and settings (advice.ts). */
 export type Remedy = "log-unusable" | "database-unusable" | "members-disagree" | "removed";
 
-/** etcd's data cannot be taken over, and nothing was changed. Without a remedy the message says what to do. */
+/**
+ * etcd's data cannot be taken over, and nothing was changed. Without a remedy the message says what
+ * to do.
+ */
 export class TakeoverRefusedError extends EtcdError {
   readonly remedy: Remedy | undefined;
   /** How many members etcd's database lists, if it could be read. */

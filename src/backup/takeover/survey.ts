@@ -1,4 +1,6 @@
-/** The read-only half of a takeover: reads and checks all of etcd's files. A dry run is this alone. */
+/**
+ * The read-only half of a takeover: reads and checks all of etcd's files. A dry run is this alone.
+ */
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type BoltBuckets, type BoltSource, sourceOf } from "../../bolt/index.ts";
@@ -40,7 +42,10 @@ const ROW_OVERHEAD_BYTES = 32;
 const LOG_BYTES = 2 * 64_000_000;
 const MAKE_SPACE = "Free some disk space, or copy the data directory to a larger disk and start there";
 
-/** etcd's database stays open while `use` runs. @throws TakeoverRefusedError; the signal's reason; the disk's error */
+/**
+ * etcd's database stays open while `use` runs. @throws TakeoverRefusedError; the signal's reason;
+ * the disk's error
+ */
 export async function withSurvey<T>(places: Places, options: SurveyOptions, use: (survey: Survey) => Promise<T>): Promise<T> {
   const { disk, onProgress } = options;
   const files: DiskFile[] = [];

@@ -1,6 +1,7 @@
 /**
- * A member of holdfast out of the data directory of a lone etcd that has stopped, in place and whole: keys with their history, leases, users, roles, alarms, the member's and
- * the cluster's ids, term and vote, and what stands in the log but not in the database yet. etcd's files are only read until everything is written (exchange.ts).
+ * Converts the data directory of a stopped etcd member in place. It keeps keys with their history,
+ * leases, users, roles, alarms, the member and cluster IDs, the term and vote, and unapplied log
+ * entries. etcd's files are only read until everything is written (exchange.ts).
  */
 import type { Backend } from "../../backend/index.ts";
 import { equalBytes, hexText } from "../../base/bytes.ts";
@@ -27,13 +28,16 @@ export interface TakeoverOptions extends Pick<ServerConfig, "dataDirectory" | "w
   readonly signal: AbortSignal;
   readonly openBackend: (directory: string) => Promise<Backend>;
   readonly lockDirectories: ServerPorts["lockDirectories"];
-  /** The lock that etcd holds on the last file of its log while it runs: undefined when somebody else has it. Makes nothing. */
+  /**
+   * Takes the lock that a running etcd holds on its last WAL segment. Undefined if it is held.
+   * Creates no file.
+   */
   readonly lockLogFile: (path: string) => Promise<{ close(): Promise<void> } | undefined>;
 }
 
 /**
- * Nothing happens when the directories hold no data of etcd.
- * @throws TakeoverRefusedError when it is not to be taken over, nothing being changed then; the signal's reason; the disk's error
+ * Does nothing if the directories hold no etcd data.
+ * @throws TakeoverRefusedError, with nothing changed; the signal's reason; the disk's error
  */
 export async function takeOver(options: TakeoverOptions): Promise<void> {
   const { disk, dataDirectory, walDirectory, logger } = options;
@@ -42,7 +46,7 @@ export async function takeOver(options: TakeoverOptions): Promise<void> {
     logger.info({ "data-dir": dataDirectory }, "finishing to take over the data of etcd");
     const lock = await options.lockDirectories({ data: dataDirectory, log: walDirectory });
     try {
-      // Somebody may have finished it while the lock was waited for.
+      // Another process may have finished it during the wait for the lock.
       if (await isDecided(disk, places)) tell(options, await finish(disk, places));
     } finally {
       await lock.close();
@@ -110,12 +114,12 @@ async function headOf(disk: Disk, { snap }: Places): Promise<Uint8Array> {
   return file.read(0, HEAD_BYTES).finally(() => file.close());
 }
 
-/** In front of each record of etcd's log; 0 where it ends. */
+/** The length prefix of each record in etcd's WAL. It is 0 at the end. */
 const LENGTH_BYTES = 8;
-/** Both heads of the database, whatever the size of its pages: each transaction changes one of them. */
+/** Covers both bbolt meta pages for any page size. Each transaction changes one of them. */
 const HEAD_BYTES = 2 * 65_536;
 
-/** Everything of ours, and second names of etcd's files. Durable when it resolves. */
+/** Writes holdfast's files and hard-links etcd's. Durable when it resolves. */
 async function prepare(
   options: TakeoverOptions & { readonly onProgress: OnProgress },
   places: Places,
@@ -149,7 +153,7 @@ async function writeLog(
   const wal = await Wal.create({ disk, clock, logger, directory: logOf(places), metadata: { memberId, clusterId }, ...segment });
   try {
     const { position, confState } = seat;
-    // What the store holds, no entry can give again.
+    // The store's data cannot be replayed from entries, so write a snapshot marker.
     const snapshot = position.index === 0 ? undefined : { ...position, confState };
     await new Promise<void>((resolve, reject) => {
       wal.append({ snapshot, entries, hardState, mustSync: true }, (error) => (error === undefined ? resolve() : reject(error)));
@@ -159,7 +163,9 @@ async function writeLog(
   }
 }
 
-/** A checkpoint of the store vouches for its rows; this also covers the names of its files and what was written since. */
+/**
+ * The store's checkpoint covers its rows. This also covers its directory entries and later writes.
+ */
 async function syncFiles(disk: Disk, directory: string): Promise<void> {
   for (const name of (await disk.list(directory)) ?? []) {
     const file = await disk.open(`${directory}/${name}`);
@@ -172,7 +178,7 @@ async function syncFiles(disk: Disk, directory: string): Promise<void> {
   await disk.syncDirectory(directory);
 }
 
-/** What an etcd that goes on writing changes: the last file of its log, and what stands at its end. */
+/** A fingerprint of the end of the WAL, which changes if etcd is still writing. */
 async function tailOf(disk: Disk, { wal }: Places, { log }: EtcdMember): Promise<string> {
   const { segment, offset } = log.end;
   const file = await disk.open(`${wal}/${segment}`);

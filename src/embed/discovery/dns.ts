@@ -1,4 +1,8 @@
-/** The founders as SRV records name them (docs/reference/semantics.md, "How a member starts"). Both kinds of records are asked for, and count together. */
+/**
+ * Discovers the initial cluster from DNS SRV records. It queries both service names and combines
+ * the results. `dns` is imported as a whole because `setServers` replaces its functions, and a
+ * program may call that later.
+ */
 // The whole module: `setServers` puts new functions into it, and a program may call that later.
 import dns from "node:dns/promises";
 import { resolveSrv } from "../../base/srv-records-system.ts";
@@ -55,7 +59,7 @@ export async function clusterFromDns(
   return [...members].map(([name, urls]) => ({ name, urls: urls.sort() }));
 }
 
-/** Records that lead nowhere are left out; the last problem is told. */
+/** Skips records that do not resolve, and returns the last problem. */
 async function ask(
   query: string,
   scheme: "http" | "https",
@@ -70,7 +74,7 @@ async function ask(
   }
   const found: Found[] = [];
   let problem: string | undefined;
-  // Every member has to give the others the same names: the order of the answer is not always the same.
+  // DNS responses vary in order, but every member must derive the same list.
   records.sort((a, b) => (a.name === b.name ? a.port - b.port : a.name < b.name ? -1 : 1));
   for (const record of records) {
     const host = record.name.replace(/\.$/, "");

@@ -9,7 +9,10 @@ const TEXTS: Readonly<Record<DiscoveryFailure, string>> = {
   "bad-member": "discovery: invalid peer URL",
 };
 
-/** The registry cannot be joined: its token is used up, or it was never set up. Trying again does not help. */
+/**
+ * The registry cannot be joined: its token is used up, or it was never set up. Trying again does
+ * not help.
+ */
 export class DiscoveryError extends EtcdError {
   readonly failure: DiscoveryFailure;
 

@@ -1,4 +1,4 @@
-/** Finding the founders of a new cluster without naming them: by a registry in another etcd, or by SRV records. */
+/** Discovers the initial cluster through a registry in another etcd, or through SRV records. */
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import { BootstrapError, type ServerConfig } from "../../server/index.ts";
@@ -6,7 +6,10 @@ import { BootstrapError, type ServerConfig } from "../../server/index.ts";
 export type InitialCluster = ServerConfig["initialCluster"];
 
 export type Discovery =
-  /** Members enter themselves below `/_etcd/registry/<token>/` of a running etcd, until there are as many as that registry wants. */
+  /**
+   * Members register under `/_etcd/registry/<token>/` in a running etcd until the expected size is
+   * reached.
+   */
   | {
       readonly kind: "registry";
       readonly token: string;

@@ -1,6 +1,7 @@
 /**
- * The registry of etcd's v3 discovery (docs/reference/semantics.md, "How a member starts"): `_config/size` says how many members found the cluster, and each enters itself as
- * `members/<id>`, with what belongs into `--initial-cluster`. Who came first counts; holdfast and etcd read the same keys.
+ * etcd's v3 discovery protocol. `_config/size` holds the cluster size, and each member registers
+ * its part of `--initial-cluster` as `members/<id>`. The earliest registrations win. holdfast and
+ * etcd use the same keys.
  */
 
 import { readFile } from "node:fs/promises";
@@ -19,7 +20,10 @@ type Registry = Extract<Discovery, { kind: "registry" }>;
 const BACKOFF_DOUBLINGS_MAX = 8;
 const BACKOFF_MS = 1000;
 
-/** Enters this member and waits until all have come. The registry may be away for a while. @throws DiscoveryError, the signal's reason */
+/**
+ * Registers this member and waits for the others. Retries while the registry is unavailable.
+ * @throws DiscoveryError, the signal's reason
+ */
 export async function joinRegistry(options: DiscoveryOptions & { readonly discovery: Registry }): Promise<InitialCluster> {
   const { discovery, config, logger, clock, signal } = options;
   const fields = { "discovery-token": discovery.token, "discovery-endpoints": discovery.endpoints.join(",") };
@@ -62,7 +66,7 @@ async function connect(discovery: Registry): Promise<EtcdClient> {
   });
 }
 
-/** The entries of all founders, first come first. */
+/** Returns the entries of all founding members, in registration order. */
 async function enter(registry: EtcdClient, own: { readonly key: string; readonly value: string }, signal: AbortSignal): Promise<string> {
   const size = await wantedSize(registry, signal);
   const before = await entries(registry, signal);

@@ -1,4 +1,7 @@
-/** The running members of a cluster, for one that joins, is promoted or leaves: asked over the peer URLs who they are, and as clients do for everything else. */
+/**
+ * Talks to the running members for a member that joins, is promoted or leaves. It fetches the
+ * membership from the peer URLs and uses the client API for everything else.
+ */
 import { readFileSync } from "node:fs";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -15,7 +18,7 @@ export interface OtherMembersOptions {
   readonly clock: Clock;
   readonly peerTls: TlsIdentity | undefined;
   readonly clientTls: ClientTls | undefined;
-  /** Of root, where the cluster has users. */
+  /** Root's credentials, if authentication is enabled. */
   readonly credentials: Credentials | undefined;
 }
 
@@ -26,13 +29,16 @@ export class OtherMembers {
     this.#options = options;
   }
 
-  /** Who is in the cluster, as the one says who has applied most; undefined when nobody tells. */
+  /**
+   * The membership according to the member with the highest applied index. Undefined if none
+   * responds.
+   */
   async find(peerUrls: readonly string[], signal: AbortSignal): Promise<FetchedCluster | undefined> {
     const answers = await Promise.all(peerUrls.map((url) => unlessUnavailable(fetchMembers(url, this.#asking(signal)))));
     return answers.reduce((newest, one) => ((one?.appliedIndex ?? -1) > (newest?.appliedIndex ?? -1) ? one : newest), undefined);
   }
 
-  /** What the one at that peer URL says about its version; undefined when it says nothing. */
+  /** The /version response of that peer. Undefined if it does not respond. */
   async version(peerUrl: string, signal: AbortSignal): Promise<Readonly<Record<string, unknown>> | undefined> {
     try {
       return JSON.parse(await fetchVersion(peerUrl, this.#asking(signal)));
@@ -71,7 +77,7 @@ async function unlessUnavailable<T>(answer: Promise<T>): Promise<T | undefined> 
   }
 }
 
-/** A member shows other members' client ports the certificate that it has for its own. */
+/** Uses this member's server certificate as its client certificate, unless one is configured. */
 export function clientTlsOf(config: EtcdConfig): ClientTls {
   const read = (...files: readonly (EtcdConfig["certFile"] | undefined)[]): string | Uint8Array | undefined => {
     const file = files.find((one) => one !== undefined && one !== "");

@@ -36,7 +36,7 @@ export interface Place {
 
 export interface PlaceOptions {
   readonly config: Pick<ServerConfig, "name" | "initialAdvertisePeerUrls" | "initialClusterToken">;
-  /** Peer URLs; the first is of the one that begins. */
+  /** Peer URLs. The first one creates the cluster. */
   readonly founders: readonly string[];
   readonly others: Pick<OtherMembers, "find" | "version" | "call">;
   /** Not started yet. It answers on the peer port until the place is found, and is closed then. */
@@ -46,7 +46,10 @@ export interface PlaceOptions {
   readonly logger: Logger;
 }
 
-/** Waits as long as it takes; the log says for what. Rejects with the signal's reason. */
+/**
+ * Decides whether to create or join a cluster. Waits without a time limit and logs the reason.
+ * Rejects with the signal's reason.
+ */
 export async function findPlace(options: PlaceOptions, signal: AbortSignal): Promise<Place> {
   const { config, founders, transport, clock, random, logger } = options;
   const own = config.initialAdvertisePeerUrls;
@@ -154,7 +157,7 @@ async function takeSeat({ config, others, logger }: PlaceOptions, found: Fetched
   return others.call(endpoints, seat, signal);
 }
 
-/** Those of the founders that do not say, for the same cluster, that they have no data. */
+/** The founders that have not confirmed, for the same cluster token, that they have no data. */
 async function notWaiting({ config, others }: PlaceOptions, urls: readonly string[], signal: AbortSignal): Promise<string[]> {
   const versions = await Promise.all(urls.map((url) => others.version(url, signal)));
   return urls.filter((_, at) => versions[at]?.waitingFor !== config.initialClusterToken);

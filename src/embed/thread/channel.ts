@@ -15,7 +15,7 @@ type AnyMethod = api.MethodDescriptor<object, object>;
 
 interface OpenStream {
   readonly number: number;
-  /** Set by the member: its answers lie unread. */
+  /** Set by the member when too many responses are unread. */
   congested: boolean;
   next(bytesMax?: number): Promise<readonly object[] | undefined>;
   /** Idempotent. */
@@ -23,20 +23,20 @@ interface OpenStream {
 }
 
 const METHODS = new Map<object, number>(api.ALL_METHODS.map((method, number) => [method, number]));
-/** Decoded in one turn of the event loop, about. */
+/** Approximate bytes decoded per event-loop iteration. */
 const TURN_BYTES = 256 * 1024;
 /** Every request is written here first. */
 const writer = new api.Writer();
 
-/** Of a client in this thread, or of what serves others here. */
+/** The context of an in-process client or of a transport in this thread. */
 export type CallerContext = ClientContext & ServiceContext;
 
-/** What waits for an answer: of a unary call, or for the next messages of a stream. */
+/** A pending unary call, or a pending read of a stream. */
 interface Waiting {
   /** It was answered. */
   done: (() => void) | undefined;
   part(body: Uint8Array): void;
-  /** `waitedMs`: by design. */
+  /** `waitedMs` is the time spent in deliberate queueing. */
   last(body: Uint8Array, waitedMs: number): void;
   over(): void;
   reject(error: unknown): void;
@@ -46,7 +46,7 @@ class UnaryAnswer implements Waiting {
   readonly #type: AnyType;
   readonly #resolve: (response: object) => void;
   readonly reject: (error: unknown) => void;
-  /** Of a large answer. */
+  /** The parts of a large response. */
   #parts: Uint8Array[] | undefined;
   done: (() => void) | undefined;
   context: CallerContext | undefined;
@@ -67,7 +67,10 @@ class UnaryAnswer implements Waiting {
     this.#resolve(this.#type.decode(this.#parts === undefined ? body : concatBytes([...this.#parts, body])));
   }
 
-  /** The pairs lie between the header and the rest. Whoever sends them on wants them as they are. */
+  /**
+   * The encoded key-values are between the header and the trailer. A caller that forwards them gets
+   * them undecoded.
+   */
   range(end: Uint8Array, length: number): void {
     const [begin, ...pairs] = this.#parts as Uint8Array[];
     const { header } = api.RangeResponse.decode(begin as Uint8Array);
@@ -81,7 +84,7 @@ class UnaryAnswer implements Waiting {
   }
 }
 
-/** A million take a second, and this thread has other callers. */
+/** Decodes in slices, because a million key-values take a second. */
 async function decodedPairs(pieces: readonly Uint8Array[]): Promise<api.KeyValue[]> {
   const kvs: api.KeyValue[] = [];
   let bytes = 0;
@@ -129,7 +132,8 @@ export class ThreadChannel implements Channel {
   readonly fullDuplex = true;
   readonly #link: Link;
   /**
-   * By the number of the call. A number is free again when the member has answered. Not a map: one that every call passes through keeps its tables alive until the next full garbage collection.
+   * Indexed by call number, which is reused after the response. Not a Map, because a Map with high
+   * churn retains its tables until the next full GC.
    */
   readonly #waiting: (Waiting | undefined)[] = [];
   readonly #free: number[] = [];
@@ -304,7 +308,10 @@ export class ThreadChannel implements Channel {
     this.#free.push(call);
   }
 
-  /** The member answers what was given up, too: it alone knows whether the call had its effect. Returns how to stop listening. */
+  /**
+   * Forwards a cancellation. The member still responds, because only it knows whether the call took
+   * effect. Returns a function that removes the listener.
+   */
   #cancelWith(ending: Ending | undefined, call: number): () => void {
     if (ending === undefined) return nothing;
     const cancel = (): void => this.#tell(Ask.cancel, call);
@@ -314,10 +321,10 @@ export class ThreadChannel implements Channel {
 }
 
 function nothing(): void {
-  // Nobody listens.
+  // There is no listener to remove.
 }
 
-/** The services of the member at the other end, but for what is asked without waiting for an answer. */
+/** Proxies for the member's services, except the synchronous health service. */
 export function linkedServices(channel: ThreadChannel): Omit<Services, "health"> {
   return servicesFrom((method) => {
     const byKind: Readonly<Record<api.MethodKind, unknown>> = {

@@ -1,4 +1,4 @@
-/** What a member and a thread that serves its clients tell each other, beside calls and connections. */
+/** Control messages between a member and its client threads. */
 
 import type { ServedCounts } from "../../metrics/index.ts";
 import type { HealthService } from "../../server/index.ts";
@@ -8,7 +8,7 @@ import type { LinkMemory } from "./link.ts";
 import type { BELL } from "./messages.ts";
 import type { LogLine } from "./remote-logger.ts";
 
-/** What it begins with. */
+/** The thread's `workerData`. */
 export interface ClientThreadStart {
   readonly serves: "clients";
   readonly memory: LinkMemory;
@@ -17,11 +17,11 @@ export interface ClientThreadStart {
   readonly logs: boolean;
   /** URLs of one address each, with the ports to take. */
   readonly places: readonly (readonly [ListenUrl, ...ListenUrl[]])[];
-  /** Others listen there, too. */
+  /** True if other threads listen on the same ports. */
   readonly shared: boolean;
 }
 
-/** What health checks over gRPC ask, and whether the gateway has to mind certificates. */
+/** The state needed for gRPC health checks and the gateway's certificate check. */
 export type MemberState = {
   readonly [Question in "leader" | "isLearner" | "outage" | "defragmenting"]: ReturnType<HealthService[Question]>;
 } & { readonly authEnabled: boolean };

@@ -14,25 +14,25 @@ import { BELL } from "./messages.ts";
 import { Pipe, Pipes } from "./pipes.ts";
 import { startThread } from "./thread-program.ts";
 
-/** Behind what its clients were given to end. */
+/** Extra time to exit, after the clients' grace period. */
 const LAST_STEPS_MS = 2000;
-/** A thread that stands still does not keep a scrape from its answer. */
+/** How long a metrics scrape waits for a stalled thread. */
 const COUNT_MS = 1000;
 
 export interface ClientThreadOptions extends Omit<ClientThreadStart, "memory" | "serves"> {
   readonly services: Services;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Answers what is no call. */
+  /** Handles the HTTP requests that are not API calls. */
   readonly http: () => HttpApp | undefined;
   readonly onCounts: (counts: ServedCounts) => void;
   readonly onBug: (error: unknown) => void;
 }
 
 export class ClientThread {
-  /** The ports that it has taken. Rejects as the system does for one that cannot be had. */
+  /** The bound ports. Rejects with the system's error if binding fails. */
   readonly listening: Promise<readonly number[]>;
-  /** With what ended it, if nobody wanted that. */
+  /** Resolves when the thread exits, with the cause if it crashed. */
   readonly ended: Promise<Error>;
   readonly #worker: Worker;
   readonly #clock: Clock;
@@ -98,7 +98,7 @@ export class ClientThread {
     this.#tell({ to: "know", state });
   }
 
-  /** Resolves when all that it has counted was told. */
+  /** Resolves when the thread has reported its metrics. */
   async count(): Promise<void> {
     const counted = new Promise<void>((resolve) => void this.#counted.push(resolve));
     this.#tell({ to: "count" });

@@ -1,4 +1,7 @@
-/** The threads that serve a member's clients: all listen on the same ports, and one that dies is replaced. */
+/**
+ * The threads that serve a member's clients: all listen on the same ports, and one that dies is
+ * replaced.
+ */
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import { pause } from "../../base/waiting.ts";
@@ -10,9 +13,9 @@ import type { ListenUrl, ResolvedConfig } from "../config.ts";
 import type { MemberState } from "./client-messages.ts";
 import { ClientThread } from "./client-thread.ts";
 
-/** Between a thread's end and the next one, and between tries. */
+/** The delay before a thread is replaced, and between attempts. */
 const AGAIN_MS = 200;
-/** How old their picture of the member may be: a heartbeat. */
+/** How often the member's state is sent to the threads. */
 const TELL_MS = 100;
 
 export interface ClientThreadsOptions {
@@ -45,7 +48,10 @@ export class ClientThreads {
     });
   }
 
-  /** Takes the ports and returns the URLs with them. @throws the system's error for one that cannot be had */
+  /**
+   * Takes the ports and returns the URLs with them. @throws the system's error for one that cannot
+   * be had
+   */
   async listen(): Promise<readonly string[]> {
     if (this.#options.count > 1 && !this.#options.config.listen.reusePort) await this.#requireFreePorts();
     const ports = await this.#begin("first");
@@ -71,7 +77,10 @@ export class ClientThreads {
     this.#stopGathering();
   }
 
-  /** The threads of another member would let ours in, and each of the two would get half of the other's clients. */
+  /**
+   * With SO_REUSEPORT, binding would succeed even if another member has the port, and the two would
+   * share each other's clients.
+   */
   async #requireFreePorts(): Promise<void> {
     for (const [url] of this.#places) {
       if (url.kind !== "tcp") continue;

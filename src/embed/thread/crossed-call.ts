@@ -1,4 +1,4 @@
-/** What a service is told of a call from another thread. */
+/** The context of a call from another thread. */
 import { LightAbort } from "../../base/light-abort.ts";
 import type { CallContext } from "../../server/index.ts";
 
@@ -15,7 +15,7 @@ export class CrossedCall implements CallContext {
   readonly deadlineMs: number;
   readonly isEncoded = true;
   readonly takesWire = true;
-  /** Of the time since it began, by design. */
+  /** Time spent in deliberate queueing. */
   waitedMs = 0;
 
   constructor({ token, requireLeader, commonName }: ContextFacts = NO_FACTS, deadlineMs = 0) {

@@ -1,4 +1,7 @@
-/** Errors in a form that crosses between threads: a structured clone keeps neither their class nor their reason. */
+/**
+ * Errors in a form that crosses between threads: a structured clone keeps neither their class nor
+ * their reason.
+ */
 import { RPC_ERRORS, type RpcErrorReason, rpcError } from "../../api/index.ts";
 import { EtcdError, type GrpcCode } from "../../base/errors.ts";
 import { type FailureReason, ServerFailedError } from "../../server/index.ts";
@@ -33,7 +36,8 @@ export function factsOf(error: unknown): ErrorFacts {
 export function errorFrom({ name, message, reason, grpcCode, system, failure }: ErrorFacts): Error {
   if (failure !== undefined) return new ServerFailedError(failure, message);
   if (reason === undefined || grpcCode === undefined) return Object.assign(new Error(message), { name }, system);
-  // Most are of the API, whose errors have classes of their own. Locks and elections pass them on with another code.
+  // Most are of the API, whose errors have classes of their own. Locks and elections pass them on
+  // with another code.
   const [ownCode, ownMessage] = RPC_ERRORS[reason as RpcErrorReason] ?? [];
   if (ownCode === grpcCode && ownMessage === message) return rpcError(reason as RpcErrorReason);
   return Object.assign(new EtcdError(reason, grpcCode, message), { name });

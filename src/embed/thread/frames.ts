@@ -1,23 +1,28 @@
 /**
- * What crosses between two threads that share a member. Calls, answers and the steps of streams are frames, one behind the other; where the memory between the threads is full, a frame is cut and goes
- * on when there is room. Both sides run on the same machine, so its order of bytes is taken.
+ * The framing between two threads. Requests, responses and stream operations are consecutive frames
+ * in shared memory. If the ring buffer is full, a frame is split and continued later. Both sides
+ * use the machine's byte order.
  */
 import type { RingWriter } from "../../base/byte-ring.ts";
 import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 
-/** From the caller. `target` is the number of the method in the API's table, or that of the stream which is meant. */
+/**
+ * From the caller. `target` is the number of the method in the API's table, or that of the stream
+ * which is meant.
+ */
 export const Ask = { unary: 0, cancel: 1, openStream: 2, openWatch: 3, next: 4, send: 5, close: 6 } as const;
 /** Added to a kind: a `cancel` may follow. */
 export const CAN_BE_CANCELED = 8;
 /**
- * From the member. An answer of several messages, or a large one, comes as `part`s and a `last`; that to a range whose pairs are encoded already with `range` as its last, with the number of pairs in the place
- * of `ms`. `congested` is no answer, but told of a watch.
+ * Frames from the member. A large or multi-message response is a series of `part`s and a `last`. A
+ * pre-encoded range ends with `range` instead, whose `ms` field holds the number of key-values.
+ * `congested` signals backpressure on a watch.
  */
 export const Answer = { last: 0, part: 1, over: 2, failed: 3, congested: 4, range: 5 } as const;
 
 /**
- * `call` is the one that the frame belongs to; the caller chooses its number. `extra` is what is rarely there: the context of a call, an error. `ms` is how much time a call has left, or of an answer how
- * long it waited by design; 0 if that is of no interest.
+ * `call` is a number chosen by the caller. `extra` carries rare data: a call's context or an error.
+ * `ms` is a request's remaining time or a response's queueing time, or 0.
  */
 export type OnFrame = (kind: number, call: number, target: number, body: Uint8Array, extra: string | undefined, ms: number) => void;
 
@@ -28,12 +33,15 @@ const QUEUE_BYTES = 65_536;
 /** A queue that grew beyond this gives the memory back when it is empty. */
 const QUEUE_KEPT_MAX = 1 << 20;
 
-/** Frames begin at whole words, so that their heads can be written and read as such; and at even ones, or V8 copies shared memory byte by byte. */
+/**
+ * Frames are 8-byte aligned, so that headers can be accessed as words and V8 does not copy shared
+ * memory byte by byte.
+ */
 function padded(length: number): number {
   return length + (-length & 7);
 }
 
-/** What waits to cross. */
+/** Frames that wait for space in the ring buffer. */
 export class FrameQueue {
   #bytes = new Uint8Array(QUEUE_BYTES);
   #words = new Int32Array(this.#bytes.buffer);
@@ -62,7 +70,7 @@ export class FrameQueue {
     this.#to += length;
   }
 
-  /** Moves on what there is room for. */
+  /** Writes as much as fits into the ring. */
   drain(ring: RingWriter): void {
     this.#from += ring.write(this.#bytes.subarray(this.#from, this.#to));
     if (this.#from < this.#to) return;
@@ -86,10 +94,10 @@ export class FrameQueue {
   }
 }
 
-/** Finds the frames in what has crossed. */
+/** Splits received bytes into frames. */
 export class FrameReader {
   readonly #onFrame: OnFrame;
-  /** A frame that was cut, in memory for all of it, or for its head as long as no more is known. */
+  /** The buffer of a split frame. It has only the header's size until the length is known. */
   #cut: Uint8Array<ArrayBuffer> | undefined;
   #cutHas = 0;
 
@@ -97,7 +105,7 @@ export class FrameReader {
     this.#onFrame = onFrame;
   }
 
-  /** `bytes` fill their memory, which belongs to the frames from now on. */
+  /** `bytes` must span its whole buffer, which the frames then own. */
   read(bytes: Uint8Array<ArrayBuffer>): void {
     let at = this.#cut === undefined ? 0 : this.#goOn(this.#cut, bytes, 0);
     const memory = bytes.buffer;
@@ -111,7 +119,7 @@ export class FrameReader {
     if (at < bytes.length) this.#goOn(new Uint8Array(HEAD_BYTES), bytes, at);
   }
 
-  /** Adds to the frame that was cut what belongs to it, and returns where that ends. */
+  /** Continues the split frame and returns the next offset. */
   #goOn(cut: Uint8Array<ArrayBuffer>, bytes: Uint8Array, from: number): number {
     const taken = Math.min(cut.length - this.#cutHas, bytes.length - from);
     cut.set(bytes.subarray(from, from + taken), this.#cutHas);

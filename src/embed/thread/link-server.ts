@@ -113,7 +113,7 @@ export class LinkServer {
     }
   }
 
-  /** A caller that does not read gets no more than the link may hold. */
+  /** Applies backpressure if the caller does not read. */
   async #answerInPieces(call: number, pieces: readonly Uint8Array[], kind: number = Answer.last, length?: number): Promise<void> {
     const last = pieces.length - 1;
     for (let i = 0; i < last; i += 1) {
@@ -157,7 +157,7 @@ export class LinkServer {
       const responses = (this.#calls[number] as Call)(method.request.decode(body), context) as AsyncIterable<object>;
       return serverStream(method.response, responses[Symbol.asyncIterator]());
     } catch (error) {
-      // Refused at the door: the first `next` tells it.
+      // The first `next` reports the rejection.
       return { type: method.response, next: () => Promise.reject(error), send: () => false, close: () => undefined };
     }
   }

@@ -1,23 +1,30 @@
 /**
- * The way of frames between two threads: a ring for each direction, and a bell for a side that sleeps.
+ * Carries frames between two threads, with one ring buffer per direction and a wake-up message
+ * ("bell") for a sleeping side.
  *
- * A message from thread to thread wakes a sleeping event loop, but costs more than the call that it is for. So a side that has just been busy looks into its ring for some turns before it goes to sleep.
- * That pays where both threads have a processor; on a crowded machine it only takes the other's, and is soon given up. A side that is left alone costs nothing.
+ * A postMessage wakes an event loop but costs more than the call itself. A side that was just busy
+ * therefore polls its ring for a few event-loop iterations before it sleeps. Polling pays off only
+ * if both threads have a CPU, so it backs off on a loaded machine. An idle side uses no CPU.
  */
 import { availableParallelism } from "node:os";
 import { RingReader, RingWriter, ringMemory } from "../../base/byte-ring.ts";
 import { FrameQueue, FrameReader, type OnFrame } from "./frames.ts";
 
-/** As much as a busy side takes in one turn. */
+/** About as much as a busy side reads in one event-loop iteration. */
 const RING_BYTES = 256 * 1024;
-/** How long a side looks for more before it sleeps. Two that share a processor would only keep each other from it. */
+/**
+ * How long a side polls before it sleeps. On a single CPU, polling would only block the other side.
+ */
 const LOOK_MS = availableParallelism() > 1 ? 0.1 : 0;
-/** What comes this soon, and that is with the time that the bells take, might have been seen by looking. */
+/** Data that arrives this soon, including wake-up latency, could have been caught by polling. */
 const SOON_MS = 3 * LOOK_MS;
-/** For so many waits nobody looks at most. */
+/** The maximum polling backoff, in waits. */
 const SKIPS_MAX = 4096;
 const FEW_BYTES = 2048;
-/** What may wait to cross, beside the last frame: behind more, a caller begins no call, and a member reads none. */
+/**
+ * Backpressure limits for queued bytes, excluding the last frame. Above them, a caller starts no
+ * call and a member reads none.
+ */
 const WAITING_BYTES_MAX = { caller: 256 * 1024 * 1024, member: 8 * 1024 * 1024 } as const;
 
 /** What both sides are given. */
@@ -36,14 +43,14 @@ export class Link {
   readonly #frames: FrameReader;
   readonly #writer: RingWriter;
   readonly #reader: RingReader;
-  /** A turn will come by itself. */
+  /** True if an iteration is already scheduled. */
   #awake = false;
   #flushing = false;
   /** When something last came or went. */
   #activeMs = 0;
-  /** The next time that there is nothing, it looks for more. */
+  /** Whether to poll the next time the ring is empty. */
   #looks = false;
-  /** Waits until it looks again, and how many there are after the next time that it was in vain. */
+  /** Waits left until polling resumes. `#skipsNext` is the backoff after the next failed poll. */
   #skips = 0;
   #skipsNext = 1;
   #whenEmpty: (() => void)[] = [];
@@ -51,8 +58,9 @@ export class Link {
   readonly #later: (flush: () => void) => void;
 
   /**
-   * @param ring makes the other side call {@link woken}, in a turn of its event loop
-   * @param later when what was sent crosses. Default: after the promises of the present event, which often bring more
+   * @param ring makes the other side call {@link woken} from its event loop
+   * @param later schedules the flush. Default: after the current event's promises, which often add
+   * more frames
    */
   constructor(
     side: "caller" | "member",
@@ -75,7 +83,7 @@ export class Link {
     return this.#queue.length > WAITING_BYTES_MAX[this.#side];
   }
 
-  /** Crosses at the end of this turn, with all else. */
+  /** Queues a frame for the next flush. */
   send(kind: number, call: number, target: number, body?: Uint8Array, extra?: string, ms?: number): void {
     if (!this.#flushing) {
       this.#flushing = true;
@@ -95,7 +103,7 @@ export class Link {
     if (!this.#awake) this.#turn();
   }
 
-  /** What is there, and be it only because the other side has ended. */
+  /** Reads the remaining frames, for example after the other side has exited. */
   readLast(): void {
     for (let bytes = this.#reader.read(); bytes !== undefined; bytes = this.#reader.read()) this.#frames.read(bytes);
   }
@@ -104,7 +112,7 @@ export class Link {
     this.#flushing = false;
     this.#drain();
     this.#activeMs = performance.now();
-    // The answer may be quicker than sleep.
+    // The response may arrive sooner than a wake-up would.
     if (this.#looks && !this.#awake) {
       this.#reader.awake();
       this.#stayAwake();
@@ -114,7 +122,7 @@ export class Link {
   readonly #turn = (): void => {
     this.#awake = false;
     if (this.#queue.length > 0) this.#drain();
-    // A caller always reads, so that a member goes on: it is woken when there is room.
+    // The caller always reads, so a congested member is woken when there is space.
     if (this.#side === "member" && this.congested) return;
     const bytes = this.#reader.read();
     const nowMs = performance.now();
@@ -123,7 +131,7 @@ export class Link {
       this.#came(quietMs);
       this.#activeMs = nowMs;
       this.#frames.read(bytes);
-      // Behind much, more is likely to come.
+      // After a large read, more data is likely.
       if (this.#looks || bytes.length > FEW_BYTES || !this.#reader.sleep()) this.#stayAwake();
       return;
     }
@@ -137,7 +145,7 @@ export class Link {
     else this.#looks = quietMs < SOON_MS;
   }
 
-  /** One time in vain costs as much as several that are not give. */
+  /** Backs off steeply, because one failed poll costs as much as several successful ones save. */
   #lookedInVain(): void {
     this.#looks = false;
     this.#skips = this.#skipsNext;

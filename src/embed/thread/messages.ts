@@ -1,4 +1,4 @@
-/** What a program and the thread of its member tell each other, beside calls. */
+/** Control messages between a program and its member's thread. */
 import type { EtcdStatus } from "../start-etcd.ts";
 import type { ErrorFacts } from "./errors.ts";
 import type { LogLine } from "./remote-logger.ts";

@@ -1,4 +1,7 @@
-/** Connections that one thread has and another serves: their bytes cross as frames. Both sides have the same code and each a stream, which it reads from and writes to. */
+/**
+ * Relays connections that one thread accepts and another serves, as frames. Both sides run the same
+ * code, each with its own stream.
+ */
 import type { Duplex } from "node:stream";
 import type { Link } from "./link.ts";
 
@@ -37,7 +40,7 @@ export class Pipes {
       });
     } else if (kind === Pipe.taken) stream.resume();
     else if (kind === Pipe.end) stream.end();
-    // What was said before the end is still to arrive.
+    // Flush pending writes before closing.
     else if (stream.writableEnded && !stream.writableFinished) stream.once("finish", () => stream.destroy());
     else stream.destroy();
   }
@@ -50,7 +53,7 @@ export class Pipes {
   #join(number: number, stream: Duplex): void {
     this.#streams.set(number, stream);
     stream.on("data", (bytes: Buffer) => {
-      // One piece at a time: who does not read gets no more.
+      // Backpressure: send one chunk at a time.
       stream.pause();
       this.#link.send(Pipe.data, 0, number, bytes);
     });

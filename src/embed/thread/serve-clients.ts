@@ -1,4 +1,7 @@
-/** What runs in a thread that serves a member's clients: everything between their sockets and the member's services. */
+/**
+ * What runs in a thread that serves a member's clients: everything between their sockets and the
+ * member's services.
+ */
 import { parentPort, workerData } from "node:worker_threads";
 import { systemClock } from "../../base/clock-system.ts";
 import { descriptorLimit, openDescriptors } from "../../base/descriptors-system.ts";
@@ -17,7 +20,7 @@ import { BELL } from "./messages.ts";
 import { Pipe, Pipes } from "./pipes.ts";
 import { remoteLogger } from "./remote-logger.ts";
 
-/** How often the member hears what was counted without asking. */
+/** How often metrics are pushed to the member. */
 const COUNT_MS = 1000;
 
 /** `workerData` is a {@link ClientThreadStart}. */
@@ -36,7 +39,8 @@ export function serveClients(): void {
       if (kind >= Pipe.open) pipes.onFrame(kind, target, body, extra);
       else channel.onFrame(kind, call, body, extra, ms);
     },
-    // When all connections have been read: the member pays more for being woken than for a call.
+    // Flush after all connections have been read, because a wake-up costs the member more than a
+    // call.
     setImmediate,
   );
   const channel = new ThreadChannel("member", link);

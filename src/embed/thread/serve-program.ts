@@ -19,7 +19,7 @@ export interface ThreadStart {
   readonly readyTimeoutMs: number | undefined;
 }
 
-/** How old the program's picture of the member may be: a heartbeat. */
+/** How often the member's status is sent to the program. */
 const TELL_MS = 100;
 /** How long the last answers may take to cross to a program that is busy. */
 const LAST_ANSWERS_MS = 500;

@@ -1,4 +1,7 @@
-/** A member in a thread of its own, as the program sees it: the same object that a member in the program's thread is. */
+/**
+ * The program's handle for a member in a worker thread. It implements the same `EtcdServer`
+ * interface.
+ */
 import type { Worker } from "node:worker_threads";
 import { addAbortListener, removeAbortListener } from "../../base/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -15,7 +18,7 @@ import { BELL, type FromThread, type MemberFacts, type ToThread } from "./messag
 import type { ThreadStart } from "./serve-program.ts";
 import { startThread } from "./thread-program.ts";
 
-/** What a program can give only to a member in its own thread. */
+/** Options that cannot be passed to a worker thread. */
 const OWN_THREAD_ONLY = ["clock", "random", "disk", "transport", "defer", "passwords"] as const;
 
 /** @throws as `startEtcd` does */
@@ -25,7 +28,7 @@ export async function startInThread({ thread: _, ...config }: EtcdConfig, option
     throw new ConfigError(given.map((name) => ({ setting: name, message: `${name} cannot be given to a member in a thread of its own` })));
   }
   const { logger, mutants: _unused, ...rest } = config;
-  // Here already, so that what is wrong is told as it is without a thread.
+  // Validate here, so that errors are the same as without a thread.
   resolveConfig(rest);
   const memory = linkMemory();
   const start: ThreadStart = {
@@ -93,7 +96,7 @@ class ThreadMember implements EtcdServer {
     );
     this.#channel = new ThreadChannel("member", this.#link);
     worker.on("message", (message: FromThread) => this.#onMessage(message));
-    // An error that nobody caught there: the thread ends.
+    // An uncaught error terminates the thread.
     worker.on("error", (error) =>
       this.#broke(new ServerFailedError("invariant", `the member's thread broke: ${error.message}`, { cause: error })),
     );
@@ -246,7 +249,10 @@ class ThreadMember implements EtcdServer {
   }
 }
 
-/** The parts of a member that are not calls exist in its own thread alone. What is asked of them here is refused by name, instead of being undefined. */
+/**
+ * A proxy for objects that exist only in the member's thread. Accessing a property throws an error
+ * that names it, instead of returning undefined.
+ */
 function onlyHere<T extends object>(what: string, known: Partial<T>): T {
   return new Proxy(known, {
     get(target, name) {

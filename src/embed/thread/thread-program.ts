@@ -1,4 +1,4 @@
-/** Where the program is that all of our threads run. */
+/** Locates the entry point of the worker threads. */
 
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";

@@ -1,4 +1,6 @@
-/** Makes certificates (RFC 5280), which Node can read but not write. Keys are of elliptic curves. */
+/**
+ * Makes certificates (RFC 5280), which Node can read but not write. Keys are of elliptic curves.
+ */
 import { createHash, type KeyObject, randomBytes, sign } from "node:crypto";
 import { isIP } from "node:net";
 import { bitString, der, integer, objectId, sequence, Tag, time } from "./der.ts";
@@ -11,15 +13,15 @@ export interface CertificateName {
 export interface CertificateParts {
   readonly subject: CertificateName;
   readonly publicKey: KeyObject;
-  /** Who signs, and with which private key; the subject itself for a certificate that is its own authority. */
+  /** The signer. For a self-signed certificate, this is the subject itself. */
   readonly issuer: CertificateName;
   readonly issuerKey: KeyObject;
-  /** Names and addresses that it is good for. */
+  /** The subject alternative names. */
   readonly hosts: readonly string[];
   readonly uses: readonly ("server" | "client")[];
-  /** May sign others. */
+  /** True for a CA certificate. */
   readonly authority: boolean;
-  /** Milliseconds since 1970; seconds count. */
+  /** Unix time in milliseconds, truncated to seconds. */
   readonly fromMs: number;
   readonly toMs: number;
   /** Default: random. */
@@ -54,7 +56,7 @@ export function makeCertificate(parts: CertificateParts): string {
   return pem("CERTIFICATE", signed(body, parts.issuerKey));
 }
 
-/** `body` with its signature behind it, as certificates and revocation lists are. */
+/** `body` followed by its signature, as in certificates and CRLs. */
 export function signed(body: Uint8Array, key: KeyObject): Buffer {
   return sequence(body, ECDSA_SHA512, bitString(sign("sha512", body, key)));
 }
@@ -93,7 +95,7 @@ function generalName(host: string): Buffer {
 
 /** The sixteen bytes of an IPv6 address. */
 function addressBytes(host: string): Buffer {
-  // The URL class writes it in one way, whatever ways there are.
+  // The URL class normalizes the address.
   const text = new URL(`http://[${host}]`).hostname.slice(1, -1);
   const [head = "", tail] = text.split("::");
   const groups = (part: string): string[] => (part === "" ? [] : part.split(":"));

@@ -1,4 +1,7 @@
-/** Cipher suites by the names that Go gives them, and what OpenSSL calls the same. Those of TLS 1.3 are always on and cannot be chosen, here as there. */
+/**
+ * Cipher suites by the names that Go gives them, and what OpenSSL calls the same. Those of TLS 1.3
+ * are always on and cannot be chosen, here as there.
+ */
 import { lateBuiltin } from "../../base/builtin-system.ts";
 
 const OPENSSL_NAMES: Readonly<Record<string, string>> = {
@@ -32,7 +35,7 @@ const OPENSSL_NAMES: Readonly<Record<string, string>> = {
 
 const ALWAYS_ON: ReadonlySet<string> = new Set(["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"]);
 
-/** One of them every client of HTTP/2 knows (RFC 9113 section 9.2.2); etcd does not serve without. */
+/** HTTP/2 requires one of these (RFC 9113 section 9.2.2), and so does etcd. */
 const HTTP2_REQUIRED = ["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"];
 
 /** The first name that nothing knows; undefined if there is none. */

@@ -50,7 +50,7 @@ export interface DerValue {
   readonly content: Uint8Array;
 }
 
-/** The values that lie one behind the other in `bytes`. Throws an Error for what is no DER. */
+/** Parses consecutive DER values. Throws an Error for invalid input. */
 export function readDer(bytes: Uint8Array): DerValue[] {
   const values: DerValue[] = [];
   let at = 0;

@@ -1,4 +1,7 @@
-/** Certificates, keys and lists as the settings name them: read, checked against each other, and read again when their files have changed. */
+/**
+ * Loads and validates certificates, keys, CA bundles and CRLs. Certificate reload is automatic:
+ * changed files are used for the next connection, without a restart.
+ */
 import { constants, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
 import { resolve } from "node:path";
@@ -14,7 +17,7 @@ import { revokedSerials } from "./revocation-list.ts";
 export interface TlsSettings {
   readonly cert: TlsFile | undefined;
   readonly key: TlsFile | undefined;
-  /** For connections that are dialled, if other ones are to be shown there. */
+  /** A separate client certificate for outgoing connections. */
   readonly clientCert: TlsFile | undefined;
   readonly clientKey: TlsFile | undefined;
   readonly ca: TlsFile | undefined;
@@ -45,8 +48,9 @@ function shown({ setting, value }: TlsFile): string {
 }
 
 /**
- * Reads everything and checks that it fits together: that certificates can be read, have not expired and belong to their keys. Undefined if `report` was called.
- * Relative paths count from `directory`.
+ * Reads everything and checks that it fits together: that certificates can be read, have not
+ * expired and belong to their keys. Undefined if `report` was called. Relative paths count from
+ * `directory`.
  */
 export function readTls(settings: TlsSettings, directory: string, report: ReportFile): TlsMaterial | undefined {
   let wrong = false;
@@ -103,7 +107,8 @@ export function readTls(settings: TlsSettings, directory: string, report: Report
   const accept: SecureContextOptions = {
     ...shared,
     ...own,
-    // A session that is taken up again would not show its certificate again, which may have been revoked meanwhile.
+    // Disable session tickets: a resumed session would skip the certificate, which may have been
+    // revoked.
     secureOptions: constants.SSL_OP_NO_RENEGOTIATION | (demandsCertificates ? constants.SSL_OP_NO_TICKET : 0),
   };
   const dial = { ...shared, ...dialled };
@@ -128,7 +133,10 @@ function parsed<Result>(parse: () => Result): Result | undefined {
   }
 }
 
-/** In Go's words; undefined if the certificate has not expired. One that is not valid yet will be: clocks differ a little. */
+/**
+ * Go's error text for an expired certificate, or undefined. One that is not valid yet is accepted,
+ * to allow for clock skew.
+ */
 function expiry(certificate: X509Certificate): string | undefined {
   const ends = new Date(certificate.validTo);
   const now = new Date();
@@ -137,7 +145,10 @@ function expiry(certificate: X509Certificate): string | undefined {
   return `x509: certificate has expired or is not yet valid: current time ${text(now)} is after ${text(ends)}`;
 }
 
-/** The identity of one kind of port. Its files are looked at for each connection and read again when one of them is another one. */
+/**
+ * The TLS identity of one kind of port. It checks its files on each connection and reloads the
+ * certificates if any file has changed.
+ */
 export class FileIdentity implements TlsIdentity {
   readonly demandsCertificates: boolean;
   readonly allowedCommonNames: readonly string[];
@@ -172,7 +183,10 @@ export class FileIdentity implements TlsIdentity {
     this.#material = material;
   }
 
-  /** Files that do not fit together, because somebody is just replacing them, leave what was there in use. */
+  /**
+   * Reloads changed certificates. If the files do not match, for example during a rotation, the
+   * previous ones stay in use.
+   */
   current(): TlsMaterial {
     const state = this.#look();
     if (state === this.#state) return this.#material;

@@ -1,4 +1,4 @@
-/** From what the settings say about TLS to what the ports of a running member work with. */
+/** Creates the TLS identities of a member's ports from its settings. */
 import { join } from "node:path";
 import type { Logger } from "../../base/logger.ts";
 import type { TlsIdentity } from "../../tls/index.ts";
@@ -10,7 +10,7 @@ export interface OpenedTls {
   readonly peer: TlsIdentity | undefined;
 }
 
-/** Makes the certificates that the member is to make itself, unless they are there already. */
+/** Also generates self-signed certificates if they are configured and missing. */
 export async function openTls(config: ResolvedConfig, logger: Logger, only?: "client"): Promise<OpenedTls> {
   const { tls, listen, workingDirectory } = config;
   const open = async (
@@ -21,7 +21,7 @@ export async function openTls(config: ResolvedConfig, logger: Logger, only?: "cl
     if (settings === undefined) return undefined;
     logger.info({ "tls-info": describe(settings) }, `starting with ${side} TLS`);
     if (!settings.selfSigned) return new FileIdentity(settings, workingDirectory, logger);
-    // Few want that, so the others do not load how it is done.
+    // Loaded on demand, because it is rarely used.
     const { selfSigned } = await import("./self-signed.ts");
     const pair = await selfSigned({
       directory: config.server.inMemory ? undefined : join(config.server.dataDirectory, "fixtures", side),
@@ -46,7 +46,7 @@ function describe({ cert, key, clientCert, clientKey, ca, revoked, demandsCertif
   );
 }
 
-/** What a proxy shows to its clients, and asks of them: by the settings that a member has for its clients' port, with the same meaning. */
+/** The TLS settings of a proxy's listener. They mean the same as for a member's client port. */
 export interface ListenerTlsSettings
   extends Pick<
     EtcdConfig,
@@ -60,7 +60,7 @@ export interface ListenerTlsSettings
     | "tlsMinVersion"
     | "tlsMaxVersion"
   > {
-  /** Where a certificate is kept that is made for the occasion. */
+  /** The directory for a generated certificate. */
   readonly dataDir: string;
   readonly host: string;
 }

@@ -2,8 +2,9 @@
 import { readDer, Tag } from "./der.ts";
 
 /**
- * Serial numbers in lower-case hexadecimal with whole bytes, out of DER or of any number of lists in PEM. Neither signature nor dates are looked at: whoever can
- * write the file can also take it away, and an old list is better than none. Throws an Error for anything else.
+ * The revoked serial numbers (lower-case hex, whole bytes) from a DER CRL or any number of PEM
+ * CRLs. Throws an Error for other input. Signatures and dates are not checked: anyone who can write
+ * the file can also remove it, and an outdated list is better than none.
  */
 export function revokedSerials(file: Uint8Array): Set<string> {
   const serials = new Set<string>();
@@ -21,7 +22,8 @@ function addSerials(list: Uint8Array, serials: Set<string>): void {
   const outer = readDer(list);
   const [signed, , signature] = outer[0]?.tag === Tag.sequence && outer.length === 1 ? readDer(outer[0].content) : [];
   if (signed?.tag !== Tag.sequence || signature?.tag !== Tag.bitString) throw new Error("it is no revocation list");
-  // version (optional), algorithm, issuer, this update, next update (optional), revoked certificates (optional), extensions (optional)
+  // version (optional), algorithm, issuer, this update, next update (optional), revoked
+  // certificates (optional), extensions (optional)
   const fields = readDer(signed.content);
   const updated = fields.findLastIndex(({ tag }) => tag === Tag.utcTime || tag === Tag.generalizedTime);
   const revoked = fields[updated + 1];

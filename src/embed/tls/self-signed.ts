@@ -1,4 +1,7 @@
-/** `--auto-tls` and `--peer-auto-tls`: a certificate that the member makes for itself, at its first start, and finds again later. Loaded only when asked for. */
+/**
+ * `--auto-tls` and `--peer-auto-tls`: a certificate that the member makes for itself, at its first
+ * start, and finds again later. Loaded only when asked for.
+ */
 import { createPrivateKey, generateKeyPair, X509Certificate } from "node:crypto";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -32,7 +35,7 @@ export async function selfSigned(options: SelfSignedOptions): Promise<{ cert: Tl
   logger.warn({ "certificate-validity-bound-not-after": to.toISOString() }, "automatically generate certificates");
   if (directory === undefined || certPath === undefined || keyPath === undefined) return pair(Buffer.from(cert), Buffer.from(key));
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  // The certificate last: it says that both are there.
+  // Write the certificate last, because its presence implies that of the key.
   await writeFile(keyPath, key, { mode: 0o600 });
   await writeFile(certPath, cert);
   return pair(certPath, keyPath);
@@ -42,7 +45,10 @@ function pair(cert: TlsFile["value"], key: TlsFile["value"]): { cert: TlsFile; k
   return { cert: { setting: "cert-file", value: cert }, key: { setting: "key-file", value: key } };
 }
 
-/** Both are there, belong to each other, and the certificate has not expired: nobody would make another one for such a member. */
+/**
+ * True if both files exist and match, and the certificate has not expired. No operator would renew
+ * a generated certificate.
+ */
 async function isUsable(certPath: string, keyPath: string): Promise<boolean> {
   try {
     const [cert, key] = await Promise.all([readFile(certPath), readFile(keyPath)]);

@@ -1,4 +1,4 @@
-/** Who leads, since when that is so, and how this member hands its own leadership on. */
+/** Tracks the current leader and transfers this member's leadership. */
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
@@ -48,7 +48,7 @@ export class Leadership {
     return this.#tenure;
   }
 
-  /** Takes note of what raft says. Returns whether that is news. */
+  /** Records the leader that Raft reports. Returns true if it changed. */
   follow(leader: MemberId): boolean {
     if (leader === this.#leader) return false;
     this.#leader = leader;
@@ -61,13 +61,16 @@ export class Leadership {
     return true;
   }
 
-  /** The member ended: nobody leads it any more. */
+  /** Clears the leader when the member stops. */
   forget(): void {
     this.#leader = NO_MEMBER;
     this.#tenure.abort(this.#options.stopped());
   }
 
-  /** Called with each new leader (not with "none"). Returns how to stop it. */
+  /**
+   * Calls `listener` with each new leader, but not when the leader is lost. Returns an unsubscribe
+   * function.
+   */
   onChanged(listener: (leader: MemberId) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -77,7 +80,9 @@ export class Leadership {
     for (const listener of [...this.#listeners]) listener(this.#leader);
   }
 
-  /** Which of etcd's timeouts ended a request: one near a change of leaders, one without connection to a quorum, or a plain one. */
+  /**
+   * Chooses etcd's timeout error for a request: leader failure, lost connection, or plain timeout.
+   */
   timeoutError(startedMs: number): EtcdError {
     const { memberId, driver, transport, electionMs } = this.#options;
     const window = 2 * electionMs;
@@ -99,7 +104,8 @@ export class Leadership {
   }
 
   /**
-   * Resolves when `to` leads. `untilAborted`: gives up as soon as raft has (after an election timeout), instead of waiting for the request timeout.
+   * Resolves when `to` leads. `untilAborted`: gives up as soon as raft has (after an election
+   * timeout), instead of waiting for the request timeout.
    * @throws leader-transfer-timeout, the signal's error, why the member ended
    */
   transfer(to: MemberId, options: { signal?: AbortSignal | undefined; untilAborted?: boolean } = {}): Promise<void> {

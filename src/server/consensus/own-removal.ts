@@ -1,13 +1,16 @@
 /**
- * This member was removed from its cluster and has to go. The others still need to learn that this is committed; a leader that is removed may even be the only one
- * who knows it, and until the others do they may need its vote: it stays for them, though not for ever.
+ * Stops this member after its removal from the cluster.
+ *
+ * The other members must first learn that the removal is committed. A removed leader may be the
+ * only member that knows, and until the others do, they may need its vote. It therefore keeps
+ * running for a bounded time.
  */
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Timers } from "../../base/timers.ts";
 
 const GRACE_MS = 1000;
-/** How long a leader that was removed waits for somebody else to know of it. */
+/** How long a removed leader waits for another member to learn of the removal. */
 const WAIT_MS = 300_000;
 
 export interface OwnRemovalOptions {
@@ -27,7 +30,7 @@ export class OwnRemoval {
     this.#options = options;
   }
 
-  /** `isKnown`: another member told this one, or leads. */
+  /** `isKnown` is true if another member reported the removal or is the leader. */
   heard(isKnown: boolean): void {
     this.#known ||= isKnown;
     if (this.#sinceMs !== undefined) return;

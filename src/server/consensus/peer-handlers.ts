@@ -1,4 +1,4 @@
-/** What other members may ask of this one over the peer port. */
+/** Handles the messages and requests that other members send to the peer port. */
 import * as api from "../../api/index.ts";
 import { memberJson } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
@@ -30,9 +30,9 @@ export interface PeerHandlerOptions {
   membership(): Membership;
   onRemoved(by: MemberId): void;
   onDuplicate(finding: string): void;
-  /** False while this member still finds out whether its data is good: then it neither votes nor follows. */
+  /** False during the initial corruption check, when the member neither votes nor follows. */
   takesPart(): boolean;
-  /** Etcd members have, or may get, what gets into the log now. */
+  /** True if new log entries may be replicated to etcd members. */
   byEtcdRules(): boolean;
   /** Present while this member itself is being healed. */
   healer(): Healer | undefined;
@@ -66,7 +66,8 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
         if (!core.isLeader) throw rpcError("not-leader");
         return answerAsLeader(core, LEASE_TIME_TO_LIVE, body, signal);
       case "member-promote":
-        // An etcd member passes the client's token on; ours have looked at its rights before they ask.
+        // An etcd member forwards the client's token. A holdfast member has already checked
+        // permissions.
         if (from === NO_MEMBER) await core.access.requireRoot({ signal, token });
         return answerAsLeader(core, MEMBER_PROMOTE, body, signal);
       case "hash-kv": {
@@ -83,7 +84,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     }
   }
 
-  /** A member says that it lost its log. The fence is an entry that changes nothing. */
+  /** Resets the progress of a member that lost its log. The fence is a no-op entry. */
   function admitAnew(from: MemberId): Uint8Array {
     const core = options.core();
     const request = raftRequest("lease-checkpoint", api.LeaseCheckpointRequest.create({ checkpoints: [] }));
@@ -119,7 +120,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
       };
       check();
       options.healer()?.heard(message);
-      // Not before it is known to be of use: taking it in is work.
+      // Receiving a snapshot is expensive, so reject it early if Raft would ignore it.
       if (!driver.hears(message)) throw new HealingError();
       // This member's history may become known during the transfer.
       await snapshots.receive(message, checkedAtEnd(chunks, check), info);
@@ -144,7 +145,9 @@ async function* checkedAtEnd(chunks: AsyncIterable<Uint8Array>, check: () => voi
   check();
 }
 
-/** A proposal of a member that has not heard yet of the etcd members who will get it. */
+/**
+ * Marks a forwarded proposal with etcd's rules. Its sender may not know of the etcd members yet.
+ */
 function forAll(message: Message & { readonly type: "propose" }): Message {
   return { ...message, entries: message.entries.map((one) => (one.type === "normal" ? { ...one, data: withEtcdRules(one.data) } : one)) };
 }

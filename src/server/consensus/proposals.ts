@@ -1,6 +1,7 @@
 /**
- * Requests on their way through the log: each has an id, a waiter and one deadline for all (5 s + 2 x election timeout, as in etcd).
- * An answer of "timed out" means unknown: the entry may still be applied later, at most once.
+ * Tracks proposals until they are applied. Each has a request ID, a waiter and the same timeout (5
+ * s + 2 x election timeout, as in etcd). A timeout means that the outcome is unknown: the entry may
+ * still be applied later, at most once.
  */
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
@@ -15,7 +16,10 @@ import type { CallContext } from "../services/services.contract.ts";
 import { encodeRaftRequest, type RaftRequest } from "./raft-request.ts";
 import type { RequestIdGenerator } from "./request-id.ts";
 
-/** A request, decoded, with the waiter of the member that proposed it. Travels beside the entry in memory (`Entry.context`). */
+/**
+ * A request, decoded, with the waiter of the member that proposed it. Travels beside the entry in
+ * memory (`Entry.context`).
+ */
 export class Proposal {
   readonly id: RequestId;
   /** Undefined for configuration changes, which are proposed by `proposeOther`. */
@@ -27,11 +31,11 @@ export class Proposal {
   readonly answer: Promise<unknown>;
   resolve: (result: unknown) => void = nothing;
   reject: (error: unknown) => void = nothing;
-  /** In which raft took it: it gets into the log in that term or never. 0 while it waits to be taken. */
+  /** The term in which Raft accepted it, or 0 until then. It is appended in that term or never. */
   term: Term = 0;
-  /** There was a leader to whom it went, or could not be sent. */
+  /** True once a leader was known, whether or not the proposal could be sent to it. */
   tried = false;
-  /** It may be part of a state that this member received, which does not tell what has become of it. */
+  /** True if an installed snapshot may include it, which makes its outcome unknown. */
   unclear = false;
   detach: (() => void) | undefined = undefined;
   /** Its neighbours in {@link Pending}. */
@@ -59,18 +63,19 @@ export class Proposal {
 }
 
 function nothing(): void {
-  // Replaced before anybody can call it.
+  // A placeholder that the constructor replaces.
 }
 
-/** At first, and at most; in between there are as many buckets as proposals. */
+/** Between these bounds, the number of hash buckets grows with the number of proposals. */
 const BUCKETS_MIN = 64;
 const BUCKETS_MAX = 1 << 14;
 
 /**
- * Proposals by id, and in the order of their starts, which is that of their deadlines: all have the same timeout.
+ * Proposals by ID and in start order, which is also deadline order.
  *
- * Not a Map: one that many entries pass through gets a new table every few hundred of them, and each table holds on to the next. As soon as one of them is old
- * for the garbage collector, all that pass after it survive until the next full collection, which cost a fifth of the time of a put.
+ * This is not a Map. A Map with high churn allocates a new table every few hundred entries, and
+ * each table references the next. Once one table reaches V8's old generation, all later entries
+ * survive until the next full GC. That cost a fifth of the time of a put.
  */
 class Pending {
   #buckets = buckets(BUCKETS_MIN);
@@ -111,7 +116,7 @@ class Pending {
     else earlier.later = later;
     if (later === undefined) this.#last = earlier;
     else later.earlier = earlier;
-    // What is gone must hold on to nothing, for the reason above.
+    // Clear the links so that a removed proposal retains no others (see the class comment).
     proposal.inBucket = undefined;
     proposal.earlier = undefined;
     proposal.later = undefined;
@@ -146,39 +151,51 @@ export interface ProposalsOptions {
   readonly ids: RequestIdGenerator;
   readonly requestTimeoutMs: number;
   readonly requestBytesMax: number;
-  /** Requests that may wait for an answer at once; more are refused with "too many requests". */
+  /** Maximum number of pending requests. More are rejected with "too many requests". */
   readonly pendingMax: number;
   /** "unreachable": there is a leader, but no connection to it. */
   propose(data: Uint8Array, proposal: Proposal): ProposeOutcome | "unreachable";
-  /** In which raft took what it has just accepted. */
+  /** The term in which Raft accepted the last proposal. */
   term(): Term;
   /** This member leads, in the term of {@link term}. */
   isLeader(): boolean;
-  /** What is proposed now has to be applied as etcd does: its members may get it, too. */
+  /** True if new proposals may reach etcd members and must be applied as etcd applies them. */
   byEtcdRules(): boolean;
   /** Commit index minus applied index. */
   applyLag(): number;
-  /** This member was taken out of the cluster. False for one that has just joined and has not applied that yet. */
+  /**
+   * This member was taken out of the cluster. False for one that has just joined and has not
+   * applied that yet.
+   */
   isRemoved(): boolean;
   /** The error for a request that was proposed and not answered in time. */
   timeoutError(startedMs: number): EtcdError;
-  /** For metrics: raft did not take one, or its caller heard of no outcome. Not called when the member stops. */
+  /**
+   * For metrics: Raft rejected a proposal, or its outcome is unknown. Not called when the member
+   * stops.
+   */
   onFailed?(): void;
 }
 
-/** How often proposals that raft did not take are offered again. */
+/** Retry interval for proposals that Raft has not accepted. */
 const RETRY_MS = 100;
-/** Entries committed but not applied beyond which new requests are refused; etcd's bound. */
+/** New requests are rejected above this many committed but unapplied entries, as in etcd. */
 const APPLY_LAG_MAX = 5000;
-/** The same for the end of leases: they must not wait for as long as clients write more than can be applied (docs/internals/failure-catalogue.md: BL8). */
+/**
+ * The same for the end of leases: they must not wait for as long as clients write more than can be
+ * applied (docs/internals/failure-catalogue.md: BL8).
+ */
 const URGENT_APPLY_LAG_MAX = 10_000;
 
 export class Proposals {
   readonly #options: ProposalsOptions;
   readonly #pending = new Pending();
-  /** Not yet accepted by raft: no leader known, a transfer under way, or not a member yet. In order; a subset of `#pending`. */
+  /**
+   * Not yet accepted by raft: no leader known, a transfer under way, or not a member yet. In order;
+   * a subset of `#pending`.
+   */
   #waiting: Proposal[] = [];
-  /** Of the first deadline, or of the next try. */
+  /** Fires at the earliest deadline or the next retry. */
   #sweeper: Timer | undefined;
   #retrying = false;
   #stopped: EtcdError | undefined;
@@ -192,14 +209,15 @@ export class Proposals {
   }
 
   /**
-   * Replicates a request and resolves with what applying it gave. Rejects with the error of applying it, `request-too-large`, `too-many-requests`, the
-   * caller's cancellation, or a timeout. "urgent" is for what this member itself must do, and is taken when clients are refused already.
+   * Replicates a request and resolves with the result of applying it. Rejects with the apply error,
+   * `request-too-large`, `too-many-requests`, the caller's cancellation, or a timeout. "urgent"
+   * requests are accepted even while ordinary client requests are rejected for overload.
    */
   submit<Result>(request: RaftRequest, context: CallContext, urgency: "usual" | "urgent" = "usual"): Promise<Result> {
     const options = this.#options;
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped);
     const urgent = urgency === "urgent";
-    // Whoever submits urgent requests bounds their number.
+    // Callers that submit urgent requests limit their number themselves.
     if (options.applyLag() > (urgent ? URGENT_APPLY_LAG_MAX : APPLY_LAG_MAX) || (!urgent && this.#pending.size >= options.pendingMax))
       return Promise.reject(rpcError("too-many-requests"));
     const id = options.ids.next();
@@ -211,7 +229,8 @@ export class Proposals {
   }
 
   /**
-   * The same for what is not a plain request: `make` gets the request id and says how large the entry is and how to propose it.
+   * Like `submit`, for configuration changes. `make` receives the request ID and returns the
+   * entry's size and a function that proposes it.
    */
   submitWith<Result>(
     context: CallContext,
@@ -237,7 +256,7 @@ export class Proposals {
     if (signal?.aborted === true) return Promise.reject(abortError(signal));
     const proposal = new Proposal(id, request, data, proposeOther, this.#options.clock.monotonicMs());
     this.#pending.add(proposal);
-    // In a function of its own: its closures would cost every call their context.
+    // A separate method, because its closures would make V8 allocate a context for every call.
     if (signal !== undefined) this.#endWith(signal, proposal);
     this.#propose(proposal);
     if (this.#sweeper === undefined || (this.#waiting.length > 0 && !this.#retrying)) this.#arm();
@@ -250,12 +269,15 @@ export class Proposals {
     proposal.detach = () => removeAbortListener(signal, onAbort);
   }
 
-  /** Whether somebody waits for that request. */
+  /** Whether a caller on this member waits for that request. */
   has(id: bigint): boolean {
     return this.#pending.get(id) !== undefined;
   }
 
-  /** The waiter of an applied entry, removed from the book; undefined when it is another member's or nobody waits any more. */
+  /**
+   * Removes and returns the waiter of an applied entry. Undefined if another member proposed it or
+   * the caller is gone.
+   */
   take(id: bigint): Proposal | undefined {
     const proposal = this.#pending.get(id);
     if (proposal === undefined) return undefined;
@@ -264,7 +286,7 @@ export class Proposals {
     return proposal;
   }
 
-  /** A leader is known (again): what waited goes out, in order. */
+  /** Proposes the queued requests in order. Called when a leader becomes known. */
   retryWaiting(): void {
     if (this.#waiting.length === 0) return;
     const waiting = this.#waiting;
@@ -275,9 +297,14 @@ export class Proposals {
   }
 
   /**
-   * The first entry of `term` has been applied, and with it everything that outlived the leaders before. What was proposed in an earlier term and is not answered
-   * is not in the log, and will never be: it is proposed again, within the deadline that it has. With `mayComeLate` another member may still bring it there, so
-   * that its caller hears that the outcome is unknown. A change of members was judged by how the cluster stood then: whoever wants it asks again.
+   * Retries proposals that were lost in a leader change. Called when the first entry of `term` has
+   * been applied, and with it every surviving entry of earlier terms. A proposal from an earlier
+   * term that is still pending is not in the log and never will be, so it is proposed again within
+   * its original deadline.
+   *
+   * With `mayComeLate`, another member may still append it, so the caller gets an unknown outcome
+   * instead. Membership changes are never retried, because they were validated against the earlier
+   * state of the cluster.
    */
   proposeLostAgain(term: Term, mayComeLate = false): void {
     let proposal = this.#pending.first;
@@ -295,8 +322,9 @@ export class Proposals {
   }
 
   /**
-   * A state of another member has taken the place of entries up to one of `term`. Whether a proposal of an earlier term was among them nobody can tell any more:
-   * its caller hears at once that the outcome is unknown. One of the same term may still come.
+   * Called when a snapshot has replaced the entries up to one of `term`. A proposal from an earlier
+   * term may or may not be among them, so it fails immediately with an unknown outcome. A proposal
+   * from the same term may still be applied.
    */
   skippedTo(term: Term): void {
     let proposal = this.#pending.first;
@@ -308,7 +336,7 @@ export class Proposals {
     }
   }
 
-  /** Every waiter is told; later submissions fail at once. */
+  /** Rejects all waiters and all later submissions. */
   stop(error: EtcdError): void {
     if (this.#stopped !== undefined) return;
     this.#stopped = error;
@@ -322,7 +350,7 @@ export class Proposals {
     const options = this.#options;
     const { request } = proposal;
     if (request !== undefined && !request.etcdRules && options.byEtcdRules()) {
-      // They came while it waited.
+      // etcd members joined while the proposal was queued.
       request.etcdRules = true;
       proposal.data = encodeRaftRequest(request);
     }
@@ -352,7 +380,7 @@ export class Proposals {
         return;
       case "not-member":
         if (this.#options.isRemoved()) this.#finish(proposal, rpcError("server-stopped"));
-        // It is still reading the log of the time before it joined, and will come to know itself.
+        // The member is still replaying entries from before it joined.
         else this.#waiting.push(proposal);
         return;
       default:
@@ -380,7 +408,10 @@ export class Proposals {
     this.#arm();
   }
 
-  /** Nearly all are answered long before their deadline, so the timer is left alone when they are: it finds the next one then. */
+  /**
+   * Most proposals finish long before their deadline and do not reset the timer. When it fires, it
+   * is armed for the next deadline.
+   */
   #arm(): void {
     this.#sweeper?.cancel();
     this.#sweeper = undefined;

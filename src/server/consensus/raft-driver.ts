@@ -1,7 +1,10 @@
 /**
- * Moves work between the pure raft core and the world: messages to the transport, appends to the WAL, committed entries to the applier, time in as ticks.
- * It decides nothing. Pumping is deferred to a later turn of the event loop, so that everything that arrives in one turn shares one append and one sync;
- * only while writes come one by one is a message pumped at once.
+ * Runs the Ready loop of the pure Raft core: it sends messages, appends to the WAL, passes
+ * committed entries to the apply loop, and delivers ticks. It makes no protocol decisions.
+ *
+ * Processing ("pumping") is deferred to a later event-loop iteration, so that everything that
+ * arrives in one iteration shares one append and one fsync. Only while writes arrive one at a time
+ * is a message processed immediately.
  */
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
@@ -34,13 +37,19 @@ export interface RaftDriverHooks {
   /** Leader or role changed. */
   onSoftState(state: SoftState, term: Term): void;
   onReadStates(states: readonly ReadState[]): void;
-  /** The core accepted a snapshot: make sure that a restart will use it if, and only if, its marker is in the log. */
+  /**
+   * The core accepted a snapshot: make sure that a restart will use it if, and only if, its marker
+   * is in the log.
+   */
   decideSnapshot(snapshot: Snapshot): Promise<void>;
-  /** Its marker is in the log: make it the state. Entries committed behind it come only after the promise has resolved. */
+  /**
+   * Installs the snapshot, whose marker is in the WAL. Later entries are delivered only after the
+   * promise resolves.
+   */
   installSnapshot(snapshot: Snapshot): Promise<void>;
   /** A snapshot has to go to that member. */
   sendSnapshot(message: Message & { type: "snapshot" }): void;
-  /** Something broke for good: the member must stop. */
+  /** An unrecoverable error occurred: the member must stop. */
   onFatal(error: Error): void;
   /** With each heartbeat interval, before anything else; what it throws is fatal. */
   onTick?(): void;
@@ -63,14 +72,14 @@ export interface RaftDriverOptions {
 /** After this many consecutive appends of one entry, writes are assumed to arrive sequentially. */
 const LONE_APPENDS = 8;
 
-/** What waits for the commit index of a configuration change to be durable. */
+/** Work that is held back until the commit index of a configuration change is durable. */
 interface Held {
   /** The first such change. */
   readonly from: LogIndex;
-  /** Syncs of the log that are still to come. */
+  /** Number of outstanding WAL fsyncs. */
   syncs: number;
   readonly committed: Entry[];
-  /** They tell others of it. */
+  /** Messages that would reveal that the change is committed. */
   readonly messages: Message[];
 }
 
@@ -90,9 +99,12 @@ export class RaftDriver {
   #durableIndex: LogIndex;
   #pumpScheduled = false;
   #pumping = false;
-  /** A snapshot is being installed: of what the core hands out meanwhile only messages leave, so that the leader knows that this member lives. */
+  /**
+   * True while a snapshot is installed. Messages are still sent, so that the leader knows this
+   * member is alive.
+   */
   #installing = false;
-  /** The rest of it, in order. */
+  /** The remaining work of each Ready produced during the installation, in order. */
   #postponed: Ready[] = [];
   #held: Held | undefined;
   #stopped = false;
@@ -141,7 +153,10 @@ export class RaftDriver {
     return this.#term;
   }
 
-  /** In which raft takes what is proposed now; {@link term} follows it when its work is done. */
+  /**
+   * The term in which Raft accepts new proposals. {@link term} catches up when the next Ready is
+   * processed.
+   */
   get proposalTerm(): Term {
     return this.#raft.term;
   }
@@ -173,7 +188,8 @@ export class RaftDriver {
 
   propose(data: Uint8Array, context: unknown): ProposeOutcome | "unreachable" {
     if (this.#stopped) return "not-member";
-    // What cannot leave would be lost, and its outcome unknown. This way it is offered again.
+    // A proposal that cannot be sent would be dropped with an unknown outcome. "unreachable" lets
+    // the caller retry it.
     if (this.#role !== "leader" && this.#leader !== NO_MEMBER && this.#transport.activeSince(this.#leader) === undefined)
       return "unreachable";
     const outcome = this.#raft.propose(data, context);
@@ -195,7 +211,8 @@ export class RaftDriver {
     } catch (error) {
       this.#broken(error);
     }
-    // Where writes come one by one, nothing would join this message by the end of the turn.
+    // With sequential writes there is nothing to batch, so do not wait for the end of the
+    // iteration.
     this.#schedulePump(this.#smallAppends === LONE_APPENDS ? soon : this.#defer);
   }
 
@@ -217,7 +234,7 @@ export class RaftDriver {
     this.#schedulePump();
   }
 
-  /** Lets election time pass quickly at the start; see `initial-election-tick-advance`. */
+  /** Fast-forwards the election timer at startup. See `initial-election-tick-advance`. */
   advanceTicks(ticks: number): void {
     for (let i = 0; i < ticks && !this.#stopped; i++) this.#raft.tick();
     this.#schedulePump();
@@ -319,7 +336,8 @@ export class RaftDriver {
     const ticks = Math.max(1, Math.floor(late / this.#heartbeatMs));
     if (this.#role === "leader" && late > 2 * this.#heartbeatMs) this.#hooks.onLateHeartbeat?.(late);
     if (ticks >= this.#electionTicks) {
-      // After a stall what the others sent is still in the sockets: take it in before judging who has been silent.
+      // After a stall, peer messages are still in the sockets. Read them before timing any peer
+      // out.
       this.#defer(() => this.#tick(ticks, now));
     } else {
       this.#tick(ticks, now);
@@ -391,8 +409,13 @@ export class RaftDriver {
   }
 
   /**
-   * A commit index is not synced by itself: who forgets it learns it again from a quorum. But the member that leaves a cluster of two takes the other's quorum with it,
-   * and is gone for good as soon as anybody knows that it is out. So a change of the configuration is neither applied nor told before its commit index is durable.
+   * Invariant: a configuration change is neither applied nor announced before its commit index is
+   * durable.
+   *
+   * The commit index normally gets no fsync of its own, because a member that forgets it learns it
+   * again from a quorum. But a member removed from a two-member cluster exits as soon as the
+   * removal is known. If the other member then forgot the commit index, it could never reach a
+   * quorum again.
    */
   #syncHeld(): void {
     const held = this.#held as Held;
@@ -413,14 +436,18 @@ export class RaftDriver {
     });
   }
 
-  /** Leaves out what tells of a change that is held. Heartbeats go on without it: a slow disk must not cost the leadership. */
+  /**
+   * Withholds the commit index of a held change. Heartbeats are still sent with a lower one, so
+   * that a slow disk does not cause an election.
+   */
   #tellable(messages: readonly Message[], held: Held): readonly Message[] {
     const tellable: Message[] = [];
     for (const message of messages) {
       if (!("commit" in message) || message.commit < held.from) tellable.push(message);
       else if (message.type === "heartbeat" && message.round > 0) tellable.push({ ...message, commit: held.from - 1 });
       else {
-        // Entries go on, too: a leader whose disk hangs here can only hand over to a member that has them all.
+        // Entries go on, too: a leader whose disk hangs here can only hand over to a member that
+        // has them all.
         if (message.type === "append-request") tellable.push({ ...message, commit: held.from - 1 });
         held.messages.push(message);
       }
@@ -450,7 +477,7 @@ export class RaftDriver {
     });
   }
 
-  /** The received state is on disk already; it becomes the member's state before anything that follows it. */
+  /** Installs a snapshot that is already on disk, before any later entry is applied. */
   #install(ready: Ready, snapshot: Snapshot): void {
     const append = ready.append as NonNullable<Ready["append"]>;
     this.#installing = true;
@@ -506,7 +533,7 @@ export class RaftDriver {
     }
   }
 
-  /** A broken invariant stops the member; it never goes through the event loop. */
+  /** Stops the member on an invariant violation instead of throwing into the event loop. */
   #broken(error: unknown): void {
     this.#hooks.onFatal(error instanceof Error ? error : new Error(String(error)));
   }

@@ -1,6 +1,7 @@
 /**
- * Requests as they travel through the log. On the wire this is etcd's InternalRaftRequest (`proto/`), so that its size is the one the
- * request limit of etcd looks at; in memory it is a small object with a kind instead of some forty optional fields.
+ * Requests as log entries. The encoding is etcd's InternalRaftRequest (`proto/`), so the request
+ * size limit matches etcd's. In memory a request is a tagged union instead of about forty optional
+ * fields.
  */
 import * as api from "../../api/index.ts";
 import { Reader } from "../../api/wire/reader.ts";
@@ -48,17 +49,21 @@ export interface RaftRequestOf<Kind extends RaftRequestKind> {
   readonly body: Bodies[Kind];
   /** 0n until it is proposed. */
   id: bigint;
-  /** Who asks, filled in when it is proposed; empty without authentication. */
+  /** The calling user, set when the request is proposed. Empty without authentication. */
   username: string;
-  /** The auth revision at which that was established; 0 when nobody asks. */
+  /** The auth revision at which the user was authenticated, or 0 without a user. */
   authRevision: number;
   /**
-   * Set on what a leader decides by its own clock (lease expiry): the term it leads in. An entry of another term is dropped when applied, so that a deposed
-   * leader's proposal, forwarded or late, cannot end a lease that the new leader has just extended (docs/internals/failure-catalogue.md: BL1). 0 otherwise. Among etcd members, who do not
-   * know it, such a request is only proposed by the leader itself, and the term does not travel.
+   * The leader's term, for requests that a leader decides by its own clock (lease expiry),
+   * otherwise 0. An entry with a different term is dropped at apply time. A deposed leader's late
+   * or forwarded proposal therefore cannot revoke a lease that the new leader has just extended
+   * (docs/internals/failure-catalogue.md: BL1).
+   *
+   * etcd does not know this field. In a mixed cluster it is not encoded, and only the leader itself
+   * proposes such a request.
    */
   readonly leaderTerm: Term;
-  /** Etcd members apply it, too: what they do otherwise than we would is done as they do it. */
+  /** True if etcd members also apply this request. Where behaviour differs, etcd's is used. */
   etcdRules: boolean;
 }
 

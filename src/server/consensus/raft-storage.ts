@@ -1,10 +1,10 @@
 import type { LogIndex } from "../../base/ids.ts";
 import { type Entry, MemoryStorage, payloadBytes, type SnapshotMetadata } from "../../raft/index.ts";
 
-/** Storage of the driver: what raft offers to a member that is too far behind is whatever snapshot is ready to be streamed. */
+/** Raft's log storage. It offers a lagging follower the snapshot that is ready to be streamed. */
 export class ServerStorage extends MemoryStorage {
   #offer: ((from: LogIndex) => SnapshotMetadata | undefined) | undefined;
-  /** Payload of the entries that came since the log was last cut. */
+  /** Payload bytes appended since the log was last compacted. */
   bytesSinceCut = 0;
 
   setSnapshotSource(offer: (from: LogIndex) => SnapshotMetadata | undefined): void {

@@ -1,6 +1,8 @@
 /**
- * Linearizable reads, and proofs that this member leads: all who wait share one round, whose context is never used twice (docs/internals/failure-catalogue.md: BR15). A reader that arrives while a round
- * is under way joins the next one, because the running round may have been confirmed before it asked.
+ * ReadIndex for linearizable reads and leadership confirmation. Concurrent readers share one round,
+ * and a round's context is never reused (docs/internals/failure-catalogue.md: BR15). A reader that
+ * arrives during a round joins the next one, because the running round may have been confirmed
+ * before the reader arrived.
  */
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
@@ -15,7 +17,7 @@ export interface ReadBarrierOptions {
   readonly clock: Clock;
   readonly ids: RequestIdGenerator;
   readonly requestTimeoutMs: number;
-  /** Readers that may wait at once. */
+  /** Maximum number of waiting readers. */
   readonly waitersMax: number;
   requestReadIndex(context: bigint): void;
   appliedIndex(): LogIndex;
@@ -24,7 +26,7 @@ export interface ReadBarrierOptions {
 }
 
 interface Waiter {
-  /** Waits for the applier, too. */
+  /** True if the waiter also waits until the read index is applied. */
   readonly reads: boolean;
   readonly resolve: () => void;
   readonly reject: (error: EtcdError) => void;
@@ -34,7 +36,10 @@ interface Waiter {
 
 interface Round {
   readonly waiters: Waiter[];
-  /** Any of the contexts sent for this round is good: all were sent after its last reader had arrived. */
+  /**
+   * Any of the contexts sent for this round is good: all were sent after its last reader had
+   * arrived.
+   */
   readonly contexts: bigint[];
   readonly startedMs: number;
   index: LogIndex | undefined;
@@ -47,7 +52,7 @@ const RETRY_MS = 500;
 export class ReadBarrier {
   readonly #options: ReadBarrierOptions;
   #next: Waiter[] = [];
-  /** Asked, not confirmed. */
+  /** The round that awaits confirmation. */
   #round: Round | undefined;
   /** Confirmed, waiting for the applier; ascending by index. */
   #confirmed: Round[] = [];
@@ -59,14 +64,16 @@ export class ReadBarrier {
     this.#options = options;
   }
 
-  /** Resolves when the local state includes everything that was committed when the call was made. */
+  /**
+   * Resolves when the local state includes everything that was committed when the call was made.
+   */
   wait(signal?: Ending): Promise<void> {
     return this.#join(true, this.#options.waitersMax, signal);
   }
 
   /**
-   * Resolves when a quorum has confirmed the leader after the call was made. Does not wait for the applier, and there is room when readers are refused already:
-   * leases are kept alive by it.
+   * Resolves when a quorum has confirmed the leader after the call was made. Does not wait for the
+   * apply loop. Its limit is higher than that of readers, because lease keep-alives depend on it.
    */
   confirm(signal?: Ending): Promise<void> {
     return this.#join(false, 2 * this.#options.waitersMax, signal);
@@ -121,7 +128,10 @@ export class ReadBarrier {
     });
   }
 
-  /** Leadership moved: a round that waits for confirmation may never get it, and its readers are told so at once. */
+  /**
+   * Fails the unconfirmed round immediately, because it may never be confirmed after a leader
+   * change.
+   */
   onLeaderChanged(): void {
     const round = this.#round;
     if (round !== undefined) {
@@ -133,7 +143,10 @@ export class ReadBarrier {
     if (this.#next.length > 0) this.#begin();
   }
 
-  /** The leader can answer now (it has committed in its term): ask again without waiting for the retry. */
+  /**
+   * Resends the request without waiting for the retry timer, once the leader has committed in its
+   * term.
+   */
   retryNow(): void {
     if (this.#round !== undefined) this.#ask(this.#round);
   }
@@ -184,7 +197,7 @@ export class ReadBarrier {
     this.#ask(round);
   }
 
-  /** The applier is stuck: its readers must not wait for ever. */
+  /** Times out readers when the apply loop is stuck. */
   #expireConfirmed(round: Round): void {
     this.#confirmed = this.#confirmed.filter((one) => one !== round);
     this.#options.onFailed?.();

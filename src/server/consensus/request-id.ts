@@ -6,9 +6,12 @@ const LOW_BITS = 48;
 const LOW_MAX = 2 ** LOW_BITS;
 
 /**
- * Unique ids for requests and generated leases: the low 16 bits of the member id on top, then a 48-bit counter that begins at a random number with every start.
- * What an earlier life put into the log is applied while this one already has requests of its own, and must never be taken for the answer to one of them. The
- * time of the start, which would also be unique on most machines, is not on one whose clock comes up with the same time at every boot, or was set back.
+ * Generates unique IDs for requests and leases: the low 16 bits of the member ID, followed by a
+ * 48-bit counter that starts at a random value.
+ *
+ * Entries proposed before a restart are applied while new requests are pending, and must never be
+ * mistaken for them. The start time would be a poor seed: some machines boot with the same time
+ * every time, and clocks can be set back.
  */
 export class RequestIdGenerator {
   readonly #prefix: number;

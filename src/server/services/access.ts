@@ -1,6 +1,7 @@
 /**
- * Who calls, and whether they may: the part of the checks that comes before replication and around reads (docs/reference/semantics.md, "Users and rights"). What changes
- * keys is checked again, and decided, when it is applied. With authentication off everything here passes and no token is looked at.
+ * Authentication and permission checks before replication and around reads (see
+ * docs/reference/semantics.md). Writes are checked again at apply time, and that check decides.
+ * With authentication disabled, every check passes and tokens are ignored.
  */
 
 import { rpcError } from "../../api/rpc-errors.ts";
@@ -13,7 +14,7 @@ export interface AccessOptions {
   /** The current one: a snapshot from the leader replaces it. */
   auth(): AuthStore;
   readonly tokens: TokenProvider<Ending>;
-  /** The names of verified client certificates count. */
+  /** Use the CN of a verified client certificate as the user name. */
   readonly clientCertAuth: boolean;
 }
 
@@ -29,7 +30,8 @@ export class Access {
   }
 
   /**
-   * Who calls; undefined when they do not say, or when nobody needs to. A promise only when something has to be waited for.
+   * Identifies the caller. Undefined without credentials or with authentication disabled. Returns a
+   * promise only if it has to wait.
    * @throws invalid-auth-token
    */
   identify(context: CallContext): Identity | undefined | Promise<Identity> {
@@ -42,7 +44,7 @@ export class Access {
     return undefined;
   }
 
-  /** What they may do with keys, by the state of now. */
+  /** The caller's current permissions on keys. */
   rightsOf(who: Identity | undefined): Rights {
     return this.#options.auth().rightsOf(who?.username ?? "", who?.revision ?? 0);
   }
@@ -56,12 +58,12 @@ export class Access {
     return this.#options.auth().revision;
   }
 
-  /** After a read: what it was allowed by must still hold. @throws auth-old-revision */
+  /** Checks after a read that the auth revision has not changed. @throws auth-old-revision */
   confirm(who: Identity | undefined): void {
     if (who !== undefined && who.revision !== 0 && who.revision !== this.#options.auth().revision) throw rpcError("auth-old-revision");
   }
 
-  /** For calls that anybody may make who says who they are. @throws user-empty, invalid-auth-token */
+  /** Requires any authenticated user. @throws user-empty, invalid-auth-token */
   async requireUser(context: CallContext): Promise<Identity | undefined> {
     if (!this.enabled) return undefined;
     const who = await this.identify(context);
@@ -69,7 +71,10 @@ export class Access {
     return who;
   }
 
-  /** For calls of administrators. @throws user-empty, user-not-found, permission-denied, invalid-auth-token */
+  /**
+   * For calls of administrators. @throws user-empty, user-not-found, permission-denied,
+   * invalid-auth-token
+   */
   async requireRoot(context: CallContext): Promise<void> {
     if (!this.enabled) return;
     const who = await this.identify(context);

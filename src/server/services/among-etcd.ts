@@ -1,4 +1,4 @@
-/** What members of etcd would not all apply in the same way, so that it must not get into a log that they share. */
+/** Rejects requests that etcd members would apply inconsistently in a mixed cluster. */
 import type { TxnRequest } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
@@ -14,7 +14,11 @@ export class SplittingRequestError extends EtcdError {
   }
 }
 
-/** Before 3.7 only the member that was asked looks whether the revision of a range is still there; the others write in any case. @throws SplittingRequestError */
+/**
+ * Before etcd 3.7, only the member that received the request checks that a range's revision still
+ * exists. The others apply the writes regardless.
+ * @throws SplittingRequestError
+ */
 export function requireSameEverywhere(request: TxnRequest, clusterVersion: string | undefined): void {
   if (/^3\.[0-6]\./.test(clusterVersion ?? "") && readsPast(request)) throw new SplittingRequestError();
 }

@@ -22,8 +22,8 @@ export interface AuthPorts {
 }
 
 /**
- * The Auth service. Everything goes through the log, also what only looks. A password in clear goes nowhere but to the hasher:
- * neither into the log, nor to other members, nor into a line of the log file.
+ * The Auth service. Every request goes through the log, including reads. A plaintext password is
+ * passed only to the hasher: it is never replicated, sent to a peer or logged.
  */
 export function createAuthService(core: AuthCore, ports: AuthPorts): AuthService {
   const { passwords, tokens, random, bcryptCost } = ports;
@@ -33,7 +33,7 @@ export function createAuthService(core: AuthCore, ports: AuthPorts): AuthService
     return core.propose<Applied<AuthResults[Kind]>>(request as RaftRequest, context);
   }
 
-  /** For changes whose answer says nothing but that they happened. */
+  /** For changes whose response has only a header. */
   async function change(request: RaftRequestOf<AuthRequestKind>, context: CallContext): Promise<{ header: api.ResponseHeader }> {
     core.admit(context);
     const { revision } = await propose(request, context);
@@ -59,9 +59,9 @@ export function createAuthService(core: AuthCore, ports: AuthPorts): AuthService
       await checkLogin(name, password, signal);
       const { secret, replicated } = tokens.prepare();
       const body = api.InternalAuthenticateRequest.create({ name, simpleToken: core.byEtcdRules ? secret : replicated });
-      // Whoever logs in need not be anybody yet: a token beside it is not looked at.
+      // A login needs no identity, so any token sent with it is ignored.
       const { response, revision } = await propose(raftRequest("authenticate", body), { signal });
-      // The user may have got another password between the check and the log: then only a check of the new one counts.
+      // The password may have changed between the check and the apply. If so, check again.
       if (response.revision !== checked) continue;
       return api.AuthenticateResponse.create({ header: core.header(revision), token: await tokens.issue(response, secret) });
     }
@@ -72,14 +72,14 @@ export function createAuthService(core: AuthCore, ports: AuthPorts): AuthService
     const { auth } = core.state;
     if (!auth.enabled) throw rpcError("auth-not-enabled");
     const record = auth.passwordOf(name);
-    // As much work for an unknown user as for a wrong password, so that the time taken tells nobody which it was.
+    // Do the same work for an unknown user as for a wrong password, to avoid a timing leak.
     const hash = record === undefined || record.hash === "" ? impossibleHash(bcryptCost) : record.hash;
     const fits = await passwords.verify(password, hash, signal);
     if (record?.noPassword === true) throw rpcError("no-password-user");
     if (record === undefined || !fits) throw rpcError("auth-failed");
   }
 
-  /** The replicated form of a new password. @throws password-too-long, and what keeps the caller from administering */
+  /** Hashes a new password for replication. @throws password-too-long, permission errors */
   async function hashNew(password: string, context: CallContext): Promise<string> {
     checkPassword(password);
     await requireLikelyRoot(context);
@@ -88,8 +88,8 @@ export function createAuthService(core: AuthCore, ports: AuthPorts): AuthService
   }
 
   /**
-   * Hashing is dear, so strangers must not cause it. What really decides is the state when the change is applied; a member that lags behind looks again when it
-   * has caught up.
+   * Hashing is expensive, so only root may trigger it. The authoritative check happens at apply
+   * time. A lagging member catches up and checks again before it rejects the caller.
    */
   async function requireLikelyRoot(context: CallContext): Promise<void> {
     const who = await core.access.identify(context);
@@ -100,7 +100,7 @@ export function createAuthService(core: AuthCore, ports: AuthPorts): AuthService
     core.state.auth.requireAdmin(username);
   }
 
-  /** With the request timeout, which ends what the caller's own signal does not. */
+  /** Runs `work` until the request timeout or the caller's cancellation. */
   async function within<Result>(context: CallContext, work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
     const deadline = core.deadline(context);
     try {

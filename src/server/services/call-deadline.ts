@@ -3,7 +3,10 @@ import { addAbortListener, type Ending, removeAbortListener } from "../../base/a
 import type { Clock, Timer } from "../../base/clock.ts";
 import { LightAbort } from "../../base/light-abort.ts";
 
-/** Of work that is done in a caller's name. Ends with the call, or after `timeoutMs` with etcd's timeout; `done` lets go of both. */
+/**
+ * A signal for work done on a caller's behalf. It aborts when the call ends, or after `timeoutMs`
+ * with etcd's timeout error. `done` releases the timer and the listener.
+ */
 export class CallDeadline extends LightAbort {
   readonly token: string | undefined;
   readonly #caller: Ending | undefined;

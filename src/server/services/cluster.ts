@@ -88,7 +88,8 @@ export function createClusterService(core: ClusterCore): ClusterService {
       const barrier = core.linearizable(endingOf(context));
       if (barrier !== undefined) await barrier;
     } else {
-      // A change that is known to be committed waits for one more sync before it is applied. A member that is stuck tells what it has.
+      // A committed change waits for one more fsync before it is applied. A stuck member returns
+      // its current list.
       await core.caughtUp(context.signal).catch(() => undefined);
     }
     await core.access.requireUser(context);
@@ -105,7 +106,10 @@ export function createClusterService(core: ClusterCore): ClusterService {
     return response;
   }
 
-  /** `check` first runs on the local state, because its error is more useful than a timeout when there is no quorum. */
+  /**
+   * `check` first runs on the local state, because its error is more useful than a timeout when
+   * there is no quorum.
+   */
   async function checkChange(context: CallContext, check: () => Promise<void>): Promise<void> {
     await core.access.requireRoot(context);
     const checked = core.state.confState;
@@ -117,7 +121,10 @@ export function createClusterService(core: ClusterCore): ClusterService {
   return { memberAdd, memberRemove, memberUpdate, memberList, memberPromote };
 }
 
-/** Id 0 stands for "none" everywhere, so it cannot be a member, and raft must never be asked about it. */
+/**
+ * Id 0 stands for "none" everywhere, so it cannot be a member, and raft must never be asked about
+ * it.
+ */
 function refuseNobody(id: MemberId): void {
   if (id === NO_MEMBER) throw rpcError("member-not-found");
 }
@@ -161,8 +168,8 @@ async function promote(core: ClusterCore, id: MemberId, context: CallContext): P
 }
 
 /**
- * The promotion is done when it is applied here, but until it is applied there the member refuses clients as a learner: who promotes a member and then talks to it
- * should not see that. Waits for a moment only, and for nothing that cannot be had.
+ * Waits briefly, best effort, until the promoted member has applied its promotion. Until then it
+ * rejects clients as a learner, which would surprise a caller that promotes it and then uses it.
  */
 async function untilPromotedThere(core: ClusterCore, id: MemberId, signal: AbortSignal | undefined): Promise<void> {
   if (id === core.memberId) return;

@@ -1,6 +1,7 @@
 /**
- * What the Lock and Election services stand on, and what both share: ownership keys under a prefix, ordered by creation. Everything goes
- * through the ordinary services, with the caller's identity. Recipes of etcd's client/v3/concurrency (key.go, mutex.go, election.go).
+ * Shared code of the Lock and Election services: ownership keys under a prefix, ordered by create
+ * revision. All operations use the ordinary services with the caller's identity. The recipes are
+ * those of etcd's client/v3/concurrency (key.go, mutex.go, election.go).
  */
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
@@ -15,7 +16,7 @@ export interface CoordinationPort {
   readonly watch: WatchService;
 }
 
-/** Seconds of the lease that is granted to callers who bring none. Nobody renews or revokes it. */
+/** TTL of the lease granted to a caller that passes none. It is never kept alive or revoked. */
 const IMPLICIT_LEASE_TTL_SECONDS = 60;
 
 /** An error of Lock or Election: the text of what went wrong, with code Unknown. */
@@ -27,8 +28,8 @@ export class CoordinationError extends EtcdError {
 }
 
 /**
- * As the error leaves the service: all codes become Unknown, except that a caller who gave up or ran out of time hears just that.
- * Anything that is not an EtcdError is a bug and stays as it is.
+ * Maps every error code to Unknown, except cancellations and exceeded deadlines. An error that is
+ * not an EtcdError is a bug and is returned unchanged.
  */
 export function coordinationError(error: unknown, context: CallContext): unknown {
   if (context.signal?.aborted === true) return callersEnd(context.signal);
@@ -41,7 +42,7 @@ function callersEnd(signal: AbortSignal): EtcdError {
   return EtcdError.is(reason) ? reason : rpcError("canceled");
 }
 
-/** Runs one call; its errors come out as they have to. */
+/** Runs a call and maps its errors with {@link coordinationError}. */
 export async function coordinate<Result>(context: CallContext, call: () => Promise<Result>): Promise<Result> {
   try {
     return await call();
@@ -96,8 +97,9 @@ export function deleteCreatedAt(
 }
 
 /**
- * The caller is gone, or its turn cannot come: its key must not stand in the way of others. Without the caller's signal, which is over;
- * the services' own timeouts bound it. If it fails, the lease removes the key.
+ * Deletes the key of a caller that gave up, so that it does not block others. The caller's signal
+ * may be aborted, so only the services' own timeouts apply. If the delete fails, the lease removes
+ * the key.
  */
 export async function withdraw(port: CoordinationPort, key: Uint8Array, revision: Revision, context: CallContext): Promise<void> {
   try {
@@ -108,8 +110,8 @@ export async function withdraw(port: CoordinationPort, key: Uint8Array, revision
 }
 
 /**
- * Waits until no key under the name is older than the one created at `revision`: always for the newest of the older ones, so that each
- * release wakes one waiter and not all of them.
+ * Waits until no key under the name is older than the one created at `revision`. Each waiter
+ * watches only its predecessor, so a release wakes one waiter.
  */
 export async function waitForTurn(port: CoordinationPort, name: Uint8Array, revision: Revision, context: CallContext): Promise<void> {
   const older = api.RangeRequest.create({
@@ -127,15 +129,19 @@ export async function waitForTurn(port: CoordinationPort, name: Uint8Array, revi
   }
 }
 
-/** Returns when `key`, which existed at `revision`, may be gone: look again. */
+/**
+ * Returns when `key`, which existed at `revision`, may have been deleted. The caller must check
+ * again.
+ */
 async function waitForDelete(port: CoordinationPort, key: Uint8Array, revision: Revision, context: CallContext): Promise<void> {
   const request = api.WatchCreateRequest.create({ key, startRevision: revision + 1, filters: [api.FilterType.NOPUT] });
   for await (const response of watchResponses(port, request, context)) if (response === "compacted" || response.events.length > 0) return;
 }
 
 /**
- * The responses of one watcher that bring events. Ends after "compacted": what comes next in the history is gone, so look at the present.
- * @throws lost-watcher when the stream ends for no reason.
+ * Yields a watcher's responses that have events. Ends after "compacted", when the caller must read
+ * the current state.
+ * @throws lost-watcher if the stream ends unexpectedly
  */
 export async function* watchResponses(
   port: CoordinationPort,

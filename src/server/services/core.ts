@@ -1,4 +1,4 @@
-/** What the services need of the member they serve. One object, made by the assembly; services never see the member itself. */
+/** The interface through which the services use their member. `server.ts` implements it. */
 
 import type * as api from "../../api/index.ts";
 import type { MemberChange, MemberRecord } from "../../api/member-change.ts";
@@ -19,7 +19,7 @@ import type { LeaseKeeper } from "../upkeep/lease-keeper.ts";
 import type { Access } from "./access.ts";
 import type { CallContext } from "./services.contract.ts";
 
-/** Work whose duration operators look at. */
+/** Operations whose duration is exported as a metric. */
 export type TimedWork =
   | "wal-write"
   | "defragmentation"
@@ -48,7 +48,7 @@ export interface ServiceCore {
   readonly access: Access;
   /** The current one: a snapshot from the leader replaces it. */
   readonly state: State;
-  /** Etcd members have, or may get, what is proposed now. */
+  /** True if new proposals may be replicated to etcd members. */
   readonly byEtcdRules: boolean;
   readonly term: Term;
   /** NO_MEMBER when none is known. */
@@ -60,36 +60,46 @@ export interface ServiceCore {
   readonly commitIndex: LogIndex;
   raftStatus(): RaftStatus;
   /**
-   * Refuses what this member must not serve now: stopped, being healed (unless `healingMay`), learner (unless `learnerMay`), no leader for a call that requires
-   * one.
+   * Throws if the member cannot serve the call: it is stopped, is being healed (unless
+   * `healingMay`), is a learner (unless `learnerMay`), or has no leader and the call requires one.
    */
   admit(context: CallContext, options?: { learnerMay?: boolean; healingMay?: boolean }): void;
-  /** Why this member serves nobody although it runs; undefined when it serves. */
+  /** Why this running member cannot serve clients. Undefined if it can. */
   readonly outage: string | undefined;
   /** Why this member is not ready, although it still serves; undefined while its disk keeps up. */
   readonly diskProblem: string | undefined;
-  /** Undefined when local state may be read at once, else resolves when it may. */
+  /** Resolves when a local read is linearizable. Undefined if it already is. */
   linearizable(signal: Ending | undefined): Promise<void> | undefined;
-  /** Replicates the request in the caller's name. Rejects with invalid-auth-token before it is proposed. */
+  /**
+   * Replicates the request in the caller's name. Rejects with invalid-auth-token before it is
+   * proposed.
+   */
   propose<Result>(request: RaftRequest, context: CallContext): Promise<Result>;
   proposeMemberChange(change: Omit<MemberChange, "requestId">, context: CallContext): Promise<readonly MemberRecord[]>;
-  /** Asks another member; rejects with its EtcdError. */
+  /** Sends a request to another member. Rejects with that member's EtcdError. */
   askPeer(to: MemberId, kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Promise<Uint8Array>;
-  /** Monotonic ms since when that peer has been connected; undefined when it is not. This member itself is always connected. */
+  /**
+   * Monotonic ms since when that peer has been connected; undefined when it is not. This member
+   * itself is always connected.
+   */
   activeSince(member: MemberId): number | undefined;
   transferLeader(to: MemberId, context: CallContext): Promise<void>;
   /** Ends with the call's signal, the request timeout, or the member. */
   deadline(context: CallContext): PeerRequestOptions & { done(): void };
-  /** Resolves when the applied index has reached the commit index of now; rejects after a second. */
+  /**
+   * Resolves when the applied index has reached the commit index of now; rejects after a second.
+   */
   caughtUp(signal: AbortSignal | undefined): Promise<void>;
   /**
-   * Runs `read` on the present state, and once more on the new one when a state from the leader has taken its place meanwhile. Waits for that as long as a request
-   * may take; then rejects with timeout-waiting-applied. Rejects with auth-old-revision when the new state has other users or rights: the caller was let in by the old.
+   * Runs `read` on the current state, and again if a snapshot replaces the state meanwhile. Rejects
+   * with timeout-waiting-applied if the installation exceeds the request timeout. Rejects with
+   * auth-old-revision if the new state has a different auth revision, because the caller was
+   * authorized against the old one.
    */
   reading<Result>(signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result>;
   header(revision: Revision): api.ResponseHeader;
   raiseNoSpace(): void;
-  /** Resolves in a later turn of the event loop. */
+  /** Resolves in a later event-loop iteration. */
   yieldNow(): Promise<void>;
   /** For metrics. */
   onRead(kind: "Range" | "ReadonlyTxn", ok: boolean, milliseconds: number): void;

@@ -20,7 +20,10 @@ import {
 } from "./coordination-port.ts";
 import type { CallContext, ElectionService } from "./services.contract.ts";
 
-/** The Election service (v3election): the leader is whoever created the oldest key under `name/`; its value is what it proclaims. */
+/**
+ * The Election service (v3election). The leader is the creator of the oldest key under `name/`, and
+ * that key holds the proclaimed value.
+ */
 export function createElectionService(port: CoordinationPort): ElectionService {
   /** Puts a leader's value if it still leads. */
   async function proclaimAs(
@@ -64,7 +67,8 @@ export function createElectionService(port: CoordinationPort): ElectionService {
     try {
       await waitForTurn(port, name, revision, context);
     } catch (error) {
-      // Only a caller that is gone gives up the candidacy; after any other error it can campaign again with the same key.
+      // Only a caller that is gone gives up the candidacy; after any other error it can campaign
+      // again with the same key.
       if (context.signal?.aborted === true) await withdraw(port, key, revision, context);
       throw error;
     }
@@ -82,7 +86,7 @@ export function createElectionService(port: CoordinationPort): ElectionService {
   async function resign(request: api.ResignRequest, context: CallContext): Promise<api.ResignResponse> {
     const { leader } = request;
     if (leader === undefined) throw rpcError("leader-field-required");
-    // As the reference does, although nothing hangs on this lease.
+    // Matches etcd, although no key is attached to this lease.
     await leaseFor(port, leader.lease, context);
     const { header } = await deleteCreatedAt(port, leader.key, leader.rev, context);
     return api.ResignResponse.create({ header });
@@ -102,7 +106,7 @@ export function createElectionService(port: CoordinationPort): ElectionService {
         const { header, kvs } = await port.kv.range(ownerRange(request.name), context);
         let current = kvs[0] === undefined ? undefined : api.LeaderResponse.create({ header, kv: kvs[0] });
         current ??= await firstLeader(port, request.name, header?.revision ?? 0, context);
-        // Undefined: what happened since the look at the store is compacted. The same as before: it was, while that leader was watched.
+        // After a compaction, the leader is either undefined or possibly the one already reported.
         if (current?.kv === undefined) continue;
         if (told === undefined || told.modRevision !== current.kv.modRevision || !equalBytes(told.key, current.kv.key)) yield current;
         told = current.kv;
@@ -125,7 +129,10 @@ export function createElectionService(port: CoordinationPort): ElectionService {
   };
 }
 
-/** The first candidate after `revision`, when there was none. Its header carries the revision of that very change. Undefined when compacted. */
+/**
+ * The first candidate after `revision`, when there was none. Its header carries the revision of
+ * that very change. Undefined when compacted.
+ */
 async function firstLeader(
   port: CoordinationPort,
   name: Uint8Array,
@@ -146,7 +153,10 @@ async function firstLeader(
   return undefined;
 }
 
-/** Every new value of a leader's key after `revision`, until the key is deleted or that history is compacted. */
+/**
+ * Every new value of a leader's key after `revision`, until the key is deleted or that history is
+ * compacted.
+ */
 async function* proclamations(
   port: CoordinationPort,
   key: Uint8Array,

@@ -1,12 +1,15 @@
-/** Services made from the tables of the API, for whoever passes calls on, refuses them or looks at them without knowing what they are about. */
+/**
+ * Builds services from the API's method tables, for generic wrappers that forward, reject or
+ * observe calls.
+ */
 import { type MethodDescriptor, SERVICE_METHODS } from "../../api/index.ts";
 import type { CallContext, Services } from "./services.contract.ts";
 
-/** Those that clients call. */
+/** The services that clients call. */
 export type ApiServices = Omit<Services, "health">;
 export type ServiceName = keyof ApiServices;
 
-/** As all methods are called; that of a watch has only a context, in the first place. */
+/** The signature of every method. A watch takes only a context, as its first argument. */
 type Call = (request: object, context: CallContext) => unknown;
 
 // Services and tables have the same names.
@@ -24,7 +27,7 @@ export function servicesFrom(make: (method: MethodDescriptor<object, object>, se
   return Object.fromEntries(services) as ApiServices;
 }
 
-/** Passes every call on to the services of the moment. */
+/** Forwards every call to the current services. */
 export function forwardingServices(now: () => Services): ApiServices {
   return servicesFrom((_method, service, name) => {
     let from: Services | undefined;
@@ -32,7 +35,7 @@ export function forwardingServices(now: () => Services): ApiServices {
     return (request: object, context: CallContext): unknown => {
       const services = now();
       if (call === undefined || services !== from) {
-        // Looked up once, because a look-up by name costs more than the rest of this way.
+        // Cached, because the lookup by name costs more than the rest of the forwarding.
         const of = services[service];
         call = (of as unknown as Readonly<Record<string, Call>>)[name]?.bind(of) as Call;
         from = services;

@@ -24,7 +24,7 @@ export interface ServicesPorts {
   linearizableProbe(options: { serializable: boolean; signal?: AbortSignal }): Promise<void>;
   versions(): { server: string; cluster: string; storage: string };
   onDefragment?(running: boolean): void;
-  /** No member runs etcd, or may. */
+  /** True if every member is known to run holdfast. */
   areAllOurs(): boolean;
   /** Every other member responds now. */
   reachesAll(): Promise<boolean>;

@@ -71,7 +71,10 @@ export function createKvService(core: KvCore): KvService {
     return response;
   }
 
-  /** Who reads, if they may. Undefined at once where authentication is off, to spare the most frequent call a turn. */
+  /**
+   * Authorizes the reader. Returns undefined synchronously with authentication disabled, to save an
+   * await on the hot path.
+   */
   function readerOf(request: api.RangeRequest, context: CallContext): Promise<Identity | undefined> | undefined {
     return core.access.enabled ? checkReader(request, context) : undefined;
   }
@@ -103,7 +106,7 @@ export function createKvService(core: KvCore): KvService {
     yield* streamRange(core, request, context, await readerOf(request, context));
   }
 
-  /** Not async: the most frequent write is spared what that allocates. */
+  /** Not async, to avoid allocations on the hot path. */
   function put(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
     try {
       core.admit(context);
@@ -137,7 +140,7 @@ export function createKvService(core: KvCore): KvService {
       core.state.store.checkTxn(request, config.maxTxnOps, core.byEtcdRules);
       if (isReadOnly(request)) return timedReadTxn(request, context);
       if (core.byEtcdRules) requireSameEverywhere(request, core.state.clusterVersion);
-      // With an alarm a transaction may be refused that would only read.
+      // With an active alarm, even a transaction whose comparison fails may have to be rejected.
       const key = core.state.alarms.any ? undefined : swappedKey(request);
       return key === undefined ? replicateTxn(request, context) : swaps.run(key, request, context);
     } catch (error) {
@@ -186,7 +189,7 @@ export function createKvService(core: KvCore): KvService {
     return readTxnHere(request, context, request);
   }
 
-  /** From the local state as it is. The caller needs the rights for all of `asked`. */
+  /** Reads the local state without ReadIndex. The caller needs permissions for all of `asked`. */
   async function readTxnHere(request: api.TxnRequest, context: CallContext, asked: api.TxnRequest): Promise<api.TxnResponse> {
     let who: Identity | undefined;
     if (core.access.enabled) {
@@ -259,13 +262,16 @@ function signalOption(context: CallContext): { signal?: AbortSignal } {
   return context.signal === undefined ? {} : { signal: context.signal };
 }
 
-/** What `rangeNow` cannot answer. */
+/** The slow path for ranges that `rangeNow` cannot serve. */
 async function rangeLater(core: KvCore, request: api.RangeRequest, context: CallContext, encoded = false): Promise<api.RangeResponse> {
   const response = await core.reading(context.signal, ({ store }) => store.range(request, { ...signalOption(context), encoded }));
   return context.isEncoded === true ? response : await inSlices(plainRange(response), core.state.slicer());
 }
 
-/** Chunks at one pinned revision: the key limit follows the encoded size of the chunk before (docs/reference/semantics.md, "Ranges"). */
+/**
+ * Chunks at one pinned revision: the key limit follows the encoded size of the chunk before
+ * (docs/reference/semantics.md, "Ranges").
+ */
 async function* streamRange(
   core: KvCore,
   request: api.RangeRequest,

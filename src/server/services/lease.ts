@@ -40,7 +40,10 @@ const GRANT_COST_BYTES = 64;
 /** The Lease service (docs/reference/semantics.md, "Leases"). */
 export function createLeaseService(core: LeaseCore): LeaseService {
   const { electionMs, heartbeatMs } = core.config;
-  /** Raised before it is replicated: other members may have other timings, and all must grant the same. */
+  /**
+   * The TTL is raised to this minimum before replication, because members with different timeouts
+   * must grant the same TTL.
+   */
   const ttlMin = minimumTtlSeconds(Math.floor(electionMs / heartbeatMs), heartbeatMs);
 
   async function leaseGrant(request: api.LeaseGrantRequest, context: CallContext): Promise<api.LeaseGrantResponse> {
@@ -68,7 +71,7 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     core.admit(context);
     if (core.access.enabled) {
       const who = await core.access.requireUser(context);
-      // What is attached to a lease that is not known here yet cannot be checked here yet.
+      // The lease's keys can be checked only after its grant has been applied here.
       if (!core.state.lessor.exists(request.id as LeaseId)) await core.caughtUp(context.signal);
       const { lessor } = core.state;
       await inSlices(checkLeaseWrite(core.access.leaseRightsOf(who), request.id as LeaseId, lessor), core.state.slicer(context.signal));
@@ -79,7 +82,10 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     return api.LeaseKeepAliveResponse.create({ header: core.header(revision), id: request.id, ttl });
   }
 
-  /** The first attempt, without the AbortSignal that `onLeader` needs for its retries. Undefined: retry. */
+  /**
+   * The first attempt, without the AbortSignal that `onLeader` needs for its retries. Undefined:
+   * retry.
+   */
   async function renewDirectly(request: api.LeaseKeepAliveRequest, context: CallContext): Promise<number | undefined> {
     const { leader } = core;
     if (leader === NO_MEMBER) return undefined;
@@ -105,7 +111,8 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     if (request.keys) await inSlices(checkLeaseRead(rights, id, core.state.lessor), core.state.slicer(context.signal));
     const response = await onLeader(core, LEASE_TIME_TO_LIVE, request, context);
     if (core.access.enabled && core.access.revision !== revision) throw rpcError("auth-old-revision");
-    // The leader may know of more keys than this member did (docs/internals/failure-catalogue.md: BA7).
+    // The leader may know of more keys than this member did (docs/internals/failure-catalogue.md:
+    // BA7).
     if (request.keys && !rights.unlimited) await inSlices(checkKeys(rights, response.keys), core.state.slicer(context.signal));
     response.header = core.header(core.state.store.revision);
     return response;
@@ -127,7 +134,7 @@ export function createLeaseService(core: LeaseCore): LeaseService {
   return { leaseGrant, leaseRevoke, leaseKeepAlive, leaseTimeToLive, leaseLeases };
 }
 
-/** Whoever lists leases learns which keys live by them, so all keys that do must be readable. */
+/** Listing leases reveals their keys, so the caller must be able to read every attached key. */
 export async function requireAllLeases(core: LeaseCore, who: Identity | undefined, ids: Iterable<LeaseId>, slicer: Slicer): Promise<void> {
   const rights = core.access.leaseRightsOf(who);
   if (rights.unlimited) return;
@@ -186,7 +193,8 @@ export const LEASE_TIME_TO_LIVE: LeaderCall<api.LeaseTimeToLiveRequest, api.Leas
     const grantedTtl = lessor.grantedTtl(id);
     if (grantedTtl === undefined) return api.LeaseTimeToLiveResponse.create({ id, ttl: -1 });
     const ttl = lessor.remainingTtl(id, core.leases.nowMs());
-    // Demoted between the check and here: a follower knows no remaining time (docs/internals/failure-catalogue.md: BL4).
+    // Demoted between the check and here: a follower knows no remaining time
+    // (docs/internals/failure-catalogue.md: BL4).
     if (ttl === undefined) throw rpcError("leader-changed");
     if (!request.keys) return api.LeaseTimeToLiveResponse.create({ id, ttl, grantedTtl });
     const slicer = core.state.slicer(signal);

@@ -16,8 +16,9 @@ import {
 import type { CallContext, LockService } from "./services.contract.ts";
 
 /**
- * The Lock service (v3lock): the owner is whoever created the oldest key under `name/`. Mutual exclusion holds inside the store only:
- * a holder whose lease ended does not know it. Guard what is written elsewhere by the create revision of the returned key.
+ * The Lock service (v3lock). The owner is the creator of the oldest key under `name/`. Mutual
+ * exclusion holds only inside the store, because a holder is not notified when its lease expires.
+ * Use the create revision of the returned key as a fencing token for external writes.
  */
 export function createLockService(port: CoordinationPort): LockService {
   async function acquire(request: api.LockRequest, context: CallContext): Promise<api.LockResponse> {
@@ -43,7 +44,8 @@ export function createLockService(port: CoordinationPort): LockService {
       await withdraw(port, key, revision, context);
       throw error;
     }
-    // The lease may have ended meanwhile, and a key of the same name may be another's: only this very key makes an owner (promise X1).
+    // The lease may have expired, and another caller may have recreated the key. Only the original
+    // key confers ownership (promise X1).
     if (read.kvs[0]?.createRevision !== revision) throw rpcError("mutex-session-expired");
     return api.LockResponse.create({ header: read.header, key });
   }

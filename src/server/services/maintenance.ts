@@ -80,7 +80,8 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
         await core.state.defragment();
       } catch (error) {
         if (!EtcdError.is(error) || error.reason !== "backend-closed") throw error;
-        // A state from the leader has taken its place, which was written anew as a whole; or the member stops, which this tells.
+        // Either a snapshot replaced the store with a freshly written one, or the member is
+        // stopping and `admit` throws.
         core.admit({});
       } finally {
         ports.onDefragment(false);
@@ -145,7 +146,7 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
   return { alarm, status, defragment, hash, hashKv, snapshot, moveLeader, downgrade };
 }
 
-/** What this member says of itself, to whoever may ask. */
+/** This member's status. The caller checks permissions. */
 export function statusHere(core: MaintenanceCore): api.StatusResponse {
   const { state, config } = core;
   const raft = core.raftStatus();

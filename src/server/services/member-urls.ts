@@ -3,7 +3,8 @@ import { rpcError } from "../../api/rpc-errors.ts";
 const SCHEMES = new Set(["http:", "https:"]);
 
 /**
- * Peer URLs as MemberAdd takes them: at least one; scheme http or https with host:port and no path, or unix or unixs with a path. Returns them sorted.
+ * Peer URLs as MemberAdd takes them: at least one; scheme http or https with host:port and no path,
+ * or unix or unixs with a path. Returns them sorted.
  * @throws bad-member-urls
  */
 export function checkMemberUrls(urls: readonly string[]): string[] {

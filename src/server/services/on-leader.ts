@@ -1,4 +1,4 @@
-/** Calls that only the leader can answer: every member takes them, and passes them on. */
+/** Forwards requests that only the leader can serve. Any member accepts them. */
 import type { MessageType } from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { endingOf } from "../../base/abort-listeners.ts";
@@ -10,7 +10,7 @@ import type { ServiceCore } from "./core.ts";
 import { LeaderBound } from "./leader-bound.ts";
 import type { CallContext } from "./services.contract.ts";
 
-/** One such call, for both ends of the way: `answer` is what the leader does, whoever was asked first. */
+/** Describes such a request for both sides. `answer` runs on the leader. */
 export interface LeaderCall<Request extends object, Response extends object, Core> {
   readonly kind: PeerRequestKind;
   readonly request: MessageType<Request>;
@@ -23,8 +23,9 @@ export type LeaderCore = Pick<ServiceCore, "clock" | "memberId" | "leader" | "te
 const RETRY_MS = 50;
 
 /**
- * Answers on the leader, else asks the leader, until the request timeout; again while there is none. `doneBefore` is asked what an error means behind a leader that did
- * not answer: that one may have done what the next finds done.
+ * Serves the request locally on the leader, and otherwise forwards it. Retries until the request
+ * timeout while there is no leader. `doneBefore` interprets an error that follows an unanswered
+ * attempt, because the previous leader may have executed the request.
  */
 export async function onLeader<Request extends object, Response extends object, Core extends LeaderCore>(
   core: Core,
@@ -51,7 +52,7 @@ export async function onLeader<Request extends object, Response extends object, 
       await pause(core.clock, RETRY_MS, signal, () =>
         core.leader === NO_MEMBER && isTimeout(signal) ? rpcError("no-leader") : signal.reason,
       );
-      // Stopped meanwhile, it will not hear of a leader again.
+      // A member that has stopped will never learn of a new leader.
       core.admit({});
     }
   } finally {
@@ -75,7 +76,7 @@ export async function askLeader<Request extends object, Response extends object,
   }
 }
 
-/** The other end: a member takes this one for the leader. */
+/** Serves a request that another member forwarded. */
 export async function answerAsLeader<Request extends object, Response extends object, Core>(
   core: Core,
   call: LeaderCall<Request, Response, Core>,
@@ -91,8 +92,8 @@ function isTimeout({ reason }: AbortSignal): boolean {
 }
 
 /**
- * Why a leader did not do what it was asked for, where whoever leads next may be asked again: it does not lead (any more, or not quite yet), is about to end, or
- * cannot be reached. In the last case ("peer-unavailable") it may have done it all the same.
+ * Errors after which the request may be retried with the next leader: the member is not the leader,
+ * is stopping, or is unreachable. After "peer-unavailable" the request may have been executed.
  */
 const REASONS: ReadonlySet<string> = new Set([
   "leader-changed",
@@ -103,7 +104,7 @@ const REASONS: ReadonlySet<string> = new Set([
   "server-stopped",
 ]);
 
-/** True when the same question may be put to the next leader. */
+/** True if the request may be retried with the next leader. */
 export function mayAskNextLeader(error: unknown): error is EtcdError {
   return EtcdError.is(error) && REASONS.has(error.reason);
 }

@@ -1,6 +1,9 @@
 /**
- * A large answer of the store holds its pairs as they lie in memory, and makes key and value when they are asked for: a million plain objects, with three arrays each, would
- * keep the garbage collector busy for as long as finding them took. Who encodes the answer needs no more; a program in the same process gets plain objects.
+ * Converts lazy key-values to plain objects for in-process clients.
+ *
+ * A large response references the stored rows and builds each key and value on access. A million
+ * plain objects with three arrays each would cost as much GC time as the read itself. The lazy form
+ * is enough for encoding.
  */
 import type { DeleteRangeResponse, KeyValue, RangeResponse, TxnResponse } from "../../api/index.ts";
 import { STEP_ITEMS, type Steps } from "../../base/steps.ts";
@@ -25,7 +28,7 @@ export function* plainTxn(response: TxnResponse): Steps<TxnResponse> {
   return response;
 }
 
-/** All of a list are of one kind. */
+/** The elements of a list are either all lazy or all plain. */
 function* makePlain(kvs: KeyValue[]): Steps<void> {
   if (kvs[0] === undefined || !isStoredPair(kvs[0])) return;
   for (let at = 0; at < kvs.length; at += 1) {

@@ -1,4 +1,7 @@
-/** When state may be read, and from which store: a state from the leader may take the place of the present one while somebody reads. */
+/**
+ * Decides when the state may be read, and retries a read if a snapshot replaces the store
+ * meanwhile.
+ */
 import { abortError, isRpcError, rpcError } from "../../api/rpc-errors.ts";
 import type { Ending } from "../../base/abort-listeners.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -32,7 +35,7 @@ export class Reads {
     this.#options = options;
   }
 
-  /** Undefined when local state may be read at once, else resolves when it may. */
+  /** Resolves when a local read is linearizable. Undefined if it already is. */
   linearizable(signal: Ending | undefined): Promise<void> | undefined {
     return this.leadsAlone ? undefined : this.#options.barrier.wait(signal);
   }
@@ -42,17 +45,16 @@ export class Reads {
     return this.#options.driver.readsLocally;
   }
 
-  /** Resolves when the applied index has reached the current commit index; rejects after a second. */
+  /**
+   * Resolves when the applied index has reached the current commit index; rejects after a second.
+   */
   async caughtUp(signal: AbortSignal | undefined): Promise<void> {
     const target = this.#options.driver.commit;
     if (this.#options.state().appliedIndex >= target) return;
     await this.#options.applyLoop.waitFor(target, CAUGHT_UP_MS, signal);
   }
 
-  /**
-   * Runs `read` on the present state, and once more on the new one when a state from the leader has taken its place meanwhile. Waits for that as long as a request
-   * may take; then rejects with timeout-waiting-applied. Rejects with auth-old-revision when the new state has other users or rights: the caller was let in by the old.
-   */
+  /** See `ServiceCore.reading`. */
   async reading<Result>(signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result> {
     const { clock, applyLoop, requestTimeoutMs } = this.#options;
     const end = clock.monotonicMs() + requestTimeoutMs;
@@ -65,14 +67,14 @@ export class Reads {
         const stopped = this.#options.stopped();
         if (stopped !== undefined) throw stopped;
       }
-      // What takes its place is further than it ever came.
+      // The snapshot's index is greater than the old state's applied index.
       await applyLoop.waitFor(state.appliedIndex + 1, Math.max(0, end - clock.monotonicMs()), signal);
       const { auth } = this.#options.state();
       if (auth.enabled && auth.revision !== state.auth.revision) throw rpcError("auth-old-revision");
     }
   }
 
-  /** A token of a login that is not applied here yet: it may be good. */
+  /** Waits until a token's login is applied here, because the token may be valid. */
   async waitForToken(index: LogIndex, signal: Ending | undefined): Promise<void> {
     if (signal?.aborted === true) throw abortError(signal);
     if (this.#pendingTokens >= PENDING_TOKENS_MAX) throw rpcError("too-many-requests");

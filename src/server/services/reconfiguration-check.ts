@@ -6,7 +6,8 @@
  *
  * One rule applies without the flag too: the voters that are not healing must be a quorum of the
  * new configuration. A healing member does not vote, and needs a quorum of the others to finish
- * (docs/internals/adr/0004-healing.md). A configuration that depends on it may never elect a leader again.
+ * (docs/internals/adr/0004-healing.md). A configuration that depends on it may never elect a leader
+ * again.
  */
 import type { MemberRecord } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";

@@ -1,19 +1,22 @@
 /**
- * Services: plain objects of functions over decoded requests. The JSON skin, the gRPC skin and the in-process client wrap these same
- * objects; nothing here knows a transport. Every function rejects with EtcdError only (other errors are bugs and stop the instance).
- * Implemented beside this file; the types stay here.
+ * The service interfaces: plain objects with functions that take decoded requests. The JSON
+ * gateway, the gRPC server and the in-process client all wrap the same objects, which know no
+ * transport. Functions reject only with EtcdError. Any other error is a bug and stops the member.
  */
 import type * as api from "../../api/index.ts";
 import type { LightEnding } from "../../base/abort-listeners.ts";
 
 export interface CallContext {
-  /** The caller went away or its deadline passed: the reason is an EtcdError (canceled / deadline exceeded) or anything else (treated as canceled). */
+  /**
+   * The caller went away or its deadline passed: the reason is an EtcdError (canceled / deadline
+   * exceeded) or anything else (treated as canceled).
+   */
   readonly signal?: AbortSignal | undefined;
-  /** The same as `signal` for whoever only listens, where a signal for each call would cost too much: see `endingOf`. */
+  /** A cheaper alternative to `signal` for code that only listens for the abort. See `endingOf`. */
   readonly ending?: LightEnding | undefined;
-  /** Monotonic ms when the caller's time is over; 0 or undefined if there is no such time. */
+  /** The caller's deadline in monotonic ms. 0 or undefined means none. */
   readonly deadlineMs?: number | undefined;
-  /** Told of time that the call had to wait for others by design, which makes it no slow one. */
+  /** Reports time spent in deliberate queueing, which does not make the request count as slow. */
   onWaited?(milliseconds: number): void;
   /** Auth token as sent (metadata `token` or `authorization`, "Bearer " removed). */
   readonly token?: string | undefined;
@@ -23,7 +26,7 @@ export interface CallContext {
   readonly requireLeader?: boolean | undefined;
   /** Metadata `client-api-version`, for metrics. */
   readonly clientApiVersion?: string | undefined;
-  /** The answer is encoded by its fields and goes to nobody else: pairs in it need not be plain objects. */
+  /** True if the response is only encoded, so its key-values need not be plain objects. */
   readonly isEncoded?: boolean | undefined;
   /** It is sent in wire form: a range may be answered by an `EncodedRange`. */
   readonly takesWire?: boolean | undefined;
@@ -40,28 +43,37 @@ export interface KvService {
 
 /** One bidirectional watch stream. */
 export interface WatchSession {
-  /** Requests are handled in the order of the calls. Never blocks; what cannot be taken is answered by a cancelled create. */
+  /**
+   * Requests are handled in the order of the calls. Never blocks; what cannot be taken is answered
+   * by a cancelled create.
+   */
   send(request: api.WatchRequest): void;
   /**
-   * Waits until there is something, then gives all that is ready (about `bytesMax` bytes at most, at least one response). Undefined: the stream has ended
-   * orderly. Rejects with the EtcdError that ends the stream (no leader, canceled ...). One call at a time.
+   * Waits for responses, then returns all that are ready: at least one, and about `bytesMax` bytes
+   * at most. Returns undefined after a normal close. Rejects with the EtcdError that ended the
+   * stream (no leader, canceled ...). Only one call may be pending.
    */
   next(bytesMax?: number): Promise<readonly api.WatchResponse[] | undefined>;
-  /** True while so many answers lie unread that no further request should be sent: read on first. Whoever goes on sending gets the stream ended. */
+  /**
+   * Backpressure: true while too many responses are unread. The caller must read before it sends
+   * more requests, or the stream is ended.
+   */
   readonly congested?: boolean;
   /** Removes all watchers; idempotent. Pending and later `next` calls give undefined. */
   close(): void;
 }
 
 export interface WatchService {
-  /** Throws at once when the call is refused (no leader, learner). */
+  /** Throws synchronously if the call is rejected (no leader, learner). */
   watch(context: CallContext): WatchSession;
 }
 
 export interface LeaseService {
   leaseGrant(request: api.LeaseGrantRequest, context: CallContext): Promise<api.LeaseGrantResponse>;
   leaseRevoke(request: api.LeaseRevokeRequest, context: CallContext): Promise<api.LeaseRevokeResponse>;
-  /** One renewal; the skins run a stream of them in order. A rejection ends the stream. */
+  /**
+   * One keep-alive. The transports process a stream of them in order. A rejection ends the stream.
+   */
   leaseKeepAlive(request: api.LeaseKeepAliveRequest, context: CallContext): Promise<api.LeaseKeepAliveResponse>;
   leaseTimeToLive(request: api.LeaseTimeToLiveRequest, context: CallContext): Promise<api.LeaseTimeToLiveResponse>;
   leaseLeases(request: api.LeaseLeasesRequest, context: CallContext): Promise<api.LeaseLeasesResponse>;
@@ -119,18 +131,24 @@ export interface ElectionService {
   resign(request: api.ResignRequest, context: CallContext): Promise<api.ResignResponse>;
 }
 
-/** What the health endpoints ask. */
+/** The data source of the health endpoints. */
 export interface HealthService {
   /** Active alarms, by name and member. */
   alarms(): readonly { readonly memberId: bigint; readonly alarm: "NOSPACE" | "CORRUPT" | "UNKNOWN" }[];
   /** 0n when there is none. */
   leader(): bigint;
   isLearner(): boolean;
-  /** Why this member serves nobody at present, although its listeners are open (out of space, being healed); undefined when it serves. */
+  /**
+   * Why this member cannot serve clients although it listens (disk full, being healed). Undefined
+   * if it can.
+   */
   outage(): string | undefined;
-  /** A defragmentation runs, and clients are to go elsewhere meanwhile: only with that feature gate. */
+  /** True during a defragmentation if the feature gate StopGRPCServiceOnDefrag is enabled. */
   defragmenting(): boolean;
-  /** A range of limit 1, keys only, with root authority. Rejects with the error that a client would see. */
+  /**
+   * A range of limit 1, keys only, with root authority. Rejects with the error that a client would
+   * see.
+   */
   probeRead(options: { serializable: boolean; signal?: AbortSignal }): Promise<void>;
   versions(): { readonly server: string; readonly cluster: string; readonly storage: string };
 }

@@ -1,8 +1,9 @@
 /**
- * Transactions that write if a key is still what their caller has read, as every optimistic update is made. Where many callers do that to the same key, they take
- * turns (`turns.ts`).
+ * Executes compare-and-swap (CAS) transactions, which write a key if it is unchanged since the
+ * client read it. Under contention, the clients of one key are queued (`cas-contention.ts`).
  *
- * A transaction that fails only reads, so it may be answered from the state of any moment between its call and its answer, and needs no entry in the log.
+ * A failed CAS only reads. It may therefore be served from the state at any moment between its
+ * request and its response, and needs no log entry.
  */
 import * as api from "../../api/index.ts";
 import { type Ending, endingOf } from "../../base/abort-listeners.ts";
@@ -11,20 +12,20 @@ import type { Clock } from "../../base/clock.ts";
 import type { CallContext } from "./services.contract.ts";
 import { type Contest, Turns } from "./turns.ts";
 
-/** The longest wait for a turn. */
+/** The maximum time in the queue. */
 const WAIT_MS = 1000;
-/** Of the time that the caller gives, the rest being for the answer. */
+/** The share of the caller's remaining time that may be spent in the queue. */
 const WAIT_SHARE = 0.5;
 
 export interface SwapsOptions {
   readonly clock: Clock;
-  /** Undefined when local state may be read at once, else resolves when it may. */
+  /** Resolves when a local read is linearizable. Undefined if it already is. */
   linearizable(signal: Ending | undefined): Promise<void> | undefined;
-  /** By the log. */
+  /** Executes the transaction through the Raft log. */
   replicate(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse>;
   /** Whether the comparisons hold in the local state. Undefined if that takes long. */
   holdsNow(request: api.TxnRequest): boolean | undefined;
-  /** What the request is answered with if it fails in the local state; undefined if it does not. */
+  /** The response if the comparisons fail in the local state, otherwise undefined. */
   failure(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse | undefined>;
 }
 
@@ -54,11 +55,11 @@ export class Swaps {
     const response = await replicate(request, context);
     if (response.succeeded) return response;
     const contest = this.#turns.lost(name ?? keyStringOf(key));
-    // Its own entry has been applied here, and with it all that came before the call.
+    // The transaction's own entry has been applied here, so a local read is linearizable.
     return contest === undefined ? response : this.#inTurn(contest, request, context);
   }
 
-  /** With the turn. */
+  /** Replicates the transaction. The caller holds the key's write slot. */
   async #write(contest: Contest, request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     let response: api.TxnResponse;
     try {
@@ -93,7 +94,10 @@ export class Swaps {
   }
 }
 
-/** The key that the request changes if it still is what the caller has read, and only reads otherwise. Undefined for any other request. */
+/**
+ * The key of a compare-and-swap, which writes that key on success and only reads on failure.
+ * Undefined for any other transaction.
+ */
 export function swappedKey({ compare, success, failure }: api.TxnRequest): Uint8Array | undefined {
   for (const one of compare) {
     if (!isSwap(one) || !failure.every(isRange)) continue;
@@ -105,7 +109,10 @@ export function swappedKey({ compare, success, failure }: api.TxnRequest): Uint8
   return undefined;
 }
 
-/** Not those for a key that does not exist yet: who takes a lock that way wants to hear at once that somebody has it. */
+/**
+ * Excludes create-if-absent: a client that takes a lock this way must learn immediately that it is
+ * held.
+ */
 function isSwap({ result, target, rangeEnd, modRevision, version, value }: api.Compare): boolean {
   if (result !== api.CompareResult.EQUAL || rangeEnd.length > 0) return false;
   if (target === api.CompareTarget.MOD) return (modRevision ?? 0) > 0;

@@ -1,24 +1,28 @@
 /**
- * Turns at keys that many callers change at the same time, each by a transaction that compares what it read and writes if nobody else has. Only one of those who
- * read the same value can win; all others have to read again, so that with many callers nearly all transactions are in vain. At such a key the losers wait in a
- * queue, and one is told the new value each time that it has changed: whoever is told is expected to write next.
+ * Reduces compare-and-swap contention on hot keys.
  *
- * Nothing depends on that for its correctness. Every wait is bounded, and who does not come back holds up the others for a moment.
+ * Of all clients that read the same value, only one can win. The others must read again, so with
+ * many clients nearly all transactions are wasted. On a contended key, the losers therefore wait in
+ * a queue. After each change, one of them receives its failure response with the new value and is
+ * expected to write next. One client at a time holds the key's write slot.
+ *
+ * Correctness does not depend on this. Every wait is bounded, and a client that does not retry
+ * delays the others only briefly.
  */
 import { abortError } from "../../api/rpc-errors.ts";
 import { addAbortListener, type Ending, removeAbortListener } from "../../base/abort-listeners.ts";
 import type { KeyString } from "../../base/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 
-/** So many transactions lost within a second make a key contended. */
+/** This many failed transactions within a second make a key contended. */
 const LOSSES_MIN = 8;
 const LOSSES_WITHIN_MS = 1000;
-/** How long the others wait for the one who was told the value. */
+/** How long the queue waits for the retry of the client that received the new value. */
 const RETURN_MS = 20;
-/** After so many in a row who did not come back nobody waits any more: these callers do not try again. */
+/** The queue is dissolved after this many clients in a row did not retry. */
 const ABSENT_MAX = 3;
 const KEYS_MAX = 1024;
-/** Of one key. */
+/** Per key. */
 const WAITING_MAX = 10_000;
 
 interface Waiter {
@@ -35,18 +39,18 @@ export class Turns {
     this.#clock = clock;
   }
 
-  /** False as long as no transaction has lost lately, which spares all others a look. */
+  /** False while no failures are tracked, which lets transactions skip the lookup. */
   get any(): boolean {
     return this.#keys.size > 0;
   }
 
-  /** The turns at a key that is contended now. */
+  /** The key's queue, if the key is contended. */
   at(key: KeyString): Contest | undefined {
     const contest = this.#keys.get(key);
     return contest?.isContended === true ? contest : undefined;
   }
 
-  /** A transaction has lost at this key. Gives its turns if that makes it contended. */
+  /** Records a failed transaction. Returns the key's queue if the key is now contended. */
   lost(key: KeyString): Contest | undefined {
     let contest = this.#keys.get(key);
     if (contest === undefined) {
@@ -72,7 +76,7 @@ export class Contest {
   #countedFromMs = Number.NEGATIVE_INFINITY;
   #contendedUntilMs = Number.NEGATIVE_INFINITY;
   #taken = false;
-  /** While somebody was told the value and is expected to write. */
+  /** Set while the queue waits for the retry of the client that received the new value. */
   #returning: Timer | undefined;
   #absent = 0;
 
@@ -98,7 +102,10 @@ export class Contest {
     if (this.#losses >= LOSSES_MIN || now < this.#contendedUntilMs) this.#contendedUntilMs = now + LOSSES_WITHIN_MS;
   }
 
-  /** For somebody who knows the newest value. False when another one is writing, whom they would lose against. */
+  /**
+   * Takes the write slot for a client that knows the latest value. False if another client is
+   * writing.
+   */
   tryTake(): boolean {
     if (this.#taken) return false;
     this.#taken = true;
@@ -108,7 +115,10 @@ export class Contest {
     return true;
   }
 
-  /** Resolves with true when it is the caller's turn, which they have to end; with false after `waitMs`. Rejects as the signal says. */
+  /**
+   * Resolves with true when the caller holds the write slot, which it must release, or with false
+   * after `waitMs`. Rejects if the signal aborts.
+   */
   wait(waitMs: number, signal: Ending | undefined): Promise<boolean> {
     if (signal?.aborted === true) return Promise.reject(abortError(signal));
     if (waitMs <= 0 || this.#waiting.size >= WAITING_MAX) return Promise.resolve(false);
@@ -129,13 +139,13 @@ export class Contest {
     });
   }
 
-  /** The turn ends with a write, or with nothing. */
+  /** Releases the slot after a write or an error. */
   done(): void {
     this.#taken = false;
     this.#next();
   }
 
-  /** The turn ends with the newest value, which its caller will want to change. */
+  /** Releases the slot after the client was sent the latest value, and waits for its retry. */
   told(): void {
     this.#taken = false;
     this.#returning = this.#clock.timer(RETURN_MS, () => {

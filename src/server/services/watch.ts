@@ -13,9 +13,12 @@ import type { CallContext, WatchService, WatchSession } from "./services.contrac
 /** What this service uses of its member. */
 export type WatchCore = Pick<ServiceCore, "config" | "clock" | "hub" | "access" | "leader" | "admit" | "header">;
 
-/** Leaderless checks in a row, one per election timeout, after which a stream that requires a leader ends. */
+/**
+ * Leaderless checks in a row, one per election timeout, after which a stream that requires a leader
+ * ends.
+ */
 const LEADERLESS_CHECKS = 3;
-/** Requests that may wait for one whose caller's token is being looked up. */
+/** Maximum number of requests queued during a token lookup. */
 const HELD_MAX = 1024;
 /** The first key: a watcher without one starts here. */
 const FIRST_KEY = new Uint8Array(1);
@@ -47,7 +50,7 @@ class Session implements WatchSession {
   #leaderless = 0;
   readonly #reader: WatchReader;
   #wantsProgress = false;
-  /** Requests behind one whose caller is not known yet; they are handled in order. */
+  /** Requests queued, in order, while an earlier one waits for a token lookup. */
   #held: api.WatchRequest[] | undefined;
 
   readonly #onEnd: (session: Session) => void;
@@ -60,7 +63,7 @@ class Session implements WatchSession {
     this.#stream = core.hub.openStream(() => this.#reader.wake());
     // In the same process a response costs next to nothing.
     this.#reader = new WatchReader(this.#stream, (revision) => core.header(revision), context.isEncoded === true ? core.clock : undefined);
-    // Stretched by up to a tenth, fixed per stream, so that many streams do not report at the same moment.
+    // Add up to 10 % jitter, fixed per stream, so that streams do not all report together.
     this.#progressMs = core.config.watchProgressNotifyMs * (1 + jitter / 10);
     addAbortListener(context.signal, this.#onAbort);
     if (context.signal?.aborted === true) this.end(abortError(context.signal));
@@ -77,7 +80,7 @@ class Session implements WatchSession {
   #handle(request: api.WatchRequest): void {
     if (request.createRequest !== undefined) {
       if (request.createRequest.progressNotify) this.#armProgress();
-      // The stream refuses a negative start itself, before anybody asks who wants it.
+      // The stream rejects a negative start revision before any permission check.
       if (this.#core.access.enabled && request.createRequest.startRevision >= 0) this.#createIfAllowed(request.createRequest);
       else this.#stream.create(request.createRequest);
     } else if (request.cancelRequest !== undefined) {
@@ -87,7 +90,9 @@ class Session implements WatchSession {
     }
   }
 
-  /** Checked here and never again: a running watcher outlives its user. */
+  /**
+   * Permissions are checked only at creation. A watcher keeps running after its user is deleted.
+   */
   #createIfAllowed(request: api.WatchCreateRequest): void {
     let who: Identity | undefined | Promise<Identity>;
     try {
@@ -179,7 +184,7 @@ function asEtcdError(error: unknown): EtcdError {
   return error;
 }
 
-/** What is kept for later must not be a view of a buffer that is used again. */
+/** Copies a request for queueing, because its bytes may point into a reused buffer. */
 function ownRequest(request: api.WatchRequest): api.WatchRequest {
   return request.createRequest === undefined ? request : { ...request, createRequest: ownCreateRequest(request.createRequest) };
 }

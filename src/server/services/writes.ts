@@ -1,4 +1,4 @@
-/** Requests that change the replicated state: in a caller's name, or in the member's own. */
+/** Proposes changes to the replicated state, on behalf of a client or of the member itself. */
 import * as api from "../../api/index.ts";
 import { encodeMemberChange, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
@@ -32,7 +32,10 @@ export class Writes {
     this.#options = options;
   }
 
-  /** In the caller's name; checked again when it is applied. Rejects with invalid-auth-token before anything is proposed. */
+  /**
+   * In the caller's name; checked again when it is applied. Rejects with invalid-auth-token before
+   * anything is proposed.
+   */
   propose<Result>(request: RaftRequest, context: CallContext): Promise<Result> {
     const { access, proposals } = this.#options;
     return access.enabled ? this.#proposeAs(request, context) : proposals.submit(request, context, this.#urgencyOf(request));
@@ -72,7 +75,7 @@ export class Writes {
     const who = await this.#options.access.identify(context);
     if (who !== undefined) {
       request.username = who.username;
-      // A revision that makes no sense is an old one.
+      // Treat an invalid revision as outdated.
       request.authRevision = who.revision < 0 ? 1 : who.revision;
     }
     return this.#options.proposals.submit(request, context, this.#urgencyOf(request));

@@ -1,4 +1,7 @@
-/** The state of a member as the buckets of an etcd store, bit for bit as etcd would hold it: its tools then read, verify and restore the file. */
+/**
+ * The state of a member as the buckets of an etcd store, bit for bit as etcd would hold it: its
+ * tools then read, verify and restore the file.
+ */
 import { AlarmMember } from "../../api/index.ts";
 import { memberJson } from "../../api/member-change.ts";
 import { storedVersion } from "../../api/versions.ts";
@@ -33,15 +36,17 @@ const META_ROWS: BackendRange = { gte: Uint8Array.of(RowSpace.meta), lt: Uint8Ar
 const LEASE_PAIR_BYTES_MAX = LEAF_ELEMENT_BYTES + 8 + 40;
 const BUMP_PAIR_BYTES = LEAF_ELEMENT_BYTES + 17;
 
-/** The key of the empty record that etcd has at a bumped revision; undefined if there was no bump. */
+/**
+ * The key of the empty record that etcd has at a bumped revision; undefined if there was no bump.
+ */
 function bumpRecordOf(copy: StateCopy): Uint8Array | undefined {
   const bump = bumpMark.decode(copy.few(META_ROWS).find(([key]) => equalBytes(key, bumpMark.key))?.[1]);
   return bump === NO_BUMP ? undefined : revisionKey(bump, 0, false);
 }
 
 /**
- * What the pairs of all revisions take. They are read for it, once more than the file needs them: the member's own count is of the store as it is meant to be, while compactions
- * and what they leave for later make it differ.
+ * The size of all revision records. This costs an extra pass over them, because the member's own
+ * count is the logical size, which differs while compaction work is pending.
  */
 async function revisionBytes(copy: StateCopy): Promise<number> {
   const rows = new EtcdRows();
@@ -124,7 +129,10 @@ export async function beginContents(copy: StateCopy, asVersion?: string): Promis
   ]);
 }
 
-/** Writes the rest, in slices: after each, its finished pages can be taken. @throws as `beginContents`: such a state must not become a backup */
+/**
+ * Writes the rest, in slices: after each, its finished pages can be taken. @throws as
+ * `beginContents`: such a state must not become a backup
+ */
 export async function* writeContents(copy: StateCopy, writer: BoltWriter): AsyncGenerator<void, void, undefined> {
   writer.beginBucket("key");
   let bump = bumpRecordOf(copy);

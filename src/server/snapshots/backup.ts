@@ -1,6 +1,7 @@
 /**
- * The store as a file, for `Maintenance.Snapshot`: a bbolt database with etcd's buckets, so that etcd's tools can check and restore it, as of one
- * position of the log, and then its SHA-256. It is made while it is sent and stands nowhere as a whole. Formats: docs/internals/formats.md, "Backup".
+ * Produces the stream for `Maintenance.Snapshot`: a bbolt database with etcd's buckets at one log
+ * index, followed by its SHA-256. etcd's tools can verify and restore it. The file is generated
+ * while it is sent and is never stored. See docs/internals/formats.md, "Backup".
  */
 import { createHash } from "node:crypto";
 import { abortError } from "../../api/rpc-errors.ts";
@@ -21,7 +22,7 @@ export interface BackupOptions {
 const BLOB_BYTES = 32_768;
 const ZEROS: Uint8Array = new Uint8Array(BLOB_BYTES);
 
-/** A backup whose size is known and of which nothing has left yet. Send it, or close the copy. */
+/** A backup whose size is known but which has not been sent yet. Send it, or close the copy. */
 export interface BegunBackup {
   readonly copy: StateCopy;
   readonly writer: BoltWriter;
@@ -39,8 +40,9 @@ export async function beginBackup(state: State, clusterVersion?: string): Promis
 }
 
 /**
- * Blobs of 32 KiB, the last ones shorter; the very last one is the digest of all others. `remainingBytes` counts what is still to come, without the digest.
- * Rejects with CopyTooSlowError, with the store's error (a damaged row, too) or the signal's reason: what came is no backup then.
+ * Blobs of 32 KiB, the last ones shorter; the very last one is the digest of all others.
+ * `remainingBytes` counts what is still to come, without the digest. Rejects with CopyTooSlowError,
+ * with the store's error (a damaged row, too) or the signal's reason: what came is no backup then.
  */
 export async function* sendBackup(
   { copy, writer }: BegunBackup,

@@ -7,21 +7,21 @@ export interface CopyOnTheMove {
   close(reason?: Error): void;
 }
 
-/** How long a compaction waits for a copy before that must have got on. */
+/** The window over which throughput is measured while a compaction waits. */
 const WINDOW_MS = 60_000;
-/** The least that it must get on by in that time, on average: as slow as a state may arrive at another member. */
+/** The minimum average throughput, the same as for snapshots between members. */
 const BYTES_PER_SECOND_MIN = 64 * 1024;
 const CHECKS_PER_WINDOW = 6;
 
 /**
- * Ends a copy whose reader is so slow, or stands still, that a compaction would wait for it for ever. While none waits a copy costs next to nothing and may take
- * any time.
+ * Aborts a snapshot or backup whose reader is so slow that it would block a compaction
+ * indefinitely. While no compaction waits, a copy costs almost nothing and has no time limit.
  */
 export class CopyPace {
   readonly #clock: Clock;
   readonly #copy: CopyOnTheMove;
   #timer: Timer;
-  /** Since when a compaction has waited, or since the last time that this was found to be fast enough. */
+  /** The start of the current window. Undefined while no compaction waits. */
   #sinceMs: number | undefined;
   #movedBytes = 0;
 
@@ -31,7 +31,7 @@ export class CopyPace {
     this.#timer = this.#arm();
   }
 
-  /** So many bytes were taken by the reader. */
+  /** Records bytes consumed by the reader. */
   moved(bytes: number): void {
     this.#movedBytes += bytes;
   }

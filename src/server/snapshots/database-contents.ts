@@ -1,4 +1,7 @@
-/** What is in a database of etcd: all of it is read and decoded, and what is small is kept. Nothing is written. */
+/**
+ * Reads and validates a whole etcd database without writing anything, and keeps its small buckets
+ * in memory.
+ */
 import { AlarmMember } from "../../api/index.ts";
 import type { AuthImage } from "../../auth/index.ts";
 import { equalBytes, utf8Text } from "../../base/bytes.ts";
@@ -11,10 +14,10 @@ import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "../../lease/index.ts";
 import { EtcdRows, NO_BUMP, parseRevisionKey } from "../../mvcc/index.ts";
 import { BUCKETS, type BucketName, decodeLease, META_KEYS, type Pair, readAuthBuckets } from "./etcd-records.ts";
 
-/** Of all buckets but those of keys and leases. Members, alarms, users and roles of a real cluster take a few kilobytes. */
+/** The limit for every bucket except keys and leases. Real clusters need a few kilobytes. */
 export const SMALL_BUCKET_BYTES_MAX = 64 * 1024 * 1024;
 
-/** The file is not what was saved, or it cannot be known. */
+/** The backup file is damaged or cannot be verified. */
 export class BackupRefusedError extends EtcdError {
   constructor(message: string) {
     super("backup-refused", GrpcCode.DataLoss, message);
@@ -22,7 +25,7 @@ export class BackupRefusedError extends EtcdError {
   }
 }
 
-/** As far as it fits into memory, and what must be found again in a store that is made of it. */
+/** The small parts of a database, and the totals used to verify a store built from it. */
 export interface DatabaseContents {
   readonly leases: readonly LeaseRow[];
   readonly alarms: readonly AlarmMember[];
@@ -33,7 +36,7 @@ export interface DatabaseContents {
   readonly compactFinished: Revision;
   /** The revision that the last restore with `--bump-revision` skipped to, or `NO_BUMP`. */
   readonly bump: Revision;
-  /** Changes of keys, and the bytes of their records. */
+  /** The number of revision records. `rowBytes` is their total size. */
   readonly rows: number;
   readonly rowBytes: number;
 }
@@ -50,7 +53,10 @@ export interface ReadingOptions {
 const SLICE_ROWS = 512;
 const SLICE_BYTES = 256 * 1024;
 
-/** The pairs of a bucket in slices, with a pause for the event loop after each. @throws as `leaves`; the signal's reason */
+/**
+ * The pairs of a bucket in slices, with a pause for the event loop after each. @throws as `leaves`;
+ * the signal's reason
+ */
 export async function* slicesOf(
   file: BoltBuckets,
   name: BucketName,
@@ -72,7 +78,10 @@ export async function* slicesOf(
   yield slice;
 }
 
-/** @throws BackupRefusedError, BoltCorruptError and its like for a file that is none, or damaged; the signal's reason */
+/**
+ * @throws BackupRefusedError, BoltCorruptError or similar for an invalid or damaged file; the
+ * signal's reason
+ */
 export async function readContents(file: BoltBuckets, options: ReadingOptions): Promise<DatabaseContents> {
   const { logger, onBytes } = options;
   if (!file.bucketNames.includes("key") || !file.bucketNames.includes("meta"))
@@ -95,7 +104,10 @@ export async function readContents(file: BoltBuckets, options: ReadingOptions): 
   }
 
   const etcdRows = new EtcdRows();
-  /** Live keys whose lease does not exist. Other keys are not kept, because there may be any number of them. */
+  /**
+   * Live keys whose lease does not exist. Other keys are not kept, because there may be any number
+   * of them.
+   */
   const orphans = new LargeMap<string, LeaseId>(hashOfText);
   let newest = 1;
   let bump = NO_BUMP;
@@ -122,7 +134,8 @@ export async function readContents(file: BoltBuckets, options: ReadingOptions): 
   }
   for (const lease of orphans.values()) {
     if (leases.has(lease)) continue;
-    // In etcd such a key simply stays. Here a key's lease must exist, so it gets one that never ends.
+    // In etcd such a key simply stays. Here a key's lease must exist, so it gets one that never
+    // ends.
     logger.warn({ "lease-id": hexId(lease) }, "keys are attached to a lease that does not exist; it is created with the longest TTL");
     leases.set(lease, { id: lease, ttlSeconds: LEASE_TTL_SECONDS_MAX, remainingTtlSeconds: 0 });
   }
@@ -149,7 +162,10 @@ async function authOf(file: BoltBuckets): Promise<AuthImage> {
   return readAuthBuckets(await pairs("auth"), await pairs("authUsers"), await pairs("authRoles"));
 }
 
-/** Revision of the last compaction that was asked for; -1 for none. @throws BackupRefusedError for a mark that is none */
+/**
+ * The revision of a compaction mark, or -1 if it is absent. @throws BackupRefusedError if it is
+ * malformed
+ */
 export function compactionOf(meta: readonly (readonly [Uint8Array, Uint8Array])[], key: Uint8Array): Revision {
   const mark = meta.find(([one]) => equalBytes(one, key))?.[1];
   if (mark === undefined) return -1;

@@ -1,6 +1,6 @@
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
-/** Bytes that are no state snapshot, or one that was altered, cut short or is another one than announced. Nothing of it is used. */
+/** The snapshot is invalid, corrupt, truncated or not the announced one. None of it is used. */
 export class SnapshotCorruptError extends EtcdError {
   constructor(problem: string) {
     super("snapshot-corrupt", GrpcCode.DataLoss, `snapshot refused: ${problem}`);
@@ -8,7 +8,7 @@ export class SnapshotCorruptError extends EtcdError {
   }
 }
 
-/** Another snapshot is being received or installed. The sender may come again. */
+/** Another snapshot is being received or installed. The sender may retry. */
 export class SnapshotBusyError extends EtcdError {
   constructor() {
     super("snapshot-busy", GrpcCode.Unavailable, "another snapshot is being received or installed");
@@ -16,7 +16,10 @@ export class SnapshotBusyError extends EtcdError {
   }
 }
 
-/** The store's directories are in a state that no crash can have left behind: nothing is touched, somebody has to look. */
+/**
+ * The store's directories are in a state that no crash explains. Nothing is changed, and an
+ * operator must intervene.
+ */
 export class SnapshotSwapError extends EtcdError {
   constructor(problem: string) {
     super("snapshot-swap", GrpcCode.DataLoss, `cannot finish the installation of a snapshot: ${problem}`);
@@ -24,7 +27,7 @@ export class SnapshotSwapError extends EtcdError {
   }
 }
 
-/** Whoever reads a copy of the state takes so little of it that compactions would wait for ever. It may begin again. */
+/** A slow reader of a snapshot or backup blocked a compaction. The reader may retry. */
 export class CopyTooSlowError extends EtcdError {
   constructor() {
     super("copy-too-slow", GrpcCode.Aborted, "the snapshot was read too slowly while a compaction waited for its end");
@@ -32,7 +35,10 @@ export class CopyTooSlowError extends EtcdError {
   }
 }
 
-/** The disk has no place for the state of another member beside this one's own. The sender may come again. */
+/**
+ * There is not enough disk space for a received snapshot next to the current store. The sender may
+ * retry.
+ */
 export class NoRoomError extends EtcdError {
   constructor({ neededBytes, freeBytes, cause }: { neededBytes?: number; freeBytes?: number; cause?: unknown }) {
     const numbers = neededBytes === undefined ? "" : `: ${neededBytes} bytes are needed, ${freeBytes} are free`;

@@ -1,4 +1,7 @@
-/** Small records of etcd's store: how they look in its buckets, in both directions. Names and forms are those of etcd 3.7. */
+/**
+ * Small records of etcd's store: how they look in its buckets, in both directions. Names and forms
+ * are those of etcd 3.7.
+ */
 import { Role, User, Writer } from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
 import { type AuthImage, FIRST_AUTH_REVISION } from "../../auth/index.ts";
@@ -38,7 +41,10 @@ export type Pair = readonly [Uint8Array, Uint8Array];
 
 const AUTH_KEYS = { enabled: utf8Bytes("authEnabled"), revision: utf8Bytes("authRevision") } as const;
 
-/** Users and roles, under their names, and the marks beside them. Like etcd's, a store that never had the switch on has no mark for it. */
+/**
+ * Encodes the auth buckets. As in etcd, there is no `authEnabled` record if authentication was
+ * never enabled.
+ */
 export function authBuckets(image: AuthImage): { readonly marks: Pair[]; readonly users: Pair[]; readonly roles: Pair[] } {
   const marks: Pair[] = [[AUTH_KEYS.revision, uint64Bytes(image.revision)]];
   if (image.enabled) marks.push([AUTH_KEYS.enabled, Uint8Array.of(1)]);

@@ -1,4 +1,4 @@
-/** Whose a database of etcd is, and how far it has come: everything in it that is not its clients'. */
+/** Reads the cluster metadata of an etcd database: members, applied index and versions. */
 import type { MemberRecord } from "../../api/member-change.ts";
 import { equalBytes, utf8Text } from "../../base/bytes.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
@@ -13,7 +13,8 @@ export const SEAT_BUCKETS = ["meta", "cluster", "members", "members_removed"] as
 
 /**
  * The members are those of the bucket `members`, which may be stale before etcd 3.7: check them
- * against Raft's configuration. Before 3.5 etcd stored no term, so it is 0. @throws BoltCorruptError
+ * against Raft's configuration. Before 3.5 etcd stored no term, so it is 0. @throws
+ * BoltCorruptError
  */
 export async function readSeat(database: BoltBuckets): Promise<{ readonly seat: StoreSeat; readonly storageVersion: string | undefined }> {
   const pairs = (name: (typeof SEAT_BUCKETS)[number]): Promise<readonly Pair[]> => database.pairs(name, SMALL_BUCKET_BYTES_MAX);

@@ -1,4 +1,7 @@
-/** The state for an etcd member that is too far behind for the log: etcd's database file, made while it is sent, out of the same copy that our own members would get. */
+/**
+ * The snapshot for a lagging etcd member: a bbolt file, generated while it is sent from the same
+ * state copy that holdfast members receive.
+ */
 import { encodeOldStore } from "../../etcd-files/index.ts";
 import type { SnapshotInfo, SnapshotSource } from "../../peer/transport.ts";
 import { MEMBER_ROWS, Membership } from "../state/membership.ts";
@@ -10,7 +13,7 @@ export interface EtcdSourceOptions {
   readonly defer: (fn: () => void) => void;
   /** Such as `3.5.0`: what the cluster has agreed on. */
   readonly clusterVersion: string;
-  /** So many bytes more have been taken. */
+  /** Reports bytes consumed by the receiver. */
   onMoved(bytes: number): void;
 }
 
@@ -20,7 +23,7 @@ export class EtcdSource implements SnapshotSource {
   readonly #copy: StateCopy;
   readonly #options: EtcdSourceOptions;
 
-  /** The copy stays its owner's. @throws the store's error, errors of damage */
+  /** The caller keeps ownership of the copy. @throws the store's error, corruption errors */
   static async of(copy: StateCopy, options: EtcdSourceOptions): Promise<EtcdSource> {
     const { sizeBytes } = await beginContents(copy, options.clusterVersion);
     return new EtcdSource(copy, sizeBytes, options);
@@ -49,6 +52,6 @@ export class EtcdSource implements SnapshotSource {
   }
 
   async close(): Promise<void> {
-    // The copy is its owner's.
+    // The caller closes the copy.
   }
 }

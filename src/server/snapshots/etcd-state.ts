@@ -1,4 +1,7 @@
-/** A state that an etcd member sends: its database file. It says nothing of itself before its end, so it is taken down first, and then read like any other file. */
+/**
+ * Receives a snapshot from an etcd member. A bbolt file cannot be parsed as a stream, so it is
+ * spooled to disk and then read.
+ */
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -14,7 +17,7 @@ import { fillStore } from "./new-store.ts";
 
 export interface EtcdStateOptions {
   readonly disk: Disk;
-  /** Of the live store. */
+  /** The directory of the live store. */
   readonly directory: string;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -27,7 +30,10 @@ export interface EtcdStateOptions {
 
 export const ETCD_SPOOL = "etcd.part";
 
-/** Rejects with SnapshotCorruptError or other errors of damage, with NoRoomError, the disk's or the stream's error: nothing is left then. */
+/**
+ * Rejects with SnapshotCorruptError or other errors of damage, with NoRoomError, the disk's or the
+ * stream's error: nothing is left then.
+ */
 export async function takeEtcdState(
   chunks: AsyncIterable<Uint8Array>,
   expected: SnapshotMetadata,
@@ -67,7 +73,10 @@ export async function takeEtcdState(
   }
 }
 
-/** The leader's configuration decides: the database of an etcd before 3.7 may list other members. @throws SnapshotCorruptError */
+/**
+ * The leader's configuration decides: the database of an etcd before 3.7 may list other members.
+ * @throws SnapshotCorruptError
+ */
 function membersOf({ voters, learners }: ConfState, stored: readonly MemberRecord[]): MemberRecord[] {
   return [...voters, ...learners].map((id) => {
     const record = stored.find((member) => member.id === id);

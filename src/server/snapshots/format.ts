@@ -1,14 +1,14 @@
 /**
- * The state snapshot that members stream to each other: all rows of the backend as of one applied index. Layout (docs/internals/formats.md, "State
- * snapshot"), all numbers big-endian:
+ * The state snapshot that members stream to each other: all rows of the backend as of one applied
+ * index. Layout (docs/internals/formats.md, "State snapshot"), all numbers big-endian:
  *
- *   magic, then blocks: | 4 bytes: length of the body | 4 bytes: CRC-32 of the body | body: 1 byte kind, content |
- *   one header block    format version, cluster id, position, conf state
- *   row blocks          key length, value length, key, value; again and again; keys ascend over the whole snapshot
- *   one trailer block   number of rows, their bytes, SHA-256 of everything before this block
+ *   magic, then blocks: | 4 bytes: length of the body | 4 bytes: CRC-32 of the body | body: 1 byte
+ * kind, content | one header block    format version, cluster id, position, conf state row blocks
+ * key length, value length, key, value; again and again; keys ascend over the whole snapshot one
+ * trailer block   number of rows, their bytes, SHA-256 of everything before this block
  *
- * The blocks' checksums find damage early and while the stream runs; the digest covers the whole and is part of the snapshot's name, so
- * two snapshots of one name are the same bytes.
+ * The blocks' checksums find damage early and while the stream runs; the digest covers the whole
+ * and is part of the snapshot's name, so two snapshots of one name are the same bytes.
  */
 import { createHash, type Hash } from "node:crypto";
 import type { BackendRow } from "../../backend/backend.ts";
@@ -53,8 +53,8 @@ export function isSnapshotId(text: string): boolean {
 }
 
 /**
- * Produces the bytes of a snapshot piece by piece: `begin`, `row`..., `flush`, `finish`. Without a digest it cannot `finish`, but may begin with the first row of any
- * block, and then gives the same blocks.
+ * Encodes a snapshot incrementally: `begin`, `row`..., `flush`, `finish`. Without a digest it
+ * cannot `finish`, but it can resume at the first row of any block and produces the same blocks.
  */
 export class SnapshotEncoder {
   readonly #hash: Hash | undefined;
@@ -126,13 +126,17 @@ export class SnapshotEncoder {
 /** What a reader hands out. */
 export interface SnapshotReaderEvents {
   header?(header: SnapshotHeader): void;
-  /** Rows of one block, in order: views of memory that is not used again. Without this handler blocks are only checked, not gathered. */
+  /**
+   * The rows of one block, in order. Their memory is not reused. Without this handler, blocks are
+   * verified but not buffered.
+   */
   rows?(rows: readonly BackendRow[]): void;
 }
 
 /**
- * Checks the bytes of a snapshot as they come, in pieces of any size: structure, every block's checksum, and at the end the counts and
- * the digest. Throws {@link SnapshotCorruptError}; after that it must not be used any more. Without a `rows` handler it holds a few bytes only.
+ * Checks the bytes of a snapshot as they come, in pieces of any size: structure, every block's
+ * checksum, and at the end the counts and the digest. Throws {@link SnapshotCorruptError}; after
+ * that it must not be used any more. Without a `rows` handler it holds a few bytes only.
  */
 export class SnapshotReader {
   readonly #events: SnapshotReaderEvents;
@@ -145,7 +149,9 @@ export class SnapshotReader {
   #rowBytes = 0;
   #lastKey: Uint8Array | undefined;
   #state: "magic" | "prefix" | "body" | "done" = "magic";
-  /** Bytes gathered: the magic, a block's prefix with its kind, or a body that must be looked into. */
+  /**
+   * Bytes gathered: the magic, a block's prefix with its kind, or a body that must be looked into.
+   */
   #gathered: Uint8Array = allocateBytes(PREFIX_BYTES + 1);
   #held = 0;
   #kind = 0;

@@ -1,4 +1,7 @@
-/** The store that is built from another member's state, beside the live one. What fails here, for want of space above all, is no failure of this member. */
+/**
+ * The store that is built from a received snapshot, next to the live one. A failure here, such as a
+ * full disk, does not stop the member.
+ */
 import { type Backend, type BackendBatch, createBatch } from "../../backend/index.ts";
 import type { Disk } from "../../base/disk.ts";
 import type { LogIndex } from "../../base/ids.ts";
@@ -8,22 +11,22 @@ import { dropIncoming, prepareIncoming, prepareSwap } from "./swap.ts";
 
 export interface IncomingStoreOptions {
   readonly disk: Disk;
-  /** Of the live store and this one; undefined for a member that keeps everything in memory. */
+  /** The parent directory of both stores. Undefined for an in-memory member. */
   readonly directory: string | undefined;
   readonly openBackend: (directory: string) => Promise<Backend>;
 }
 
-/** What the store takes beyond its rows: a log and tables that are being written. */
+/** The store's overhead beyond its rows: LevelDB's log and unfinished tables. */
 const OVERHEAD_BYTES = 8 * 1024 * 1024;
 const OVERHEAD_SHARE = 0.02;
-/** Left to the member's own log: the last bytes of a disk are not for a copy. */
+/** Disk space reserved for the member's own WAL. */
 const LEFT_BYTES_MIN = 4 * 1024 * 1024;
 const BYTES_PER_CHECK = 8 * 1024 * 1024;
 
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_ROWS = 1024;
 
-/** Where the live store and this one lie, and the name of this one. */
+/** The parent directory, and the index that names the incoming store. */
 interface Place {
   readonly directory: string;
   readonly index: LogIndex;
@@ -37,11 +40,14 @@ export class IncomingStore {
   #batch: BackendBatch = createBatch();
   #uncheckedBytes = 0;
 
-  /** For a state of that size. Rejects with NoRoomError when the disk has no place for it, or with the disk's or the store's error. */
+  /**
+   * Rejects with NoRoomError if the disk has no space for `sizeBytes`, or with the disk's or the
+   * store's error.
+   */
   static async open({ disk, directory, openBackend }: IncomingStoreOptions, index: LogIndex, sizeBytes: number): Promise<IncomingStore> {
     if (directory === undefined) return new IncomingStore(await openBackend(""), disk, undefined);
     return told(async () => {
-      // Earlier attempts are in the way, and gone then.
+      // This also removes earlier attempts.
       const store = await prepareIncoming(disk, directory, index);
       await disk.makeDirectory(directory);
       const neededBytes = Math.ceil(sizeBytes * (1 + OVERHEAD_SHARE)) + OVERHEAD_BYTES;
@@ -62,7 +68,7 @@ export class IncomingStore {
     this.#place = place;
   }
 
-  /** Goes into the store with others, at the latest with `flush`. Keep the bytes until then. */
+  /** Adds a row to the current batch. The bytes must stay unchanged until `flush`. */
   async put(key: Uint8Array, value: Uint8Array): Promise<void> {
     this.#batch.put(key, value);
     if (this.#batch.bytes >= BATCH_BYTES || this.#batch.operations.length >= BATCH_ROWS) await this.flush();
@@ -80,7 +86,10 @@ export class IncomingStore {
     if (freeBytes !== undefined && freeBytes < LEFT_BYTES_MIN) throw new NoRoomError({ neededBytes: LEFT_BYTES_MIN, freeBytes });
   }
 
-  /** Everything is in it: makes it durable, and on a disk closes it, so that raft can be told of it. */
+  /**
+   * Makes the complete store durable and, if it is on disk, closes it. Call this before passing the
+   * snapshot to Raft.
+   */
   async finish(): Promise<void> {
     await this.flush();
     await told(async () => {
@@ -91,14 +100,14 @@ export class IncomingStore {
     });
   }
 
-  /** Gives the space back. Not to be called once it is decided that it takes the live store's place. */
+  /** Deletes the store. Must not be called after the swap is decided. */
   async remove(): Promise<void> {
     await this.backend.close();
     if (this.#place !== undefined) await dropIncoming(this.#disk, this.#place.directory, this.#place.index);
   }
 }
 
-/** What LevelDB or the disk say when there is no space, in words for whoever reads both members' logs. */
+/** Converts disk-full errors to NoRoomError, which is clear in both members' logs. */
 async function told<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();

@@ -1,4 +1,4 @@
-/** State snapshots between members: sending one, taking one in, and replacing the store by it; and backups. */
+/** Sending, receiving and installing snapshots, and backups. */
 export { NoRoomError, SnapshotBusyError, SnapshotCorruptError, SnapshotSwapError } from "./errors.ts";
 export type { SnapshotHeader } from "./format.ts";
 export { IncomingStore, type IncomingStoreOptions } from "./incoming-store.ts";

@@ -1,4 +1,4 @@
-/** A store of ours out of a database of etcd, with the members and the place in the log that it is to have. */
+/** Builds a holdfast store from an etcd database, with the given membership and log position. */
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import { authImageRows } from "../../auth/index.ts";
@@ -18,7 +18,7 @@ import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY } from "../state/met
 import { type DowngradeInfo, ETCD_RULES_ROW, encodeConfState } from "../state/state.ts";
 import { BackupRefusedError, type DatabaseContents, isBumpRecord, slicesOf } from "./database-contents.ts";
 
-/** Everything in a store that is not its clients'. */
+/** A store's cluster metadata, as opposed to client data. */
 export interface StoreSeat {
   readonly members: readonly MemberRecord[];
   readonly removed?: readonly MemberId[];
@@ -53,7 +53,11 @@ interface StoreSource {
 const BATCH_BYTES = 1024 * 1024;
 const BATCH_ROWS = 4096;
 
-/** `contents` is what was read of `file`. Durable when it resolves, but for the names of its files. @throws the backend's error, the signal's reason */
+/**
+ * `contents` must have been read from `file`. On return the data is durable, but the directory
+ * entries are not.
+ * @throws the backend's error, the signal's reason
+ */
 export async function writeStore(file: BoltBuckets, contents: DatabaseContents, seat: StoreSeat, options: NewStoreOptions): Promise<void> {
   const backend = await options.openBackend(options.directory);
   try {
@@ -64,7 +68,7 @@ export async function writeStore(file: BoltBuckets, contents: DatabaseContents, 
   }
 }
 
-/** The same in an empty store that is open. Nothing is synced. */
+/** Like `writeStore`, for an open, empty store, and without an fsync. */
 export async function fillStore(backend: Backend, source: StoreSource, options: FillOptions): Promise<void> {
   // The next batch is made while the backend writes this one.
   let writing = Promise.resolve();

@@ -5,7 +5,10 @@ import { allocateBytes, equalBytes } from "../../base/bytes.ts";
 const PIECE_BYTES = 64 * 1024;
 const PREFIX_BYTES = 8;
 
-/** Rows in memory, one behind the other: a million leases take some 40 MB, a tenth of what as many arrays would. */
+/**
+ * Rows packed contiguously in memory. A million leases take about 40 MB, a tenth of what separate
+ * arrays would.
+ */
 export class PackedRows {
   count = 0;
   readonly #pieces: Uint8Array[] = [];
@@ -28,7 +31,7 @@ export class PackedRows {
     this.count += 1;
   }
 
-  /** Views, in the order in which they came; piece by piece, so that whoever reads can pause. */
+  /** Yields views of the rows in insertion order, in slices so that the reader can pause. */
   *slices(): Generator<BackendRow[], void, undefined> {
     for (const piece of [...this.#pieces, this.#open.subarray(0, this.#used)]) {
       const rows: BackendRow[] = [];

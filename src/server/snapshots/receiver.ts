@@ -1,9 +1,10 @@
 /**
- * Takes in the states of other members, each straight into a store of its own. One at a time: a second one is refused until the first has been installed or given up
- * (docs/internals/failure-catalogue.md: BS1). Every block is checked before its rows are stored, and the whole at its end, so a broken stream can be continued where it ended, and what
- * is received is never in doubt.
+ * Receives snapshots, each directly into a new store. A second snapshot is rejected until the first
+ * is installed or discarded (docs/internals/failure-catalogue.md: BS1). Each block is verified
+ * before its rows are stored, and the digest is verified at the end, so an interrupted stream can
+ * be resumed safely.
  *
- *   receive ──► ReceivedState ──► release (it is the live store now) or discard
+ *     receive ──► ReceivedState ──► release (it is the live store now) or discard
  */
 import type { BackendRow } from "../../backend/backend.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -15,25 +16,28 @@ import { SnapshotBusyError, SnapshotCorruptError } from "./errors.ts";
 import { isSnapshotId, type SnapshotHeader, SnapshotReader, snapshotId } from "./format.ts";
 import type { IncomingStore } from "./incoming-store.ts";
 
-/** Small enough that taking a piece apart, or handing a batch to the store (about 2 µs per row), does not hold the event loop for long. */
+/**
+ * Small enough that taking a piece apart, or handing a batch to the store (about 2 µs per row),
+ * does not hold the event loop for long.
+ */
 const PIECE_BYTES = 128 * 1024;
-/** What came of a stream that broke off takes space; its sender comes again soon, or never. */
+/** How long an interrupted snapshot is kept for resumption. */
 const PARTIAL_MS = 300_000;
 
 export interface StateReceiverOptions {
   readonly clusterId: ClusterId;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Calls `fn` in a later turn of the event loop: ServerPorts.defer. */
+  /** Calls `fn` in a later event-loop iteration. */
   readonly defer: (fn: () => void) => void;
   readonly openStore: (index: LogIndex, sizeBytes: number) => Promise<IncomingStore>;
 }
 
-/** A state that has arrived as a whole and is verified. Nothing of it is synced yet. */
+/** A complete, verified snapshot that has not been fsynced yet. */
 export interface ReceivedState {
   readonly sizeBytes: number;
   readonly store: IncomingStore;
-  /** Lets the next one in; the store is its owner's. Idempotent. */
+  /** Allows the next snapshot. The caller keeps the store. Idempotent. */
   release(): void;
   /** Removes the store and lets the next one in. Idempotent. */
   discard(): Promise<void>;
@@ -43,13 +47,13 @@ interface Partial {
   readonly info: SnapshotInfo;
   readonly reader: SnapshotReader;
   readonly store: IncomingStore;
-  /** Of blocks that were checked, not yet in the store. */
+  /** Verified rows that are not in the store yet. */
   readonly rows: BackendRow[];
 }
 
 export class StateReceiver {
   readonly #options: StateReceiverOptions;
-  /** Of a stream that broke off, or is coming in. */
+  /** The snapshot that is being received or was interrupted. */
   #partial: Partial | undefined;
   #expiry: Timer | undefined;
   /** A state is coming in, or has come in and is neither released nor discarded yet. */
@@ -67,9 +71,10 @@ export class StateReceiver {
   }
 
   /**
-   * Stores `chunks`, which must begin at `bytesHeld(info)`. Rejects with SnapshotBusyError while another one is here, with SnapshotCorruptError when the bytes are not
-   * the state that `info` and `expected` announce, with NoRoomError or the store's error (nothing is left then), or with the stream's error when it breaks off (what
-   * came is kept for a while, for the next attempt).
+   * Stores `chunks`, which must begin at `bytesHeld(info)`. Rejects with SnapshotBusyError while
+   * another one is here, with SnapshotCorruptError when the bytes are not the state that `info` and
+   * `expected` announce, with NoRoomError or the store's error (nothing is left then), or with the
+   * stream's error when it breaks off (what came is kept for a while, for the next attempt).
    */
   async receive(info: SnapshotInfo, chunks: AsyncIterable<Uint8Array>, expected: SnapshotMetadata): Promise<ReceivedState> {
     if (this.#busy || this.#closed) throw new SnapshotBusyError();
@@ -87,7 +92,10 @@ export class StateReceiver {
     }
   }
 
-  /** The same for a state of another form: `take` makes a whole store of it, or leaves nothing. Rejects with SnapshotBusyError, or as that does. */
+  /**
+   * Like `receive`, for another format. `take` must build a complete store or leave nothing.
+   * Rejects with SnapshotBusyError or the error of `take`.
+   */
   async receiveOther(take: () => Promise<{ readonly store: IncomingStore; readonly sizeBytes: number }>): Promise<ReceivedState> {
     if (this.#busy || this.#closed) throw new SnapshotBusyError();
     this.#busy = true;
@@ -102,7 +110,10 @@ export class StateReceiver {
     }
   }
 
-  /** Removes what came of a broken stream, now or when its stream ends, and takes no more. A state that has been received is its owner's. */
+  /**
+   * Rejects further snapshots and removes a partial one, now or when its stream ends. A fully
+   * received snapshot belongs to the caller.
+   */
   async close(): Promise<void> {
     this.#closed = true;
     this.#expiry?.cancel();
@@ -154,7 +165,7 @@ export class StateReceiver {
       if (reader.position !== info.sizeBytes) throw new SnapshotCorruptError("shorter than announced");
       const { header, digest } = reader.end();
       if (snapshotId(header.index, digest) !== info.id) throw new SnapshotCorruptError("another content than its name says");
-      // Its message may be another one than when it began.
+      // A resumed transfer may come with a different Raft message.
       this.#check(header, expected);
       await store.flush();
       this.#partial = undefined;
@@ -166,7 +177,7 @@ export class StateReceiver {
   }
 
   #handedOver(store: IncomingStore, sizeBytes: number): ReceivedState {
-    // Only the first call makes room: by the second one a newer state may be here.
+    // Only the first call clears `#busy`. By the second, a newer snapshot may be in progress.
     let isOver = false;
     const isFirst = (): boolean => {
       const was = isOver;

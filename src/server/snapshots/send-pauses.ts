@@ -4,16 +4,17 @@ import type { MemberId } from "../../base/ids.ts";
 const PAUSE_MIN_MS = 500;
 const PAUSE_MAX_MS = 60_000;
 
-/** How sending states to one member has gone since the last one that arrived. */
+/** Failed attempts to send a snapshot to one member since the last success. */
 interface Refusals {
   count: number;
-  /** Until the last one is reported. */
+  /** Delays the report of the last failure. */
   timer: Timer | undefined;
 }
 
 /**
- * When raft hears that a state did not arrive, and so when the next attempt begins: a member that refuses one, for want of space perhaps, is offered the next one later
- * each time. Preparing and sending one is work.
+ * Exponential backoff for snapshots that a member rejects, for example because its disk is full.
+ * Preparing and sending a snapshot is expensive. Raft retries when it learns of the failure, so the
+ * backoff delays that report.
  */
 export class SendPauses {
   readonly #clock: Clock;
@@ -23,7 +24,7 @@ export class SendPauses {
     this.#clock = clock;
   }
 
-  /** Raft has decided to send again, and does not wait for the report of the last time any more. */
+  /** Cancels the pending report, because Raft has already started another attempt. */
   sending(member: MemberId): void {
     this.#members.get(member)?.timer?.cancel();
   }
@@ -32,7 +33,10 @@ export class SendPauses {
     this.#members.delete(member);
   }
 
-  /** Calls `report` at once the first time, which may have been chance, then after a pause. Returns its length. */
+  /**
+   * Calls `report` immediately after the first failure, and with a delay after later ones. Returns
+   * the delay.
+   */
   refused(member: MemberId, report: () => void): number {
     const refusals = this.#members.get(member) ?? { count: 0, timer: undefined };
     this.#members.set(member, refusals);

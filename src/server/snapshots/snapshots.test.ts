@@ -236,7 +236,8 @@ test("closing waits for a state that is being installed, and lets none begin", a
   await snapshots.receive(message, source.read(0), source.info);
   await snapshots.decide(10);
   const events: string[] = [];
-  // The old store takes its time to close; the next life of the member must not find its place half exchanged.
+  // The old store takes its time to close; the next life of the member must not find its place half
+  // exchanged.
   let release: () => void = () => undefined;
   const closeStore = backend.close.bind(backend);
   backend.close = async () => {

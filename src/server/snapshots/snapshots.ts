@@ -1,6 +1,7 @@
 /**
- * Snapshots of one member: checkpoints that let the log be cut, states streamed to members that are too far behind for the log, states received from the
- * leader, and backups. Formats and the swap of the store have files of their own; this is the life cycle (docs/internals/architecture.md).
+ * The snapshot life cycle of one member: checkpoints that allow log compaction, snapshots sent to
+ * lagging followers, snapshots received from the leader, and backups. See
+ * docs/internals/architecture.md.
  */
 
 import { rpcError } from "../../api/rpc-errors.ts";
@@ -49,17 +50,23 @@ export interface SnapshotsOptions {
   onTimed?(work: TimedWork, milliseconds: number): void;
 }
 
-/** A prepared state that nobody asked for in this time is let go: as long as it is kept, compactions remove nothing. */
+/** An unused prepared snapshot is released after this time, because it blocks compactions. */
 const IDLE_MS = 10_000;
 const IDLE_HEARTBEATS = 10;
-/** After a snapshot was delivered the log it leads to is kept for this long, so that the receiver can go on from it. */
+/**
+ * After a snapshot is delivered, the entries that follow it are kept this long so that the receiver
+ * can catch up.
+ */
 const KEEP_LOG_MS = 30_000;
-/** Payload of the entries that a lone member keeps in memory, about: it may become one of several. */
+/** Approximate payload that a single-node cluster keeps in its in-memory log. */
 const LONE_LOG_BYTES_MAX = 8 * 1024 * 1024;
-/** A start holds all of the log since the last checkpoint in memory. So beyond the first bytes, so many of them count as an entry. */
+/**
+ * Startup loads the whole WAL since the last checkpoint into memory. Beyond LOG_BYTES_FREE, every
+ * ENTRY_BYTES therefore count as one entry toward the next checkpoint.
+ */
 const LOG_BYTES_FREE = 32 * 1024 * 1024;
 const ENTRY_BYTES = 4096;
-/** So long the store's replacement waits for backups of it that are under way. */
+/** How long a snapshot installation waits for running backups. */
 const BACKUPS_END_MS = 10_000;
 
 /** A state that is ready to be sent. */
@@ -84,18 +91,21 @@ export class Snapshots {
   readonly #abort = new AbortController();
   #prepared: Prepared | undefined;
   #preparing: Promise<void> | undefined;
-  /** Of the state that is being prepared. */
+  /** The index of the snapshot that is being prepared. */
   #preparingIndex: LogIndex | undefined;
   readonly #pauses: SendPauses;
   #checkpointing: Promise<void> | undefined;
   #lastCheckpoint: LogIndex;
-  /** What the log had written when that one began. */
+  /** The WAL's `bytesWritten` when the last checkpoint began. */
   #loggedBytes = 0;
-  /** Received and taken by raft, which has not handed it out yet. */
+  /** Accepted by Raft, but not yet returned in a Ready. */
   #incoming: Incoming | undefined;
-  /** Handed out by raft, not yet the state. */
+  /** Returned in a Ready, but not yet installed. */
   #installing: Incoming | undefined;
-  /** The log is not cut beyond this index before this time: a member that got a snapshot still needs what follows. */
+  /**
+   * The log is not cut beyond this index before this time: a member that got a snapshot still needs
+   * what follows.
+   */
   #keep: { index: LogIndex; untilMs: number } | undefined;
   #closed = false;
   readonly #tasks = new Set<Promise<unknown>>();
@@ -121,7 +131,7 @@ export class Snapshots {
     this.#lastCheckpoint = options.state().appliedIndex;
   }
 
-  /** Removes what an earlier life left behind. */
+  /** Removes temporary files from before the restart. */
   async start(): Promise<void> {
     const { config, ports } = this.#options;
     if (config.inMemory) return;
@@ -134,7 +144,10 @@ export class Snapshots {
 
   // -- checkpoints --------------------------------------------------------------------------------------------------------------------------
 
-  /** Called after every slice of applied entries; begins a checkpoint when enough has been applied since the last. */
+  /**
+   * Called after every slice of applied entries; begins a checkpoint when enough has been applied
+   * since the last.
+   */
   onApplied(index: LogIndex): void {
     const { storage, wal, config } = this.#options;
     if (storage.bytesSinceCut > LONE_LOG_BYTES_MAX) this.#forgetAlone(index);
@@ -152,7 +165,10 @@ export class Snapshots {
     );
   }
 
-  /** Applied entries stay in memory for members that lag behind. A lone member has none, and who joins later gets the state. */
+  /**
+   * Applied entries stay in memory for lagging followers. A single-node cluster drops them, and a
+   * member that joins later gets a snapshot.
+   */
   #forgetAlone(applied: LogIndex): void {
     const { storage, state } = this.#options;
     const { voters, votersOutgoing, learners, learnersNext } = state().confState;
@@ -160,7 +176,9 @@ export class Snapshots {
     else storage.compact(Math.min(applied, state().writer.written.index, this.#neededFrom()));
   }
 
-  /** Makes the state durable, marks that in the log, and lets go of the log behind it. */
+  /**
+   * Makes the state durable, writes a snapshot marker to the WAL, and compacts the log before it.
+   */
   async checkpoint(): Promise<void> {
     const { wal, storage, config, ports } = this.#options;
     const state = this.#options.state();
@@ -184,7 +202,10 @@ export class Snapshots {
     ports.logger.info({ "snapshot-index": position.index, "compact-index": floor }, "saved snapshot");
   }
 
-  /** A state that is sent, or soon will be, is worth nothing unless the log goes on from it. */
+  /**
+   * The index after which the log must be kept, because a snapshot's receiver needs the following
+   * entries.
+   */
   #neededFrom(): LogIndex {
     const keep = this.#keep !== undefined && this.#keep.untilMs > this.#options.ports.clock.monotonicMs() ? this.#keep.index : undefined;
     return Math.min(...[keep, this.#prepared?.metadata.index, this.#preparingIndex].map((index) => index ?? Number.POSITIVE_INFINITY));
@@ -192,12 +213,15 @@ export class Snapshots {
 
   // -- sending ----------------------------------------------------------------------------------------------------------------------------------
 
-  /** What raft may offer to a member that is too far behind, at `from` or behind it; undefined while it is being prepared: raft asks again. */
+  /**
+   * A snapshot at index `from` or later. Undefined while one is being prepared, in which case Raft
+   * retries.
+   */
   offer(from: LogIndex): SnapshotMetadata | undefined {
     const prepared = this.#prepared;
     if (prepared !== undefined && prepared.metadata.index >= Math.max(from, this.#options.storage.firstIndex() - 1))
       return prepared.metadata;
-    // Too early: what is being prepared now would be of no use.
+    // A snapshot prepared now would be older than `from`.
     if (this.#options.state().writer.written.index < from) return undefined;
     if (this.#preparing === undefined && !this.#closed && this.#installing === undefined) {
       this.#preparing = this.#track(this.#prepare()).then(
@@ -232,7 +256,7 @@ export class Snapshots {
     if (this.#closed) await this.#dispose(this.#prepared);
   }
 
-  /** Streams the state that raft decided to send. Raft is told how it went. */
+  /** Streams the snapshot that Raft decided to send, and reports the outcome to Raft. */
   send(message: SnapshotRequest): void {
     const driver = this.#options.driver();
     const prepared = this.#prepared;
@@ -301,7 +325,7 @@ export class Snapshots {
     const { reading, ports } = this.#options;
     const { clock, defer } = ports;
     const any = signal === undefined ? this.#abort.signal : AbortSignal.any([signal, this.#abort.signal]);
-    // One that begins now is of the new store.
+    // Wait for the installation, so that the backup reads the new store.
     if (this.#replacement !== undefined) await this.#replacement;
     let end = (): void => undefined;
     const sending = new Promise<void>((resolve) => {
@@ -329,10 +353,11 @@ export class Snapshots {
   }
 
   /**
-   * Builds a store from an incoming state beside the live one, checks all of it, and only then tells raft: what raft accepts is on disk already.
+   * Builds a store from an incoming state beside the live one, checks all of it, and only then
+   * tells raft: what raft accepts is on disk already.
    */
   receive(message: SnapshotRequest, chunks: AsyncIterable<Uint8Array>, info: SnapshotInfo): Promise<void> {
-    // `close` waits for it: its files must not meet those of the next life.
+    // `close` waits for this, so that its files cannot collide with those of a restarted server.
     return this.#track(this.#receive(message, chunks, info));
   }
 
@@ -340,7 +365,7 @@ export class Snapshots {
     const { clock, logger } = this.#options.ports;
     const { metadata } = message.snapshot;
     if (metadata.index <= this.#options.state().appliedIndex) {
-      // The log was faster: raft answers by telling where this member is.
+      // The member has already applied this index. Raft responds with its current position.
       this.#options.driver().step(message);
       return;
     }
@@ -377,17 +402,24 @@ export class Snapshots {
     this.#incoming = { metadata, received };
     driver.step(message);
     if (driver.pendingSnapshot === metadata.index) return;
-    // Overtaken by the log while it came, or of a leader that is none any more.
+    // Raft ignored it: the log caught up during the transfer, or the sender is no longer the
+    // leader.
     this.#incoming = undefined;
     await received.discard();
   }
 
-  /** Raft accepted the received state: after this a restart uses it as soon as its marker is in the log. */
+  /**
+   * Raft accepted the received state: after this a restart uses it as soon as its marker is in the
+   * log.
+   */
   decide(index: LogIndex): Promise<void> {
     return this.#exchange(() => this.#decide(index));
   }
 
-  /** Swaps the received store in; the applier stands still. Returns the new state, which is the caller's to close. */
+  /**
+   * Swaps the received store in; the applier stands still. Returns the new state, which is the
+   * caller's to close.
+   */
   install(index: LogIndex, stateOptions: Omit<StateOptions, "backend">): Promise<State> {
     const installing = this.#exchange(() => this.#install(index, stateOptions));
     const done = (): void => {
@@ -397,12 +429,18 @@ export class Snapshots {
     return installing;
   }
 
-  /** Resolves when no backup is under way, or after a while: a client that reads slowly must not keep this member from following. */
+  /**
+   * Resolves when no backup is under way, or after a while: a client that reads slowly must not
+   * keep this member from following.
+   */
   async #backupsEnd(): Promise<void> {
     if (this.#backups.size > 0) await settlesWithin(this.#options.ports.clock, BACKUPS_END_MS, Promise.all(this.#backups));
   }
 
-  /** `close` waits for it and lets none begin behind it: the next life may open the same directory at once. */
+  /**
+   * `close` waits for the step, and no step starts after `close`, because a restarted server may
+   * open the directory immediately.
+   */
   #exchange<T>(step: () => Promise<T>): Promise<T> {
     return this.#closed ? Promise.reject(rpcError("server-stopped")) : this.#track(step());
   }
@@ -420,7 +458,7 @@ export class Snapshots {
     const { config, ports } = this.#options;
     const incoming = this.#installing;
     assert(incoming !== undefined && incoming.metadata.index === index, "the decided snapshot is installed", { index });
-    // What works on the old store ends before the store does.
+    // Wait for all work on the old store before closing it.
     await Promise.allSettled([this.#checkpointing, this.#preparing, this.#backupsEnd()]);
     const old = this.#options.state();
     await old.close();
@@ -463,7 +501,7 @@ export class Snapshots {
     return task;
   }
 
-  /** Work nobody waits for; its failure is worth a line, no more. */
+  /** Runs a task in the background and only logs its failure. */
   #background(task: Promise<unknown>): void {
     this.#track(task).catch((error: unknown) => {
       const text = EtcdError.is(error) ? error.message : String(error);

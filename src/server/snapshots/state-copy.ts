@@ -1,6 +1,7 @@
 /**
- * The whole state as of one position of the log, to be read as often and as slowly as a copy needs, beside writes. Revisions stay where they are until the copy
- * is closed, as nothing changes them (`HistoryView`); everything else is small and is held in memory.
+ * A consistent view of the whole state at one log index, which can be read repeatedly and slowly
+ * while writes continue. Revisions are immutable and stay in the backend until the copy is closed
+ * (`HistoryView`). Everything else is small and is copied to memory.
  */
 import { type BackendRange, type BackendRow, RowSpace } from "../../backend/index.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
@@ -21,15 +22,15 @@ export class StateCopy {
   readonly position: BackendPosition;
   readonly confState: ConfState;
   readonly #history: HistoryView;
-  /** In front of the revisions: marks, members, users, alarms. */
+  /** Rows that sort before the revisions: marks, members, users and alarms. */
   readonly #front: PackedRows;
-  /** Behind them: leases. */
+  /** Rows that sort after the revisions: leases. */
   readonly #behind: PackedRows;
-  /** Finds out which are not as they were written. */
+  /** Verifies the checksums of revisions. */
   readonly #revisions = new EtcdRows();
   #ended: Error | undefined;
 
-  /** Rejects with the backend's error. Close it soon: until then no compaction that is asked for later removes anything. */
+  /** Rejects with the backend's error. Close the copy soon, because it blocks later compactions. */
   static async take(state: State): Promise<StateCopy> {
     const { store, writer } = state;
     const history = store.view();
@@ -41,7 +42,7 @@ export class StateCopy {
         const behind = new PackedRows();
         let compacted = -1;
         await writer.readSmallRows(([key, value]) => {
-          // A copy has only what a finished compaction leaves.
+          // A copy omits compacted rows, so its compaction counts as finished.
           if (equalBytes(key, compactionMarks.finishedKey)) return;
           ((key[0] as number) < RowSpace.revision ? front : behind).push(key, value);
           if (!equalBytes(key, compactionMarks.askedKey)) return;
@@ -84,7 +85,8 @@ export class StateCopy {
   }
 
   /**
-   * All rows from the key `from` on, in order and in slices, or those of one space; the same ones each time. `verify`: each is compared with its checksum.
+   * All rows from the key `from` on, in order and in slices, or those of one space; the same ones
+   * each time. `verify`: each is compared with its checksum.
    * @throws RowCorruptError and its like, the backend's error
    */
   async *slices(options: { from?: Uint8Array; space?: number; verify: boolean }): AsyncGenerator<readonly BackendRow[], void, undefined> {
@@ -105,7 +107,7 @@ export class StateCopy {
       try {
         for (;;) {
           const slice = await rows.next(ROWS_PER_SLICE, SLICE_BYTES);
-          // Before the end nothing was removed, behind it anything may be.
+          // After `close`, a compaction may have removed rows.
           if (this.#ended !== undefined) throw this.#ended;
           if (slice.length === 0) break;
           if (verify) for (const [key, value] of slice) this.#revisions.check(key, value);
@@ -118,7 +120,7 @@ export class StateCopy {
     yield* held(this.#behind);
   }
 
-  /** Whoever still reads it fails with the reason. Idempotent. */
+  /** Makes remaining readers fail with `reason`. Idempotent. */
   close(reason: Error = new Error("the copy of the state is closed")): void {
     this.#ended ??= reason;
     this.#history.close();

@@ -1,6 +1,7 @@
 /**
- * The state as another member gets it, made while it is sent. A snapshot is named by its digest and announced with its size, so it is gone through once before;
- * what comes then are the same bytes, from any place on: of every so many blocks the first key is known.
+ * Generates a snapshot while it is sent. Its digest and size are announced in advance, so a first
+ * pass computes them. That pass also records the first key of every n-th block, which lets a
+ * transfer resume at any offset with the same bytes.
  */
 import type { BackendRow } from "../../backend/backend.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -10,13 +11,16 @@ import { SnapshotEncoder, type SnapshotHeader, snapshotId } from "./format.ts";
 
 /** What there is to send: a `StateCopy`. */
 export interface CopiedRows extends CopyOnTheMove {
-  /** All rows from the key `from` on, in order; the same ones each time. `verify`: throws for one that is not as it was written. */
+  /**
+   * All rows from the key `from` on, in order; the same ones each time. `verify`: throws for one
+   * that is not as it was written.
+   */
   slices(options: { from?: Uint8Array; verify: boolean }): AsyncIterable<readonly BackendRow[]>;
 }
 
 export interface StateSourceOptions {
   readonly clock: Clock;
-  /** Calls `fn` in a later turn of the event loop: ServerPorts.defer. */
+  /** Calls `fn` in a later event-loop iteration. */
   readonly defer: (fn: () => void) => void;
   readonly signal: AbortSignal;
 }
@@ -27,7 +31,7 @@ interface Mark {
   readonly key: Uint8Array;
 }
 
-/** At most so many, and at least half of that in a large state. */
+/** The maximum number of marks. A large state has at least half as many. */
 const MARKS_MAX = 2048;
 
 export class StateSource implements SnapshotSource {
@@ -40,8 +44,8 @@ export class StateSource implements SnapshotSource {
   readonly #pace: CopyPace;
 
   /**
-   * The copy is the source's from now on. Rejects, having closed it, with the store's error or the signal's reason, and when any row is not as it was written: what
-   * is damaged must not spread.
+   * Takes ownership of the copy. Closes it and rejects on a store error, an abort, or a corrupt
+   * row, so that corruption does not spread.
    */
   static async of(copy: CopiedRows, header: SnapshotHeader, options: StateSourceOptions): Promise<StateSource> {
     try {
@@ -100,7 +104,7 @@ export class StateSource implements SnapshotSource {
     }
   }
 
-  /** The same copy got on in another form. */
+  /** Records progress of the same copy sent in another format. */
   moved(bytes: number): void {
     this.#pace.moved(bytes);
   }
@@ -110,7 +114,7 @@ export class StateSource implements SnapshotSource {
     this.#copy.close();
   }
 
-  /** From the last place known that is not behind `offset`. */
+  /** Starts at the last mark at or before `offset`. */
   async *#pieces(offset: number): AsyncGenerator<{ position: number; bytes: Uint8Array }, void, undefined> {
     const encoder = new SnapshotEncoder({ digest: false });
     const mark = this.#marks.findLast((one) => one.offset <= offset);

@@ -23,7 +23,10 @@ async function writeStore(disk: Disk, path: string, text: string): Promise<void>
   for (const name of FILES) await writeFile(disk, `${path}/${name}`, `${text} ${name}`);
 }
 
-/** The text that every file of the store begins with; undefined when the store is absent or not of one piece. */
+/**
+ * The text that every file of the store begins with; undefined when the store is absent or not of
+ * one piece.
+ */
 async function readStore(disk: Disk, path: string): Promise<string | undefined> {
   const names = await disk.list(path);
   if (names === undefined || names.join() !== FILES.join()) return undefined;

@@ -41,7 +41,10 @@ function retiredName(index: LogIndex): string {
   return `db.retired-${hexIndex(index)}`;
 }
 
-/** Path for the new store; removes earlier attempts. Must not be called while a decided swap is unfinished. */
+/**
+ * Path for the new store; removes earlier attempts. Must not be called while a decided swap is
+ * unfinished.
+ */
 export async function prepareIncoming(disk: Disk, directory: string, index: LogIndex): Promise<string> {
   const names = (await disk.list(directory)) ?? [];
   assert(!names.includes(SWITCH_MARKER), "a decided swap is finished before the next one begins");
@@ -49,12 +52,15 @@ export async function prepareIncoming(disk: Disk, directory: string, index: LogI
   return `${directory}/${incomingName(index)}`;
 }
 
-/** The closed store at `prepareIncoming`'s path is complete: makes it durable, and the decision to use it, but for its name. */
+/**
+ * Fsyncs the complete, closed incoming store, and writes the decision file under a temporary name.
+ */
 export async function prepareSwap(disk: Disk, directory: string, index: LogIndex): Promise<void> {
   const incoming = `${directory}/${incomingName(index)}`;
   const names = await disk.list(incoming);
   assert(names !== undefined && names.length > 0, "the incoming store is there");
-  // The store's own checkpoint vouches for its rows; this also covers the entries of its directory and files written since.
+  // The store's checkpoint covers its rows. This also covers its directory entries and files
+  // written since.
   for (const name of names) {
     const file = await disk.open(`${incoming}/${name}`);
     try {
@@ -81,7 +87,7 @@ export async function decideSwap(disk: Disk, directory: string): Promise<void> {
   await disk.syncDirectory(directory);
 }
 
-/** The store at `prepareIncoming`'s path, closed, is not wanted. Not to be called behind `decideSwap`. */
+/** Deletes the closed incoming store. Must not be called after `decideSwap`. */
 export async function dropIncoming(disk: Disk, directory: string, index: LogIndex): Promise<void> {
   await disk.removeTree(`${directory}/${incomingName(index)}`);
   await disk.remove(`${directory}/${MARKER_TMP}`);
@@ -96,8 +102,9 @@ export type SwapOutcome =
   | { readonly type: "discarded"; readonly index: LogIndex };
 
 /**
- * Carries out a decided swap from wherever it was interrupted, or takes it back when `isWanted` says so (default: wanted). No store of the
- * directory may be open. Idempotent. Rejects with {@link SnapshotSwapError} when the directory makes no sense; then nothing was changed.
+ * Carries out a decided swap from wherever it was interrupted, or takes it back when `isWanted`
+ * says so (default: wanted). No store of the directory may be open. Idempotent. Rejects with
+ * {@link SnapshotSwapError} when the directory makes no sense; then nothing was changed.
  */
 export async function finishSwap(
   disk: Disk,
@@ -139,7 +146,7 @@ export async function finishSwap(
   return { type: wanted ? "finished" : "discarded", index };
 }
 
-/** Only what has exactly our names: the directory may hold things of others. */
+/** Removes only names that match exactly, because the directory may hold other files. */
 async function removeLeftovers(disk: Disk, directory: string, names: readonly string[]): Promise<void> {
   for (const name of names) {
     if (name === MARKER_TMP) await disk.remove(`${directory}/${name}`);
@@ -164,12 +171,15 @@ async function readMarker(disk: Disk, path: string): Promise<LogIndex> {
   const index = /^holdfast switch to db\.incoming-([0-9a-f]{16})\n[0-9a-f]{8}\n$/.exec(text)?.[1];
   if (index === undefined) throw new SnapshotSwapError(`${SWITCH_MARKER} is malformed`);
   const value = Number.parseInt(index, 16);
-  // It was synced before it got its name, so no crash explains a difference.
+  // The file was fsynced before it was renamed, so no crash explains a mismatch.
   if (!Number.isSafeInteger(value) || utf8Text(encodeMarker(value)) !== text) throw new SnapshotSwapError(`${SWITCH_MARKER} is damaged`);
   return value;
 }
 
-/** What members left here when they died: databases of etcd on their way in (`etcd.part`), and, of earlier builds, states and backups on their way out (`....snap.out.tmp`) and in (`....part`). */
+/**
+ * Temporary files that a crash can leave: a partly received etcd database (`etcd.part`) and, from
+ * earlier builds, outgoing (`....snap.out.tmp`) and incoming (`....part`) snapshots.
+ */
 const SPOOLS = [/^etcd\.part$/, /^[0-9a-f]{16}-[0-9a-z]{1,32}\.snap\.out\.tmp$/, /^[0-9a-f]{16}-[0-9a-f]{64}\.part$/];
 
 export async function removeSpools(disk: Disk, directory: string): Promise<void> {

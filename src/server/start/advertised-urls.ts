@@ -1,6 +1,7 @@
 /**
- * A founding member must advertise the peer URLs that the initial cluster gives it: its id is made of them, and the others dial them. Only checked when a new
- * cluster is founded; a restart ignores both settings.
+ * A founding member must advertise the peer URLs that the initial cluster gives it: its id is made
+ * of them, and the others dial them. Only checked when a new cluster is founded; a restart ignores
+ * both settings.
  */
 
 import { isIP } from "node:net";
@@ -13,7 +14,10 @@ export interface AdvertisedUrlsOptions {
   readonly clock: Clock;
   /** Addresses of a host name; rejects when it has none. Default: the system's resolver. */
   readonly resolveHost?: (host: string) => Promise<readonly string[]>;
-  /** How long a name may fail to resolve, asked once per second: at boot the resolver may come up later than we do. */
+  /**
+   * How long to retry name resolution, once per second. At boot, the resolver may start after this
+   * process.
+   */
   readonly patienceMs?: number;
   readonly signal?: AbortSignal;
 }
@@ -21,7 +25,10 @@ export interface AdvertisedUrlsOptions {
 const PATIENCE_MS = 30_000;
 const RETRY_MS = 1000;
 
-/** etcd's text for what does not fit, or undefined. The same URLs by name and by address count as equal. */
+/**
+ * Returns etcd's error text for a mismatch, or undefined. A host name and its address count as
+ * equal.
+ */
 export async function advertisedUrlsMismatch(
   config: Pick<ServerConfig, "name" | "initialCluster" | "initialAdvertisePeerUrls">,
   options: AdvertisedUrlsOptions,

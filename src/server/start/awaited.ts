@@ -7,16 +7,16 @@ export interface AwaitedFacts {
   readonly leader: MemberId;
   /** This member lost data, and is not healed yet. */
   readonly healing: boolean;
-  /** As far as they are known, which at first they are not. */
+  /** Empty until the membership is known. */
   readonly members: readonly MemberRecord[];
-  /** Whom this member was started with. */
+  /** The peers known at startup. */
   readonly peers: readonly PeerAddress[];
   /** Members that have not started yet are known by these names only. */
   readonly initialCluster: readonly { readonly name: string; readonly urls: readonly string[] }[];
   readonly transport: Pick<PeerTransport, "activeSince">;
 }
 
-/** What a member that does not serve yet waits for, in words for whoever waits for it. */
+/** Describes, for the operator, why a member is not ready yet. */
 export function awaited({ memberId, leader, healing, members, peers, initialCluster, transport }: AwaitedFacts): string {
   const everybody: Pick<MemberRecord, "id" | "name" | "peerUrls" | "isLearner">[] =
     members.length > 0

@@ -1,6 +1,9 @@
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
-/** The configuration does not fit the data directory or the running cluster. The process must not start; nothing was changed. */
+/**
+ * The configuration does not fit the data directory or the running cluster. The process must not
+ * start; nothing was changed.
+ */
 export class BootstrapError extends EtcdError {
   constructor(message: string, options?: { cause?: unknown }) {
     super("bootstrap", GrpcCode.FailedPrecondition, message, options);
@@ -8,7 +11,10 @@ export class BootstrapError extends EtcdError {
   }
 }
 
-/** Log or store of this member are not what they must be, and nobody can heal them from here. The message says what is wrong and what to do; nothing was changed. */
+/**
+ * The WAL or the store is damaged, and the member cannot be healed. The message says what is wrong
+ * and what to do. Nothing was changed.
+ */
 export class DataDamagedError extends EtcdError {
   constructor(message: string, options?: { cause?: unknown }) {
     super("data-damaged", GrpcCode.DataLoss, message, options);
@@ -27,7 +33,7 @@ const DAMAGE: ReadonlySet<string> = new Set([
   "snapshot-swap",
 ]);
 
-/** What is on the disk is wrong, in contrast to a disk that cannot be read or written, or a configuration that does not fit. */
+/** True for corrupt data, as opposed to I/O errors and configuration errors. */
 export function isDamage(error: unknown): error is EtcdError {
   return EtcdError.is(error) && DAMAGE.has(error.reason);
 }

@@ -1,6 +1,7 @@
 /**
- * Which cluster does this process belong to, and from where does its log go on: the table in docs/reference/semantics.md, "How a member starts". Nothing is written before the
- * configuration is known to be right.
+ * Decides at startup whether to create a cluster, join one, restart or heal, and opens the WAL and
+ * the store (see docs/reference/semantics.md). Nothing is written before the configuration has been
+ * validated.
  */
 
 import { encodeMemberChange, type MemberRecord } from "../../api/member-change.ts";
@@ -60,7 +61,7 @@ export interface BootstrapOptions {
   readonly walHooks: Partial<Pick<WalOptions, "onSyncMs" | "onWriteMs" | "mayBlock">>;
 }
 
-/** A member as it was left, or as it begins. */
+/** A member's opened data, either recovered or newly created. */
 interface Begun {
   readonly memberId: MemberId;
   readonly clusterId: ClusterId;
@@ -72,24 +73,27 @@ interface Begun {
   readonly peers: readonly PeerAddress[];
   /** True when this start created the data. */
   readonly fresh: boolean;
-  /** To be told of changes of the members; undefined for a member in memory. */
+  /** Must be updated on membership changes. Undefined for an in-memory member. */
   readonly identity: IdentityFile | undefined;
   /** Undefined when it is unknown (docs/internals/adr/0006-history-identity.md). */
   readonly history: History | undefined;
   /** Why this member must be healed by the others before it votes; undefined when it need not. */
   readonly healing: string | undefined;
-  /** By `forceNewCluster`: from this index on this member is the only one; nobody may be talked to before it is applied. 0 otherwise. */
+  /**
+   * With `forceNewCluster`, the index at which this member becomes the only one, otherwise 0. No
+   * peer may be contacted before it is applied.
+   */
   readonly soleMemberFrom: LogIndex;
 }
 
 export interface Booted extends Begun {
-  /** To be closed when everything else is. */
+  /** Close this last. */
   readonly lock: DirectoryLock;
-  /** With these the member goes on: they end with its hold on the directories. */
+  /** The dependencies to use from now on. Their writes fail if the directory lock is lost. */
   readonly ports: ServerPorts;
 }
 
-/** How long running members may take to answer whoever founds a cluster, and whoever joins one; etcd's. */
+/** Timeouts for querying running members when creating and when joining a cluster, as in etcd. */
 const PROBE_MS = 1000;
 const JOIN_MS = 10_000;
 
@@ -117,7 +121,7 @@ function placesOf(config: ServerConfig): DataPlaces {
 export async function bootstrap(options: BootstrapOptions): Promise<Booted> {
   const { config, ports } = options;
   if (config.inMemory) return { ...(await found(options)), lock: NO_LOCK, ports };
-  // Before anything of ours is read, and anything is made or repaired: who comes second stops here.
+  // Lock before reading, creating or repairing anything, so that a second process stops here.
   const lock = await ports.lockDirectories({ data: config.dataDirectory, log: config.walDirectory });
   try {
     const held = heldPorts(ports, lock);
@@ -141,7 +145,7 @@ async function bootFromDirectory(options: BootstrapOptions): Promise<Begun> {
   if (known?.fork !== undefined && !config.forceNewCluster) throw new BootstrapError(otherHistoryText(known.fork, known.memberId));
   const hasLog = await Wal.exists(ports.disk, config.walDirectory);
   if (!hasLog && known === undefined) {
-    // The variable stands in a unit from the first start on: there is nothing yet that could be forced.
+    // The setting may be in a unit file from the first start, when there is nothing to force.
     if (config.forceNewCluster) ports.logger.warn({}, "--force-new-cluster is set, but there is no data yet: starting as without it");
     return found(options);
   }
@@ -155,7 +159,7 @@ async function bootFromDirectory(options: BootstrapOptions): Promise<Begun> {
   }
 }
 
-/** No log yet: a new cluster, or a seat in a running one. */
+/** Creates a new cluster or joins a running one, when there is no WAL yet. */
 async function found(options: BootstrapOptions): Promise<Begun> {
   const { config, discoverCluster } = options;
   const initialCluster = discoverCluster === undefined ? config.initialCluster : await discoverCluster();
@@ -200,7 +204,8 @@ async function openExisting(options: BootstrapOptions): Promise<Opened> {
     ...options.walHooks,
   });
   try {
-    // A received state counts from the moment its marker is in the log: without the marker the old store and the old log belong together.
+    // A received state counts from the moment its marker is in the log: without the marker the old
+    // store and the old log belong together.
     const swap = await finishSwap(ports.disk, snapshotDirectory(config), { isWanted: (index) => contents.snapshot.index >= index });
     if (swap.type !== "none") {
       ports.logger.info({ "snapshot-index": swap.index, outcome: swap.type }, "settled the interrupted installation of a snapshot");
@@ -210,7 +215,7 @@ async function openExisting(options: BootstrapOptions): Promise<Opened> {
       opened = await openStore(options.ports, snapshotDirectory(config), options.stateOptions);
     } catch (error) {
       if (!isDamage(error) || contents.snapshot.index > 0) throw error;
-      // The log still begins at the beginning: the store is only a view of it.
+      // The WAL is complete from index 1, so the store can be rebuilt from it.
       ports.logger.warn({ reason: error.message }, "rebuilding the store from the write-ahead log");
       await ports.disk.removeTree(backendDirectory(config));
       opened = await openStore(options.ports, snapshotDirectory(config), options.stateOptions);
@@ -228,12 +233,13 @@ async function restart(options: BootstrapOptions, known: Identity | undefined): 
   const { wal, contents, backend, state } = opened;
   try {
     if (isUntouched(contents) && state.appliedIndex === 0 && config.initialClusterState === "new" && known === undefined) {
-      // A crash came between the creation of the log and its first entries: nothing was promised to anybody yet.
+      // The member crashed after creating the WAL but before its first entries. Nothing was
+      // acknowledged.
       return await foundAgain(options, opened);
     }
     const { memberId, clusterId } = contents.metadata;
     const applied = state.membership.list();
-    // One that joined and has heard nothing yet still knows whom it was to join.
+    // A member that joined but has applied nothing yet takes the membership from its identity file.
     const members = applied.length > 0 ? applied : (known?.members ?? []);
     rejectForeignData(config, members, memberId);
     // After a crash the store can lag behind the log, and list only some of the members.
@@ -305,7 +311,7 @@ async function rejectIfRunning(options: BootstrapOptions, identity: Identity, st
   }
 }
 
-/** The members as of now, beside log and store. */
+/** Writes the current membership to the identity file. */
 async function keepIdentity(
   options: BootstrapOptions,
   identity: Identity,
@@ -325,9 +331,12 @@ async function keepIdentity(
   return file;
 }
 
-// -- damaged data ------------------------------------------------------------------------------------------------------------------------------
+// -- damaged data --
 
-/** Something that had been promised is lost. In a larger cluster the others have it; a lone member refuses to start. */
+/**
+ * Handles the loss of acknowledged data. In a larger cluster, the other members heal this one. A
+ * single-node cluster fails to start.
+ */
 async function heal(options: BootstrapOptions, known: Identity | undefined, damage: Error): Promise<Begun> {
   const { config, ports } = options;
   const { disk, logger } = ports;
@@ -355,7 +364,10 @@ function forceNeedsWhole(config: ServerConfig): string {
   return `--force-new-cluster needs a member whose data is undamaged: choose another one, or restore a backup or what this makes of the data: ${command}`;
 }
 
-/** With the same ids, an empty log and an empty store. Called again after a crash it goes on where it was. */
+/**
+ * Starts from scratch with the same IDs, an empty WAL and an empty store. Can be repeated after a
+ * crash.
+ */
 async function beginAnew(options: BootstrapOptions, marker: HealMarker): Promise<Begun> {
   const { config, ports } = options;
   const places = placesOf(config);
@@ -374,13 +386,13 @@ async function beginAnew(options: BootstrapOptions, marker: HealMarker): Promise
   }
 }
 
-/** An earlier start began to heal. */
+/** Resumes healing that began before the restart. */
 async function goOnHealing(options: BootstrapOptions, marker: HealMarker | "unreadable", known: Identity | undefined): Promise<Begun> {
   const { config } = options;
   if (config.forceNewCluster) {
     throw new DataDamagedError(`this member's data was damaged and it was being healed, so it is incomplete. ${forceNeedsWhole(config)}`);
   }
-  // What is in place may be the damaged data or what was begun after it.
+  // Without a readable marker, the files may be either the damaged ones or the new ones.
   if (marker === "unreadable") return heal(options, known, new DataDamagedError("the note that this member is being healed is damaged"));
   if (marker.phase === "set-aside") return beginAnew(options, marker);
   try {
@@ -437,9 +449,12 @@ export async function finishHealing(config: ServerConfig, { disk }: ServerPorts)
   if (!config.inMemory) await removeHealMarker(disk, memberDirectory(config));
 }
 
-// -- one member instead of many ----------------------------------------------------------------------------------------------------------------
+// -- --force-new-cluster --
 
-/** Everybody but this member leaves, behind what is committed. Returns the index from which on it is alone; 0 when it is already. */
+/**
+ * Appends the removal of all other members after the committed entries. Returns the index at which
+ * this member is the only one, or 0 if it already is.
+ */
 async function forceNewCluster(
   options: BootstrapOptions,
   opened: { wal: WriteAheadLog; storage: ServerStorage; state: State; memberId: MemberId },
@@ -512,8 +527,9 @@ function appendToWal(wal: WriteAheadLog, append: WalAppend): Promise<void> {
 }
 
 /**
- * The log in memory, and the marker that the log on disk needs before it can go on behind the store.
- * @throws DataDamagedError when log and store do not fit together: one of them has lost something.
+ * Builds the in-memory log. Also returns the snapshot marker that the WAL needs if the store is
+ * ahead of it.
+ * @throws DataDamagedError if the WAL or the store has lost data
  */
 function restoreLog(
   contents: WalContents,
@@ -531,19 +547,21 @@ function restoreLog(
   if (contents.entries.length > 0) storage.append(contents.entries);
   let marker: SnapshotMetadata | undefined;
   if (appliedIndex > 0 && storage.term(appliedIndex) !== appliedTerm) {
-    // Nothing is applied before it is durable in the log (BW2), so the log has lost what it had promised to keep, and perhaps more than what the store shows.
+    // Entries are applied only after they are durable (BW2). The WAL has therefore lost
+    // acknowledged entries, possibly more than the store shows.
     if (!config.unsafeNoFsync && !config.forceNewCluster) {
       throw new DataDamagedError(
         `the log ends at index ${storage.lastIndex()}, but the store has entry ${appliedIndex} of term ${appliedTerm}, which is not in it: the log has lost entries that were on disk`,
       );
     }
-    // It was agreed that this may happen. What is applied was committed, so the log goes on behind it.
+    // The operator's flags allow this. Applied entries were committed, so the log continues after
+    // them.
     marker = { index: appliedIndex, term: appliedTerm, confState };
     storage.applySnapshot(marker);
   }
   let { hardState } = contents;
   if (hardState.term < appliedTerm) hardState = { term: appliedTerm, vote: NO_MEMBER, commit: hardState.commit };
-  // A commit index is not synced by itself; what is applied was committed.
+  // The commit index gets no fsync of its own, but applied entries were committed.
   if (hardState.commit < appliedIndex) hardState = { ...hardState, commit: appliedIndex };
   assert(hardState.commit <= storage.lastIndex(), "the commit index lies inside the log", {
     commit: hardState.commit,
@@ -589,7 +607,10 @@ async function createNew(options: BootstrapOptions): Promise<Begun> {
   }
 }
 
-/** The log of a new cluster begins with its members, one configuration change each, committed from the start: equal on all of them. */
+/**
+ * The log of a new cluster begins with its members, one configuration change each, committed from
+ * the start: equal on all of them.
+ */
 async function beginLog(wal: WriteAheadLog, members: readonly MemberRecord[]): Promise<ServerStorage> {
   const sorted = [...members].sort((a, b) => (a.id < b.id ? -1 : 1));
   const entries: Entry[] = sorted.map((member, at) => ({
@@ -718,8 +739,9 @@ function runningCluster(options: BootstrapOptions, otherUrls: readonly string[])
 }
 
 /**
- * The cluster knows this member as started, but it has no data (docs/internals/failure-catalogue.md: BM11). That is
- * normal for a member in memory, which heals. An empty directory is more often the wrong one.
+ * The cluster knows this member as started, but it has no data
+ * (docs/internals/failure-catalogue.md: BM11). That is normal for a member in memory, which heals.
+ * An empty directory is more often the wrong one.
  */
 async function returnEmpty(options: BootstrapOptions, memberId: MemberId, { clusterId, members }: RemoteMembers): Promise<Begun> {
   const identity: Identity = { memberId, clusterId, members };
@@ -739,7 +761,10 @@ async function returnEmpty(options: BootstrapOptions, memberId: MemberId, { clus
   };
 }
 
-/** The configured members take over the ids of the running ones with the same URLs; the lists must be equally long. */
+/**
+ * The configured members take over the ids of the running ones with the same URLs; the lists must
+ * be equally long.
+ */
 function matchMembers(configured: readonly MemberRecord[], remote: RemoteMembers): MemberRecord[] {
   const describe = (): string => {
     const list = remote.members.map((member) => `${hexId(member.id)}=${member.peerUrls.join(",")}`).join(" ");

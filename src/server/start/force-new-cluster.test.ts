@@ -27,7 +27,9 @@ function change(action: MemberChange["action"], member: MemberRecord, kind: Conf
   return { steps: [{ kind, memberId: member.id }], context: encodeMemberChange({ action, member, requestId: 0n }) };
 }
 
-/** Everything that members can be told to do, as entries of a log that begins with three members. */
+/**
+ * Everything that members can be told to do, as entries of a log that begins with three members.
+ */
 function randomLog(seed: number): { entries: Entry[]; members: bigint[] } {
   const random = seededRandom(seed);
   const entries: Entry[] = [];

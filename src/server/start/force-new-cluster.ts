@@ -1,6 +1,7 @@
 /**
- * What `--force-new-cluster` puts into the log: behind everything committed, the configuration changes after which this member is the only one. As ordinary
- * entries they pass through the applier like any others, so there is no second way in which members leave (docs/internals/failure-catalogue.md: BM6, BM8).
+ * Builds the entries for `--force-new-cluster`: configuration changes, appended after the committed
+ * entries, that leave this member as the only one. They are applied like any other entries, so
+ * there is only one code path that removes members (docs/internals/failure-catalogue.md: BM6, BM8).
  */
 
 import { decodeMemberChange, encodeMemberChange, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
@@ -22,21 +23,24 @@ import { BootstrapError } from "./bootstrap-error.ts";
 
 export interface SoleMemberInput {
   readonly memberId: MemberId;
-  /** Of this member, in case that it is not among the members. */
+  /** This member's peer URLs, used if it is not in the membership. */
   readonly peerUrls: readonly string[];
-  /** Of the new entries: higher than any in the log, so that nothing is taken for what it replaces. */
+  /**
+   * The term of the new entries. It is higher than any in the log, so they cannot be confused with
+   * the entries they replace.
+   */
   readonly term: Term;
   readonly applied: { readonly index: LogIndex; readonly confState: ConfState; readonly membership: Membership };
-  /** Everything in the log behind what is applied. */
+  /** All entries after the applied index. */
   readonly entries: readonly Entry[];
   /** As far as this member knows. */
   readonly commit: LogIndex;
 }
 
 export interface SoleMemberLog {
-  /** What is kept: entries up to here. */
+  /** The last index that is kept. */
   readonly commit: LogIndex;
-  /** They follow it, and are committed. */
+  /** The new, committed entries after `commit`. */
   readonly entries: readonly Entry[];
   readonly removed: readonly MemberId[];
 }
@@ -47,7 +51,8 @@ export function soleMemberLog(input: SoleMemberInput): SoleMemberLog | undefined
   const scratch = new Scratch(input.applied.confState, input.applied.membership);
   let commit = input.applied.index;
   for (const entry of entries) {
-    // While it was alone, its own disk was the quorum: what is there is committed, whether it had noted that or not.
+    // A sole voter is its own quorum, so its durable entries are committed even past the stored
+    // commit index.
     if (entry.index > input.commit && !scratch.isSole(memberId)) break;
     scratch.applyEntry(entry);
     commit = entry.index;
@@ -85,7 +90,10 @@ function changeOf(kind: ConfChange["steps"][number]["kind"], action: MemberChang
   return { steps: [{ kind, memberId: member.id }], context: encodeMemberChange({ action, member, requestId: 0n }) };
 }
 
-/** Members and configuration as the apply loop will make them (state/state-machine.ts), without the rest of the state. */
+/**
+ * Members and configuration as the apply loop will make them (state/state-machine.ts), without the
+ * rest of the state.
+ */
 class Scratch {
   confState: ConfState;
   readonly #membership: Membership;
@@ -123,5 +131,5 @@ class Scratch {
   }
 }
 
-/** Where the rows of the scratch go. */
+/** A batch that discards its rows. */
 const NOWHERE = { put: () => undefined, delete: () => undefined, operations: [], bytes: 0 };

@@ -1,6 +1,7 @@
 /**
- * The note that this member has lost part of what it had promised to keep, and is being healed by the others: `member/healing`. As long as it is there the
- * member starts in quarantine (docs/internals/adr/0004-healing.md). It is written before anything is moved and removed when the member is healed.
+ * The marker file `member/healing` records that this member lost acknowledged data and is being
+ * healed. While it exists, the member starts in quarantine (docs/internals/adr/0004-healing.md). It
+ * is written before any data is moved, and removed when the member is healed.
  */
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -9,13 +10,14 @@ import { type Identity, type IdentityJson, identityFromJson, identityToJson } fr
 
 export interface HealMarker {
   readonly identity: Identity;
-  /** What was found, for people. */
+  /** A human-readable description of the damage. */
   readonly reason: string;
   /** Number of the directory to which the damaged data goes: `member/damaged-<number>`. */
   readonly attempt: number;
   /**
-   * - `set-aside`: the damaged log and store may still be in their places, or only one of them.
-   * - `healing`: what is in their places was begun anew, in quarantine.
+   * The progress of healing:
+   * - `set-aside`: the damaged WAL or store may not have been moved yet.
+   * - `healing`: the WAL and the store are new, and the member is in quarantine.
    */
   readonly phase: "set-aside" | "healing";
 }
@@ -35,7 +37,10 @@ export async function writeHealMarker(disk: Disk, directory: string, marker: Hea
   await writeSnapshotFile(disk, directory, HEALING_FILE, utf8Bytes(JSON.stringify(json)));
 }
 
-/** Undefined when there is none; "unreadable" when there is one that says nothing any more: it counts all the same. */
+/**
+ * Undefined if there is no marker. An "unreadable" marker still means that the member is being
+ * healed.
+ */
 export async function readHealMarker(disk: Disk, directory: string): Promise<HealMarker | "unreadable" | undefined> {
   try {
     const bytes = await readSnapshotFile(disk, directory, HEALING_FILE);

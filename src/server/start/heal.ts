@@ -1,6 +1,7 @@
 /**
- * What becomes of damaged data at the start of a member of a larger cluster: it is set aside, never deleted, and the member begins anew with the same ids, an empty
- * log and an empty store, in quarantine. Which of these steps a crash interrupted is told by the marker (heal-marker.ts). The whole story and why it is safe:
+ * Handles damaged data at startup in a cluster of several members. The data is moved aside, never
+ * deleted. The member then starts in quarantine with the same IDs, an empty WAL and an empty store.
+ * The marker (heal-marker.ts) records which step a crash interrupted. For the safety argument, see
  * docs/internals/adr/0004-healing.md.
  */
 
@@ -12,19 +13,20 @@ import type { WalMetadata } from "../../wal/index.ts";
 import { DataDamagedError } from "./bootstrap-error.ts";
 import type { Identity } from "./identity-file.ts";
 
-/** Where things are. */
+/** The member's directories. */
 export interface DataPlaces {
   /** `<data directory>/member`. */
   readonly member: string;
   /** `<data directory>/member/snap`: store, received snapshots, and what decides between them. */
   readonly snap: string;
-  /** May lie elsewhere. */
+  /** May be outside the data directory. */
   readonly wal: string;
 }
 
 /**
- * Whose data it is. The log's own word counts; the file beside it stands in when no head of a segment can be read, and knows the other members.
- * @throws DataDamagedError when nothing tells, or the two contradict each other.
+ * Determines which member owns the damaged data. The WAL header takes precedence. The identity file
+ * is the fallback, and also lists the other members.
+ * @throws DataDamagedError if neither is readable, or if they disagree
  */
 export function identityOfDamaged(
   owner: WalMetadata | undefined,
@@ -86,7 +88,7 @@ export function whyNotHealable({ memberId, members }: Identity, places: DataPlac
       `${salvageCommand(places)}; then restore that into an empty data directory (holdfastutl snapshot restore)`
     );
   }
-  // Everything that was ever committed is on the other one, but raft's rules do not let it go on alone.
+  // The other member has every committed entry, but it has no quorum alone.
   return (
     `With ${voters.length} voting members the others are no majority without this one, so they cannot heal it: start another one with --force-new-cluster, ` +
     "then add this one again with an empty data directory"
@@ -106,8 +108,9 @@ function directoryName(attempt: number): string {
 }
 
 /**
- * Moves segments and store to `damaged-<attempt>` and leaves an empty `snap`. Durable when it resolves; after a crash it can be called again with the same number.
- * Returns where the things are now.
+ * Moves segments and store to `damaged-<attempt>` and leaves an empty `snap`. Durable when it
+ * resolves; after a crash it can be called again with the same number. Returns where the things are
+ * now.
  */
 export async function setAside(disk: Disk, places: DataPlaces, attempt: number): Promise<readonly string[]> {
   const target = `${places.member}/${directoryName(attempt)}`;
@@ -117,7 +120,7 @@ export async function setAside(disk: Disk, places: DataPlaces, attempt: number):
   const walTarget = places.wal.startsWith(`${places.member}/`) ? `${target}/wal` : `${places.wal}/${directoryName(attempt)}`;
   await moveSegments(disk, places.wal, walTarget);
   const snapTarget = `${target}/snap`;
-  // What is in a place whose former contents have been moved was begun by us after that.
+  // If the target exists, the move already happened and the source holds only new files.
   if (await disk.exists(snapTarget)) await disk.removeTree(places.snap);
   else if (await disk.exists(places.snap)) await disk.rename(places.snap, snapTarget);
   await disk.syncDirectory(target);
@@ -140,7 +143,7 @@ async function moveSegments(disk: Disk, from: string, to: string): Promise<void>
   await disk.syncDirectory(from);
 }
 
-/** Who can be asked: all but this member itself. */
+/** All members except this one. */
 export function othersOf({ memberId, members }: Identity): MemberRecord[] {
   return members.filter((member) => member.id !== (memberId as MemberId));
 }

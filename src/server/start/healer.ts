@@ -1,6 +1,10 @@
 /**
- * Brings a member out of quarantine: it asks whoever leads to forget what this member said in its former life, hands the answer to raft, waits until raft has
- * everything up to the leader's fence, and ends the quarantine (docs/internals/adr/0004-healing.md). Until then the member does nothing else.
+ * Brings a member out of quarantine (docs/internals/adr/0004-healing.md):
+ * - It requests that the leader forget what this member acknowledged before the data loss.
+ * - It passes the response to Raft.
+ * - It waits until Raft has every entry up to the leader's fence, and ends the quarantine.
+ *
+ * Until then the member neither votes nor serves.
  */
 import type { Clock, Timer } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -9,7 +13,7 @@ import type { Logger } from "../../base/logger.ts";
 import type { Message } from "../../raft/index.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 
-/** What clients of a member in quarantine are told. */
+/** The error that clients of a quarantined member receive. */
 export class HealingError extends EtcdError {
   constructor() {
     super("healing", GrpcCode.Unavailable, "holdfast: this member lost part of its data and is being healed by the other members");
@@ -24,7 +28,7 @@ export interface HealerOptions {
   readonly reason: string;
   readonly electionMs: number;
   readonly driver: Pick<RaftDriver, "admit" | "healed" | "endQuarantine" | "status">;
-  /** Who may lead. */
+  /** The members that may be the leader. */
   peers(): readonly MemberId[];
   /** The request `progress-reset`. */
   ask(to: MemberId, signal: AbortSignal): Promise<Uint8Array>;
@@ -44,7 +48,7 @@ export class Healer {
   readonly #options: HealerOptions;
   readonly #abort = new AbortController();
   #timer: Timer | undefined;
-  /** Who seems to lead, and since when it has been heard. */
+  /** The presumed leader, and when its last message arrived. */
   #hint: { readonly from: MemberId; readonly term: Term; readonly atMs: number } | undefined;
   #admitted: { readonly leader: MemberId; readonly term: Term; readonly fence: LogIndex } | undefined;
   #asking = false;
@@ -66,7 +70,7 @@ export class Healer {
     this.#timer?.cancel();
   }
 
-  /** Every message from other members passes by here: the messages of leaders tell whom to ask. */
+  /** Observes every incoming Raft message to learn the leader. */
   heard(message: Message): void {
     if (message.type !== "heartbeat" && message.type !== "append-request" && message.type !== "snapshot") return;
     if (this.#hint !== undefined && message.term < this.#hint.term) return;
@@ -125,7 +129,7 @@ export class Healer {
     );
   }
 
-  /** Whoever was heard leading lately, else all in turn. */
+  /** The recently seen leader, or else each peer round-robin. */
   #whom(now: number): MemberId | undefined {
     if (this.#hint !== undefined && now - this.#hint.atMs < 2 * this.#options.electionMs) return this.#hint.from;
     const peers = this.#options.peers();
@@ -176,7 +180,7 @@ function decodeAdmission(bytes: Uint8Array): { term: Term; fence: LogIndex } | u
   return { term: Number(view.getBigUint64(0)), fence: Number(view.getBigUint64(8)) };
 }
 
-/** For a member that asks when it cannot be helped. */
+/** The leader cannot heal the requesting member now. */
 export class HealRefusedError extends EtcdError {
   constructor(why: string) {
     super("heal-refused", GrpcCode.FailedPrecondition, `cannot heal it now: ${why}`);

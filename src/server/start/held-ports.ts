@@ -1,6 +1,8 @@
 /**
- * A member's disk and store as long as its directories are its own. Whoever moves them away, or deletes the lock, lets somebody else in: from then on nothing changes
- * there by this member's hand, and no sync succeeds, so that nothing more is acknowledged. Where the lock has a time of grace, inline syncs succeed until that is over.
+ * Wraps the disk and the backend so that they fail once the directory lock is lost. If the
+ * directories are moved or the lock file is deleted, another process can take over. From then on
+ * this member changes nothing and no fsync succeeds, so nothing more is acknowledged. If the lock
+ * has a grace period, inline fsyncs succeed until it ends.
  */
 import type { Backend, DirectoryLock } from "../../backend/index.ts";
 import type { Clock } from "../../base/clock.ts";
@@ -13,7 +15,7 @@ export function heldPorts(ports: ServerPorts, lock: DirectoryLock): ServerPorts 
     ...ports,
     disk: heldDisk(ports.disk, hold),
     openBackend: async (directory) => {
-      // Opening makes what is not there.
+      // Opening creates the store if it is missing.
       hold.confirm();
       return heldBackend(await ports.openBackend(directory), hold);
     },
@@ -67,7 +69,10 @@ function heldDisk(disk: Disk, lock: Hold): Disk {
   };
 }
 
-/** Before a write, because somebody else may be writing to the same file; behind a sync, because only who comes later than that is sure to read what it covers. */
+/**
+ * Checks the lock before a write, because another process may be writing the same file. Checks it
+ * after an fsync, because only a process that takes over later is sure to read the fsynced data.
+ */
 function heldFile(file: DiskFile, lock: Hold): DiskFile {
   return {
     read: (position, length) => file.read(position, length),

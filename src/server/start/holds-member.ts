@@ -5,7 +5,7 @@ import type { ServerConfig } from "../config.ts";
 import { readHealMarker } from "./heal-marker.ts";
 import { readIdentity } from "./identity-file.ts";
 
-/** Whether a start would go on from what lies there. Without that it founds a cluster, or joins one. */
+/** True if the directories hold member data. Otherwise a start creates or joins a cluster. */
 export async function holdsMember(
   { dataDirectory, walDirectory }: Pick<ServerConfig, "dataDirectory" | "walDirectory">,
   { disk, logger }: { readonly disk: Disk; readonly logger: Logger },

@@ -1,6 +1,7 @@
 /**
- * Who this member is, and whom it knew last, in a small file beside log and store: so that it can still say so, and knows whom to ask, when both of them are
- * damaged. `member/identity`, replaced as a whole whenever the members change; its contents are a copy, never the truth about anybody's membership.
+ * The file `member/identity` stores this member's IDs and its last known peers, so that it can be
+ * healed when both the WAL and the store are damaged. It is replaced atomically on each membership
+ * change. It is only a copy and never the authority on membership.
  */
 
 import type { MemberRecord } from "../../api/member-change.ts";
@@ -66,7 +67,7 @@ function idFromHex(text: string): MemberId {
   return BigInt(`0x${text}`) as MemberId;
 }
 
-/** Undefined when there is none, or when it is damaged too: then nothing can be learnt from it, and the next start with a good log writes it anew. */
+/** Undefined if the file is missing or damaged. The next start with an intact WAL rewrites it. */
 export async function readIdentity(disk: Disk, directory: string, logger: Logger): Promise<Identity | undefined> {
   try {
     const bytes = await readSnapshotFile(disk, directory, IDENTITY_FILE);
@@ -78,7 +79,10 @@ export async function readIdentity(disk: Disk, directory: string, logger: Logger
   }
 }
 
-/** Keeps the file up to date. Writes one at a time; of several changes while one is written only the last one counts. */
+/**
+ * Keeps the file up to date. Writes one at a time; of several changes while one is written only the
+ * last one counts.
+ */
 export class IdentityFile {
   readonly #disk: Disk;
   readonly #directory: string;
@@ -88,7 +92,10 @@ export class IdentityFile {
   #written: string | undefined;
   #writing: Promise<void> | undefined;
 
-  /** `identity` is what the members are now, `written` what the file says; undefined when it has to be written. */
+  /**
+   * `identity` is what the members are now, `written` what the file says; undefined when it has to
+   * be written.
+   */
   constructor(disk: Disk, directory: string, logger: Logger, identity: Identity, written: Identity | undefined) {
     this.#disk = disk;
     this.#directory = directory;
@@ -97,7 +104,9 @@ export class IdentityFile {
     this.#written = written === undefined ? undefined : JSON.stringify(identityToJson(written));
   }
 
-  /** The members have changed. Failure costs nothing today: it is logged, and the next change (or start) tries again. */
+  /**
+   * Records a membership change. A failed write is logged and retried at the next change or start.
+   */
   update(members: readonly MemberRecord[]): void {
     this.#identity = { ...this.#identity, members };
     this.#writing ??= this.#write();

@@ -1,4 +1,7 @@
-/** The first things a member that has booted does among the others: it sees to an election where one is due, and publishes itself. */
+/**
+ * A member's first steps after bootstrap: it speeds up the first election and publishes its name
+ * and client URLs.
+ */
 import * as api from "../../api/index.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
@@ -42,7 +45,7 @@ export interface JoiningOptions {
 export class Joining {
   readonly #options: JoiningOptions;
   #published = false;
-  /** Requests of this life that tell of this member. */
+  /** IDs of the publish requests proposed since this start. */
   readonly #asked = new Set<bigint>();
   #onKnown: () => void = () => undefined;
   readonly #known = new Promise<void>((resolve) => {
@@ -62,7 +65,10 @@ export class Joining {
     return this.#published;
   }
 
-  /** A request that tells of a member was applied. Where everybody writes more than can be applied, its own answer may always come too late. */
+  /**
+   * Called when a publish request is applied. Any earlier attempt counts, because under overload
+   * every attempt may time out first.
+   */
   onAttributes(request: bigint): void {
     if (this.#asked.has(request)) this.#onKnown();
   }
@@ -99,13 +105,13 @@ export class Joining {
     this.#published = true;
   }
 
-  /** A lone voter need not wait for anybody. */
+  /** The only voter campaigns immediately. */
   #campaignAlone(): void {
     const { booted, driver, applyLoop, memberId, defer } = this.#options;
     const attempt = (): void => {
       if (this.#options.stopped() !== undefined || this.#options.leader() !== NO_MEMBER) return;
       const { voters } = this.#options.state().confState;
-      // Otherwise it is not alone after all, as what was committed before shows: elections come in their own time.
+      // If the committed entries added other voters, the normal election timeout applies.
       if (voters.length === 1 && voters[0] === memberId) driver.campaign();
     };
     const { appliedIndex, confState } = this.#options.state();
@@ -116,7 +122,10 @@ export class Joining {
     else applyLoop.waitFor(commit, REPLAY_MS, undefined).then(attempt, () => undefined);
   }
 
-  /** Once more than one peer is connected election time jumps ahead, leaving two ticks for a live leader. */
+  /**
+   * Once more than one peer is connected election time jumps ahead, leaving two ticks for a live
+   * leader.
+   */
   #pollForPeers(startedMs: number): void {
     const { booted, config, clock, driver, timers, transport } = this.#options;
     timers.after(ADVANCE_POLL_MS, () => {

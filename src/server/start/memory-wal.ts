@@ -1,6 +1,9 @@
 import type { WalAppend, WriteAheadLog } from "../../wal/index.ts";
 
-/** The log of a member that keeps nothing: appends are "durable" in the next turn of the event loop. For `inMemory` members only. */
+/**
+ * The WAL of an `inMemory` member. It stores nothing, and appends complete in the next event-loop
+ * iteration.
+ */
 export class MemoryWal implements WriteAheadLog {
   readonly bytesWritten = 0;
   readonly queuedBytes = 0;

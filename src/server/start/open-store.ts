@@ -6,7 +6,10 @@ import type { ServerPorts } from "../config.ts";
 import { BackendBrokenError, State, type StateOptions } from "../state/state.ts";
 import { rejectIfMarked } from "../store-damage.ts";
 
-/** Opens `db` in the directory `snap`. @throws an error that `isDamage` recognises when the store is not what was written */
+/**
+ * Opens `db` in the directory `snap`. @throws an error that `isDamage` recognises when the store is
+ * not what was written
+ */
 export async function openStore(
   { disk, openBackend }: Pick<ServerPorts, "disk" | "openBackend">,
   snap: string,

@@ -9,7 +9,10 @@ const listAt = (appliedIndex: number, ...ids: number[]): RemoteMembers => ({
   members: ids.map((id) => ({ id: BigInt(id) as MemberId, name: "", peerUrls: [], clientUrls: [], isLearner: false })),
 });
 
-/** Each URL answers what stands there; those that have nothing never answer, until they are told to stop. */
+/**
+ * Each URL answers what stands there; those that have nothing never answer, until they are told to
+ * stop.
+ */
 function asking(answers: Record<string, RemoteMembers | undefined>): { ask: AskMembers; given: string[]; stopped: string[] } {
   const given: string[] = [];
   const stopped: string[] = [];

@@ -1,6 +1,7 @@
 /**
- * Who belongs to a running cluster, for somebody who is about to start. A member that is cut off knows an old list and answers as readily as the others, so all are
- * asked at once, and the one that has applied most of the log is believed.
+ * Fetches the membership of a running cluster at startup. A partitioned member returns a stale
+ * list, so all members are queried concurrently and the response with the highest applied index
+ * wins.
  */
 
 import type { MemberRecord } from "../../api/member-change.ts";
@@ -10,7 +11,7 @@ import type { ClusterId, LogIndex } from "../../base/ids.ts";
 export interface RemoteMembers {
   readonly clusterId: ClusterId;
   readonly members: readonly MemberRecord[];
-  /** How far the one who says so has applied the log. */
+  /** The applied index of the responding member. */
   readonly appliedIndex: LogIndex;
 }
 
@@ -28,7 +29,10 @@ export function hasFormed(remote: RemoteMembers): boolean {
   return remote.members.some((member) => hasStarted(member, remote));
 }
 
-/** Asks the one at that URL; undefined when it gives no usable answer in time. The signal ends a question whose answer is of no use any more. */
+/**
+ * Queries the member at `url`. Undefined without a usable response in time. The signal aborts a
+ * request that is no longer needed.
+ */
 export type AskMembers = (
   url: string,
   options: { readonly timeoutMs: number; readonly signal: AbortSignal },
@@ -39,14 +43,17 @@ export interface NewestMembersOptions {
   /** For all of them together. */
   readonly timeoutMs: number;
   readonly ask: AskMembers;
-  /** After an answer of which this is true the others are not waited for much longer. Default: they always are. */
+  /**
+   * Once a response satisfies this, the remaining members get only a short time. Default: wait for
+   * all.
+   */
   isEnough?(answer: RemoteMembers): boolean;
 }
 
-/** From then on a machine that is down does not hold up the start. */
+/** That short time, so that a machine that is down does not delay startup. */
 const OTHERS_MS = 1000;
 
-/** Undefined when nobody answers. */
+/** Undefined if no member responds. */
 export function newestMembers(urls: readonly string[], options: NewestMembersOptions): Promise<RemoteMembers | undefined> {
   if (urls.length === 0) return Promise.resolve(undefined);
   const { clock, timeoutMs, ask, isEnough } = options;

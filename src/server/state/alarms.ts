@@ -51,7 +51,7 @@ export class Alarms {
     return this.#active.size > 0;
   }
 
-  /** Repeating answers the existing one. NONE records nothing. */
+  /** Idempotent. NONE records nothing. */
   activate(alarm: ActiveAlarm, batch: BackendBatch): ActiveAlarm[] {
     if (alarm.alarm === AlarmType.NONE) return [];
     const key = mapKey(alarm);

@@ -1,4 +1,6 @@
-/** Applying requests about users, roles and the switch: who may ask, then the change, all by the state as of this entry. */
+/**
+ * Applies auth requests. The permission check and the change both use the state as of the entry.
+ */
 import type * as api from "../../api/index.ts";
 import type { TokenGrant } from "../../auth/index.ts";
 import type { LogIndex, Revision } from "../../base/ids.ts";
@@ -6,7 +8,7 @@ import type { RaftRequest, RaftRequestOf } from "../consensus/raft-request.ts";
 import type { State } from "./state.ts";
 import type { Applied } from "./state-machine.ts";
 
-/** What the applier tells the member about tokens, which are not replicated state. */
+/** Callbacks about tokens, which are not replicated state. */
 export interface AuthSinks {
   /** A user has logged in, through this or another member. */
   onLogin(grant: TokenGrant): void;
@@ -68,7 +70,8 @@ function perform(state: State, request: AuthRequest, index: LogIndex, sinks: Aut
     }
     case "auth-user-get": {
       const { name } = request.body;
-      // Sic: without a name nobody asks about themselves.
+      // As in etcd, users may read their own record, and an anonymous caller matches the empty
+      // name.
       if (name !== username) auth.requireAdmin(username);
       return auth.rolesOf(name);
     }

@@ -1,6 +1,6 @@
 /**
- * Feeds committed entries to the stateMachine: in order, in slices short enough for the event loop, waiting only for rows that have to be read first and for a backend
- * that lags behind.
+ * Feeds committed entries to the state machine in order, in slices short enough for the event loop.
+ * It waits for rows that must be prefetched and for a lagging backend.
  */
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
@@ -23,16 +23,16 @@ export interface ApplyLoopOptions {
   /** Slower slices are logged. */
   readonly warningMs: number;
   onApplied(index: LogIndex): void;
-  /** Watchers that are still getting what was applied: they are waited for. Undefined for none. */
+  /** Resolves when watchers have received the applied events. Undefined if none are pending. */
   settled(): Promise<void> | undefined;
   /** For metrics: a slice took longer than that. */
   onSlow?(): void;
   onFatal(error: Error): void;
 }
 
-/** Entries per execute; between two of them the time is looked at. */
+/** Entries per `execute` call. The elapsed time is checked between calls. */
 const CHUNK = 256;
-/** After this long in one turn of the event loop other work gets its chance. */
+/** The loop yields to the event loop after this long. */
 const SLICE_MS = 8;
 
 export class ApplyLoop {
@@ -69,7 +69,10 @@ export class ApplyLoop {
     this.#run();
   }
 
-  /** Resolves when the applied index has reached `index`; rejects with timeout-waiting-applied after `timeoutMs`. */
+  /**
+   * Resolves when the applied index has reached `index`; rejects with timeout-waiting-applied after
+   * `timeoutMs`.
+   */
   waitFor(index: LogIndex, timeoutMs: number, signal: Ending | undefined): Promise<void> {
     if (this.#options.state().appliedIndex >= index) return Promise.resolve();
     return new Promise((resolve, reject) => {
@@ -88,7 +91,10 @@ export class ApplyLoop {
     });
   }
 
-  /** Stops at a slice's end and drops what lies at or below `index`: a snapshot brings it. Resolves when nothing runs. */
+  /**
+   * Pauses after the current slice and drops entries up to `index`, which a snapshot covers.
+   * Resolves when idle.
+   */
   async pauseAt(index: LogIndex): Promise<void> {
     this.#paused = true;
     await this.#idle();
@@ -180,7 +186,10 @@ export class ApplyLoop {
     }
   }
 
-  /** `entries` are the first that wait. Where they lie in the queue may have changed while rows were read: `push` moves them. */
+  /**
+   * Executes the head of the queue. Its offset may have changed during the prefetch, because `push`
+   * rebuilds the queue.
+   */
   #execute(state: State, entries: readonly Entry[], requests: ReturnType<StateMachine["decode"]>): void {
     this.#applied(state, this.#options.stateMachine.execute(state, entries, requests));
   }
@@ -194,7 +203,7 @@ export class ApplyLoop {
     this.#warn(clock.monotonicMs() - started, warningMs, 1);
   }
 
-  /** The first `count` that waited are in the state. */
+  /** Removes `count` applied entries from the queue. */
   #applied(state: State, count: number): void {
     this.#at += count;
     if (this.#at === this.#queue.length) {

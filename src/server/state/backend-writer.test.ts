@@ -42,7 +42,10 @@ it("whoever asks it something after its store was replaced is told so, with a re
   await backend.close();
 });
 
-/** Thirty batches, some without a new revision, with a checkpoint behind the tenth; the second half by a later life. */
+/**
+ * Thirty batches, some without a new revision, with a checkpoint behind the tenth; the second half
+ * by a later life.
+ */
 async function written(): Promise<{ links: BackendRow[]; writer: BackendWriter }> {
   const backend = new MemoryBackend();
   let revision = 1;

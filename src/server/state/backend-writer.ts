@@ -1,9 +1,16 @@
 /**
- * The one place that writes to the backend. Effects of applied entries and of compaction collect in an open batch for some milliseconds, or until somebody waits
- * for them: a write wakes a thread of the pool, which costs a lone caller more than the rows do. Every batch ends with a link: the applied index it reaches, chained to the link
- * before it. LevelDB can lose a batch in the middle silently (docs/internals/failure-catalogue.md: BW13), and a missing link shows it at the next open.
+ * The only writer of the backend.
  *
- * Durability does not depend on these writes: the WAL is the truth, and it is cut only behind a checkpoint.
+ * The effects of applied entries and compactions collect in an open batch for a short time, or
+ * until a caller waits for them. Each write wakes a pool thread, which costs a sequential client
+ * more than the rows do.
+ *
+ * Every batch ends with a link: its applied index, chained by checksum to the previous link.
+ * LevelDB can silently lose a batch in the middle (docs/internals/failure-catalogue.md: BW13). A
+ * missing link reveals that at the next open.
+ *
+ * Durability does not depend on these writes. The WAL is the source of truth, and is truncated only
+ * up to a checkpoint.
  */
 import {
   type Backend,
@@ -23,13 +30,13 @@ import { BackendBrokenError } from "./checked-row.ts";
 import { CONF_STATE_KEY } from "./meta-rows.ts";
 import { checkSmallRows, readSmallRows, type SmallRowHashes } from "./small-rows.ts";
 
-/** Where the backend stands: everything up to `index` is in it. */
+/** The backend's position: it holds every entry up to `index`. */
 export interface BackendPosition {
   readonly index: LogIndex;
   readonly term: Term;
   /** Number of the last link of the chain; 0 before the first. */
   readonly sequence: number;
-  /** Sum over the chain up to that batch. */
+  /** The chain's checksum up to that batch. */
   readonly link: number;
 }
 
@@ -48,11 +55,11 @@ const LINKS_PER_BATCH = 2;
 /** Set in the first four bytes of the digests. No batch has so high a number. */
 const DIGESTS_FLAG = 2 ** 31;
 
-/** How long the first rows of a batch wait for others. A crash costs so much more of the log to be applied again. */
+/** How long a batch collects rows. After a crash, this much more of the log is replayed. */
 const GATHER_MS = 100;
-/** A batch of that size waits for nobody. */
+/** A batch of this size is written immediately. */
 const GATHERED_BYTES = 1024 * 1024;
-/** Nor one of so many rows: nobody is answered while they are handed over. */
+/** So is a batch with this many rows, because passing them to LevelDB blocks the event loop. */
 const GATHERED_ROWS = 256;
 
 /**
@@ -75,22 +82,22 @@ function encodeLink(previous: BackendPosition, index: LogIndex, term: Term, note
   return bytes;
 }
 
-/** For the sum alone: making one would cost more. */
+/** A reused buffer for the checksum. */
 const sequenceBytes = new Uint8Array(8);
 
-/** Of everything before the sum itself, and of the number of the batch, which is in the key. */
+/** The checksum of the link's other fields and of its sequence number, which is in the key. */
 function sumOf(link: Uint8Array, sequence: number): number {
   writeUint64(sequenceBytes, 0, sequence);
   return crc32In(link, 0, LINK_BYTES - 4, crc32(sequenceBytes));
 }
 
-/** For a store that is made as a whole: it stands at (index, term), as of its first batch. */
+/** Writes the first link of a newly built store at (index, term). */
 export function putFirstLink(batch: BackendBatch, index: LogIndex, term: Term): void {
-  // In front of all changes, whatever revisions there are: those of later batches lie behind them.
+  // Revision 0 sorts before all changes. The links of later batches sort after them.
   batch.put(linkKey(0, 1), encodeLink(EMPTY_POSITION, index, term, 1));
 }
 
-/** Where a batch has led; undefined when its link is not what was written. */
+/** The position that a link records. Undefined if the link is corrupt. */
 export function readLink(key: Uint8Array, value: Uint8Array): BackendPosition | undefined {
   const sequence = sequenceOfLink(key);
   if (value.length !== LINK_BYTES || readUint32(value, 28) !== sumOf(value, sequence)) return undefined;
@@ -104,8 +111,8 @@ export function digestsIn(link: Uint8Array): Digests | undefined {
 }
 
 /**
- * Takes all links of a store, in order, and finds out where it stands. Links from before the last checkpoint may be missing, because compactions remove them;
- * from there on each batch must follow the one before it.
+ * Verifies a store's links, in order, and finds its position. Compactions may have removed links
+ * from before the last checkpoint. After it, the chain must have no gap.
  */
 export class ChainReader {
   #newest = EMPTY_POSITION;
@@ -164,9 +171,9 @@ export interface BackendWriterOptions {
   readonly position: BackendPosition;
   /** Number of the batch up to which the store is known to be on disk; 0 for none. */
   readonly checkpointSequence: number;
-  /** The newest one that rows were put into a batch for: says where the link of the batch goes. */
+  /** The latest revision added to a batch. It determines the key of the batch's link. */
   readonly revision: () => Revision;
-  /** Of all rows up to that revision, without those that compactions remove. */
+  /** The size of all rows up to that revision, excluding compacted ones. */
   readonly bytesInUse?: () => number;
   /** Of all rows of revisions that were put into batches so far. */
   readonly rowsDigest: () => number;
@@ -180,11 +187,11 @@ export interface BackendWriterOptions {
   readonly pendingBytesMax: number;
   readonly onCommitMs?: (milliseconds: number) => void;
   readonly nowMs: () => number;
-  /** Left out: every write begins at once. */
+  /** Without a timer, every write starts immediately. */
   readonly timer?: Clock["timer"] | undefined;
 }
 
-/** A batch to which nothing is added any more, and where in the log it leads. */
+/** A closed batch and its log position. */
 interface Sealed {
   readonly batch: BackendBatch;
   readonly index: LogIndex;
@@ -215,22 +222,22 @@ export interface Checkpoint {
 
 export class BackendWriter {
   readonly #options: BackendWriterOptions;
-  /** To be written before the open one, in order. */
+  /** Batches to write before the open one, in order. */
   readonly #sealed: Sealed[] = [];
   #open: BackendBatch = createBatch();
-  /** What the open batch reaches. */
+  /** The log position of the open batch. */
   #target: { readonly index: LogIndex; readonly term: Term };
   #written: BackendPosition;
   #contents: WrittenContents;
-  /** Where the last batch leads that the backend got, whether it has written it or not. */
+  /** The index of the last batch passed to the backend, which may still be in flight. */
   #handedOver: { readonly index: LogIndex };
   #inFlight: BackendBatch | undefined;
-  /** As the next link will say it, and as the last one written does. */
+  /** The checkpoint that the next link will record, and the one in the last written link. */
   #checkpointSequence: number;
   #writtenCheckpointSequence: number;
   #failed: Error | undefined;
   #waiters: Waiter[] = [];
-  /** Work that wants the store to stand still, and whether some is running. */
+  /** Tasks that must run between writes. `#holding` is true while they run. */
   #boundary: { run: () => Promise<void>; fail: (error: Error) => void }[] = [];
   #holding = false;
   /** When the open batch is written at the latest. */
@@ -278,13 +285,16 @@ export class BackendWriter {
     this.#writeSoon();
   }
 
-  /** What is open stays as it is: nothing that happens from now on joins it. */
+  /** Closes the open batch. Later rows go into a new one. */
   seal(): void {
     if (!this.#isOpenEmpty) this.#sealOpen();
     this.#kick();
   }
 
-  /** As `advance`, for an entry whose rows are in a batch of their own. Everything before it is sealed. */
+  /**
+   * As `advance`, for an entry whose rows are in a batch of their own. Everything before it is
+   * sealed.
+   */
   append(batch: BackendBatch, index: LogIndex, term: Term): void {
     assert(this.#isOpenEmpty && index >= this.#target.index, "a batch of its own comes behind all others", { index });
     this.#open = batch;
@@ -322,22 +332,29 @@ export class BackendWriter {
     return this.#wait(() => this.#inFlight === undefined && this.#sealed.length === 0 && this.#isOpenEmpty);
   }
 
-  /** Resolves when everything handed in so far is in the store, whatever comes behind it; rejects when the backend failed. */
+  /**
+   * Resolves when everything submitted so far is in the store, regardless of later rows. Rejects if
+   * the backend failed.
+   */
   flushed(): Promise<void> {
     const batches = this.#sealed.length + (this.#inFlight === undefined ? 0 : 1) + (this.#isOpenEmpty ? 0 : 1);
     const sequence = this.#written.sequence + batches * LINKS_PER_BATCH;
     return this.#wait(() => this.#written.sequence >= sequence);
   }
 
-  /** Resolves when everything up to `index`, which has been handed in, is in the store; rejects when the backend failed. */
+  /**
+   * Resolves when everything up to `index`, which has been handed in, is in the store; rejects when
+   * the backend failed.
+   */
   reached(index: LogIndex): Promise<void> {
     assert(index <= this.#target.index, "what is waited for was handed in", { index, target: this.#target.index });
     return this.#wait(() => this.#written.index >= index);
   }
 
   /**
-   * Runs `work` between two writes, when the store holds exactly the position it is given. No write starts before it has ended.
-   * Rejects with what `work` rejects with, or with the backend's failure.
+   * Runs `work` between two writes, when the store holds exactly the position it is given. No write
+   * starts before it has ended. Rejects with what `work` rejects with, or with the backend's
+   * failure.
    */
   atBoundary<T>(work: (position: BackendPosition) => Promise<T> | T): Promise<T> {
     if (this.#failed !== undefined) return Promise.reject(this.#failed);
@@ -367,7 +384,8 @@ export class BackendWriter {
   }
 
   /**
-   * Makes everything handed in so far durable. Returns the position that survives power loss from now on, and the conf state row as of it.
+   * Makes everything handed in so far durable. Returns the position that survives power loss from
+   * now on, and the conf state row as of it.
    */
   async checkpoint(): Promise<Checkpoint> {
     const { backend } = this.#options;
@@ -378,8 +396,9 @@ export class BackendWriter {
       return { position, contents: this.#contents, confState };
     });
     await this.#options.backend.checkpoint();
-    // The next link says so. Until it is written a start looks at more of the chain than it had to.
-    // Of two at a time the earlier may end last, and links before the later one may be gone by then.
+    // The next link records the checkpoint. Until it is written, startup only verifies more of the
+    // chain than necessary. Take the maximum: concurrent checkpoints may finish out of order, and
+    // links before the later one may already be deleted.
     this.#checkpointSequence = Math.max(this.#checkpointSequence, at.position.sequence);
     return at;
   }
@@ -399,8 +418,8 @@ export class BackendWriter {
   }
 
   /**
-   * Nothing is written any more, for the open batch holds half of an entry's effects: were it written, the rest of it and the entry itself would come on top of
-   * them after a restart. The log has everything.
+   * Stops all writes, because the open batch holds part of an entry's effects. If it were written,
+   * the replay after a restart would apply the entry on top of them. The WAL still has everything.
    */
   abandon(error: Error): void {
     this.#failed ??= error;
@@ -445,7 +464,9 @@ export class BackendWriter {
     })();
   }
 
-  /** At once if there is enough to write, or somebody waits for it. */
+  /**
+   * Writes immediately if the batch is large enough or a caller waits. Otherwise starts the timer.
+   */
   #writeSoon(): void {
     const { timer } = this.#options;
     const isEnough = this.#open.bytes >= GATHERED_BYTES || this.#open.operations.length >= GATHERED_ROWS;

@@ -1,13 +1,18 @@
 /**
- * Rows whose value carries a checksum: LevelDB gives back whatever the disk gives it (docs/internals/failure-catalogue.md: BW16), and an altered voter or URL would be believed.
- * Layout: content, then CRC-32 (u32, big-endian) of the content, seeded with the CRC-32 of the key, so that a row in another one's place does not pass either.
+ * Rows with a checksum. LevelDB returns whatever the disk returns
+ * (docs/internals/failure-catalogue.md: BW16), so a corrupt voter or URL would go unnoticed.
+ * Layout: the content, then its CRC-32 (u32, big-endian). The CRC is seeded with the CRC-32 of the
+ * key, which also detects a value under the wrong key.
  */
 import { concatBytes, crc32 } from "../../base/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
 const SUM_BYTES = 4;
 
-/** The backend's content cannot be trusted: rows are missing or altered. The member must be rebuilt from its log or its peers. */
+/**
+ * The backend's content cannot be trusted: rows are missing or altered. The member must be rebuilt
+ * from its log or its peers.
+ */
 export class BackendBrokenError extends EtcdError {
   constructor(why: string) {
     super("backend-broken", GrpcCode.DataLoss, `the store in the data directory is damaged: ${why}`);

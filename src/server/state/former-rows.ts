@@ -1,6 +1,7 @@
 /**
- * Earlier stores had rows where LevelDB could not leave tables of revisions alone (see `RowSpace`): members and users behind the revisions, and positions in rows
- * of their own, first in front of the revisions, then behind them. All are put in their place when such a store is opened.
+ * Migrates earlier key layouts when a store is opened. They made LevelDB rewrite the tables of
+ * revisions (see `RowSpace`): members and users sorted after the revisions, and positions had their
+ * own rows, first before the revisions and later after them.
  */
 import { type Backend, type BackendBatch, createBatch } from "../../backend/index.ts";
 import { RowSpace } from "../../backend/row-spaces.ts";
@@ -16,7 +17,10 @@ interface Layout {
   /** Position up to which the store was known to be on disk. */
   readonly checkpoint: Uint8Array;
   readonly size: Uint8Array;
-  /** First byte of the keys of the positions of all batches since the checkpoint; then the number of the batch (8 bytes). */
+  /**
+   * First byte of the keys of the positions of all batches since the checkpoint; then the number of
+   * the batch (8 bytes).
+   */
   readonly chain: number;
 }
 
@@ -37,7 +41,10 @@ interface FormerPosition {
   readonly link: number;
 }
 
-/** In one batch: after a crash the store is as it was, or as it should be. @throws BackendBrokenError when batches are missing or a row is not what was written */
+/**
+ * In one batch: after a crash the store is as it was, or as it should be. @throws
+ * BackendBrokenError when batches are missing or a row is not what was written
+ */
 export async function moveFormerRows(backend: Backend): Promise<void> {
   for (const layout of FORMER_LAYOUTS) {
     const applied = await backend.get(layout.applied);
@@ -64,7 +71,10 @@ async function move(backend: Backend, layout: Layout, applied: FormerPosition): 
   await backend.write(batch);
 }
 
-/** LevelDB may have lost batches: the positions since the checkpoint must lead to the newest one. They are deleted in `batch`. */
+/**
+ * LevelDB may have lost batches: the positions since the checkpoint must lead to the newest one.
+ * They are deleted in `batch`.
+ */
 async function checkChain(
   backend: Backend,
   { chain }: Layout,
@@ -88,7 +98,7 @@ async function checkChain(
   }
 }
 
-/** Their checksums hold the key, so they are sealed anew. */
+/** The checksums cover the key, so they are recomputed. */
 async function moveSpace(backend: Backend, from: number, to: number, batch: BackendBatch): Promise<void> {
   await eachRow(backend, from, (key, value) => {
     const moved = Uint8Array.from(key);

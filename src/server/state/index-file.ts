@@ -1,7 +1,10 @@
 /**
- * The index of the keys in a file beside the rows of its store, so that a start reads it and the newest rows instead of all (layout: docs/internals/formats.md, "Saved index").
- * Everything in it is in the rows, too: a file that is missing, old, torn or of another store costs time, and nothing else. It names a batch by its link, and belongs to
- * a store that has that very link; what was written behind that batch is read as always.
+ * Saves the key index to a file, so that startup reads it and the newest rows instead of all rows
+ * (docs/internals/formats.md, "Saved index").
+ *
+ * The file is only a cache. If it is missing, old, torn or from another store, startup just takes
+ * longer. It names a batch by its link and is valid only for a store with that exact link. Rows
+ * written after that batch are read as usual.
  */
 import { type Backend, type BackendRow, linkKey } from "../../backend/index.ts";
 import { concatBytes, crc32, crc32In, hexText, utf8Bytes, utf8Text } from "../../base/bytes.ts";
@@ -10,10 +13,15 @@ import type { Revision } from "../../base/ids.ts";
 import { type SavedIndex, SavedIndexError } from "../../mvcc/index.ts";
 import { digestsIn } from "./backend-writer.ts";
 
-/** Lies in the directory of the store, so that it goes wherever that goes. LevelDB leaves alone what it does not know. */
+/**
+ * Stored in the store's directory so that it moves with the store. LevelDB ignores unknown files.
+ */
 const FILE = "saved-index";
 const VERSION = 1;
-/** Kind, length, 0, and the sum of these and the body, which goes on from that of the frame before. */
+/**
+ * The frame header: kind, length, 0, and a checksum of these and the body, chained from the
+ * previous frame.
+ */
 const HEAD_BYTES = 16;
 const SUM = 3;
 const KIND_HEAD = 0x31584948;
@@ -24,11 +32,11 @@ const FRAME_BYTES_MAX = 1 << 30;
 
 export interface IndexPlace {
   readonly disk: Disk;
-  /** Of the store. */
+  /** The store's directory. */
   readonly directory: string;
 }
 
-/** What the index in a file was saved at. */
+/** The store's position when the index was saved. */
 export interface IndexHead {
   readonly revision: Revision;
   readonly bytesInUse: number;
@@ -47,7 +55,7 @@ export interface FoundIndex {
   close(): Promise<void>;
 }
 
-// -- writing -------------------------------------------------------------------------------------------------------------------------------------
+// -- writing --
 
 /** Durable when it resolves; until then the file that was there stays. */
 export async function writeIndex({ disk, directory }: IndexPlace, head: IndexHead, blocks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -100,7 +108,7 @@ function padded(bytes: Uint8Array): Uint8Array {
   return result;
 }
 
-// -- reading -------------------------------------------------------------------------------------------------------------------------------------
+// -- reading --
 
 /** Undefined when there is none. @throws SavedIndexError when it is of no use */
 export async function findIndex({ disk, directory }: IndexPlace, backend: Backend): Promise<FoundIndex | undefined> {
@@ -161,7 +169,7 @@ async function* framesOf(file: DiskFile): AsyncGenerator<Frame, void, undefined>
   let length = READ_BYTES;
   const readOn = (): Promise<Uint8Array> => {
     const next = file.read(position, length);
-    // It may fail before anybody waits for it.
+    // Avoid an unhandled rejection if it fails before it is awaited.
     next.catch(() => undefined);
     return next;
   };
@@ -189,7 +197,7 @@ function aligned(bytes: Uint8Array): Uint8Array {
   return bytes.byteOffset % 8 === 0 ? bytes : new Uint8Array(bytes);
 }
 
-/** All that are there as a whole, where the last of them ends, and how long the next one is. */
+/** Returns the complete frames, the end of the last one, and the length of the next one. */
 function framesIn(piece: Uint8Array) {
   const frames: (Frame & { readonly from: number; readonly expected: number })[] = [];
   let from = 0;

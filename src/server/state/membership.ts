@@ -1,6 +1,7 @@
 /**
- * Who belongs to the cluster: the one store of membership (docs/internals/failure-catalogue.md: BM5, BM6), changed only by applied entries and written in the same batch as
- * everything else. Removed ids are kept for good, so that they can never come back.
+ * Who belongs to the cluster: the one store of membership (docs/internals/failure-catalogue.md:
+ * BM5, BM6), changed only by applied entries and written in the same batch as everything else.
+ * Removed ids are kept for good, so that they can never come back.
  */
 import { decodeMember, encodeMember, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
@@ -33,7 +34,9 @@ export class Membership {
     this.#learnersMax = options.learnersMax;
   }
 
-  /** Rows below {@link MEMBER_ROWS}. @throws BackendBrokenError when one is not what was written. */
+  /**
+   * Rows below {@link MEMBER_ROWS}. @throws BackendBrokenError when one is not what was written.
+   */
   load(rows: Iterable<readonly [Uint8Array, Uint8Array]>): void {
     for (const [key, value] of rows) {
       const id = new DataView(key.buffer, key.byteOffset, key.byteLength).getBigUint64(2) as MemberId;
@@ -109,7 +112,10 @@ export class Membership {
     }
   }
 
-  /** Applies a checked change. Changes only the fields that the action names (docs/internals/failure-catalogue.md: BM7). */
+  /**
+   * Applies a checked change. Changes only the fields that the action names
+   * (docs/internals/failure-catalogue.md: BM7).
+   */
   apply(change: MemberChange, batch: BackendBatch): void {
     const { id } = change.member;
     const known = this.#members.get(id);

@@ -1,4 +1,6 @@
-/** Keys of the server's own rows. The store's are in src/mvcc. Layout: docs/internals/formats.md. */
+/**
+ * Keys of the server's own rows. The store's are in src/mvcc. Layout: docs/internals/formats.md.
+ */
 import { RowSpace } from "../../backend/row-spaces.ts";
 import { concatBytes, utf8Bytes } from "../../base/bytes.ts";
 
@@ -9,7 +11,7 @@ function metaKey(name: string): Uint8Array {
 export const CONF_STATE_KEY = metaKey("conf-state");
 export const CLUSTER_VERSION_KEY = metaKey("cluster-version");
 export const DOWNGRADE_KEY = metaKey("downgrade");
-/** There: etcd members have been in this cluster. */
+/** Present if this cluster has had etcd members. */
 export const ETCD_RULES_KEY = metaKey("etcd-rules");
 /** High-water mark of the store's logical size, lowered by a defragmentation only. */
 export const SIZE_KEY = metaKey("size");

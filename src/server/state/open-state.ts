@@ -1,4 +1,7 @@
-/** The state in a store, for work on files: nothing is cached, and who writes to it hears of a failure from the call. */
+/**
+ * Opens a store for offline tools. Nothing is cached, and write failures are reported only to the
+ * caller.
+ */
 import type { Backend } from "../../backend/index.ts";
 import type { Clock } from "../../base/clock.ts";
 import { State } from "./state.ts";

@@ -1,6 +1,7 @@
 /**
- * Applying committed entries: one synchronous pass, no await inside, so no half-applied entry can be seen. Effects go into the open batch, events to
- * the watch hub, answers to the waiters; deterministic on every member, whatever its disk or its callers do.
+ * Applies committed entries in one synchronous pass, so a half-applied entry is never visible.
+ * Effects go to the open batch, events to the watch hub, and results to the waiters. The outcome is
+ * deterministic on every member.
  */
 import * as api from "../../api/index.ts";
 import { decodeMemberChange, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
@@ -26,7 +27,7 @@ import type { ActiveAlarm } from "./alarms.ts";
 import { type AuthSinks, applyAuth } from "./apply-auth.ts";
 import type { State } from "./state.ts";
 
-/** Whoever waits for a request on this member. */
+/** A caller on this member that waits for a request. */
 export interface Waiter {
   /** Monotonic ms. */
   readonly startedMs: number;
@@ -41,21 +42,23 @@ export interface OperationCounts {
   deletes: number;
   /** Transactions of more than one operation. */
   txns: number;
-  /** Of the keys and values that were put. */
+  /** Total size of the keys and values that were put. */
   putBytes: number;
 }
 
-/** What the applier tells the rest of the member. */
+/** Callbacks from the state machine to the rest of the member. */
 export interface ApplySinks extends AuthSinks {
-  /** The waiter of that request on this member, taken out of the book. */
+  /** Removes and returns the request's waiter on this member. */
   takeWaiter(requestId: bigint): Waiter | undefined;
-  /** Somebody on this member waits for that request. */
+  /** Whether a caller on this member waits for that request. */
   isAwaited(requestId: bigint): boolean;
   /** All events of one revision. */
   onEvents(revision: Revision, events: readonly MvccEvent[]): void;
   /** The same for many. Nothing else is applied before the promise has resolved. */
   onManyEvents(revision: Revision, events: ManyEvents): Promise<void>;
-  /** Hands a committed configuration change to raft; undefined when the state machine refused it. */
+  /**
+   * Hands a committed configuration change to raft; undefined when the state machine refused it.
+   */
   onConfChange(change: ConfChange | undefined): ConfState;
   onMembersChanged(change: MemberChange): void;
   /** The empty entry at the start of a term was applied. */
@@ -89,9 +92,15 @@ export interface StateMachineOptions {
   readonly leaseNowMs?: () => number;
   /** Infinity for none. */
   readonly quotaBytes: number;
-  /** Leases that are granted by etcd's rules last as long as this at least. Our own requests say what they get. Default: 1 s. */
+  /**
+   * The minimum TTL of leases granted by etcd's rules. Other requests already carry their final
+   * TTL. Default: 1 s.
+   */
   readonly leaseTtlMin?: number | undefined;
-  /** For metrics: how long applying took, and, if it was asked for here, the whole request. Milliseconds. */
+  /**
+   * For metrics: how long applying took, and, if it was asked for here, the whole request.
+   * Milliseconds.
+   */
   readonly onApplied?: (kind: RaftRequest["kind"], ok: boolean, applyMs: number, requestMs: number | undefined) => void;
   readonly onOperations?: (counts: OperationCounts) => void;
   readonly onLeaseGranted?: (ttlSeconds: number) => void;
@@ -110,7 +119,10 @@ export class StateMachine {
     return entries.map((entry) => (entry.type === "normal" && entry.data.length > 0 ? requestOf(entry) : undefined));
   }
 
-  /** The requests whose execution may read rows; to be handed to `store.prefetch` before {@link execute}. */
+  /**
+   * The requests whose execution may read rows; to be handed to `store.prefetch` before
+   * {@link execute}.
+   */
   reads(requests: readonly (RaftRequest | undefined)[]): ReadingRequest[] {
     const reading: ReadingRequest[] = [];
     for (const request of requests) {
@@ -124,7 +136,10 @@ export class StateMachine {
     return reading;
   }
 
-  /** How many of these, from the first on, can be executed in one turn of the event loop. None: the first one is for {@link executeLong}. */
+  /**
+   * How many leading requests fit into one event-loop iteration. 0 means that the first needs
+   * {@link executeLong}.
+   */
   fitting(state: State, requests: readonly (RaftRequest | undefined)[]): number {
     let left = TURN_WEIGHT;
     for (let i = 0; i < requests.length; i++) {
@@ -138,8 +153,10 @@ export class StateMachine {
   }
 
   /**
-   * Applies consecutive entries, the first being `state.appliedIndex + 1`; `requests` is what {@link decode} gave for them. Stops before one that has become long
-   * by what was applied before it. Returns how many were applied. Throws only when an invariant is broken: then the member stops.
+   * Applies consecutive entries, the first being `state.appliedIndex + 1`; `requests` is what
+   * {@link decode} gave for them. Stops before one that has become long by what was applied before
+   * it. Returns how many were applied. Throws only when an invariant is broken: then the member
+   * stops.
    */
   execute(state: State, entries: readonly Entry[], requests: readonly (RaftRequest | undefined)[]): number {
     let applied: number;
@@ -154,8 +171,9 @@ export class StateMachine {
   }
 
   /**
-   * Applies one entry whose request takes more than a turn. Everybody else sees the state before it until all of it is done, which happens at one moment: then
-   * `onApplied` is called. The promise resolves when leases and watchers have followed and the next entry can be applied. Rejects as {@link execute} throws, or with
+   * Applies one entry over several event-loop iterations. Readers see the previous state until the
+   * change becomes visible atomically, and `onApplied` is called then. Resolves when leases and
+   * watchers are updated and the next entry can be applied. Rejects like {@link execute}, or with
    * the signal's reason.
    */
   async executeLong(state: State, entry: Entry, request: RaftRequest, signal: AbortSignal, onApplied: () => void): Promise<void> {
@@ -174,7 +192,7 @@ export class StateMachine {
       if (request.leaderTerm !== 0 && request.leaderTerm !== entry.term) throw rpcError("not-leader");
       if (state.alarms.any) this.#checkAlarms(state, request);
       if (state.auth.enabled) await inSlices(checkPermissions(state, request), state.slicer(signal));
-      // Only the look at the keys of its leases was long, and need not be repeated.
+      // Only the permission check of the lease's keys was long, and its result is cached.
       if (request.kind === "put" || this.fitting(state, [request]) === 1) {
         this.execute(state, [entry], [request]);
         onApplied();
@@ -233,7 +251,7 @@ export class StateMachine {
 
   #request(state: State, entry: Entry, request: RaftRequest): void {
     const started = this.#options.onApplied === undefined ? 0 : this.#options.nowMs();
-    // A lone member that was made of etcd's data has such entries, too.
+    // A single-node cluster migrated from etcd also has such entries.
     if (request.etcdRules && !state.etcdRules && state.membership.size > 1) state.keepEtcdRules();
     const waiter = this.#options.sinks.takeWaiter(request.id);
     let result: unknown;
@@ -241,7 +259,8 @@ export class StateMachine {
       if (request.leaderTerm !== 0 && request.leaderTerm !== entry.term) throw rpcError("not-leader");
       result = this.#dispatch(state, request, entry.index);
     } catch (error) {
-      // Refusals are answers, the same on every member. Anything else, a row that cannot be read among them, is this member's own: it is half changed and stops.
+      // An RpcError is a deterministic result on every member. Any other error, such as an
+      // unreadable row, is local and may leave the state half changed, so the member stops.
       if (!(error instanceof RpcError)) throw error;
       this.#measure(request, false, started, waiter);
       waiter?.reject(error);
@@ -347,7 +366,10 @@ export class StateMachine {
     }
   }
 
-  /** A corrupt cluster refuses everything that changes the store; a full one everything that makes it grow (docs/reference/semantics.md, "Alarms and the quota"). */
+  /**
+   * A corrupt cluster refuses everything that changes the store; a full one everything that makes
+   * it grow (docs/reference/semantics.md, "Alarms and the quota").
+   */
   #checkAlarms(state: State, request: RaftRequest): void {
     switch (request.kind) {
       case "put":
@@ -439,7 +461,7 @@ export class RefusedConfChangeError extends EtcdError {
   }
 }
 
-/** What a turn of the event loop is enough for, in keys that are changed: about 8 ms. */
+/** The work that fits into one event-loop iteration (about 8 ms), in changed keys. */
 const TURN_WEIGHT = 2000;
 /** Copying and summing so many bytes takes as long as changing a key. */
 const BYTES_PER_KEY = 4096;
@@ -459,7 +481,7 @@ function weightOf(state: State, request: RaftRequest): number {
   }
 }
 
-/** Keys of leases that have to be looked at to find out whether the request is allowed. */
+/** The number of lease-attached keys that the permission check must visit. */
 function uncheckedKeys({ auth, lessor }: State, request: RaftRequest): number {
   if (!auth.enabled) return 0;
   const { username, authRevision } = request;
@@ -491,7 +513,9 @@ function canGrow(request: RaftRequest): boolean {
   return kind === "txn" || kind === "delete-range" || kind === "lease-revoke" || (kind === "put" && request.body.lease !== NO_LEASE);
 }
 
-/** Executes it up to the moment at which it can be seen. @throws what refuses it, before any change */
+/**
+ * Executes the request without making it visible. @throws the request's error, before any change
+ */
 async function prepare(
   state: State,
   request: RaftRequest,
@@ -514,8 +538,8 @@ async function prepare(
 }
 
 /**
- * By the users and roles as of this entry, so that every member decides the same, whatever was true when the request was taken (promise C7). Requests of the
- * kinds that are not here need no rights on keys; who may make them was checked when they were taken.
+ * Checks permissions against the users and roles as of this entry, so that every member decides
+ * alike (promise C7). Other request kinds need no key permissions and were authorized on receipt.
  */
 function* checkPermissions(state: State, request: RaftRequest): Steps<void> {
   const { auth, lessor } = state;

@@ -1,6 +1,6 @@
 /**
- * The replicated state of one member: everything that applying the log changes, opened from one backend and closed with it. A snapshot from the
- * leader replaces the whole object.
+ * The replicated state of one member: everything that applying the log changes, opened from one
+ * backend and closed with it. A snapshot from the leader replaces the whole object.
  */
 import { AUTH_ROWS, AuthStore, CorruptAuthRowError } from "../../auth/index.ts";
 import { type Backend, type BackendBatch, type BackendRange, type BackendRow, sequenceOfLink } from "../../backend/index.ts";
@@ -33,15 +33,15 @@ export interface StateOptions {
   readonly backend: Backend;
   readonly valueCacheBytes: number;
   readonly rangeCacheBytes?: number | undefined;
-  /** Where an index may have been saved; left out: every row is read. */
+  /** The location of the saved key index. Without it, every row is read. */
   readonly indexPlace?: IndexPlace | undefined;
-  /** Why a saved index was of no use. */
+  /** Reports why a saved index could not be used. */
   readonly onIndexRefused?: (problem: string) => void;
   readonly learnersMax: number;
   readonly pendingBytesMax?: number | undefined;
   readonly yieldNow: () => Promise<void>;
   readonly nowMs: () => number;
-  /** Lets writes to the store gather some milliseconds; left out: every write begins at once. */
+  /** Enables batching of backend writes. Without it, every write starts immediately. */
   readonly timer?: Clock["timer"] | undefined;
   readonly onProgress?: (rows: number) => void;
   readonly onBackendFailed: (error: Error) => void;
@@ -50,7 +50,7 @@ export interface StateOptions {
 
 /** Pending write bytes beyond which applying waits for the backend. */
 const PENDING_BYTES_MAX = 64 * 1024 * 1024;
-/** What every store needs before the first key: so that a fresh member reports a size like etcd's. */
+/** The size of an empty store, so that a new member reports a size like etcd's. */
 const BASE_SIZE_BYTES = 16_384;
 
 /** {@link State.etcdRules} is set. */
@@ -72,13 +72,16 @@ export class State {
   /** `3.7.0`; undefined until the leader has decided it. */
   clusterVersion: string | undefined;
   downgrade: DowngradeInfo;
-  /** Etcd members are, or have been, in this cluster and may come back: what is proposed has to be something that they apply as ours do. */
+  /**
+   * True if the cluster has or had etcd members, which may return. Proposals must then be ones that
+   * etcd applies identically.
+   */
   etcdRules: boolean;
-  /** What the saved index beside the store is as of; undefined when there is none that would serve. */
+  /** The position of the saved key index. Undefined if there is no usable one. */
   savedIndex: Pick<SavedIndex, "revision" | "compacted" | "bytesInUse"> | undefined;
   readonly #turns: Pick<StateOptions, "nowMs" | "yieldNow">;
   #sizeHighWater: number;
-  /** What the store says of it; 0 for nothing. */
+  /** The size recorded in the store, or 0. */
   #sizeSaved: number;
 
   private constructor(
@@ -121,7 +124,8 @@ export class State {
 
   /**
    * Reads everything back; takes time in proportion to the keys.
-   * @throws BackendBrokenError when the chain of batches has a hole, or a row is altered or missing.
+   * @throws BackendBrokenError when the chain of batches has a hole, or a row is altered or
+   * missing.
    */
   static async open(options: StateOptions): Promise<State> {
     const { backend } = options;
@@ -147,7 +151,7 @@ export class State {
     const auth = openAuth(rowsIn(rows, AUTH_ROWS));
     const leaseRows = readLeases(rowsIn(rows, LEASE_ROWS));
     const lessor = new Lessor({
-      // What this member's timings ask for is in the request already: whatever is decided here must be the same on all.
+      // The proposer has already applied its own minimum. This one must be equal on all members.
       minTtlSeconds: 1,
     });
     await inSlices(lessor.restoreInSteps(leaseRows, attachments), new Slicer(options));
@@ -199,7 +203,7 @@ export class State {
     this.writer.batch.put(DOWNGRADE_KEY, sealRow(DOWNGRADE_KEY, utf8Bytes(JSON.stringify(info))));
   }
 
-  /** For good. */
+  /** Sets {@link etcdRules} permanently. */
   keepEtcdRules(): void {
     this.etcdRules = true;
     this.writer.batch.put(...ETCD_RULES_ROW);
@@ -211,8 +215,9 @@ export class State {
   }
 
   /**
-   * Logical bytes allocated: like etcd's file it only grows, until a defragmentation. This, not the size on disk, is what the quota looks at, so
-   * that a local compaction of the storage engine never changes an answer (docs/internals/failure-catalogue.md: BV6).
+   * Logical bytes allocated: like etcd's file it only grows, until a defragmentation. This, not the
+   * size on disk, is what the quota looks at, so that a local compaction of the storage engine
+   * never changes an answer (docs/internals/failure-catalogue.md: BV6).
    */
   get sizeAllocated(): number {
     const inUse = this.sizeInUse;
@@ -230,8 +235,8 @@ export class State {
   }
 
   /**
-   * The open batch, for rows that a compaction removes. From then on the store does not show any more how large it was, so the batch says it: once for
-   * a whole compaction, as the mark stays where it is.
+   * The open batch, for a compaction's deletes. After them the earlier size cannot be derived from
+   * the rows, so the batch also records the high-water mark if it has changed.
    */
   batchForRemoval(): BackendBatch {
     this.#saveSize();
@@ -259,7 +264,7 @@ interface OpenedStore {
   readonly savedIndex: SavedIndex | undefined;
 }
 
-/** With the saved index, if there is one and it serves. Whatever is wrong with it, the rows decide. */
+/** Uses the saved index if possible. After any problem with it, reads all rows instead. */
 async function openStore(options: StateOptions, isSpent: MvccOptions["isSpent"]): Promise<OpenedStore> {
   const { indexPlace, backend, onIndexRefused } = options;
   let found: FoundIndex | undefined;
@@ -299,7 +304,10 @@ async function readStore(options: StateOptions, isSpent: MvccOptions["isSpent"],
   return { store, attachments, end, savedIndex: found?.saved };
 }
 
-/** Read at once, so that no request is served before users and roles are known (docs/internals/failure-catalogue.md: BA3). */
+/**
+ * Read at once, so that no request is served before users and roles are known
+ * (docs/internals/failure-catalogue.md: BA3).
+ */
 function openAuth(rows: readonly BackendRow[]): AuthStore {
   try {
     return AuthStore.open(rows);
@@ -374,7 +382,10 @@ export function decodeDowngrade(bytes: Uint8Array | undefined): DowngradeInfo {
   return JSON.parse(utf8Text(openRow(DOWNGRADE_KEY, bytes, "the state of the downgrade"))) as DowngradeInfo;
 }
 
-/** Undefined until the leader has decided it. @throws BackendBrokenError when it is not what was written. */
+/**
+ * Undefined until the leader has decided it. @throws BackendBrokenError when it is not what was
+ * written.
+ */
 export function decodeClusterVersion(bytes: Uint8Array | undefined): string | undefined {
   return bytes === undefined ? undefined : utf8Text(openRow(CLUSTER_VERSION_KEY, bytes, "the version of the cluster"));
 }

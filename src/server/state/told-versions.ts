@@ -1,4 +1,4 @@
-/** What a member tells other members, and whoever joins, of versions. */
+/** The versions that a member reports to its peers and to joining members. */
 import { CLUSTER_VERSION, SERVER_VERSION, STORAGE_VERSION } from "../../api/versions.ts";
 import type { State } from "./state.ts";
 
@@ -9,8 +9,9 @@ export interface ToldVersions {
 }
 
 /**
- * Etcd members raise the version of their cluster as soon as all tell a higher one, and from then on no etcd of the version before can come back. So who came into a cluster of
- * etcd, or is in one of an earlier version, tells that cluster's version as its own.
+ * etcd members raise the cluster version as soon as all members report a higher one, after which an
+ * older etcd cannot rejoin. A member of a mixed cluster, or of a cluster with an earlier version,
+ * therefore reports the cluster version as its own.
  */
 export function toldVersions({ clusterVersion, etcdRules }: Pick<State, "clusterVersion" | "etcdRules">): ToldVersions {
   if (clusterVersion === undefined) return { etcdserver: SERVER_VERSION, etcdcluster: "not_decided", storage: "unknown" };

@@ -1,4 +1,7 @@
-/** Physical compaction in the background, and the automatic compaction of the leader (docs/reference/semantics.md, "Compaction"). */
+/**
+ * Physical compaction in the background, and the automatic compaction of the leader
+ * (docs/reference/semantics.md, "Compaction").
+ */
 
 import * as api from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
@@ -18,9 +21,9 @@ export interface CompactionRunnerOptions {
   onFatal(error: Error): void;
   /** Nothing is left to remove. */
   onFinished?(): void;
-  /** For metrics: of a slice, and of all that there was to remove, pauses included. */
+  /** For metrics: the duration of a slice, and of the whole compaction including pauses. */
   onTimed?(work: "compaction-slice" | "compaction-pause" | "compaction", milliseconds: number): void;
-  /** For metrics: so many revisions are gone. */
+  /** For metrics: the number of revisions removed. */
   onRemoved?(rows: number): void;
 }
 
@@ -33,7 +36,10 @@ export class CompactionRunner {
   /** The slice under way; never rejects. */
   #current: Promise<void> = Promise.resolve();
   #timer: Timer | undefined;
-  /** Of the wait for reads that still need what would go; another one, or none, when nobody waits for this one any more. */
+  /**
+   * Identifies the current wait for readers of compacted rows. Replacing or clearing it cancels
+   * that wait.
+   */
   #wait: object | undefined;
   #begunMs = 0;
   #waiters: { resolve: () => void; reject: (error: EtcdError) => void }[] = [];
@@ -76,7 +82,10 @@ export class CompactionRunner {
     });
   }
 
-  /** Resolves when no slice runs; none begins until {@link resume}. For the replacement of the state, which waits for no reader of the old one. */
+  /**
+   * Resolves when no slice is running. None starts until {@link resume}. Used for snapshot
+   * installation, so it does not wait for readers of the old state.
+   */
   async pause(): Promise<void> {
     this.#paused = true;
     this.#wait = undefined;
@@ -122,7 +131,7 @@ export class CompactionRunner {
           this.#options.onTimed?.("compaction-pause", pauseMs);
           this.#options.onRemoved?.(rows);
           if (done) this.#options.onTimed?.("compaction", now - this.#begunMs);
-          // A slice that did nothing may be waiting for rows that still gather.
+          // A slice that removed nothing may be waiting for rows in the open batch.
           if (rows === 0 && !done) state.writer.seal();
           else state.writer.touch();
           if (this.#paused) return;
@@ -133,7 +142,7 @@ export class CompactionRunner {
           this.#running = false;
           state.writer.idle().then(
             () => this.kick(),
-            // The writer's owner has heard of it.
+            // The writer has already reported the failure.
             () => undefined,
           );
         },

@@ -6,7 +6,10 @@ import { CorruptionChecker, type MemberHash } from "./corruption-checker.ts";
 
 const OWN: MemberHash = { hash: 1, compactRevision: 3, hashRevision: 9, revision: 9 };
 
-/** The leader of three; what the second peer answers is told call by call, the last one again and again. */
+/**
+ * The leader of three; what the second peer answers is told call by call, the last one again and
+ * again.
+ */
 function stage(...odd: readonly number[]) {
   const alarms: MemberId[] = [];
   const answers = [...odd];

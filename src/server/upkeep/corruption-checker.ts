@@ -1,9 +1,10 @@
 /**
- * Members compare their data (docs/reference/semantics.md, "Alarms and the quota"): a member before it serves, the leader from time to time, and the leader after compactions. What is
- * found raises the CORRUPT alarm for the member in question, and nobody takes writes until an operator has looked.
+ * Compares the members' data hashes (docs/reference/semantics.md): at startup, periodically on the
+ * leader, and on the leader after compactions. A mismatch raises the CORRUPT alarm for that member,
+ * which blocks writes until an operator intervenes.
  *
- * A difference has to be found twice. In a store without any key the hash of a revision changes when that revision is compacted, which etcd's does, too, and members
- * compact at their own pace.
+ * A mismatch must be seen twice. As in etcd, the hash of a revision in a store without keys changes
+ * when that revision is compacted, and members compact at different times.
  */
 
 import * as api from "../../api/index.ts";
@@ -23,23 +24,25 @@ export interface CorruptionCheckerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly memberId: MemberId;
-  /** Between two comparisons of everything; 0: none. */
+  /** Interval of the full check. 0 disables it. */
   readonly periodicMs: number;
-  /** Between two looks for compactions whose hashes were not compared yet; 0: none. */
+  /** Interval of the compaction hash check. 0 disables it. */
   readonly compactionsMs: number;
   readonly requestTimeoutMs: number;
   isLeader(): boolean;
   /** The other members, learners included. */
   peers(): readonly MemberId[];
-  /** Of this member; 0 is the current revision. */
+  /** This member's hash. 0 means the current revision. */
   hashAt(revision: Revision): Promise<MemberHash>;
   hasKeys(): boolean;
   /** Newest last. */
   compactionHashes(): readonly RevisionHash[];
-  /** Resolves when this member has applied everything that any member had applied before the call. */
+  /**
+   * Resolves when this member has applied everything that any member had applied before the call.
+   */
   caughtUp(signal: AbortSignal): Promise<void>;
   ask(to: MemberId, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
-  /** `NO_MEMBER`: nobody can tell whose data is right. */
+  /** `NO_MEMBER` means that there is no majority to decide whose data is right. */
   raiseAlarm(member: MemberId): void;
 }
 
@@ -59,7 +62,7 @@ export class CorruptionChecker {
   readonly #timers = new Set<Timer>();
   /** Compactions up to this revision were found equal everywhere. */
   #comparedUpTo: Revision = 0;
-  /** How the last round with a difference ended: the next one has to find the same. */
+  /** The result of the last round with a mismatch. The next round must confirm it. */
   #verdict = "";
   /** Rounds in a row that ended with different hashes and no majority for one. */
   #undecidedRounds = 0;
@@ -79,7 +82,10 @@ export class CorruptionChecker {
     for (const timer of this.#timers) timer.cancel();
   }
 
-  /** Before this member serves anybody. Peers that do not answer are left out. @throws InconsistentDataError */
+  /**
+   * The initial corruption check. Peers that do not respond are skipped. @throws
+   * InconsistentDataError
+   */
   async checkBeforeServing(): Promise<void> {
     const { logger, memberId } = this.#options;
     logger.info({ "local-member-id": hexId(memberId) }, "starting initial corruption check");
@@ -99,7 +105,7 @@ export class CorruptionChecker {
     logger.info({ "local-member-id": hexId(memberId) }, "initial corruption checking passed; no corruption");
   }
 
-  /** Compares everything; a difference counts when it is still there at a second look. Resolves when it is done. */
+  /** The full check. A mismatch counts only if a second pass confirms it. */
   async compareAll(): Promise<void> {
     const { logger, memberId } = this.#options;
     const suspect = await this.#findSuspect();
@@ -128,7 +134,9 @@ export class CorruptionChecker {
     return undefined;
   }
 
-  /** Compares what the members computed when they compacted, newest first, until all agree on one. */
+  /**
+   * Compares what the members computed when they compacted, newest first, until all agree on one.
+   */
   async compareCompactions(): Promise<void> {
     const { logger, memberId } = this.#options;
     const own = this.#options.compactionHashes().filter((hash) => hash.hashRevision > this.#comparedUpTo);
@@ -150,14 +158,18 @@ export class CorruptionChecker {
     }
   }
 
-  /** The hash of a majority of all members is taken for the right one. Without one those that have not compacted yet are given some time. */
+  /**
+   * The majority's hash is taken as correct. Without a majority, members that have not compacted
+   * yet get a few more rounds.
+   */
   #judge(own: RevisionHash, hashes: ReadonlyMap<number, readonly MemberId[]>, areAll: boolean): void {
     const members = this.#options.peers().length + 1;
     const majority = [...hashes.values()].find((some) => some.length > members / 2);
     this.#undecidedRounds += 1;
     if (majority === undefined && !areAll && this.#undecidedRounds < UNDECIDED_ROUNDS_MAX) return;
     this.#undecidedRounds = 0;
-    // A member that has not heard of the compaction yet may give another hash, when there is no key left: see above.
+    // A member that has not heard of the compaction yet may give another hash, when there is no key
+    // left: see above.
     const verdict = `${own.hashRevision} ${[...hashes].map(([hash, some]) => `${hash} ${some.join()}`).sort()}`;
     const isConfirmed = verdict === this.#verdict;
     this.#verdict = verdict;
@@ -167,11 +179,11 @@ export class CorruptionChecker {
       { revision: own.hashRevision, "compact-revision": own.compactRevision, "member-ids": wrong.map(hexId) },
       majority === undefined ? "found different compaction hashes, and no majority for one" : "found different compaction hashes",
     );
-    // Found again in the next round: an alarm that could not be raised must not be forgotten.
+    // The next round repeats this, in case the alarm could not be raised.
     for (const member of wrong) this.#options.raiseAlarm(member);
   }
 
-  /** Of those who can tell; the others are named in the log. */
+  /** The hashes of the peers that respond. The others are logged. */
   async #hashesOfPeers(revision: Revision): Promise<ReadonlyMap<MemberId, MemberHash>> {
     const body = api.HashKVRequest.encode(api.HashKVRequest.create({ revision }));
     const hashes = new Map<MemberId, MemberHash>();
@@ -210,7 +222,7 @@ export class CorruptionChecker {
     }
   }
 
-  /** Only while this member leads; never two rounds at once. */
+  /** Runs `check` periodically on the leader. Rounds never overlap. */
   #every(ms: number, check: () => Promise<void>): void {
     const timer = this.#options.clock.timer(ms, () => {
       this.#timers.delete(timer);

@@ -1,8 +1,8 @@
 import { SERVER_VERSION } from "../../api/versions.ts";
 
 /**
- * The version for a cluster that has none yet: the lowest major and minor that anybody tells, so that all can apply what it allows. `answers` are those of GET /version; who
- * does not answer does not count, as with etcd.
+ * The initial cluster version: the lowest major.minor that any member reports. `answers` are the
+ * responses to GET /version. As in etcd, members that do not respond are ignored.
  */
 export async function firstVersion(answers: readonly Promise<string>[]): Promise<string> {
   const told = (await Promise.allSettled(answers)).flatMap((answer) => (answer.status === "fulfilled" ? versionIn(answer.value) : []));

@@ -1,6 +1,7 @@
 /**
- * Saves the index of the keys from time to time and at the end, so that the next start need not read every row; and after a start with a saved index reads the rows that
- * this one left out. A member never depends on the file: what fails here is logged.
+ * Saves the key index periodically and at shutdown, so that the next start need not read every row.
+ * After a start from a saved index, it verifies the skipped rows in the background. The file is
+ * only a cache, so a failed save is just logged.
  */
 import { linkKey } from "../../backend/index.ts";
 import { hexText } from "../../base/bytes.ts";
@@ -12,24 +13,28 @@ import { isDamage } from "../start/bootstrap-error.ts";
 import { type IndexPlace, writeIndex } from "../state/index-file.ts";
 import type { State } from "../state/state.ts";
 
-/** To read so many rows takes a tenth of a second. */
+/** Reading this many rows takes about 100 ms. */
 const KEYS_MIN = 20_000;
 /**
- * Saved again when the revisions since are one for so many keys, or the bytes written since one of so many: what is written for it stays a fraction of what the changes
- * themselves write. One request can change a thousand keys.
+ * Save again when the new revisions exceed the key count divided by this, or the new bytes exceed
+ * the store's size divided by this. That limits write amplification. Bytes count too, because one
+ * request can change a thousand keys.
  */
 const KEYS_PER_CHANGE = 2;
-/** All history is saved with the keys, each time: so many revisions of it count as one key. */
+/** Each save includes all history. This many revisions count as one key. */
 const REVISIONS_PER_KEY = 4;
-/** At an orderly end the next start is likely to follow soon. */
+/** A lower threshold for a graceful shutdown, because a restart is likely to follow. */
 const KEYS_PER_CHANGE_AT_END = 50;
-/** A compaction makes the file useless, and may come at any time. */
+/** The minimum interval between saves after compactions, each of which invalidates the file. */
 const COMPACTED_MS = 60_000;
-/** Who stops a member may not wait for it any longer. */
+/** The time limit for the save at shutdown. */
 const END_MS = 5000;
-/** Between two slices of reading what nobody waits for. */
+/** The pause between slices of the background read. */
 const REST_MS = 5;
-/** Room that must be left, for the log and for the store itself, and what a key takes in the file, about. */
+/**
+ * Disk space to leave for the WAL and the store. KEY_BYTES is the approximate size of a key in the
+ * file.
+ */
 const FREE_BYTES = 256 << 20;
 const KEY_BYTES = 100;
 
@@ -52,7 +57,7 @@ export class IndexKeeper {
   #saving: Promise<void> | undefined;
   #reading: Promise<void> | undefined;
   #savedMs = Number.NEGATIVE_INFINITY;
-  /** There it could not be saved. */
+  /** The position of the last failed save. */
   #failedAt: { readonly revision: Revision; readonly bytesInUse: number } = { revision: 0, bytesInUse: 0 };
 
   constructor(options: IndexKeeperOptions) {
@@ -60,20 +65,20 @@ export class IndexKeeper {
     this.#keysMin = options.keysMin ?? KEYS_MIN;
   }
 
-  /** The state is there, or another one is. */
+  /** Called at startup and after the state is replaced. */
   resume(): void {
     if (this.#options.place === undefined) return;
     this.#abort = new AbortController();
     this.#reading = this.#readUnread(this.#options.state(), this.#abort.signal);
   }
 
-  /** Before the state is replaced: nothing is done with it any more when this resolves. */
+  /** Resolves when the state is no longer used. Call it before replacing the state. */
   async pause(): Promise<void> {
     this.#abort.abort(new Error("the state is replaced"));
     await Promise.all([this.#saving, this.#reading]);
   }
 
-  /** Something was applied, or a compaction has ended. */
+  /** Saves the index if it is due. Called after applying entries and after a compaction. */
   consider(): void {
     if (this.#saving !== undefined || this.#abort.signal.aborted || !this.#isDue(KEYS_PER_CHANGE)) return;
     this.#saving = this.#save(this.#abort.signal).finally(() => {
@@ -81,7 +86,7 @@ export class IndexKeeper {
     });
   }
 
-  /** Nothing is applied any more. With `save` the next start is to be short. */
+  /** Called after the last entry is applied. With `save`, saves the index if it is due. */
   async close(save: boolean): Promise<void> {
     const { clock } = this.#options;
     await this.pause();
@@ -119,7 +124,8 @@ export class IndexKeeper {
       // What the last compaction removed is gone before anything is counted.
       const { position, contents } = await writer.checkpoint();
       const link = await backend.get(linkKey(contents.revision, position.sequence));
-      // A store that was made as a whole begins with a link elsewhere; the next batch has one to go by.
+      // A newly built store has its first link under another key. The next batch writes a usable
+      // one.
       if (link === undefined) throw new Error("the store has not been written to yet");
       const head = { ...contents, compacted, sequence: position.sequence, link: hexText(link) };
       const blocks = whileSame(store.saveIndex(contents.revision, lessor, { signal }), () => {
@@ -133,7 +139,7 @@ export class IndexKeeper {
       );
     } catch (error) {
       if (isDamage(error)) this.#options.onFatal(error);
-      // One that was only interrupted is still due, at the end above all.
+      // An interrupted save is still due, in particular at shutdown.
       if (!signal.aborted) this.#failedAt = { revision, bytesInUse };
       logger.info({ reason: error instanceof Error ? error.message : String(error) }, "the key index is not saved now");
     } finally {

@@ -1,6 +1,7 @@
 /**
  * The leader's work on leases: keep-alives, expiry through the log, and checkpoints of the
- * remaining times. The rules and their reasons are in docs/internals/adr/0007-leases-and-slow-disks.md.
+ * remaining times. The rules and their reasons are in
+ * docs/internals/adr/0007-leases-and-slow-disks.md.
  */
 
 import * as api from "../../api/index.ts";
@@ -33,7 +34,10 @@ export interface LeaseKeeperOptions {
   tenure(): Ending;
   appliedIndex(): LogIndex;
   waitApplied(index: LogIndex, signal: Ending): Promise<void>;
-  /** In whose name leases end where users are enabled: etcd members know no other authority than `root`. */
+  /**
+   * The user that revokes expired leases when authentication is enabled. etcd members accept only
+   * `root`.
+   */
   authority(): Pick<RaftRequest, "username" | "authRevision">;
   /** This member is the whole cluster, so its leadership needs no confirmation. */
   leadsAlone(): boolean;
@@ -72,7 +76,7 @@ export class LeaseKeeper {
   #heldUp = 0;
   /** The pause that is under way, for the log. */
   #pause: { ms: number; cause: StallCause; continues: boolean } | undefined;
-  /** Callers that renew an expired lease wait here for its end. */
+  /** Keep-alives for an expired lease wait here until it is revoked. */
   readonly #endWaiters = new Map<LeaseId, (() => void)[]>();
 
   constructor(options: LeaseKeeperOptions) {
@@ -148,7 +152,8 @@ export class LeaseKeeper {
         case "renewed":
           if (renewal.checkpointed) {
             await this.#waitForLog(signal, (ending) => this.#clearCheckpoint(id, ending));
-            // Revoked while the checkpoint was being cleared: the renewal came too late (docs/internals/failure-catalogue.md: BL2).
+            // Revoked while the checkpoint was being cleared: the renewal came too late
+            // (docs/internals/failure-catalogue.md: BL2).
             if (!options.lessor().exists(id)) return 0;
           }
           options.onRenewed?.();
@@ -300,7 +305,8 @@ export class LeaseKeeper {
 
   /**
    * Needs no confirmation by a quorum: the request takes effect only in this leader's term, so it
-   * is applied before any later leader starts to count, or never (docs/internals/failure-catalogue.md: BL1).
+   * is applied before any later leader starts to count, or never
+   * (docs/internals/failure-catalogue.md: BL1).
    */
   async #revoke(id: LeaseId): Promise<void> {
     const options = this.#options;

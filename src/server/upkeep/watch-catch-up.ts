@@ -1,16 +1,21 @@
-/** Serves the watchers that lag behind from history, in rounds with pauses, as long as there are any. */
+/** Serves lagging (unsynced) watchers from history, in rounds with pauses. */
 import type { Timers } from "../../base/timers.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
 import type { WatchHub } from "../../watch/index.ts";
 
 const PAUSE_MS = 100;
-/** Whoever begins to lag this soon after a round waits for the next one with others: watchers of the past often come by the thousand, and each answer is a write of its own. */
+/**
+ * Watchers that start lagging this soon after a round are batched into the next one. Watches on
+ * past revisions often arrive by the thousand, and each response costs a write.
+ */
 const GATHER_MS = 10;
 
 export interface WatchCatchUpOptions {
   readonly timers: Timers;
   hub(): WatchHub;
-  /** The present one: a state from the leader replaces it, and the watchers go on from the new one. */
+  /**
+   * The present one: a state from the leader replaces it, and the watchers go on from the new one.
+   */
   store(): MvccStore;
   /** False while the store is being replaced, and once the member has ended. */
   mayRun(): boolean;
