@@ -18,6 +18,9 @@ import type { World } from "./world.ts";
 /** Election timeouts within which a healed majority has a leader, when members have to be started, replay their log and perhaps take over the state first. */
 const RECOVERY_WITHIN = 40;
 
+/** The longest fsync or write to the store that any fault causes. */
+const SLOW_OPERATION_MS_MAX = 9000;
+
 /** The number of the client that writes at the end. */
 const WRITER = 900;
 /** A member that has just joined catches up first. */
@@ -354,6 +357,11 @@ export class Liveness {
       if (leader === before && leader?.server?.term === term) continue;
       // It has found what was done to its disk, or its removal was under way when the calm began.
       if (before !== undefined && (before.damaged || !this.#isMember(before))) return this.#waitForLeader();
+      // A slow disk operation that began before the faults ended can still cause a transfer.
+      const hadSlowDisks = world.plan.faults.some(({ kind }) => kind === "slow-disk" || kind === "slow-apply");
+      if (hadSlowDisks && world.now < world.faultsEndedAt + SLOW_OPERATION_MS_MAX + 4 * this.#electionMs) {
+        return (await this.#waitForLeader()) && this.#calm();
+      }
       // A learner outside the core was promoted, and the leader missed it before it joined the
       // core.
       const changedAt = world.log[(world.oracle.confs.at(-1)?.index ?? 0) - 1]?.at ?? 0;
