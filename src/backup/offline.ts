@@ -120,7 +120,7 @@ export async function defragmentStore(options: OfflineStoreOptions): Promise<Def
   }
 }
 
-// -- the log ------------------------------------------------------------------------------------------------------------------------------------
+// -- the log --
 
 export interface WalInspection extends WalContents {
   readonly directory: string;

@@ -123,7 +123,7 @@ describe("TLS settings that work", () => {
     [
       "names allowed to nobody",
       { ...secure, ...own, clientCertAllowedHostname: "a" },
-      ["names are allowed to certificates that nobody is asked for"],
+      ["the allowed CN or hostname list has no effect because client certificates are not required"],
     ],
     ["peers over TLS that are only dialled", { peerTrustedCaFile: "ca.crt", initialCluster: "default=https://h:1" }, []],
     [

@@ -3,8 +3,8 @@ import type { SecureVersion } from "node:tls";
 import type { ConfigProblem, Report } from "./config-error.ts";
 import type { ConfigNotice } from "./config-rules.ts";
 import type { SettingName, SettingValues } from "./settings.ts";
+import { readTls, type TlsFile, type TlsSettings } from "./tls/certificate-reload.ts";
 import { missingCipherSuites, opensslCiphers, suitHttp2, unknownCipherSuite } from "./tls/cipher-suites.ts";
-import { readTls, type TlsFile, type TlsSettings } from "./tls/files.ts";
 import { isSecure, isSocketFile, type ParsedUrl } from "./urls.ts";
 
 export interface ListenUrls {
@@ -197,7 +197,7 @@ function checked(settings: TlsSettings, [names, hosts]: readonly [SettingName, S
     problem(hosts, `AllowedCNs and AllowedHostnames are mutually exclusive (${lists})`);
   }
   if ((allowedCommonNames.length > 0 || allowedHostnames.length > 0) && !settings.demandsCertificates) {
-    warn(context, "names are allowed to certificates that nobody is asked for", {
+    warn(context, "the allowed CN or hostname list has no effect because client certificates are not required", {
       setting: allowedCommonNames.length > 0 ? names : hosts,
     });
   }

@@ -29,7 +29,7 @@ export async function migrateMember(settings: MigrateSettings, patience: Patienc
   const target = MIGRATION_TARGETS.find((one) => settings.to === `etcd-${one}`);
   if (target === undefined) {
     const known = MIGRATION_TARGETS.map((one) => `etcd-${one}`).join(", ");
-    throw new StoreUnusableError(`there is no way to ${JSON.stringify(settings.to)}; known are ${known}`);
+    throw new StoreUnusableError(`unknown migration target ${JSON.stringify(settings.to)}; supported targets are ${known}`);
   }
   const data = resolve(settings.dataDir);
   const log = settings.walDir === undefined ? `${data}/member/wal` : resolve(settings.walDir);

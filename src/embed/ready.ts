@@ -11,7 +11,7 @@ export interface ReadyOptions {
 }
 
 /** How often the reason is checked. */
-const LOOK_MS = 1000;
+const CHECK_MS = 1000;
 /** An unchanged reason is logged again after this many checks. */
 const REPEAT_AFTER = 30;
 
@@ -20,19 +20,19 @@ const REPEAT_AFTER = 30;
  * changes. After `timeoutMs` it rejects with the reason. 0 means no timeout.
  */
 export function readyWithin(timeoutMs: number, { ready, awaited, clock, logger }: ReadyOptions): Promise<void> {
-  let told: string | undefined;
-  let looks = 0;
-  const look = (): void => {
+  let logged: string | undefined;
+  let checks = 0;
+  const check = (): void => {
     const now = awaited();
-    looks += 1;
-    if (now !== undefined && (now !== told || looks >= REPEAT_AFTER)) {
+    checks += 1;
+    if (now !== undefined && (now !== logged || checks >= REPEAT_AFTER)) {
       logger.warn({ "waiting-for": now }, "not ready to serve yet");
-      told = now;
-      looks = 0;
+      logged = now;
+      checks = 0;
     }
-    looking = clock.timer(LOOK_MS, look);
+    timer = clock.timer(CHECK_MS, check);
   };
-  let looking = clock.timer(LOOK_MS, look);
+  let timer = clock.timer(CHECK_MS, check);
   const within = new Promise<void>((resolve, reject) => {
     const onDeadline = (): void => {
       const why = awaited();
@@ -42,7 +42,7 @@ export function readyWithin(timeoutMs: number, { ready, awaited, clock, logger }
     };
     const deadline: Timer | undefined = timeoutMs > 0 ? clock.timer(timeoutMs, onDeadline) : undefined;
     const end = (settle: () => void): void => {
-      looking.cancel();
+      timer.cancel();
       deadline?.cancel();
       settle();
     };

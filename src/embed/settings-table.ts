@@ -55,9 +55,9 @@ export type SettingSpec = SettingBase &
     | { readonly kind: "file"; readonly default: "" }
   );
 
-const DISCOVERY_PINGS = "a registry that does not answer is noticed by the deadline of each request";
+const DISCOVERY_PINGS = "each request to the registry has its own deadline";
 const NO_LOOP = "the server does not connect to its own listeners";
-const PEER_TIMEOUTS = "connections between members are watched by heartbeats of their own";
+const PEER_TIMEOUTS = "connections between members have their own heartbeats";
 
 export const DEFAULT_NAME = "default";
 export const DEFAULT_PEER_URL = "http://localhost:2380";
@@ -73,41 +73,41 @@ export const SETTINGS = {
     default: "",
     shown: "NAME.etcd",
     section: "Member",
-    help: "Directory for everything that this member keeps.",
+    help: "Path of the data directory.",
   },
   "wal-dir": {
     kind: "text",
     default: "",
     section: "Member",
-    help: "Directory for the write-ahead log, if it is to be apart from the data directory.",
+    help: "Path of a dedicated directory for the write-ahead log (WAL). By default the WAL is in the data directory.",
   },
   "snapshot-count": {
     kind: "integer",
     type: "uint64",
     default: 10_000,
     section: "Member",
-    help: "Applied log entries after which a snapshot is recorded and the log may be cut.",
+    help: "Number of applied entries that triggers a snapshot, after which the log can be truncated.",
   },
   "snapshot-catchup-entries": {
     kind: "integer",
     type: "uint64",
     default: 5000,
     section: "Features and tuning",
-    help: "Log entries kept behind a snapshot for slow followers.",
+    help: "Number of log entries before a snapshot that are kept for slow followers.",
   },
   "heartbeat-interval": {
     kind: "integer",
     type: "uint",
     default: 100,
     section: "Member",
-    help: "Milliseconds between two heartbeats of the leader.",
+    help: "Interval between the leader's heartbeats, in milliseconds.",
   },
   "election-timeout": {
     kind: "integer",
     type: "uint",
     default: 1000,
     section: "Member",
-    help: "Milliseconds without a leader after which an election begins; at least five heartbeats.",
+    help: "Milliseconds without a leader before an election starts. Must be at least five heartbeat intervals.",
   },
   "initial-election-tick-advance": {
     kind: "switch",
@@ -115,18 +115,18 @@ export const SETTINGS = {
     section: "Member",
     help: "Shorten the first election timeout after a start.",
   },
-  "listen-peer-urls": { kind: "urls", default: [DEFAULT_PEER_URL], section: "Member", help: "Where to listen for the other members." },
+  "listen-peer-urls": { kind: "urls", default: [DEFAULT_PEER_URL], section: "Member", help: "URLs to listen on for peer traffic." },
   "listen-client-urls": {
     kind: "urls",
     default: [DEFAULT_CLIENT_URL],
     section: "Member",
-    help: "Where to listen for clients.",
+    help: "URLs to listen on for client traffic.",
   },
   "listen-client-http-urls": {
     kind: "urls",
     default: [],
     section: "Member",
-    help: "Where to listen for HTTP clients only; --listen-client-urls then serves gRPC only.",
+    help: "URLs to listen on for HTTP clients only. If set, --listen-client-urls serves only gRPC.",
   },
   "max-snapshots": {
     kind: "integer",
@@ -143,14 +143,14 @@ export const SETTINGS = {
     default: false,
     section: "Member",
     help: "Keep the store's pages in memory.",
-    noEffect: "the store's pages belong to the system's cache; MemorySwapMax=0 in the unit keeps the process out of the swap",
+    noEffect: "the store's pages are in the OS page cache; set MemorySwapMax=0 in the systemd unit to prevent swapping",
   },
   "quota-backend-bytes": {
     kind: "integer",
     type: "int64",
     default: 0,
     section: "Member",
-    help: "Bytes that the store may take before the member raises the NOSPACE alarm and stops taking writes (0: 2 GiB, negative: no limit).",
+    help: "Store size in bytes at which the member raises the NOSPACE alarm and rejects writes (0: 2 GiB, negative: no limit).",
   },
   "backend-bbolt-freelist-type": {
     kind: "text",
@@ -180,45 +180,45 @@ export const SETTINGS = {
     type: "uint",
     default: 128,
     section: "Member",
-    help: "Operations allowed in one branch of a transaction.",
+    help: "Maximum number of operations in one branch of a transaction.",
   },
   "max-request-bytes": {
     kind: "integer",
     type: "uint",
     default: 1_572_864,
     section: "Member",
-    help: "Bytes that a client's request may have.",
+    help: "Maximum size of a client request, in bytes.",
   },
   "max-concurrent-streams": {
     kind: "integer",
     type: "uint32",
     default: 4_294_967_295,
     section: "Member",
-    help: "Streams that one client connection may have open.",
+    help: "Maximum number of concurrent streams per client connection.",
   },
   "grpc-keepalive-min-time": {
     kind: "duration",
     default: 5000,
     section: "Member",
-    help: "Shortest time between two pings of a client; one that pings more often is disconnected.",
+    help: "Minimum interval between a client's pings. A client that pings more often is disconnected.",
   },
   "grpc-keepalive-interval": {
     kind: "duration",
     default: 7_200_000,
     section: "Member",
-    help: "Time between two pings of the server to a silent client (0: none).",
+    help: "Interval between the server's pings to an idle client (0: disabled).",
   },
   "grpc-keepalive-timeout": {
     kind: "duration",
     default: 20_000,
     section: "Member",
-    help: "How long to wait for the answer to a ping before the connection is closed (0: no end).",
+    help: "How long to wait for a ping response before closing the connection (0: no timeout).",
   },
   "socket-reuse-port": {
     kind: "switch",
     default: false,
     section: "Member",
-    help: "Set SO_REUSEPORT on listeners; from Node 22.12 on.",
+    help: "Set SO_REUSEPORT on listeners. Requires Node 22.12 or newer.",
     file: ["socket-options", "reuse-port"],
   },
   "socket-reuse-address": {
@@ -228,7 +228,7 @@ export const SETTINGS = {
     help: "Set SO_REUSEADDR on listeners; Node always does.",
     file: ["socket-options", "reuse-address"],
   },
-  "enable-grpc-gateway": { kind: "switch", default: true, section: "Member", help: "Serve the JSON API below /v3." },
+  "enable-grpc-gateway": { kind: "switch", default: true, section: "Member", help: "Serve the JSON API under /v3." },
   "raft-read-timeout": {
     kind: "duration",
     default: 5000,
@@ -264,13 +264,13 @@ export const SETTINGS = {
     choices: ["new", "existing"],
     default: "new",
     section: "Clustering",
-    help: "'new' to found a cluster, 'existing' to join one after 'member add'. Only used at the first start.",
+    help: "'new' to create a cluster, 'existing' to join one after 'member add'. Only used at the first start.",
   },
   "initial-cluster-token": {
     kind: "text",
     default: "etcd-cluster",
     section: "Clustering",
-    help: "Mixed into the ids, so that clusters founded with the same URLs do not mistake each other.",
+    help: "Token from which the cluster and member IDs are derived, so that clusters created with the same URLs are distinct.",
   },
   "advertise-client-urls": {
     kind: "urls",
@@ -297,21 +297,21 @@ export const SETTINGS = {
     kind: "duration",
     default: 2000,
     section: "Clustering",
-    help: "Discovery: time to connect.",
+    help: "Discovery: connection timeout.",
     file: ["discovery-config.client", "dial-timeout"],
   },
   "discovery-request-timeout": {
     kind: "duration",
     default: 5000,
     section: "Clustering",
-    help: "Discovery: time for a request.",
+    help: "Discovery: request timeout.",
     file: ["discovery-config.client", "request-timeout"],
   },
   "discovery-keepalive-time": {
     kind: "duration",
     default: 2000,
     section: "Clustering",
-    help: "Discovery: time between pings.",
+    help: "Discovery: interval between pings.",
     noEffect: DISCOVERY_PINGS,
     file: ["discovery-config.client", "keepalive-time"],
   },
@@ -319,7 +319,7 @@ export const SETTINGS = {
     kind: "duration",
     default: 6000,
     section: "Clustering",
-    help: "Discovery: time to wait for a ping's answer.",
+    help: "Discovery: ping timeout.",
     noEffect: DISCOVERY_PINGS,
     file: ["discovery-config.client", "keepalive-timeout"],
   },
@@ -391,13 +391,13 @@ export const SETTINGS = {
     kind: "switch",
     default: true,
     section: "Clustering",
-    help: "Refuse membership changes that would lose the quorum.",
+    help: "Reject membership changes that would cause quorum loss.",
   },
   "pre-vote": {
     kind: "switch",
     default: true,
     section: "Clustering",
-    help: "Ask before an election whether it could be won, so that a member that was cut off does not disturb the cluster.",
+    help: "Use Raft's PreVote phase, so that a partitioned member does not disrupt the cluster when it rejoins.",
   },
   "auto-compaction-retention": {
     kind: "text",
@@ -420,7 +420,7 @@ export const SETTINGS = {
     kind: "file",
     default: "",
     section: "Security",
-    help: "Certificate of the client listeners.",
+    help: "TLS certificate of the client listeners. It is reloaded when the file changes.",
     file: ["client-transport-security", "cert-file"],
   },
   "key-file": {
@@ -434,7 +434,7 @@ export const SETTINGS = {
     kind: "switch",
     default: false,
     section: "Security",
-    help: "Require certificates of clients.",
+    help: "Require client certificates (mutual TLS).",
     file: ["client-transport-security", "client-cert-auth"],
   },
   "client-cert-file": {
@@ -453,12 +453,18 @@ export const SETTINGS = {
     noEffect: NO_LOOP,
     file: ["client-transport-security", "client-key-file"],
   },
-  "client-crl-file": { kind: "file", default: "", section: "Security", help: "Revoked client certificates.", file: "none" },
+  "client-crl-file": {
+    kind: "file",
+    default: "",
+    section: "Security",
+    help: "Certificate revocation list (CRL) for clients.",
+    file: "none",
+  },
   "client-cert-allowed-hostname": {
     kind: "list",
     default: [],
     section: "Security",
-    help: "Host names that client certificates may carry.",
+    help: "Allowed host names of client certificates.",
     file: ["client-transport-security", "allowed-hostname"],
   },
   "trusted-ca-file": {
@@ -472,14 +478,14 @@ export const SETTINGS = {
     kind: "switch",
     default: false,
     section: "Security",
-    help: "Make a certificate for the client listeners.",
+    help: "Generate a self-signed certificate for the client listeners.",
     file: ["client-transport-security", "auto-tls"],
   },
   "peer-cert-file": {
     kind: "file",
     default: "",
     section: "Security",
-    help: "Certificate of the peer listeners.",
+    help: "TLS certificate of the peer listeners. It is reloaded when the file changes.",
     file: ["peer-transport-security", "cert-file"],
   },
   "peer-key-file": {
@@ -493,7 +499,7 @@ export const SETTINGS = {
     kind: "switch",
     default: false,
     section: "Security",
-    help: "Require certificates of peers.",
+    help: "Require client certificates from peers (mutual TLS).",
     file: ["peer-transport-security", "client-cert-auth"],
   },
   "peer-client-cert-file": {
@@ -521,21 +527,21 @@ export const SETTINGS = {
     kind: "list",
     default: [],
     section: "Security",
-    help: "Common names that peer certificates may carry.",
+    help: "Allowed common names (CN) of peer certificates.",
     file: ["peer-transport-security", "allowed-cn"],
   },
   "peer-cert-allowed-hostname": {
     kind: "list",
     default: [],
     section: "Security",
-    help: "Host names that peer certificates may carry.",
+    help: "Allowed host names of peer certificates.",
     file: ["peer-transport-security", "allowed-hostname"],
   },
   "peer-auto-tls": {
     kind: "switch",
     default: false,
     section: "Security",
-    help: "Make a certificate for the peer listeners.",
+    help: "Generate a self-signed certificate for the peer listeners.",
     file: ["peer-transport-security", "auto-tls"],
   },
   "self-signed-cert-validity": {
@@ -543,17 +549,17 @@ export const SETTINGS = {
     type: "uint",
     default: 1,
     section: "Security",
-    help: "Years that made certificates last.",
+    help: "Validity of generated certificates, in years.",
   },
-  "peer-crl-file": { kind: "file", default: "", section: "Security", help: "Revoked peer certificates.", file: "none" },
+  "peer-crl-file": { kind: "file", default: "", section: "Security", help: "Certificate revocation list (CRL) for peers.", file: "none" },
   "cipher-suites": { kind: "list", default: [], section: "Security", help: "TLS cipher suites to allow." },
-  cors: { kind: "origins", default: ["*"], section: "Security", help: "Origins whose pages may call the API (*: all)." },
+  cors: { kind: "origins", default: ["*"], section: "Security", help: "Allowed CORS origins (*: all)." },
   "host-whitelist": {
     kind: "list",
     unique: true,
     default: ["*"],
     section: "Security",
-    help: "Host names that HTTP requests may ask for (*: all).",
+    help: "Allowed Host headers of HTTP requests (*: all).",
   },
   "tls-min-version": { kind: "text", default: "TLS1.2", section: "Security", help: "Lowest TLS version: TLS1.2 or TLS1.3." },
   "tls-max-version": { kind: "text", default: "", section: "Security", help: "Highest TLS version: TLS1.2 or TLS1.3." },
@@ -569,28 +575,28 @@ export const SETTINGS = {
     kind: "text",
     default: "simple",
     section: "Auth",
-    help: "Kind of tokens: simple, or jwt,sign-method=...,pub-key=...,priv-key=...,ttl=... with paths of key files.",
+    help: "Token type: simple, or jwt,sign-method=...,pub-key=...,priv-key=...,ttl=... with the paths of key files.",
   },
   "bcrypt-cost": {
     kind: "integer",
     type: "uint",
     default: 10,
     section: "Auth",
-    help: "Cost of a password hash, 4 to 31.",
+    help: "The bcrypt cost of password hashes, from 4 to 31.",
   },
   "auth-token-ttl": {
     kind: "integer",
     type: "uint",
     default: 300,
     section: "Auth",
-    help: "Seconds that an unused simple token lives.",
+    help: "Seconds after which an unused simple token expires.",
   },
 
   "enable-pprof": {
     kind: "switch",
     default: false,
     section: "Profiling and monitoring",
-    help: "Serve profiles for 'go tool pprof' at the client URLs, below /debug/pprof. At log level debug they are served anyway.",
+    help: "Serve profiles for 'go tool pprof' under /debug/pprof on the client URLs. Always enabled at log level debug.",
   },
   metrics: {
     kind: "text",
@@ -602,7 +608,7 @@ export const SETTINGS = {
     kind: "urls",
     default: [],
     section: "Profiling and monitoring",
-    help: "Where to serve /metrics, /health, /livez and /readyz besides the client URLs.",
+    help: "Additional URLs that serve /metrics, /health, /livez and /readyz.",
   },
 
   logger: { kind: "text", default: "zap", section: "Logging", help: "Only 'zap', which stands for structured logs." },
@@ -626,7 +632,7 @@ export const SETTINGS = {
     kind: "duration",
     default: 300,
     section: "Logging",
-    help: "Unary requests that take longer are logged, with the client's address; at log level debug all are.",
+    help: "Log unary requests that take longer than this, with the client's address. At log level debug, all are logged.",
   },
 
   "enable-distributed-tracing": {
@@ -645,33 +651,33 @@ export const SETTINGS = {
     kind: "text",
     default: "etcd",
     section: "Distributed tracing",
-    help: "What this service is called in traces.",
+    help: "Service name in traces.",
   },
   "distributed-tracing-instance-id": {
     kind: "text",
     default: "",
     section: "Distributed tracing",
-    help: "What this member is called in traces; must be unique.",
+    help: "Instance ID of this member in traces. Must be unique.",
   },
   "distributed-tracing-sampling-rate": {
     kind: "integer",
     type: "int",
     default: 0,
     section: "Distributed tracing",
-    help: "Traces per million calls (0: only those that callers have begun and sampled).",
+    help: "Traces per million calls (0: only traces that the caller has sampled).",
   },
 
   "corrupt-check-time": {
     kind: "duration",
     default: 0,
     section: "Features and tuning",
-    help: "Time between two comparisons of all members' data (0: none).",
+    help: "Interval between corruption checks, which compare the data of all members (0: disabled).",
   },
   "compact-hash-check-time": {
     kind: "duration",
     default: 60_000,
     section: "Features and tuning",
-    help: "Time between two comparisons of compaction hashes (feature gate CompactHashCheck).",
+    help: "Interval between comparisons of compaction hashes (feature gate CompactHashCheck).",
   },
   "compaction-batch-limit": {
     kind: "integer",
@@ -693,26 +699,26 @@ export const SETTINGS = {
     default: 0,
     shown: "10m0s",
     section: "Features and tuning",
-    help: "Time between two progress notifications to a quiet watcher.",
+    help: "Interval between progress notifications to an idle watcher.",
   },
   "warning-apply-duration": {
     kind: "duration",
     default: 100,
     section: "Features and tuning",
-    help: "Entries that take longer to apply are logged.",
+    help: "Log a warning if applying entries takes longer than this.",
   },
   "max-learners": {
     kind: "integer",
     type: "int",
     default: 1,
     section: "Features and tuning",
-    help: "Learners that the cluster may have; equal on all members.",
+    help: "Maximum number of learners in the cluster. Must be the same on all members.",
   },
   "downgrade-check-time": {
     kind: "duration",
     default: 5000,
     section: "Features and tuning",
-    help: "Time between two looks at the state of a downgrade.",
+    help: "Interval between checks of the downgrade status.",
     noEffect: "only an etcd leader ends a downgrade job",
   },
   "bootstrap-defrag-threshold-megabytes": {
@@ -720,7 +726,7 @@ export const SETTINGS = {
     type: "uint",
     default: 0,
     section: "Features and tuning",
-    help: "Defragment at start when so much can be freed.",
+    help: "Defragment at startup if at least this many megabytes can be freed.",
     noEffect: "the store reclaims space by itself",
   },
 
@@ -729,7 +735,7 @@ export const SETTINGS = {
     type: "uint",
     default: 67_108_864,
     section: "Holdfast's own",
-    help: "Bytes of recently used values kept in memory. Unless it is given, at most a sixteenth of the memory that the machine or the container has.",
+    help: "Size of the cache of recently used values, in bytes. The default is capped at 1/16 of the machine's or container's memory.",
   },
 
   console: {
@@ -737,7 +743,7 @@ export const SETTINGS = {
     choices: ["auto", "on", "read-only", "off"],
     default: "auto",
     section: "Holdfast's own",
-    help: "Page for people at /console/ on the client URLs: 'auto' for this machine, and wherever callers must say who they are; 'on' everywhere; 'read-only' everywhere, without writes.",
+    help: "Web console at /console/ on the client URLs: 'auto' serves it to this machine, and to others if clients must authenticate; 'on' serves it to all; 'read-only' does so without writes; 'off' disables it.",
   },
 
   "range-cache-bytes": {
@@ -745,7 +751,7 @@ export const SETTINGS = {
     type: "uint",
     default: 0,
     section: "Holdfast's own",
-    help: "Bytes of pairs kept ready for large ranges, besides. 0 means a sixteenth of the memory that the machine or the container has, from 16 to 256 MiB.",
+    help: "Size of the additional cache for large ranges, in bytes (0: 1/16 of the machine's or container's memory, between 16 and 256 MiB).",
   },
 
   "wal-inline-sync-duration": {
@@ -761,14 +767,14 @@ export const SETTINGS = {
     default: 0,
     shown: "one for every 4 cores, up to 3",
     section: "Holdfast's own",
-    help: "Threads that serve clients over gRPC, TLS included, beside the member's own thread, which does so by itself with 0; more than one from Node 22.12 on.",
+    help: "Number of worker threads that serve gRPC clients, including TLS (0: the member's own thread serves them). More than one requires Node 22.12 or newer.",
   },
 
   "client-cert-allowed-cn": {
     kind: "list",
     default: [],
     section: "Holdfast's own",
-    help: "Common names that client certificates may carry; etcd has this in its configuration file only.",
+    help: "Allowed common names (CN) of client certificates. etcd has this setting only in its configuration file.",
     file: ["client-transport-security", "allowed-cn"],
   },
 
@@ -776,12 +782,12 @@ export const SETTINGS = {
     kind: "switch",
     default: false,
     section: "Unsafe",
-    help: "Turn this member's data into a new cluster of one member.",
+    help: "Create a new single-node cluster from this member's data, to recover from quorum loss.",
   },
   "unsafe-no-fsync": {
     kind: "switch",
     default: false,
     section: "Unsafe",
-    help: "Never wait for the disk: loses data when the power fails.",
+    help: "Disable fsync. A power failure can then lose acknowledged writes.",
   },
 } as const satisfies Record<string, SettingSpec>;

@@ -255,9 +255,9 @@ class Member implements EtcdServer {
       clock: this.#clock,
       logger: this.#logger,
       begin: () => this.#begin(),
-      onBegun: (life) => this.#follow(life),
+      onBegun: (instance) => this.#follow(instance),
       onOutage: () => {
-        this.#become("waiting");
+        this.#setStatus("waiting");
         this.#answerClients();
       },
       passes: (error) => {
@@ -274,17 +274,17 @@ class Member implements EtcdServer {
     this.#readyTimeoutMs = readyTimeoutMs;
     this.#ready = this.#supervisor.ready;
     this.#supervisor.ready.then(
-      () => this.#become("ready"),
+      () => this.#setStatus("ready"),
       () => undefined, // The owner is told by `ready` itself.
     );
-    void this.#supervisor.failed.then(() => this.#become("failed"));
+    void this.#supervisor.failed.then(() => this.#setStatus("failed"));
     this.services = switchingServices(() => this.#presentServices());
   }
 
   get server(): Server {
-    const { life } = this.#supervisor;
-    if (life === undefined) throw new EtcdError("not-started", GrpcCode.FailedPrecondition, "the member is not started");
-    return life;
+    const { instance } = this.#supervisor;
+    if (instance === undefined) throw new EtcdError("not-started", GrpcCode.FailedPrecondition, "the member is not started");
+    return instance;
   }
 
   get name(): string {
@@ -366,7 +366,7 @@ class Member implements EtcdServer {
     await this.#takeOver(options);
     await this.#bindClientPorts();
     this.#config = withBoundPorts(this.#config, { peer: this.#peerUrls, client: this.#clientUrls });
-    this.#tellSettings();
+    this.#logSettings();
     const { inMemory, dataDirectory } = this.#config.server;
     if (!inMemory)
       await warnOfOpenDirectories([dataDirectory, join(dataDirectory, "member"), join(dataDirectory, "member/snap")], this.#logger);
@@ -376,7 +376,7 @@ class Member implements EtcdServer {
     this.#takeoverStatus = undefined;
     this.#ready = readyWithin(this.#readyTimeoutMs, {
       ready: this.#supervisor.ready,
-      awaited: () => this.#supervisor.outage?.message ?? this.#supervisor.life?.awaited,
+      awaited: () => this.#supervisor.outage?.message ?? this.#supervisor.instance?.awaited,
       clock: this.#clock,
       logger: this.#logger,
     });
@@ -395,7 +395,7 @@ class Member implements EtcdServer {
     };
     report("taking over the data of etcd");
     // The peer ports are known to be free. While they are open, etcd's leader makes a new TLS
-    // connection for every message that is rejected. The first life binds them again.
+    // connection for every message that is rejected. The first instance binds them again.
     await this.#boundTransport?.close();
     this.#boundTransport = undefined;
     await this.#bindMetricsPorts();
@@ -409,7 +409,7 @@ class Member implements EtcdServer {
     report("took over the data of etcd, opening the store");
   }
 
-  #tellSettings(): void {
+  #logSettings(): void {
     const { server, shown } = this.#config;
     const fields = {
       "etcd-version": SERVER_VERSION,
@@ -550,10 +550,10 @@ class Member implements EtcdServer {
   }
 
   #presentServices(): Services {
-    const { outage, life } = this.#supervisor;
+    const { outage, instance } = this.#supervisor;
     if (outage === undefined) return this.server.services;
     return refusingServices(outage, () =>
-      life === undefined ? { server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" } : life.services.health.versions(),
+      instance === undefined ? { server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" } : instance.services.health.versions(),
     );
   }
 
@@ -564,21 +564,21 @@ class Member implements EtcdServer {
     return this.#closing;
   }
 
-  #follow(life: Server): void {
-    bindMetrics(this.metrics, life);
-    life.onLeaderChanged((leader) => {
+  #follow(instance: Server): void {
+    bindMetrics(this.metrics, instance);
+    instance.onLeaderChanged((leader) => {
       const id = hexId(leader);
       this.#leaderChanges.changed(id);
       for (const listener of [...this.#leaderListeners]) listener(id);
     });
     if (this.#status !== "waiting") return;
-    life.ready.then(
-      () => this.#become("ready"),
+    instance.ready.then(
+      () => this.#setStatus("ready"),
       () => undefined, // As above.
     );
   }
 
-  #become(status: "ready" | "waiting" | "failed"): void {
+  #setStatus(status: "ready" | "waiting" | "failed"): void {
     if (this.#closing !== undefined || this.#status === "failed") return;
     this.#status = status;
   }
@@ -649,7 +649,7 @@ class Member implements EtcdServer {
       clock: this.#clock,
       logger: this.#logger,
       http: () => this.#http,
-      authEnabled: () => this.#supervisor.life?.state.auth.enabled === true,
+      authEnabled: () => this.#supervisor.instance?.state.auth.enabled === true,
       onBug: (error) => this.server.fail(error),
     });
     return this.#clientThreads.listen();
@@ -742,15 +742,15 @@ class Member implements EtcdServer {
             secure ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!",
           );
         }
-        this.#tellConsole();
-        void this.#remember();
+        this.#logConsoleUrl();
+        void this.#openRecorder();
       },
       () => undefined,
     );
   }
 
   /** Loads the console's recorder once clients are being served. */
-  async #remember(): Promise<void> {
+  async #openRecorder(): Promise<void> {
     const { inMemory, dataDirectory } = this.#config.server;
     if (consoleMode(this.#config) === "off") return;
     const { ConsoleRecorder: Memory } = await import("./console/recorder.ts");
@@ -758,14 +758,14 @@ class Member implements EtcdServer {
       clock: this.#clock,
       logger: this.#logger,
       metrics: this.metrics,
-      member: () => (this.#status === "ready" ? this.#supervisor.life : undefined),
+      member: () => (this.#status === "ready" ? this.#supervisor.instance : undefined),
       file: inMemory ? undefined : { disk: this.#disk, directory: join(dataDirectory, "member") },
     });
     if (this.#closing === undefined) this.#memory = memory;
     else await memory.close();
   }
 
-  #tellConsole(): void {
+  #logConsoleUrl(): void {
     const mode = consoleMode(this.#config);
     if (mode === "off") return;
     const { listen } = this.#config;
@@ -776,7 +776,7 @@ class Member implements EtcdServer {
     else
       this.#logger.info(
         { mode },
-        "not serving the console: anybody who reaches the client URLs could change the store; --console on serves it all the same",
+        "not serving the console: anyone who can reach the client URLs could change the store; pass --console on to serve it anyway",
       );
   }
 

@@ -2,9 +2,9 @@ import { describe, expect, test } from "vitest";
 import { StepClock, settle } from "../../test/support/step-clock.ts";
 import { EtcdError } from "../base/errors.ts";
 import { silentLogger } from "../base/logger.ts";
-import { type Life, Supervisor } from "./supervisor.ts";
+import { type Instance, Supervisor } from "./supervisor.ts";
 
-class StubLife implements Life<Error> {
+class StubInstance implements Instance<Error> {
   readonly ready: Promise<void>;
   readonly failed: Promise<Error>;
   becomeReady: () => void = () => undefined;
@@ -29,18 +29,18 @@ class StubLife implements Life<Error> {
 const SPACE = new EtcdError("space", 14, "no space");
 const BROKEN = new EtcdError("broken", 14, "broken");
 
-function stage(begin?: () => Promise<StubLife>) {
+function stage(begin?: () => Promise<StubInstance>) {
   const clock = new StepClock();
-  const lives: StubLife[] = [];
+  const instances: StubInstance[] = [];
   const outages: EtcdError[] = [];
-  const supervisor = new Supervisor<StubLife, Error>({
+  const supervisor = new Supervisor<StubInstance, Error>({
     clock,
     logger: silentLogger,
     begin:
       begin ??
       (() => {
-        lives.push(new StubLife());
-        return Promise.resolve(lives.at(-1) as StubLife);
+        instances.push(new StubInstance());
+        return Promise.resolve(instances.at(-1) as StubInstance);
       }),
     onBegun: () => undefined,
     onOutage: (outage) => outages.push(outage),
@@ -48,51 +48,51 @@ function stage(begin?: () => Promise<StubLife>) {
     mayRetry: (error) => error === SPACE,
     toFailure: (error) => error as Error,
   });
-  return { clock, lives, outages, supervisor };
+  return { clock, instances, outages, supervisor };
 }
 
 describe("a supervisor of lives", () => {
   test("begins another one when the last ended by something that passes, later each time, up to ten seconds", async () => {
-    const { clock, lives, outages, supervisor } = stage();
+    const { clock, instances, outages, supervisor } = stage();
     await supervisor.start();
     const waits: number[] = [];
     for (let i = 0; i < 6; i++) {
-      lives[i]?.fail(SPACE);
+      instances[i]?.fail(SPACE);
       await settle();
       expect(supervisor.outage).toBe(SPACE);
-      expect(lives[i]?.closed).toEqual([{ transfer: false }]);
+      expect(instances[i]?.closed).toEqual([{ transfer: false }]);
       waits.push(await clock.fire());
-      expect(supervisor.life).toBe(lives[i + 1]);
+      expect(supervisor.instance).toBe(instances[i + 1]);
       expect(supervisor.outage).toBeUndefined();
     }
     expect(waits).toEqual([1000, 2000, 4000, 8000, 10_000, 10_000]);
     expect(outages).toHaveLength(6);
-    lives[6]?.becomeReady();
+    instances[6]?.becomeReady();
     await supervisor.ready;
     // A minute of service, and the next pause is short again.
     clock.nowMs += 60_000;
-    lives[6]?.fail(SPACE);
+    instances[6]?.fail(SPACE);
     await settle();
     expect(await clock.fire()).toBe(1000);
   });
 
   test("ends for good with what does not pass", async () => {
-    const { clock, lives, supervisor } = stage();
+    const { clock, instances, supervisor } = stage();
     await supervisor.start();
-    lives[0]?.fail(BROKEN);
+    instances[0]?.fail(BROKEN);
     expect(await supervisor.failed).toBe(BROKEN);
     await expect(supervisor.ready).rejects.toBe(BROKEN);
     expect(clock.timers).toEqual([]);
-    expect(lives).toHaveLength(1);
+    expect(instances).toHaveLength(1);
     // It is still there to be closed.
-    expect(lives[0]?.closed).toEqual([]);
+    expect(instances[0]?.closed).toEqual([]);
     await supervisor.close();
-    expect(lives[0]?.closed).toHaveLength(1);
+    expect(instances[0]?.closed).toHaveLength(1);
   });
 
   test("tries again as long as a life cannot be begun for the same reason, and gives up with another one", async () => {
     const errors: unknown[] = [undefined, SPACE, SPACE, BROKEN];
-    const first = new StubLife();
+    const first = new StubInstance();
     const { clock, supervisor } = stage(() => {
       const error = errors.shift();
       return error === undefined ? Promise.resolve(first) : Promise.reject(error);
@@ -115,20 +115,20 @@ describe("a supervisor of lives", () => {
   });
 
   test("is closed at once while it waits, and begins nothing any more", async () => {
-    const { clock, lives, supervisor } = stage();
+    const { clock, instances, supervisor } = stage();
     await supervisor.start();
-    lives[0]?.fail(SPACE);
+    instances[0]?.fail(SPACE);
     await settle();
     await supervisor.close();
     expect(clock.timers).toEqual([]);
-    expect(lives).toHaveLength(1);
+    expect(instances).toHaveLength(1);
     await expect(supervisor.ready).rejects.toMatchObject({ reason: "server-stopped" });
   });
 
   test("a life that was being begun when it was closed is ended, too", async () => {
-    const begun: ((life: StubLife) => void)[] = [];
+    const begun: ((instance: StubInstance) => void)[] = [];
     const { clock, supervisor } = stage(() => new Promise((resolve) => begun.push(resolve)));
-    const [first, second] = [new StubLife(), new StubLife()];
+    const [first, second] = [new StubInstance(), new StubInstance()];
     const started = supervisor.start();
     begun[0]?.(first);
     await started;
@@ -143,11 +143,11 @@ describe("a supervisor of lives", () => {
   });
 
   test("a life that cannot be ended has no successor", async () => {
-    const life = new StubLife();
-    life.close = () => Promise.reject(BROKEN);
-    const { clock, supervisor } = stage(() => Promise.resolve(life));
+    const instance = new StubInstance();
+    instance.close = () => Promise.reject(BROKEN);
+    const { clock, supervisor } = stage(() => Promise.resolve(instance));
     await supervisor.start();
-    life.fail(SPACE);
+    instance.fail(SPACE);
     expect(await supervisor.failed).toBe(BROKEN);
     expect(clock.timers).toEqual([]);
   });

@@ -9,7 +9,7 @@ import type { EtcdError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 
 /** One run of the server, from a start to a stop. */
-export interface Life<Failure extends Error> {
+export interface Instance<Failure extends Error> {
   readonly ready: Promise<void>;
   readonly failed: Promise<Failure>;
   /** What it waits for before it is ready. */
@@ -17,13 +17,13 @@ export interface Life<Failure extends Error> {
   close(options?: { transfer?: boolean }): Promise<void>;
 }
 
-export interface SupervisorOptions<L extends Life<Failure>, Failure extends Error> {
+export interface SupervisorOptions<I extends Instance<Failure>, Failure extends Error> {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Starts an instance. Releases everything if it rejects. */
-  begin(): Promise<L>;
+  begin(): Promise<I>;
   /** An instance has started and receives requests from now on. It may not be ready yet. */
-  onBegun(life: L): void;
+  onBegun(instance: I): void;
   /** An instance has failed and will be restarted. */
   onOutage(outage: EtcdError): void;
   /**
@@ -33,7 +33,7 @@ export interface SupervisorOptions<L extends Life<Failure>, Failure extends Erro
   passes(failure: Failure): EtcdError | undefined;
   /** Whether to retry a restart that failed with this error. */
   mayRetry(error: unknown): boolean;
-  /** Converts a fatal error of `begin` to a failure like that of {@link Life.failed}. */
+  /** Converts a fatal error of `begin` to a failure like that of {@link Instance.failed}. */
   toFailure(error: unknown): Failure;
 }
 
@@ -42,7 +42,7 @@ const PAUSE_MAX_MS = 10_000;
 /** The restart backoff is reset after an instance has been ready for this long. */
 const STEADY_MS = 60_000;
 
-export class Supervisor<L extends Life<Failure>, Failure extends Error> {
+export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
   /**
    * Resolves when an instance is first ready. Rejects if the member stops permanently before that.
    */
@@ -50,21 +50,21 @@ export class Supervisor<L extends Life<Failure>, Failure extends Error> {
   /** Resolves after a fatal failure, and otherwise stays pending. */
   readonly failed: Promise<Failure>;
 
-  readonly #options: SupervisorOptions<L, Failure>;
+  readonly #options: SupervisorOptions<I, Failure>;
   #settleReady: { resolve: () => void; reject: (error: unknown) => void } = { resolve: nothing, reject: nothing };
   #settleFailed: (failure: Failure) => void = nothing;
-  #life: L | undefined;
+  #instance: I | undefined;
   #outage: EtcdError | undefined;
   /** True if an outage has been logged but its end has not. */
-  #told = false;
+  #outageLogged = false;
   #pauseMs = PAUSE_MIN_MS;
   #readySinceMs: number | undefined;
   #pause: { timer: Timer; wake: () => void } | undefined;
   /** The restart in progress. */
-  #between: Promise<void> | undefined;
+  #restarting: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(options: SupervisorOptions<L, Failure>) {
+  constructor(options: SupervisorOptions<I, Failure>) {
     this.#options = options;
     this.ready = new Promise((resolve, reject) => {
       this.#settleReady = { resolve, reject };
@@ -77,8 +77,8 @@ export class Supervisor<L extends Life<Failure>, Failure extends Error> {
   }
 
   /** The current or most recent instance. Undefined before the first start. */
-  get life(): L | undefined {
-    return this.#life;
+  get instance(): I | undefined {
+    return this.#instance;
   }
 
   /** The error for clients between instances. Undefined while an instance runs. */
@@ -88,9 +88,9 @@ export class Supervisor<L extends Life<Failure>, Failure extends Error> {
 
   /** Starts the first instance. A failure is not retried. */
   async start(): Promise<void> {
-    const life = await this.#options.begin();
-    if (this.#closing === undefined) this.#live(life);
-    else await life.close();
+    const instance = await this.#options.begin();
+    if (this.#closing === undefined) this.#adopt(instance);
+    else await instance.close();
   }
 
   /** Shuts the instance down gracefully, or cancels the pending restart. Idempotent. */
@@ -103,32 +103,32 @@ export class Supervisor<L extends Life<Failure>, Failure extends Error> {
     // Yield, so that `#closing` is set before the restart loop wakes.
     await Promise.resolve();
     this.#pause?.wake();
-    await this.#between;
-    const awaited = this.#life?.awaited;
-    await this.#life?.close();
+    await this.#restarting;
+    const awaited = this.#instance?.awaited;
+    await this.#instance?.close();
     this.#settleReady.reject(rpcError("server-stopped", awaited === undefined ? {} : { cause: new Error(`it was not ready: ${awaited}`) }));
   }
 
-  #live(life: L): void {
+  #adopt(instance: I): void {
     const { clock, logger, onBegun } = this.#options;
-    this.#life = life;
+    this.#instance = instance;
     this.#outage = undefined;
     this.#readySinceMs = undefined;
-    onBegun(life);
-    life.ready.then(
+    onBegun(instance);
+    instance.ready.then(
       () => {
-        if (life !== this.#life || this.#closing !== undefined) return;
+        if (instance !== this.#instance || this.#closing !== undefined) return;
         this.#readySinceMs = clock.monotonicMs();
         this.#settleReady.resolve();
-        if (!this.#told) return;
-        this.#told = false;
+        if (!this.#outageLogged) return;
+        this.#outageLogged = false;
         logger.info({}, "the member serves again");
       },
       // `failed` says why, and `close` needs no reason.
       nothing,
     );
-    void life.failed.then((failure) => {
-      if (life === this.#life && this.#closing === undefined) this.#ended(failure);
+    void instance.failed.then((failure) => {
+      if (instance === this.#instance && this.#closing === undefined) this.#ended(failure);
     });
   }
 
@@ -140,32 +140,32 @@ export class Supervisor<L extends Life<Failure>, Failure extends Error> {
       return;
     }
     if (this.#readySinceMs !== undefined && clock.monotonicMs() - this.#readySinceMs >= STEADY_MS) this.#pauseMs = PAUSE_MIN_MS;
-    if (!this.#told) logger.error({ error: failure.message }, outage.message);
-    this.#told = true;
+    if (!this.#outageLogged) logger.error({ error: failure.message }, outage.message);
+    this.#outageLogged = true;
     this.#outage = outage;
     onOutage(outage);
-    this.#between = this.#nextLife(failure.message).finally(() => {
-      this.#between = undefined;
+    this.#restarting = this.#restart(failure.message).finally(() => {
+      this.#restarting = undefined;
     });
   }
 
-  async #nextLife(because: string): Promise<void> {
+  async #restart(because: string): Promise<void> {
     const { logger, begin, mayRetry, toFailure } = this.#options;
     try {
-      await this.#life?.close({ transfer: false });
+      await this.#instance?.close({ transfer: false });
     } catch (error) {
       // The old instance may still hold its resources, so a restart is not safe.
       this.#giveUp(toFailure(error));
       return;
     }
-    let told = because;
+    let lastLogged = because;
     for (;;) {
       await this.#wait(this.#pauseMs);
       this.#pauseMs = Math.min(PAUSE_MAX_MS, 2 * this.#pauseMs);
       if (this.#closing !== undefined) return;
       try {
         // If `close` was called meanwhile, it waits for this start and then closes the instance.
-        this.#live(await begin());
+        this.#adopt(await begin());
         return;
       } catch (error) {
         if (this.#closing !== undefined) return;
@@ -174,8 +174,8 @@ export class Supervisor<L extends Life<Failure>, Failure extends Error> {
           return;
         }
         const text = error instanceof Error ? error.message : String(error);
-        if (text !== told) logger.warn({ error: text }, "the member cannot be started yet");
-        told = text;
+        if (text !== lastLogged) logger.warn({ error: text }, "the member cannot be started yet");
+        lastLogged = text;
       }
     }
   }

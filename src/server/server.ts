@@ -62,7 +62,7 @@ import { damageIn, RestartingError, rememberDamage } from "./store-damage.ts";
 import { AutoCompactor, CompactionRunner } from "./upkeep/compactor.ts";
 import { CorruptionChecker } from "./upkeep/corruption-checker.ts";
 import { firstVersion } from "./upkeep/first-version.ts";
-import { IndexKeeper } from "./upkeep/index-keeper.ts";
+import { IndexSaver } from "./upkeep/index-saver.ts";
 import { LeaseKeeper } from "./upkeep/lease-keeper.ts";
 import { Scrubber } from "./upkeep/scrubber.ts";
 import { WatchCatchUp } from "./upkeep/watch-catch-up.ts";
@@ -116,7 +116,7 @@ export class Server {
   readonly #hub: WatchHub;
   readonly #leases: LeaseKeeper;
   readonly #compaction: CompactionRunner;
-  readonly #index: IndexKeeper;
+  readonly #index: IndexSaver;
   readonly #scrubber: Scrubber;
   readonly #autoCompactor: AutoCompactor;
   readonly #corruption: CorruptionChecker;
@@ -163,7 +163,7 @@ export class Server {
     const stateOptions: Omit<StateOptions, "backend"> = {
       valueCacheBytes: config.valueCacheBytes,
       rangeCacheBytes: config.rangeCacheBytes,
-      onIndexRefused: (reason) => ports.logger.info({ reason }, "the saved key index is of no use; reading all rows"),
+      onIndexRefused: (reason) => ports.logger.info({ reason }, "cannot use the saved key index; reading all rows"),
       learnersMax: config.maxLearners,
       pendingBytesMax: config.limits?.pendingBytesMax,
       yieldNow: () => new Promise<void>((resolve) => ports.defer(resolve)),
@@ -415,7 +415,7 @@ export class Server {
       onRenewed: () => this.#observer.onLeaseRenewed?.(),
       onPaused: (milliseconds) => this.#observer.onLeasesPaused?.(milliseconds),
     });
-    this.#index = new IndexKeeper({
+    this.#index = new IndexSaver({
       clock,
       logger: ports.logger,
       place: indexPlace(config, booted.ports),
@@ -550,7 +550,7 @@ export class Server {
       backup: (signal) => this.#snapshots.backup(signal),
       linearizableProbe: (options) => this.#probe(options),
       areAllOurs: () => this.#transport.kindOf === undefined || this.#peerIds().every((id) => this.#transport.kindOf?.(id) === "holdfast"),
-      reachesAll: async () => (await Promise.allSettled(this.#toldVersions())).every(({ status }) => status === "fulfilled"),
+      reachesAll: async () => (await Promise.allSettled(this.#reportedVersions())).every(({ status }) => status === "fulfilled"),
       onDefragment: (running) => this.#observer.onDefragment?.(running),
       auth: { passwords: this.#passwords, tokens: this.#tokens, random: ports.random, bcryptCost: config.bcryptCost },
       versions: () => ({
@@ -940,12 +940,12 @@ export class Server {
   }
 
   async #decideVersion(): Promise<void> {
-    const ver = this.#amongEtcd ? await firstVersion(this.#toldVersions()) : CLUSTER_VERSION;
+    const ver = this.#amongEtcd ? await firstVersion(this.#reportedVersions()) : CLUSTER_VERSION;
     if (this.#state.clusterVersion !== undefined) return;
     await this.#proposals.submit(raftRequest("cluster-version-set", api.ClusterVersionSetRequest.create({ ver })), {});
   }
 
-  #toldVersions(): readonly Promise<string>[] {
+  #reportedVersions(): readonly Promise<string>[] {
     const deadline = new CallDeadline(this.#ports.clock, this.#requestTimeoutMs, undefined);
     const answers = this.#peerIds().map(async (id) => (await this.#transport.fetchVersion?.(id, { signal: deadline.signal })) ?? "{}");
     void Promise.allSettled(answers).then(() => deadline.done());

@@ -15,6 +15,6 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
   {
     name: "write-without-hold",
     breaks: "a member that has lost its directories writes nothing there any more",
-    edits: [{ file: "src/server/start/held-ports.ts", from: "    lock.confirm();\n    confirmedMs =", to: "    confirmedMs =" }],
+    edits: [{ file: "src/server/start/lock-guarded-io.ts", from: "    lock.confirm();\n    confirmedMs =", to: "    confirmedMs =" }],
   },
 ];

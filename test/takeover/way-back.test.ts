@@ -38,7 +38,7 @@ test("are not made over something else, or for a version that there is not", asy
     failureOf(migrateMember({ dataDir, to, outputDir, logger: silentLogger }, NOW));
   expect((await migrate("etcd-3.6")).message).toContain("is a data directory of etcd already");
   await (await start(dataDir)).close();
-  expect((await migrate("etcd-3.4")).message).toContain("known are etcd-3.5, etcd-3.6, etcd-3.7");
+  expect((await migrate("etcd-3.4")).message).toContain("supported targets are etcd-3.5, etcd-3.6, etcd-3.7");
   const taken = join(dataDir, "../taken");
   mkdirSync(taken);
   writeFileSync(join(taken, "file"), "");

@@ -123,10 +123,7 @@ describe("a client port with a certificate", () => {
     renameSync(key, paths.key);
     expect(await served()).toBe(next.serial.toString(16).padStart(16, "0"));
     expect(member.lines.map(({ message }) => message)).toEqual(
-      expect.arrayContaining([
-        "changed certificates cannot be used; going on with those before",
-        "certificates have changed and are in use now",
-      ]),
+      expect.arrayContaining(["certificate reload failed; keeping the previous certificates", "reloaded the changed certificates"]),
     );
   });
 

@@ -4,7 +4,7 @@
  */
 import { expect, test } from "vitest";
 import type { LogPiece, PlacedEntry } from "../../wal/index.ts";
-import { committedOf, entriesBehind } from "./history.ts";
+import { committedOf, entriesAfter } from "./history.ts";
 import { KnownTerms } from "./links.ts";
 
 function piece(index: number, term: number | undefined, terms: string, commit = 0): LogPiece {
@@ -19,7 +19,7 @@ function piece(index: number, term: number | undefined, terms: string, commit = 
 }
 
 function behind(pieces: readonly LogPiece[], index: number, term: number): string {
-  return entriesBehind(pieces, { index, term })
+  return entriesAfter(pieces, { index, term })
     .map((entry) => `${entry.index}/${entry.term}`)
     .join(" ");
 }
@@ -49,7 +49,7 @@ test("of two versions of an entry the later one holds, unless it belongs to anot
 
 test("what is known to be committed is what a log with the same entries says", () => {
   const own = piece(0, 0, "1+ 1 1 1 1", 3);
-  const history = entriesBehind([own], { index: 0, term: 0 });
+  const history = entriesAfter([own], { index: 0, term: 0 });
   expect(committedOf([own], history)).toBe(3);
   expect(committedOf([own, piece(4, 1, "1", 5)], history)).toBe(5);
   // Another history has committed other entries; both have in common what was before it.

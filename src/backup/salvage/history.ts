@@ -12,18 +12,18 @@ export interface LogPosition {
 }
 
 /** The entries that follow that position without a gap, out of whichever pieces hold them. */
-export function entriesBehind(pieces: readonly LogPiece[], from: LogPosition): PlacedEntry[] {
+export function entriesAfter(pieces: readonly LogPiece[], from: LogPosition): PlacedEntry[] {
   const entries: PlacedEntry[] = [];
   let at: LogPosition = from;
   for (;;) {
-    const next = entryBehind(pieces, at);
+    const next = entryAfter(pieces, at);
     if (next === undefined) return entries;
     entries.push(next);
     at = next;
   }
 }
 
-function entryBehind(pieces: readonly LogPiece[], at: LogPosition): PlacedEntry | undefined {
+function entryAfter(pieces: readonly LogPiece[], at: LogPosition): PlacedEntry | undefined {
   // The log is append-only, so the later of two versions wins if it fits.
   for (let i = pieces.length - 1; i >= 0; i -= 1) {
     const piece = pieces[i] as LogPiece;

@@ -65,7 +65,7 @@ export async function makeReport(
       : [`two processes have written into the log since revision ${forkRevision}: the backup has the changes of one of them`]),
     ...(certain.revision === revision
       ? []
-      : [`the changes behind revision ${certain.revision} are in the backup, but nothing tells whether the cluster had agreed on them`]),
+      : [`the changes after revision ${certain.revision} are in the backup, but nothing tells whether the cluster had agreed on them`]),
     ...(file.count === 0 ? [] : [`${count(file.count, "change")} of the log could not be taken into the backup, see ${file.path}`]),
   ];
   const members = state.membership.size > 0 ? state.membership.list() : log.members;
@@ -122,10 +122,10 @@ function lostEntries(options: SalvageOptions, log: MemberLog, { state }: Salvage
   }
   const next = left.reduce((lowest, { index }) => (index > appliedIndex && index < lowest ? index : lowest), log.lastIndex + 1);
   if (next > appliedIndex + 1)
-    lost.push(`${span(appliedIndex + 1, next - 1)} of the log, behind revision ${store.revision}, cannot be read`);
+    lost.push(`${span(appliedIndex + 1, next - 1)} of the log, after revision ${store.revision}, cannot be read`);
   const end = log.holes.at(-1);
   if (end !== undefined && end.upTo === undefined && end.path.startsWith(`${options.walDirectory}/`)) {
-    lost.push(`the end of the log cannot be read: there may have been changes behind revision ${store.revision}`);
+    lost.push(`the end of the log cannot be read: there may have been changes after revision ${store.revision}`);
   }
   return lost;
 }

@@ -11,7 +11,7 @@ import type { Logger } from "../../base/logger.ts";
 import { openState } from "../../server/state/open-state.ts";
 import type { State } from "../../server/state/state.ts";
 import { loadEntries, type PlacedEntry } from "../../wal/index.ts";
-import { committedOf, entriesBehind } from "./history.ts";
+import { committedOf, entriesAfter } from "./history.ts";
 import { readLinks, type StoreLinks, type StorePosition } from "./links.ts";
 import { type MemberLog, readMemberLog } from "./member-log.ts";
 import { type Loss, type RebuildOptions, rebuild } from "./rebuild.ts";
@@ -142,7 +142,7 @@ class Salvage {
       const state = await again();
       const { appliedIndex: index, appliedTerm: term, store } = state;
       // A store that was still being built at the crash has rows but no position.
-      if (index > 0 || store.revision === 1) return { state, again, entries: entriesBehind(this.#log.pieces, { index, term }) };
+      if (index > 0 || store.revision === 1) return { state, again, entries: entriesAfter(this.#log.pieces, { index, term }) };
       await this.#drop(state);
       this.found.push(`${path}: it is not finished`);
     } catch (error) {
@@ -188,7 +188,7 @@ class Salvage {
     for (const path of paths) {
       const newest = await this.#readDamaged(path, async (_source, links) => links.newest);
       if (newest === undefined) continue;
-      const reach = entriesBehind(this.#log.pieces, newest).at(-1)?.index ?? newest.index;
+      const reach = entriesAfter(this.#log.pieces, newest).at(-1)?.index ?? newest.index;
       if (reach > (best?.reach ?? intact?.state.appliedIndex ?? 0)) best = { path, newest, reach };
     }
     if (best === undefined) return undefined;

@@ -60,8 +60,8 @@ export async function complete(disk: Disk, places: Places): Promise<void> {
   await disk.makeDirectory(snapTo);
   await disk.makeDirectory(walTo);
   for (const file of (await disk.list(snap)) ?? [])
-    if (/^db$|\.snap$|\.snap\.db$/.test(file)) await secondName(disk, `${snap}/${file}`, `${snapTo}/${file}`);
-  for (const file of await segmentsIn(disk, wal)) await secondName(disk, `${wal}/${file}`, `${walTo}/${file}`);
+    if (/^db$|\.snap$|\.snap\.db$/.test(file)) await linkOrCopy(disk, `${snap}/${file}`, `${snapTo}/${file}`);
+  for (const file of await segmentsIn(disk, wal)) await linkOrCopy(disk, `${wal}/${file}`, `${walTo}/${file}`);
   await writeFile(disk, `${data}/README`, readme(kept));
   await writeFile(disk, `${workPart}/${NOTE}`, noteText(work, kept));
   for (const directory of [snapTo, walTo, `${data}/member`, data, logWorkPart, workPart]) await disk.syncDirectory(directory);
@@ -72,7 +72,7 @@ export async function complete(disk: Disk, places: Places): Promise<void> {
 }
 
 /** Creates a hard link, or a copy on file systems without hard links. */
-async function secondName(disk: Disk, from: string, to: string): Promise<void> {
+async function linkOrCopy(disk: Disk, from: string, to: string): Promise<void> {
   try {
     if (disk.link !== undefined) return await disk.link(from, to);
   } catch (error) {

@@ -113,7 +113,7 @@ export class ClientThreads {
     void thread.ended.then((error) => {
       this.#threads.delete(thread);
       if (this.#closing.signal.aborted) return;
-      logger.error({ error: error.message }, "a thread that serves clients has ended; another one takes its place");
+      logger.error({ error: error.message }, "a thread that serves clients has exited; starting a replacement");
       void this.#replace(which);
     });
     return ports;

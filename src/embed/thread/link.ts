@@ -15,9 +15,9 @@ const RING_BYTES = 256 * 1024;
 /**
  * How long a side polls before it sleeps. On a single CPU, polling would only block the other side.
  */
-const LOOK_MS = availableParallelism() > 1 ? 0.1 : 0;
+const POLL_MS = availableParallelism() > 1 ? 0.1 : 0;
 /** Data that arrives this soon, including wake-up latency, could have been caught by polling. */
-const SOON_MS = 3 * LOOK_MS;
+const SOON_MS = 3 * POLL_MS;
 /** The maximum polling backoff, in waits. */
 const SKIPS_MAX = 4096;
 const FEW_BYTES = 2048;
@@ -49,7 +49,7 @@ export class Link {
   /** When something last came or went. */
   #activeMs = 0;
   /** Whether to poll the next time the ring is empty. */
-  #looks = false;
+  #polls = false;
   /** Waits left until polling resumes. `#skipsNext` is the backoff after the next failed poll. */
   #skips = 0;
   #skipsNext = 1;
@@ -113,7 +113,7 @@ export class Link {
     this.#drain();
     this.#activeMs = performance.now();
     // The response may arrive sooner than a wake-up would.
-    if (this.#looks && !this.#awake) {
+    if (this.#polls && !this.#awake) {
       this.#reader.awake();
       this.#stayAwake();
     }
@@ -132,22 +132,22 @@ export class Link {
       this.#activeMs = nowMs;
       this.#frames.read(bytes);
       // After a large read, more data is likely.
-      if (this.#looks || bytes.length > FEW_BYTES || !this.#reader.sleep()) this.#stayAwake();
+      if (this.#polls || bytes.length > FEW_BYTES || !this.#reader.sleep()) this.#stayAwake();
       return;
     }
-    if (this.#looks && quietMs >= LOOK_MS) this.#lookedInVain();
-    if (this.#looks || !this.#reader.sleep()) this.#stayAwake();
+    if (this.#polls && quietMs >= POLL_MS) this.#backOffPolling();
+    if (this.#polls || !this.#reader.sleep()) this.#stayAwake();
   };
 
   #came(quietMs: number): void {
-    if (this.#looks) this.#skipsNext = Math.max(1, this.#skipsNext / 2);
+    if (this.#polls) this.#skipsNext = Math.max(1, this.#skipsNext / 2);
     else if (this.#skips > 0) this.#skips -= 1;
-    else this.#looks = quietMs < SOON_MS;
+    else this.#polls = quietMs < SOON_MS;
   }
 
   /** Backs off steeply, because one failed poll costs as much as several successful ones save. */
-  #lookedInVain(): void {
-    this.#looks = false;
+  #backOffPolling(): void {
+    this.#polls = false;
     this.#skips = this.#skipsNext;
     this.#skipsNext = Math.min(8 * this.#skipsNext, SKIPS_MAX);
   }

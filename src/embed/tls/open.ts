@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Logger } from "../../base/logger.ts";
 import type { TlsIdentity } from "../../tls/index.ts";
 import { type EtcdConfig, type ResolvedConfig, resolveConfig } from "../config.ts";
-import { FileIdentity, type TlsFile, type TlsSettings } from "./files.ts";
+import { ReloadingIdentity, type TlsFile, type TlsSettings } from "./certificate-reload.ts";
 
 export interface OpenedTls {
   readonly client: TlsIdentity | undefined;
@@ -20,7 +20,7 @@ export async function openTls(config: ResolvedConfig, logger: Logger, only?: "cl
   ): Promise<TlsIdentity | undefined> => {
     if (settings === undefined) return undefined;
     logger.info({ "tls-info": describe(settings) }, `starting with ${side} TLS`);
-    if (!settings.selfSigned) return new FileIdentity(settings, workingDirectory, logger);
+    if (!settings.selfSigned) return new ReloadingIdentity(settings, workingDirectory, logger);
     // Loaded on demand, because it is rarely used.
     const { selfSigned } = await import("./self-signed.ts");
     const pair = await selfSigned({
@@ -29,7 +29,7 @@ export async function openTls(config: ResolvedConfig, logger: Logger, only?: "cl
       years: tls.selfSignedYears,
       logger,
     });
-    return new FileIdentity({ ...settings, ...pair }, workingDirectory, logger);
+    return new ReloadingIdentity({ ...settings, ...pair }, workingDirectory, logger);
   };
   return {
     peer: only === "client" ? undefined : await open("peer", tls.peer, listen.peer),

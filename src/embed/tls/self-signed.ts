@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import type { Logger } from "../../base/logger.ts";
 import { makeCertificate } from "./certificate.ts";
-import type { TlsFile } from "./files.ts";
+import type { TlsFile } from "./certificate-reload.ts";
 
 export interface SelfSignedOptions {
   /** Where `cert.pem` and `key.pem` are, or will be; undefined: in memory only. */

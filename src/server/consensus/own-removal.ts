@@ -42,7 +42,7 @@ export class OwnRemoval {
     const { clock, timers, logger, electionMs } = this.#options;
     timers.after(Math.max(GRACE_MS, electionMs), () => {
       if (!this.#known && clock.monotonicMs() - sinceMs < WAIT_MS) {
-        logger.warn({}, "this member was removed and waits until another one knows of it");
+        logger.warn({}, "this member was removed; waiting until another member has learned of the removal");
         this.#leaveSoon(sinceMs);
         return;
       }

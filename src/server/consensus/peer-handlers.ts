@@ -16,7 +16,7 @@ import { answerAsLeader } from "../services/on-leader.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
 import { encodeAdmission, type Healer, HealingError, HealRefusedError } from "../start/healer.ts";
 import type { Membership } from "../state/membership.ts";
-import { toldVersions } from "../state/told-versions.ts";
+import { reportedVersions } from "../state/reported-versions.ts";
 import type { RaftDriver } from "./raft-driver.ts";
 import { encodeRaftRequest, raftRequest } from "./raft-request.ts";
 
@@ -78,14 +78,14 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
       case "status":
         return api.StatusResponse.encode(statusHere(core));
       case "progress-reset":
-        return admitAnew(from);
+        return resetPeerProgress(from);
       default:
         return kind satisfies never;
     }
   }
 
   /** Resets the progress of a member that lost its log. The fence is a no-op entry. */
-  function admitAnew(from: MemberId): Uint8Array {
+  function resetPeerProgress(from: MemberId): Uint8Array {
     const core = options.core();
     const request = raftRequest("lease-checkpoint", api.LeaseCheckpointRequest.create({ checkpoints: [] }));
     request.id = core.ids.next();
@@ -136,7 +136,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     onDuplicate: options.onDuplicate,
     membersJson: () => `[${options.membership().list().map(memberJson).join(",")}]\n`,
     appliedIndex: () => options.core().state.appliedIndex,
-    versionJson: () => JSON.stringify(toldVersions(options.core().state)),
+    versionJson: () => JSON.stringify(reportedVersions(options.core().state)),
   };
 }
 

@@ -440,19 +440,19 @@ export class RaftDriver {
    * Withholds the commit index of a held change. Heartbeats are still sent with a lower one, so
    * that a slow disk does not cause an election.
    */
-  #tellable(messages: readonly Message[], held: Held): readonly Message[] {
-    const tellable: Message[] = [];
+  #sendable(messages: readonly Message[], held: Held): readonly Message[] {
+    const sendable: Message[] = [];
     for (const message of messages) {
-      if (!("commit" in message) || message.commit < held.from) tellable.push(message);
-      else if (message.type === "heartbeat" && message.round > 0) tellable.push({ ...message, commit: held.from - 1 });
+      if (!("commit" in message) || message.commit < held.from) sendable.push(message);
+      else if (message.type === "heartbeat" && message.round > 0) sendable.push({ ...message, commit: held.from - 1 });
       else {
         // Entries go on, too: a leader whose disk hangs here can only hand over to a member that
         // has them all.
-        if (message.type === "append-request") tellable.push({ ...message, commit: held.from - 1 });
+        if (message.type === "append-request") sendable.push({ ...message, commit: held.from - 1 });
         held.messages.push(message);
       }
     }
-    return tellable;
+    return sendable;
   }
 
   #append(append: NonNullable<Ready["append"]>): void {
@@ -514,7 +514,7 @@ export class RaftDriver {
   }
 
   #send(all: readonly Message[]): void {
-    const messages = this.#held === undefined ? all : this.#tellable(all, this.#held);
+    const messages = this.#held === undefined ? all : this.#sendable(all, this.#held);
     let snapshots = false;
     for (const message of messages) {
       if (message.type === "snapshot") {

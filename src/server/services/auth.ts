@@ -11,7 +11,7 @@ import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import type { AuthService, CallContext } from "./services.contract.ts";
 
-/** What this service uses of its member. */
+/** The parts of the member that this service uses. */
 export type AuthCore = Pick<ServiceCore, "access" | "state" | "byEtcdRules" | "admit" | "linearizable" | "propose" | "deadline" | "header">;
 
 export interface AuthPorts {

@@ -15,7 +15,7 @@ import { type LeaderCall, onLeader } from "./on-leader.ts";
 import { checkAdd, checkPromote, checkRemove } from "./reconfiguration-check.ts";
 import type { CallContext, ClusterService } from "./services.contract.ts";
 
-/** What this service uses of its member. */
+/** The parts of the member that this service uses. */
 export type ClusterCore = Pick<
   ServiceCore,
   | "config"
@@ -67,7 +67,7 @@ export function createClusterService(core: ClusterCore): ClusterService {
     // This member may have been cut off during the check. Now it has reached a quorum.
     if (!isConclusive) await check();
     if (!isConclusive && core.config.strictReconfigCheck) throw rpcError("unhealthy-cluster");
-    refuseNobody(id);
+    rejectZeroId(id);
     const members = await core.proposeMemberChange({ action: "remove", member: bare(id) }, context);
     return api.MemberRemoveResponse.create({ header: core.header(0), members: members.map(toMessage) });
   }
@@ -75,7 +75,7 @@ export function createClusterService(core: ClusterCore): ClusterService {
   async function memberUpdate(request: api.MemberUpdateRequest, context: CallContext): Promise<api.MemberUpdateResponse> {
     core.admit(context);
     await requireCurrentRoot(core, context);
-    refuseNobody(request.id as MemberId);
+    rejectZeroId(request.id as MemberId);
     // Any strings are stored as they are: etcd checks no syntax here.
     const member = { ...bare(request.id as MemberId), peerUrls: request.peerUrls };
     const members = await core.proposeMemberChange({ action: "update", member }, context);
@@ -125,7 +125,7 @@ export function createClusterService(core: ClusterCore): ClusterService {
  * Id 0 stands for "none" everywhere, so it cannot be a member, and raft must never be asked about
  * it.
  */
-function refuseNobody(id: MemberId): void {
+function rejectZeroId(id: MemberId): void {
   if (id === NO_MEMBER) throw rpcError("member-not-found");
 }
 

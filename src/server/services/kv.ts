@@ -6,13 +6,13 @@ import { inSlices } from "../../base/steps.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import { type Applied, txnHasPut } from "../state/state-machine.ts";
 import { requireSameEverywhere } from "./among-etcd.ts";
+import { CompareAndSwap, swappedKey } from "./compare-and-swap.ts";
 import type { ServiceCore } from "./core.ts";
 import { requireCurrentRoot } from "./current-state.ts";
-import { plainDeletion, plainRange, plainTxn } from "./plain-pairs.ts";
+import { plainDeletion, plainRange, plainTxn } from "./plain-key-values.ts";
 import type { CallContext, KvService } from "./services.contract.ts";
-import { Swaps, swappedKey } from "./swaps.ts";
 
-/** What this service uses of its member. */
+/** The parts of the member that this service uses. */
 export type KvCore = Pick<
   ServiceCore,
   | "config"
@@ -170,7 +170,7 @@ export function createKvService(core: KvCore): KvService {
     return withHeader(applied);
   }
 
-  const swaps = new Swaps({
+  const swaps = new CompareAndSwap({
     clock: core.clock,
     linearizable: (signal) => core.linearizable(signal),
     replicate: replicateTxn,

@@ -14,7 +14,7 @@ import { quotaBytes } from "./kv.ts";
 import { askLeader, type LeaderCall, mayAskNextLeader, onLeader } from "./on-leader.ts";
 import type { CallContext, LeaseService } from "./services.contract.ts";
 
-/** What this service uses of its member. */
+/** The parts of the member that this service uses. */
 export type LeaseCore = Pick<
   ServiceCore,
   | "config"

@@ -15,7 +15,7 @@ import { changeVersion, type DowngradePorts } from "./downgrade.ts";
 import { QUOTA_DEFAULT_BYTES } from "./kv.ts";
 import type { CallContext, MaintenanceService } from "./services.contract.ts";
 
-/** What this service uses of its member. */
+/** The parts of the member that this service uses. */
 export type MaintenanceCore = Pick<
   ServiceCore,
   | "config"

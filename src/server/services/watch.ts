@@ -10,7 +10,7 @@ import { WatchReader, type WatchStream } from "../../watch/index.ts";
 import type { ServiceCore } from "./core.ts";
 import type { CallContext, WatchService, WatchSession } from "./services.contract.ts";
 
-/** What this service uses of its member. */
+/** The parts of the member that this service uses. */
 export type WatchCore = Pick<ServiceCore, "config" | "clock" | "hub" | "access" | "leader" | "admit" | "header">;
 
 /**

@@ -10,7 +10,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { BoltWriter } from "../../bolt/writer.ts";
 import type { State } from "../state/state.ts";
 import { beginContents, writeContents } from "./backup-contents.ts";
-import { CopyPace } from "./copy-pace.ts";
+import { SlowCopyWatchdog } from "./slow-copy-watchdog.ts";
 import { StateCopy } from "./state-copy.ts";
 
 export interface BackupOptions {
@@ -48,7 +48,7 @@ export async function* sendBackup(
   { copy, writer }: BegunBackup,
   { clock, defer, signal }: BackupOptions,
 ): AsyncGenerator<{ blob: Uint8Array; remainingBytes: number }> {
-  const pace = new CopyPace(clock, copy);
+  const watchdog = new SlowCopyWatchdog(clock, copy);
   try {
     const digest = createHash("sha256");
     let remainingBytes = writer.sizeBytes;
@@ -57,11 +57,11 @@ export async function* sendBackup(
       digest.update(blob);
       remainingBytes -= blob.length;
       yield { blob, remainingBytes };
-      pace.moved(blob.length);
+      watchdog.moved(blob.length);
     }
     yield { blob: digest.digest(), remainingBytes: 0 };
   } finally {
-    pace.stop();
+    watchdog.stop();
     copy.close();
   }
 }

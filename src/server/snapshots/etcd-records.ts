@@ -71,7 +71,7 @@ export function readAuthBuckets(marks: readonly Pair[], users: readonly Pair[], 
 
 function named<Message extends { readonly name: Uint8Array }>(message: Message, name: Uint8Array): Message {
   if (!equalBytes(message.name, name) || utf8TextStrict(name) === undefined)
-    throw new BoltCorruptError("a user or role lies at another's name");
+    throw new BoltCorruptError("a user or role is stored under a key that is not its name");
   return message;
 }
 

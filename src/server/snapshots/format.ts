@@ -183,7 +183,7 @@ export class SnapshotReader {
           break;
         }
         default:
-          throw new SnapshotCorruptError("bytes behind the end");
+          throw new SnapshotCorruptError("bytes after the end");
       }
     }
     this.position += bytes.byteLength;

@@ -46,7 +46,7 @@ export class IncomingStore {
    */
   static async open({ disk, directory, openBackend }: IncomingStoreOptions, index: LogIndex, sizeBytes: number): Promise<IncomingStore> {
     if (directory === undefined) return new IncomingStore(await openBackend(""), disk, undefined);
-    return told(async () => {
+    return mapDiskFull(async () => {
       // This also removes earlier attempts.
       const store = await prepareIncoming(disk, directory, index);
       await disk.makeDirectory(directory);
@@ -78,7 +78,7 @@ export class IncomingStore {
     const batch = this.#batch;
     this.#batch = createBatch();
     if (batch.operations.length === 0) return;
-    await told(() => this.backend.write(batch));
+    await mapDiskFull(() => this.backend.write(batch));
     this.#uncheckedBytes += batch.bytes;
     if (this.#place === undefined || this.#uncheckedBytes < BYTES_PER_CHECK) return;
     this.#uncheckedBytes = 0;
@@ -92,7 +92,7 @@ export class IncomingStore {
    */
   async finish(): Promise<void> {
     await this.flush();
-    await told(async () => {
+    await mapDiskFull(async () => {
       await this.backend.checkpoint();
       if (this.#place === undefined) return;
       await this.backend.close();
@@ -108,7 +108,7 @@ export class IncomingStore {
 }
 
 /** Converts disk-full errors to NoRoomError, which is clear in both members' logs. */
-async function told<T>(work: () => Promise<T>): Promise<T> {
+async function mapDiskFull<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {

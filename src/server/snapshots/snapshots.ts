@@ -29,7 +29,7 @@ import { EtcdSource } from "./etcd-source.ts";
 import { takeEtcdState } from "./etcd-state.ts";
 import { IncomingStore } from "./incoming-store.ts";
 import { type ReceivedState, StateReceiver } from "./receiver.ts";
-import { SendPauses } from "./send-pauses.ts";
+import { SendBackoff } from "./send-backoff.ts";
 import { StateCopy } from "./state-copy.ts";
 import { StateSource } from "./state-source.ts";
 import { decideSwap, finishSwap, removeSpools } from "./swap.ts";
@@ -59,7 +59,7 @@ const IDLE_HEARTBEATS = 10;
  */
 const KEEP_LOG_MS = 30_000;
 /** Approximate payload that a single-node cluster keeps in its in-memory log. */
-const LONE_LOG_BYTES_MAX = 8 * 1024 * 1024;
+const SINGLE_NODE_LOG_BYTES_MAX = 8 * 1024 * 1024;
 /**
  * Startup loads the whole WAL since the last checkpoint into memory. Beyond LOG_BYTES_FREE, every
  * ENTRY_BYTES therefore count as one entry toward the next checkpoint.
@@ -93,7 +93,7 @@ export class Snapshots {
   #preparing: Promise<void> | undefined;
   /** The index of the snapshot that is being prepared. */
   #preparingIndex: LogIndex | undefined;
-  readonly #pauses: SendPauses;
+  readonly #backoff: SendBackoff;
   #checkpointing: Promise<void> | undefined;
   #lastCheckpoint: LogIndex;
   /** The WAL's `bytesWritten` when the last checkpoint began. */
@@ -118,7 +118,7 @@ export class Snapshots {
     this.#options = options;
     const { config, ports, clusterId } = options;
     const { clock, logger, defer, disk, openBackend } = ports;
-    this.#pauses = new SendPauses(clock);
+    this.#backoff = new SendBackoff(clock);
     const place = { disk, openBackend, directory: config.inMemory ? undefined : snapshotDirectory(config) };
     this.#openStore = (index, sizeBytes) => IncomingStore.open(place, index, sizeBytes);
     this.#receiver = new StateReceiver({
@@ -142,7 +142,7 @@ export class Snapshots {
     }
   }
 
-  // -- checkpoints --------------------------------------------------------------------------------------------------------------------------
+  // -- checkpoints --
 
   /**
    * Called after every slice of applied entries; begins a checkpoint when enough has been applied
@@ -150,7 +150,7 @@ export class Snapshots {
    */
   onApplied(index: LogIndex): void {
     const { storage, wal, config } = this.#options;
-    if (storage.bytesSinceCut > LONE_LOG_BYTES_MAX) this.#forgetAlone(index);
+    if (storage.bytesSinceCut > SINGLE_NODE_LOG_BYTES_MAX) this.#compactIfSingleNode(index);
     const entries = Math.max(index - this.#lastCheckpoint, (wal.bytesWritten - this.#loggedBytes - LOG_BYTES_FREE) / ENTRY_BYTES);
     if (entries <= config.snapshotCount) return;
     if (this.#checkpointing !== undefined || this.#closed || this.#installing !== undefined) return;
@@ -169,7 +169,7 @@ export class Snapshots {
    * Applied entries stay in memory for lagging followers. A single-node cluster drops them, and a
    * member that joins later gets a snapshot.
    */
-  #forgetAlone(applied: LogIndex): void {
+  #compactIfSingleNode(applied: LogIndex): void {
     const { storage, state } = this.#options;
     const { voters, votersOutgoing, learners, learnersNext } = state().confState;
     if (voters.length + votersOutgoing.length + learners.length + learnersNext.length > 1) storage.bytesSinceCut = 0;
@@ -211,7 +211,7 @@ export class Snapshots {
     return Math.min(...[keep, this.#prepared?.metadata.index, this.#preparingIndex].map((index) => index ?? Number.POSITIVE_INFINITY));
   }
 
-  // -- sending ----------------------------------------------------------------------------------------------------------------------------------
+  // -- sending --
 
   /**
    * A snapshot at index `from` or later. Undefined while one is being prepared, in which case Raft
@@ -261,7 +261,7 @@ export class Snapshots {
     const driver = this.#options.driver();
     const prepared = this.#prepared;
     const { to } = message;
-    this.#pauses.sending(to);
+    this.#backoff.sending(to);
     if (prepared === undefined || prepared.metadata.index !== message.snapshot.metadata.index || this.#closed) {
       driver.reportSnapshot(to, "failed");
       return;
@@ -282,13 +282,13 @@ export class Snapshots {
       this.#sendFrom(prepared, message).then(
         () => {
           logger.info({ to: hexId(to), "snapshot-index": index }, "sent database snapshot");
-          this.#pauses.arrived(to);
+          this.#backoff.arrived(to);
           done();
           driver.reportSnapshot(to, "received");
         },
         (error: unknown) => {
           done();
-          const retryMs = this.#pauses.refused(to, () => driver.reportSnapshot(to, "failed"));
+          const retryMs = this.#backoff.refused(to, () => driver.reportSnapshot(to, "failed"));
           logger.warn({ to: hexId(to), error: String(error), "retry-after": `${retryMs}ms` }, "failed to send database snapshot");
         },
       ),
@@ -318,7 +318,7 @@ export class Snapshots {
     await prepared.source.close();
   }
 
-  // -- backup ------------------------------------------------------------------------------------------------------------------------------------
+  // -- backup --
 
   /** The store at one position, for `Maintenance.Snapshot`: blobs of the file, then its digest. */
   async *backup(signal: AbortSignal | undefined): AsyncGenerator<{ blob: Uint8Array; remainingBytes: number }> {
@@ -346,7 +346,7 @@ export class Snapshots {
     }
   }
 
-  // -- receiving ------------------------------------------------------------------------------------------------------------------------------
+  // -- receiving --
 
   async bytesHeld(info: SnapshotInfo): Promise<number> {
     return this.#receiver.bytesHeld(info);
@@ -484,7 +484,7 @@ export class Snapshots {
     this.#abort.abort();
     await Promise.allSettled([...this.#tasks]);
     await Promise.allSettled([this.#checkpointing, this.#preparing]);
-    this.#pauses.close();
+    this.#backoff.close();
     if (this.#prepared !== undefined) await this.#dispose(this.#prepared);
     await this.#incoming?.received.discard();
     // Decided already: on a disk the next start finishes it.

@@ -25,7 +25,7 @@ export class StateCopy {
   /** Rows that sort before the revisions: marks, members, users and alarms. */
   readonly #front: PackedRows;
   /** Rows that sort after the revisions: leases. */
-  readonly #behind: PackedRows;
+  readonly #back: PackedRows;
   /** Verifies the checksums of revisions. */
   readonly #revisions = new EtcdRows();
   #ended: Error | undefined;
@@ -39,18 +39,18 @@ export class StateCopy {
       await writer.reached(state.appliedIndex);
       return await writer.atBoundary(async (position) => {
         const front = new PackedRows();
-        const behind = new PackedRows();
+        const back = new PackedRows();
         let compacted = -1;
         await writer.readSmallRows(([key, value]) => {
           // A copy omits compacted rows, so its compaction counts as finished.
           if (equalBytes(key, compactionMarks.finishedKey)) return;
-          ((key[0] as number) < RowSpace.revision ? front : behind).push(key, value);
+          ((key[0] as number) < RowSpace.revision ? front : back).push(key, value);
           if (!equalBytes(key, compactionMarks.askedKey)) return;
           compacted = compactionMarks.decode(value);
           front.push(compactionMarks.finishedKey, value);
         });
         history.settle(compacted);
-        return new StateCopy(position, history, front, behind);
+        return new StateCopy(position, history, front, back);
       });
     } catch (error) {
       history.close();
@@ -58,11 +58,11 @@ export class StateCopy {
     }
   }
 
-  private constructor(position: BackendPosition, history: HistoryView, front: PackedRows, behind: PackedRows) {
+  private constructor(position: BackendPosition, history: HistoryView, front: PackedRows, back: PackedRows) {
     this.position = position;
     this.#history = history;
     this.#front = front;
-    this.#behind = behind;
+    this.#back = back;
     this.confState = decodeConfState(front.get(CONF_STATE_KEY));
   }
 
@@ -72,7 +72,7 @@ export class StateCopy {
   }
 
   get leaseCount(): number {
-    return this.#behind.count;
+    return this.#back.count;
   }
 
   /** Rows of a space other than that of revisions and leases, which are few. */
@@ -117,7 +117,7 @@ export class StateCopy {
         await rows.close();
       }
     }
-    yield* held(this.#behind);
+    yield* held(this.#back);
   }
 
   /** Makes remaining readers fail with `reason`. Idempotent. */

@@ -6,11 +6,11 @@
 import type { BackendRow } from "../../backend/backend.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { SnapshotInfo, SnapshotSource } from "../../peer/transport.ts";
-import { type CopyOnTheMove, CopyPace } from "./copy-pace.ts";
 import { SnapshotEncoder, type SnapshotHeader, snapshotId } from "./format.ts";
+import { SlowCopyWatchdog, type WatchedCopy } from "./slow-copy-watchdog.ts";
 
 /** What there is to send: a `StateCopy`. */
-export interface CopiedRows extends CopyOnTheMove {
+export interface CopiedRows extends WatchedCopy {
   /**
    * All rows from the key `from` on, in order; the same ones each time. `verify`: throws for one
    * that is not as it was written.
@@ -41,7 +41,7 @@ export class StateSource implements SnapshotSource {
   readonly #marks: readonly Mark[];
   readonly #trailer: Uint8Array;
   readonly #defer: StateSourceOptions["defer"];
-  readonly #pace: CopyPace;
+  readonly #watchdog: SlowCopyWatchdog;
 
   /**
    * Takes ownership of the copy. Closes it and rejects on a store error, an abort, or a corrupt
@@ -92,7 +92,7 @@ export class StateSource implements SnapshotSource {
     this.#marks = known.marks;
     this.#trailer = known.trailer;
     this.#defer = defer;
-    this.#pace = new CopyPace(clock, copy);
+    this.#watchdog = new SlowCopyWatchdog(clock, copy);
   }
 
   async *read(offset: number): AsyncGenerator<Uint8Array, void, undefined> {
@@ -100,17 +100,17 @@ export class StateSource implements SnapshotSource {
       if (position + bytes.length <= offset) continue;
       const piece = position < offset ? bytes.subarray(offset - position) : bytes;
       yield piece;
-      this.#pace.moved(piece.length);
+      this.#watchdog.moved(piece.length);
     }
   }
 
   /** Records progress of the same copy sent in another format. */
   moved(bytes: number): void {
-    this.#pace.moved(bytes);
+    this.#watchdog.moved(bytes);
   }
 
   async close(): Promise<void> {
-    this.#pace.stop();
+    this.#watchdog.stop();
     this.#copy.close();
   }
 

@@ -1,21 +1,24 @@
 /**
- * Replaces the store of a member by a received one so that a crash at any point leaves either the old store or the new one, and the next start
- * knows which (docs/internals/failure-catalogue.md: BS4, BS5). In `<data>/member/snap`:
+ * Replaces a member's store with a received one. A crash at any point leaves either the old store
+ * or the new one, and the next start can tell which (docs/internals/failure-catalogue.md: BS4,
+ * BS5). The entries in `<data>/member/snap` are:
  *
  *   db                    the store
- *   db.incoming-<index>   the new one while it is built; nothing but a left-over without the decision
- *   db.switch             the decision, durable: db.incoming-<index> is complete and durable and shall become db
- *   db.retired-<index>    the old one, until it is deleted
+ *   db.incoming-<index>   the new store while it is built; a leftover unless db.switch exists
+ *   db.switch             the durable decision that db.incoming-<index> is complete and becomes db
+ *   db.retired-<index>    the old store, until it is deleted
  *
- * The owner's steps:
- *   1. prepareIncoming, open a backend there, installInto, checkpoint, close it
- *   2. prepareSwap                 all that needs space or may fail for other reasons; until the next step dropIncoming takes it back
- *      decideSwap                  from here on the new store can be taken over at any time
- *   3. make the WAL's snapshot record durable
- *   4. close the old store, finishSwap, open db
- * and at every start, before the store is opened: finishSwap. With `isWanted` telling whether the WAL has that record, the log and the store always
- * fit together. An owner that does 4 before 3 may start with a store that is ahead of its log, or whose log has another history below the store's
- * index: it must compare the terms and drop such a log.
+ * The caller's steps:
+ *   1. Call prepareIncoming, open a backend there, fill it, checkpoint it and close it.
+ *   2. Call prepareSwap, which does everything that may fail or needs disk space. dropIncoming can
+ *      still undo it. Then call decideSwap, after which the new store may be adopted at any time.
+ *   3. Make the WAL's snapshot record durable.
+ *   4. Close the old store, call finishSwap and open db.
+ *
+ * Every start calls finishSwap before it opens the store. If `isWanted` reports whether the WAL has
+ * the snapshot record, the WAL and the store always match. A caller that does step 4 before step 3
+ * may restart with a store that is ahead of its WAL, or with a WAL of another history below the
+ * store's index. It must then compare the terms and discard such a WAL.
  */
 import { assert } from "../../base/assert.ts";
 import { crc32, utf8Bytes, utf8Text } from "../../base/bytes.ts";

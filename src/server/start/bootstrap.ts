@@ -35,9 +35,9 @@ import {
   whyNotHealable,
 } from "./heal.ts";
 import { type HealMarker, readHealMarker, removeHealMarker, writeHealMarker } from "./heal-marker.ts";
-import { heldPorts } from "./held-ports.ts";
 import { clusterIdOf, memberIdOf } from "./identity.ts";
 import { type Identity, IdentityFile, readIdentity } from "./identity-file.ts";
+import { lockGuardedPorts } from "./lock-guarded-io.ts";
 import { MemoryWal } from "./memory-wal.ts";
 import { openStore } from "./open-store.ts";
 import { type AskMembers, hasFormed, hasStarted, newestMembers, type RemoteMembers } from "./running-members.ts";
@@ -124,7 +124,7 @@ export async function bootstrap(options: BootstrapOptions): Promise<Booted> {
   // Lock before reading, creating or repairing anything, so that a second process stops here.
   const lock = await ports.lockDirectories({ data: config.dataDirectory, log: config.walDirectory });
   try {
-    const held = heldPorts(ports, lock);
+    const held = lockGuardedPorts(ports, lock);
     // A log is made only in directories that are durable by then.
     await makeDurableDirectories(held.disk, [snapshotDirectory(config), config.walDirectory]);
     const stateOptions = { ...options.stateOptions, indexPlace: indexPlace(config, held) };
@@ -141,7 +141,7 @@ async function bootFromDirectory(options: BootstrapOptions): Promise<Begun> {
   const { config, ports } = options;
   const marker = await readHealMarker(ports.disk, memberDirectory(config));
   const known = await readIdentity(ports.disk, memberDirectory(config), ports.logger);
-  if (marker !== undefined) return goOnHealing(options, marker, known);
+  if (marker !== undefined) return resumeHealing(options, marker, known);
   if (known?.fork !== undefined && !config.forceNewCluster) throw new BootstrapError(otherHistoryText(known.fork, known.memberId));
   const hasLog = await Wal.exists(ports.disk, config.walDirectory);
   if (!hasLog && known === undefined) {
@@ -356,7 +356,7 @@ async function heal(options: BootstrapOptions, known: Identity | undefined, dama
     "the data of this member is damaged; the other members will heal it, and until then it neither votes nor serves",
   );
   await writeHealMarker(disk, places.member, marker);
-  return beginAnew(options, marker);
+  return startEmpty(options, marker);
 }
 
 function forceNeedsWhole(config: ServerConfig): string {
@@ -368,7 +368,7 @@ function forceNeedsWhole(config: ServerConfig): string {
  * Starts from scratch with the same IDs, an empty WAL and an empty store. Can be repeated after a
  * crash.
  */
-async function beginAnew(options: BootstrapOptions, marker: HealMarker): Promise<Begun> {
+async function startEmpty(options: BootstrapOptions, marker: HealMarker): Promise<Begun> {
   const { config, ports } = options;
   const places = placesOf(config);
   const aside = await setAside(ports.disk, places, marker.attempt);
@@ -387,14 +387,14 @@ async function beginAnew(options: BootstrapOptions, marker: HealMarker): Promise
 }
 
 /** Resumes healing that began before the restart. */
-async function goOnHealing(options: BootstrapOptions, marker: HealMarker | "unreadable", known: Identity | undefined): Promise<Begun> {
+async function resumeHealing(options: BootstrapOptions, marker: HealMarker | "unreadable", known: Identity | undefined): Promise<Begun> {
   const { config } = options;
   if (config.forceNewCluster) {
     throw new DataDamagedError(`this member's data was damaged and it was being healed, so it is incomplete. ${forceNeedsWhole(config)}`);
   }
   // Without a readable marker, the files may be either the damaged ones or the new ones.
   if (marker === "unreadable") return heal(options, known, new DataDamagedError("the note that this member is being healed is damaged"));
-  if (marker.phase === "set-aside") return beginAnew(options, marker);
+  if (marker.phase === "set-aside") return startEmpty(options, marker);
   try {
     const { wal, contents, backend, state } = await openExisting(options);
     try {
@@ -477,7 +477,7 @@ async function forceNewCluster(
     return 0;
   }
   const last = log.entries[log.entries.length - 1];
-  assert(last !== undefined, "somebody has to leave");
+  assert(last !== undefined, "--force-new-cluster produced no log entries");
   ports.logger.warn(
     { "commit-index": log.commit, "dropped-entries": Math.max(0, storage.lastIndex() - log.commit), removed: log.removed.map(hexId) },
     "discarding uncommitted entries and all other members (--force-new-cluster); never start those members again",
@@ -540,7 +540,7 @@ function restoreLog(
   const { appliedIndex, appliedTerm, confState } = state;
   if (contents.snapshot.index > appliedIndex) {
     throw new DataDamagedError(
-      `the store reaches index ${appliedIndex}, but the log begins behind index ${contents.snapshot.index}: the store is older than the log`,
+      `the store reaches index ${appliedIndex}, but the log begins after index ${contents.snapshot.index}: the store is older than the log`,
     );
   }
   if (contents.snapshot.index > 0) storage.applySnapshot(contents.snapshot);
@@ -563,7 +563,7 @@ function restoreLog(
   if (hardState.term < appliedTerm) hardState = { term: appliedTerm, vote: NO_MEMBER, commit: hardState.commit };
   // The commit index gets no fsync of its own, but applied entries were committed.
   if (hardState.commit < appliedIndex) hardState = { ...hardState, commit: appliedIndex };
-  assert(hardState.commit <= storage.lastIndex(), "the commit index lies inside the log", {
+  assert(hardState.commit <= storage.lastIndex(), "the commit index is greater than the last log index", {
     commit: hardState.commit,
     last: storage.lastIndex(),
   });

@@ -88,7 +88,7 @@ async function checkChain(
     const sequence = readUint64(key, 1);
     if (sequence <= at.sequence) return;
     const position = decodePosition(value);
-    if (sequence !== at.sequence + 1 || position.sequence !== sequence || position.link !== linkBehind(at, position)) {
+    if (sequence !== at.sequence + 1 || position.sequence !== sequence || position.link !== linkAfter(at, position)) {
       throw new BackendBrokenError(`batch ${at.sequence + 1} is missing`);
     }
     at = position;
@@ -124,7 +124,7 @@ function decodePosition(bytes: Uint8Array): FormerPosition {
   return { index: readUint64(bytes, 0), term: readUint64(bytes, 8), sequence: readUint64(bytes, 16), link: readUint32(bytes, 24) };
 }
 
-function linkBehind(previous: FormerPosition, { index, term }: FormerPosition): number {
+function linkAfter(previous: FormerPosition, { index, term }: FormerPosition): number {
   const bytes = new Uint8Array(POSITION_BYTES);
   writeUint64(bytes, 0, index);
   writeUint64(bytes, 8, term);

@@ -555,18 +555,18 @@ function* checkPermissions(state: State, request: RaftRequest): Steps<void> {
       yield* checkTxn(auth.rightsOf(username, authRevision), request.body, lessor);
       return;
     case "lease-grant":
-      if (isNobodys(request)) throw rpcError("user-empty");
+      if (isAnonymous(request)) throw rpcError("user-empty");
       return;
     case "lease-revoke":
       // The leader ends leases by its own authority (docs/internals/failure-catalogue.md: BA10).
       if (request.leaderTerm !== 0 && !request.etcdRules) return;
-      if (isNobodys(request)) throw rpcError("user-empty");
+      if (isAnonymous(request)) throw rpcError("user-empty");
       yield* checkLeaseWrite(auth.leaseRightsOf(username, authRevision), request.body.id as LeaseId, lessor);
       return;
   }
 }
 
-function isNobodys({ username, authRevision }: RaftRequest): boolean {
+function isAnonymous({ username, authRevision }: RaftRequest): boolean {
   return username === "" && authRevision === 0;
 }
 

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { bytesOfKey, type KeyString } from "../../src/base/bytes.ts";
-import { Swaps, swappedKey } from "../../src/server/services/swaps.ts";
+import { CompareAndSwap, swappedKey } from "../../src/server/services/compare-and-swap.ts";
 import { SimClock } from "../../src/testing/simulation/sim-clock.ts";
 
 const KEY = bytesOfKey("counter" as KeyString);
@@ -14,7 +14,7 @@ function stage() {
   const holds = ({ compare }: api.TxnRequest): boolean => compare[0]?.modRevision === seen.revision;
   const answer = (succeeded: boolean): api.TxnResponse =>
     api.TxnResponse.create({ succeeded, header: api.ResponseHeader.create({ revision: seen.revision }) });
-  const swaps = new Swaps({
+  const swaps = new CompareAndSwap({
     clock,
     linearizable: () => undefined,
     replicate: (request) =>
@@ -29,7 +29,7 @@ function stage() {
     holdsNow: holds,
     failure: async (request) => (holds(request) ? undefined : answer(false)),
   });
-  const swap = (modRevision: number, context: Parameters<Swaps["run"]>[2] = {}): Promise<api.TxnResponse> =>
+  const swap = (modRevision: number, context: Parameters<CompareAndSwap["run"]>[2] = {}): Promise<api.TxnResponse> =>
     swaps.run(KEY, swapRequest({ modRevision }), context);
   /** Lets time go on until the promise is settled. */
   const ended = async <T>(promise: Promise<T>): Promise<T> => {

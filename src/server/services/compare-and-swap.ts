@@ -9,15 +9,15 @@ import * as api from "../../api/index.ts";
 import { type Ending, endingOf } from "../../base/abort-listeners.ts";
 import { equalBytes, type KeyString, keyStringOf } from "../../base/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
+import { ContentionTracker, type KeyQueue } from "./cas-contention.ts";
 import type { CallContext } from "./services.contract.ts";
-import { type Contest, Turns } from "./turns.ts";
 
 /** The maximum time in the queue. */
 const WAIT_MS = 1000;
 /** The share of the caller's remaining time that may be spent in the queue. */
 const WAIT_SHARE = 0.5;
 
-export interface SwapsOptions {
+export interface CompareAndSwapOptions {
   readonly clock: Clock;
   /** Resolves when a local read is linearizable. Undefined if it already is. */
   linearizable(signal: Ending | undefined): Promise<void> | undefined;
@@ -29,65 +29,65 @@ export interface SwapsOptions {
   failure(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse | undefined>;
 }
 
-export class Swaps {
-  readonly #options: SwapsOptions;
-  readonly #turns: Turns;
+export class CompareAndSwap {
+  readonly #options: CompareAndSwapOptions;
+  readonly #contention: ContentionTracker;
 
-  constructor(options: SwapsOptions) {
+  constructor(options: CompareAndSwapOptions) {
     this.#options = options;
-    this.#turns = new Turns(options.clock);
+    this.#contention = new ContentionTracker(options.clock);
   }
 
   /** `key` is what {@link swappedKey} gave for the request. */
   async run(key: Uint8Array, request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     const { holdsNow, linearizable, replicate } = this.#options;
     let name: KeyString | undefined;
-    if (this.#turns.any) {
+    if (this.#contention.any) {
       name = keyStringOf(key);
-      const contest = this.#turns.at(name);
-      if (contest !== undefined && !(holdsNow(request) === true && contest.tryTake())) {
+      const queue = this.#contention.at(name);
+      if (queue !== undefined && !(holdsNow(request) === true && queue.tryTake())) {
         // From here on the local state has everything that was acknowledged before the call.
         await linearizable(endingOf(context));
-        return this.#inTurn(contest, request, context);
+        return this.#waitInQueue(queue, request, context);
       }
-      if (contest !== undefined) return this.#write(contest, request, context);
+      if (queue !== undefined) return this.#write(queue, request, context);
     }
     const response = await replicate(request, context);
     if (response.succeeded) return response;
-    const contest = this.#turns.lost(name ?? keyStringOf(key));
+    const queue = this.#contention.recordFailure(name ?? keyStringOf(key));
     // The transaction's own entry has been applied here, so a local read is linearizable.
-    return contest === undefined ? response : this.#inTurn(contest, request, context);
+    return queue === undefined ? response : this.#waitInQueue(queue, request, context);
   }
 
   /** Replicates the transaction. The caller holds the key's write slot. */
-  async #write(contest: Contest, request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
+  async #write(queue: KeyQueue, request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     let response: api.TxnResponse;
     try {
       response = await this.#options.replicate(request, context);
     } finally {
-      contest.done();
+      queue.release();
     }
     if (response.succeeded) return response;
-    contest.lost();
-    return this.#inTurn(contest, request, context);
+    queue.recordFailure();
+    return this.#waitInQueue(queue, request, context);
   }
 
-  async #inTurn(contest: Contest, request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
+  async #waitInQueue(queue: KeyQueue, request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     const { clock, failure, replicate } = this.#options;
     const now = clock.monotonicMs();
     const leftMs = context.deadlineMs === undefined || context.deadlineMs === 0 ? Number.POSITIVE_INFINITY : context.deadlineMs - now;
-    const hasTurn = await contest.wait(Math.min(WAIT_MS, leftMs * WAIT_SHARE), endingOf(context));
+    const hasSlot = await queue.wait(Math.min(WAIT_MS, leftMs * WAIT_SHARE), endingOf(context));
     context.onWaited?.(clock.monotonicMs() - now);
     let response: api.TxnResponse | undefined;
-    let isTold = false;
+    let isFailureSent = false;
     try {
       response = await failure(request, context);
-      isTold = response !== undefined;
+      isFailureSent = response !== undefined;
       response ??= await replicate(request, context);
     } finally {
-      if (hasTurn) {
-        if (isTold) contest.told();
-        else contest.done();
+      if (hasSlot) {
+        if (isFailureSent) queue.awaitRetry();
+        else queue.release();
       }
     }
     return response;

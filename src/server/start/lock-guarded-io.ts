@@ -9,7 +9,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import type { ServerPorts } from "../config.ts";
 
-export function heldPorts(ports: ServerPorts, lock: DirectoryLock): ServerPorts {
+export function lockGuardedPorts(ports: ServerPorts, lock: DirectoryLock): ServerPorts {
   const hold = recentlyConfirmed(lock, ports.clock);
   return {
     ...ports,

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
 import { DirectoryLostError } from "../../backend/index.ts";
 import type { ServerPorts } from "../config.ts";
-import { heldPorts } from "./held-ports.ts";
+import { lockGuardedPorts } from "./lock-guarded-io.ts";
 
 /** A file whose lock was lost right after it was confirmed, at the time 0. */
 async function withLostLock(graceMs: number) {
@@ -12,7 +12,7 @@ async function withLostLock(graceMs: number) {
     if (isLost) throw new DirectoryLostError("data", "it was deleted");
   };
   const ports = { disk: new ModelDisk(), clock: { monotonicMs: () => time.ms } } as unknown as ServerPorts;
-  const { disk } = heldPorts(ports, { confirm, graceMs, close: async () => undefined });
+  const { disk } = lockGuardedPorts(ports, { confirm, graceMs, close: async () => undefined });
   await disk.makeDirectory("data");
   const file = await disk.open("data/log", { create: true });
   isLost = true;

@@ -18,7 +18,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 const LOSSES_MIN = 8;
 const LOSSES_WITHIN_MS = 1000;
 /** How long the queue waits for the retry of the client that received the new value. */
-const RETURN_MS = 20;
+const RETRY_WAIT_MS = 20;
 /** The queue is dissolved after this many clients in a row did not retry. */
 const ABSENT_MAX = 3;
 const KEYS_MAX = 1024;
@@ -26,14 +26,14 @@ const KEYS_MAX = 1024;
 const WAITING_MAX = 10_000;
 
 interface Waiter {
-  readonly resolve: (hasTurn: boolean) => void;
+  readonly resolve: (hasSlot: boolean) => void;
   readonly timer: Timer;
   readonly detach: () => void;
 }
 
-export class Turns {
+export class ContentionTracker {
   readonly #clock: Clock;
-  readonly #keys = new Map<KeyString, Contest>();
+  readonly #keys = new Map<KeyString, KeyQueue>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -45,30 +45,30 @@ export class Turns {
   }
 
   /** The key's queue, if the key is contended. */
-  at(key: KeyString): Contest | undefined {
-    const contest = this.#keys.get(key);
-    return contest?.isContended === true ? contest : undefined;
+  at(key: KeyString): KeyQueue | undefined {
+    const queue = this.#keys.get(key);
+    return queue?.isContended === true ? queue : undefined;
   }
 
   /** Records a failed transaction. Returns the key's queue if the key is now contended. */
-  lost(key: KeyString): Contest | undefined {
-    let contest = this.#keys.get(key);
-    if (contest === undefined) {
+  recordFailure(key: KeyString): KeyQueue | undefined {
+    let queue = this.#keys.get(key);
+    if (queue === undefined) {
       if (this.#keys.size >= KEYS_MAX) this.#forget();
       if (this.#keys.size >= KEYS_MAX) return undefined;
-      contest = new Contest(this.#clock);
-      this.#keys.set(key, contest);
+      queue = new KeyQueue(this.#clock);
+      this.#keys.set(key, queue);
     }
-    contest.lost();
-    return contest.isContended ? contest : undefined;
+    queue.recordFailure();
+    return queue.isContended ? queue : undefined;
   }
 
   #forget(): void {
-    for (const [key, contest] of this.#keys) if (contest.isOver) this.#keys.delete(key);
+    for (const [key, queue] of this.#keys) if (queue.isOver) this.#keys.delete(key);
   }
 }
 
-export class Contest {
+export class KeyQueue {
   readonly #clock: Clock;
   /** First come, first served. */
   readonly #waiting = new Set<Waiter>();
@@ -77,7 +77,7 @@ export class Contest {
   #contendedUntilMs = Number.NEGATIVE_INFINITY;
   #taken = false;
   /** Set while the queue waits for the retry of the client that received the new value. */
-  #returning: Timer | undefined;
+  #retryTimer: Timer | undefined;
   #absent = 0;
 
   constructor(clock: Clock) {
@@ -92,7 +92,7 @@ export class Contest {
     return !this.isContended && !this.#taken && this.#clock.monotonicMs() - this.#countedFromMs > LOSSES_WITHIN_MS;
   }
 
-  lost(): void {
+  recordFailure(): void {
     const now = this.#clock.monotonicMs();
     if (now - this.#countedFromMs > LOSSES_WITHIN_MS) {
       this.#countedFromMs = now;
@@ -109,8 +109,8 @@ export class Contest {
   tryTake(): boolean {
     if (this.#taken) return false;
     this.#taken = true;
-    this.#returning?.cancel();
-    this.#returning = undefined;
+    this.#retryTimer?.cancel();
+    this.#retryTimer = undefined;
     this.#absent = 0;
     return true;
   }
@@ -140,16 +140,16 @@ export class Contest {
   }
 
   /** Releases the slot after a write or an error. */
-  done(): void {
+  release(): void {
     this.#taken = false;
     this.#next();
   }
 
   /** Releases the slot after the client was sent the latest value, and waits for its retry. */
-  told(): void {
+  awaitRetry(): void {
     this.#taken = false;
-    this.#returning = this.#clock.timer(RETURN_MS, () => {
-      this.#returning = undefined;
+    this.#retryTimer = this.#clock.timer(RETRY_WAIT_MS, () => {
+      this.#retryTimer = undefined;
       this.#absent += 1;
       if (this.#absent >= ABSENT_MAX) this.#dissolve();
       else this.#next();
@@ -157,7 +157,7 @@ export class Contest {
   }
 
   #next(): void {
-    if (this.#taken || this.#returning !== undefined) return;
+    if (this.#taken || this.#retryTimer !== undefined) return;
     for (const waiter of this.#waiting) {
       this.#remove(waiter);
       this.#taken = true;

@@ -3,11 +3,11 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { RowCorruptError } from "../../src/mvcc/index.ts";
 import type { IndexPlace } from "../../src/server/state/index-file.ts";
 import type { State } from "../../src/server/state/state.ts";
-import { IndexKeeper } from "../../src/server/upkeep/index-keeper.ts";
+import { IndexSaver } from "../../src/server/upkeep/index-saver.ts";
 import { SimClock } from "../../src/testing/simulation/sim-clock.ts";
 
-function keeperOf(state: object): IndexKeeper {
-  return new IndexKeeper({
+function keeperOf(state: object): IndexSaver {
+  return new IndexSaver({
     clock: new SimClock(),
     logger: silentLogger,
     place: { disk: {}, directory: "db" } as unknown as IndexPlace,
@@ -20,7 +20,7 @@ it("a damaged row among those that the start did not read stops the member", asy
   const damage = new RowCorruptError({ main: 2, sub: 0, problem: "is not as it was written" });
   const state = { store: { readUnread: () => Promise.reject(damage) }, writer: { failed: undefined } };
   const fatal: Error[] = [];
-  const keeper = new IndexKeeper({
+  const keeper = new IndexSaver({
     clock: new SimClock(),
     logger: silentLogger,
     place: { disk: {}, directory: "db" } as unknown as IndexPlace,

@@ -38,7 +38,7 @@ const REST_MS = 5;
 const FREE_BYTES = 256 << 20;
 const KEY_BYTES = 100;
 
-export interface IndexKeeperOptions {
+export interface IndexSaverOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Undefined for a member in memory. */
@@ -49,8 +49,8 @@ export interface IndexKeeperOptions {
   onFatal(error: Error): void;
 }
 
-export class IndexKeeper {
-  readonly #options: IndexKeeperOptions;
+export class IndexSaver {
+  readonly #options: IndexSaverOptions;
   readonly #keysMin: number;
   #abort = new AbortController();
   /** Never rejects. */
@@ -60,7 +60,7 @@ export class IndexKeeper {
   /** The position of the last failed save. */
   #failedAt: { readonly revision: Revision; readonly bytesInUse: number } = { revision: 0, bytesInUse: 0 };
 
-  constructor(options: IndexKeeperOptions) {
+  constructor(options: IndexSaverOptions) {
     this.#options = options;
     this.#keysMin = options.keysMin ?? KEYS_MIN;
   }

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { StepClock } from "../../../test/support/step-clock.ts";
 import type { MemberId } from "../../base/ids.ts";
-import { SendPauses } from "./send-pauses.ts";
+import { SendBackoff } from "./send-backoff.ts";
 
 const MEMBER = 1n as MemberId;
 const OTHER = 2n as MemberId;
 
 test("a member that refuses a state is offered the next one at once, then later each time, up to a minute, until one arrives", async () => {
   const clock = new StepClock();
-  const pauses = new SendPauses(clock);
+  const pauses = new SendBackoff(clock);
   let reports = 0;
   const report = (): void => {
     reports += 1;
@@ -30,7 +30,7 @@ test("a member that refuses a state is offered the next one at once, then later 
 
 test("nothing is reported of an attempt that another one followed, or behind the end", () => {
   const clock = new StepClock();
-  const pauses = new SendPauses(clock);
+  const pauses = new SendBackoff(clock);
   const ignore = (): void => undefined;
   pauses.refused(MEMBER, ignore);
   pauses.refused(MEMBER, ignore);

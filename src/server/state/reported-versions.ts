@@ -2,7 +2,7 @@
 import { CLUSTER_VERSION, SERVER_VERSION, STORAGE_VERSION } from "../../api/versions.ts";
 import type { State } from "./state.ts";
 
-export interface ToldVersions {
+export interface ReportedVersions {
   readonly etcdserver: string;
   readonly etcdcluster: string;
   readonly storage: string;
@@ -13,7 +13,7 @@ export interface ToldVersions {
  * older etcd cannot rejoin. A member of a mixed cluster, or of a cluster with an earlier version,
  * therefore reports the cluster version as its own.
  */
-export function toldVersions({ clusterVersion, etcdRules }: Pick<State, "clusterVersion" | "etcdRules">): ToldVersions {
+export function reportedVersions({ clusterVersion, etcdRules }: Pick<State, "clusterVersion" | "etcdRules">): ReportedVersions {
   if (clusterVersion === undefined) return { etcdserver: SERVER_VERSION, etcdcluster: "not_decided", storage: "unknown" };
   return etcdRules || clusterVersion !== CLUSTER_VERSION
     ? { etcdserver: clusterVersion, etcdcluster: clusterVersion, storage: clusterVersion }

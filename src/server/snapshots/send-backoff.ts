@@ -16,7 +16,7 @@ interface Refusals {
  * Preparing and sending a snapshot is expensive. Raft retries when it learns of the failure, so the
  * backoff delays that report.
  */
-export class SendPauses {
+export class SendBackoff {
   readonly #clock: Clock;
   readonly #members = new Map<MemberId, Refusals>();
 

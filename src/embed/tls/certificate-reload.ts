@@ -149,7 +149,7 @@ function expiry(certificate: X509Certificate): string | undefined {
  * The TLS identity of one kind of port. It checks its files on each connection and reloads the
  * certificates if any file has changed.
  */
-export class FileIdentity implements TlsIdentity {
+export class ReloadingIdentity implements TlsIdentity {
   readonly demandsCertificates: boolean;
   readonly allowedCommonNames: readonly string[];
   readonly allowedHostnames: readonly string[];
@@ -176,7 +176,7 @@ export class FileIdentity implements TlsIdentity {
     this.#paths = [cert, key, clientCert, clientKey, ca, revoked].flatMap((file) =>
       typeof file?.value === "string" ? resolve(directory, file.value) : [],
     );
-    this.#state = this.#look();
+    this.#state = this.#fingerprint();
     const problems: string[] = [];
     const material = readTls(settings, directory, (_, message) => problems.push(message));
     if (material === undefined) throw new Error(problems.join("; "));
@@ -188,22 +188,22 @@ export class FileIdentity implements TlsIdentity {
    * previous ones stay in use.
    */
   current(): TlsMaterial {
-    const state = this.#look();
+    const state = this.#fingerprint();
     if (state === this.#state) return this.#material;
     this.#state = state;
     const problems: string[] = [];
     const material = readTls(this.#settings, this.#directory, (_, message) => problems.push(message));
     if (material === undefined)
-      this.#logger.warn({ error: problems.join("; ") }, "changed certificates cannot be used; going on with those before");
+      this.#logger.warn({ error: problems.join("; ") }, "certificate reload failed; keeping the previous certificates");
     else {
       this.#material = material;
-      this.#logger.info({ files: this.#paths }, "certificates have changed and are in use now");
+      this.#logger.info({ files: this.#paths }, "reloaded the changed certificates");
     }
     return this.#material;
   }
 
   /** Changes whenever one of the files does. */
-  #look(): string {
+  #fingerprint(): string {
     return this.#paths
       .map((path) => {
         const found = statSync(path, { bigint: true, throwIfNoEntry: false });

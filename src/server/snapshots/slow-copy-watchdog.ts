@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "../../base/clock.ts";
 import { CopyTooSlowError } from "./errors.ts";
 
-export interface CopyOnTheMove {
+export interface WatchedCopy {
   /** True while a compaction waits for the end of the copy. */
   readonly holdsUp: boolean;
   close(reason?: Error): void;
@@ -17,15 +17,15 @@ const CHECKS_PER_WINDOW = 6;
  * Aborts a snapshot or backup whose reader is so slow that it would block a compaction
  * indefinitely. While no compaction waits, a copy costs almost nothing and has no time limit.
  */
-export class CopyPace {
+export class SlowCopyWatchdog {
   readonly #clock: Clock;
-  readonly #copy: CopyOnTheMove;
+  readonly #copy: WatchedCopy;
   #timer: Timer;
   /** The start of the current window. Undefined while no compaction waits. */
   #sinceMs: number | undefined;
   #movedBytes = 0;
 
-  constructor(clock: Clock, copy: CopyOnTheMove) {
+  constructor(clock: Clock, copy: WatchedCopy) {
     this.#clock = clock;
     this.#copy = copy;
     this.#timer = this.#arm();
