@@ -85,6 +85,7 @@ export class Recovery {
     if (server.isLeader && this.#historyOf(machine) === NONE) this.#beginHistory(machine);
     if (life.wasQuarantined && !machine.damagedAgain && !machine.isOutsider) {
       this.#world.trace(machine.name, "counts as healthy again");
+      life.wasQuarantined = false;
       this.forget(machine);
     } else if (server.isLeader && loss?.promises?.areKeptBy(server) === false) this.#excuse(machine, "leads");
   }
