@@ -11,6 +11,8 @@ import { bytesOf, fieldsOf } from "./fields.ts";
 export type OldRequest = { readonly id: bigint } & (
   | { readonly kind: "attributes"; readonly memberId: MemberId; readonly name: string; readonly clientUrls: readonly string[] }
   | { readonly kind: "cluster-version"; readonly version: string }
+  /** Changes nothing. With `--enable-v2`, etcd 3.5 proposes one for each request to `/health`. */
+  | { readonly kind: "read" }
   /** Of a client of the old API. */
   | { readonly kind: "old-api"; readonly method: string; readonly path: string }
 );
@@ -34,6 +36,7 @@ export function decodeOldRequest(data: Uint8Array): OldRequest | undefined {
     else if (number === 4) content = bytesOf(value);
   }
   if (!METHODS.has(method)) return undefined;
+  if (method === "QGET") return { id, kind: "read" };
   const text = utf8Text(content);
   const member = ATTRIBUTES.exec(path)?.[1];
   if (method === "PUT" && member !== undefined) {

@@ -43,6 +43,7 @@ function requestFromEtcd(data: Uint8Array): Uint8Array {
   return withEtcdRules(old === undefined ? data : newForm(old, data));
 }
 
+const ALARM_FIELD = 10;
 const HEADER_FIELD = 100;
 const VERSION_FIELD = 1300;
 const ATTRIBUTES_FIELD = 1301;
@@ -65,6 +66,9 @@ function newForm(old: OldRequest, data: Uint8Array): Uint8Array {
   } else if (old.kind === "cluster-version") {
     const body = api.ClusterVersionSetRequest.create({ ver: old.version });
     writer.bytes(VERSION_FIELD * 8 + BYTES, api.ClusterVersionSetRequest.encode(body));
+  } else if (old.kind === "read") {
+    // Listing the alarms changes nothing either, and every release of holdfast can apply it.
+    writer.bytes(ALARM_FIELD * 8 + BYTES, api.AlarmRequest.encode(api.AlarmRequest.create({ action: api.AlarmAction.GET })));
   } else {
     throw new EntryUntranslatableError(
       `clients have used the API of etcd 2 on it (${old.method} ${old.path}), whose keys no later etcd serves either`,

@@ -5,6 +5,7 @@ import { concatBytes, EMPTY_BYTES, hexText, utf8Bytes, utf8Text } from "../../sr
 import type { MemberId } from "../../src/base/ids.ts";
 import { decodeConfChange, type EtcdEntry, encodeConfChange as encodeEtcdConfChange } from "../../src/etcd-files/index.ts";
 import { EntryUntranslatableError, fromEtcd, toEtcd } from "../../src/etcd-raft/index.ts";
+import { whyFatalToEtcd } from "../../src/peer/etcd/fatal-entries.ts";
 import { type ConfChange, type Entry, encodeConfChange } from "../../src/raft/index.ts";
 import { decodeRaftRequest, encodeRaftRequest, raftRequest } from "../../src/server/consensus/raft-request.ts";
 
@@ -90,6 +91,17 @@ describe("requests", () => {
     const version = fromEtcd(normal(old("/0/version", "3.5.0")));
     expect(decodeRaftRequest(version.data)).toMatchObject({ kind: "cluster-version-set", id: 77n, body: { ver: "3.5.0" } });
     expect(() => fromEtcd(normal(old("/1/key", "x")))).toThrow("clients have used the API of etcd 2");
+  });
+
+  it("that read through the v2 API, as health checks of etcd 3.5 do, change nothing and go back as they were", () => {
+    const writer = new api.Writer(100);
+    writer.string(2 * 8 + 2, "QGET");
+    writer.bigint(1 * 8, 77n);
+    const read = normal(writer.copy());
+    const ours = fromEtcd(read);
+    expect(decodeRaftRequest(ours.data)).toMatchObject({ kind: "alarm", id: 77n, body: { action: api.AlarmAction.GET } });
+    expect(plainOf(toEtcd(ours))).toEqual(plainOf(read));
+    expect(whyFatalToEtcd(toEtcd(ours))).toBeUndefined();
   });
 });
 

@@ -65,7 +65,7 @@ function headerHasId(reader: Reader, end: number): boolean {
   return hasId;
 }
 
-/** etcd 3.5 still writes two requests in the form of etcd 2. */
+/** etcd 3.5 still writes some requests in the form of etcd 2. */
 function whyNoOldRequest(data: Uint8Array): string | undefined {
   const old = decodeOldRequest(data);
   return old === undefined || old.kind === "old-api" ? "a request of the API of etcd 2" : undefined;
