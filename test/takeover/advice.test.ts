@@ -1,6 +1,6 @@
 /** Follows the advice of each rejected takeover, with real etcd. See test/support/etcd-versions.ts for where etcd comes from. */
 import { execFile } from "node:child_process";
-import { readdirSync, renameSync, truncateSync } from "node:fs";
+import { cpSync, readdirSync, renameSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -92,6 +92,20 @@ describe.skipIf(ETCD_BINARIES === undefined)("the advice of a rejected takeover"
     expect(await expectServing(cluster, founder)).toBe(clusterId);
   });
 
+  test("for one of two members forces a new cluster on the other, which then accepts a new member", async () => {
+    const { cluster, founder } = await found("3.6");
+    const other = await steps.join(cluster, 1);
+    await steps.promote(cluster, other);
+    await cluster.stop(cluster.members, "stop");
+    damageLog(founder);
+    expect(await refusalAt(cluster, founder)).toContain("Recovering from quorum loss");
+    cluster.members = [other];
+    other.kind = HOLDFAST;
+    cluster.start(other, ["--force-new-cluster"]);
+    await expectServing(cluster, other);
+    await steps.promote(cluster, await steps.join(cluster, 0));
+  });
+
   test.each(["log", "database"])("for a single node with a damaged %s restores it under a new cluster id", async (part) => {
     const { cluster, founder } = await found("3.6", part === "log");
     const clusterId = await clusterIdOf(cluster, founder);
@@ -131,6 +145,46 @@ describe.skipIf(ETCD_BINARIES === undefined)("the advice of a rejected takeover"
     expect(await refusalAt(cluster, founder)).toContain("--enable-v2 --snapshot-count 1");
     await withV2("DELETE", ["--snapshot-count", "1"]);
     await expectServing(cluster, founder);
+  });
+
+  test("is not needed for the health checks of an etcd 3.5 with --enable-v2", async () => {
+    const { cluster, founder } = await found("3.5");
+    const replaced = await steps.join(cluster, 1);
+    await steps.promote(cluster, replaced);
+    await cluster.stop(cluster.members, "stop");
+    cluster.start(founder, ["--enable-v2"]);
+    await expectServing(cluster, replaced);
+    for (const leader of [founder, replaced]) {
+      await cluster.retry(
+        `make ${leader.name} the leader`,
+        async (client) => {
+          const id = await cluster.idOf(client, leader);
+          if ((await client.maintenance.status()).leader !== id) await client.maintenance.moveLeader(id ?? 0n);
+        },
+        leader === founder ? replaced : founder,
+      );
+      // With that flag, etcd proposes a v2 read for each health check.
+      await cluster.retry("check health", async () => (await fetch(`${cluster.clientUrl(founder)}/health`)).ok);
+      for (const member of cluster.members) await cluster.retry("write", (client) => client.put("after", ""), member);
+    }
+  });
+
+  test("for a follower that was killed before it logged what it applied starts etcd once more", async () => {
+    const { cluster } = await found("3.6");
+    const follower = await steps.join(cluster, 1);
+    const [log, saved] = [join(follower.dataDir, "member/wal"), join(scratch(), "wal")];
+    await cluster.stop([follower], "stop");
+    cpSync(log, saved, { recursive: true });
+    await cluster.retry("write", (client) => client.put("later", ""));
+    await cluster.startAll();
+    await cluster.retry("catch up", async (client) => (await client.get("later", { serializable: true })) !== undefined, follower);
+    await cluster.stop(cluster.members, "stop");
+    cpSync(saved, log, { recursive: true });
+    expect(await refusalAt(cluster, follower)).toContain("start etcd again, let it catch up");
+    await cluster.startAll();
+    await steps.promote(cluster, follower);
+    await cluster.stop([follower], "stop");
+    await expectServing(cluster, follower);
   });
 
   test.runIf(programs.has("3.4"))("for etcd 3.4 upgrades it to 3.5", async () => {

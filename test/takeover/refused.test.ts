@@ -92,6 +92,7 @@ test("of one of several members: never advises a restore, although --initial-clu
     writeFileSync(join(dataDir, SEGMENT), readFileSync(join(dataDir, SEGMENT)).subarray(0, 40));
   });
   expect(message).toContain("holdfastctl member remove ID");
+  expect(message).toContain("needs a quorum without this member");
   expect(message).not.toContain("snapshot restore");
 });
 

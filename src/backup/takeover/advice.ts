@@ -20,6 +20,10 @@ export interface AdviceOptions extends Pick<ServerConfig, "dataDirectory" | "wal
 /** Clients may have seen revisions that the restored data lacks. */
 const BUMP = "--bump-revision 1000000000 --mark-compacted";
 
+const NEEDS_QUORUM =
+  "The removal needs a quorum without this member, which a cluster of two lacks. " +
+  'Without one, follow "Recovering from quorum loss" in docs/operations/disaster-recovery.md on another voter instead';
+
 /** Sentences without the last full stop. Undefined if the refusal itself says what to do. */
 export function adviceFor({ remedy, memberCount }: TakeoverRefusedError, options: AdviceOptions): string | undefined {
   if (remedy === undefined) return undefined;
@@ -29,7 +33,10 @@ export function adviceFor({ remedy, memberCount }: TakeoverRefusedError, options
   // A database that disagrees with the log may list members that do not exist.
   const isListTrusted = remedy !== "members-disagree";
   if (isListTrusted && memberCount !== undefined && memberCount > 1) {
-    return `The cluster has other members, so replace this one: ${replace}. Do not restore this member alone, which would create a second cluster`;
+    return (
+      `The cluster has other members, so replace this one: ${replace}. ${NEEDS_QUORUM}. ` +
+      "Do not restore this member alone, which would create a second cluster"
+    );
   }
   const warning = isListTrusted ? "" : "Do not remove a member that only the database lists, because etcd 3.6 crashes on that. ";
   return (

@@ -42,6 +42,14 @@ const OLD_KEYS =
   "it holds keys of the v2 API, which holdfast and etcd 3.6 do not serve. Start etcd 3.5 with --enable-v2 --snapshot-count 1, " +
   "delete them with `ETCDCTL_API=2 etcdctl rm --recursive KEY`, write two keys with the v3 API, stop etcd, and start again";
 
+/**
+ * From 3.6 on, an etcd follower applies committed entries while it writes them to its log, so a
+ * crash can leave the database ahead. That looks the same as a log that lost acknowledged entries.
+ */
+const IF_KILLED =
+  ". A crash of etcd can cause this without any damage. In that case start etcd again, let it catch up, stop it gracefully, " +
+  "and start holdfast. Otherwise the log is damaged";
+
 /** @throws TakeoverRefusedError; errors of damage; the disk's error; the signal's reason */
 export async function readEtcdMember(places: Places, options: ReadOptions): Promise<EtcdMember> {
   const { disk, signal, onProgress } = options;
@@ -59,9 +67,10 @@ export async function readEtcdMember(places: Places, options: ReadOptions): Prom
     onProgress: (share) => onProgress?.("reading etcd's log", share),
   });
   if (snapshot?.hasOldKeys === true || log.lastOldWrite > since) throw new TakeoverRefusedError(OLD_KEYS);
+  const ifKilled = stored.members.length > 1 ? IF_KILLED : "";
   if (index > log.lastIndex) {
     throw new TakeoverRefusedError(
-      `its log ends at entry ${log.lastIndex}, but its database has applied entry ${index}: the log has lost entries`,
+      `its log ends at entry ${log.lastIndex}, but its database has applied entry ${index}: the log has lost entries${ifKilled}`,
       {
         remedy: "log-unusable",
       },
@@ -69,7 +78,7 @@ export async function readEtcdMember(places: Places, options: ReadOptions): Prom
   }
   if (index > 0 && log.termAfter !== undefined && log.termAfter !== stored.position.term) {
     throw new TakeoverRefusedError(
-      `its database and its log are of different histories: entry ${index} has term ${stored.position.term} in one, ${log.termAfter} in the other`,
+      `its database and its log are of different histories: entry ${index} has term ${stored.position.term} in one, ${log.termAfter} in the other${ifKilled}`,
       { remedy: "log-unusable" },
     );
   }

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { SERVER_VERSION } from "../../api/versions.ts";
 import { findingLines, judge, type SeenCluster, type SeenMember } from "./migration-findings.ts";
 
 const STATUS = { version: "3.5.21", isLeader: false, databaseBytesInUse: 100_000_000, downgradeEnabled: false };
@@ -29,4 +30,10 @@ test("names what stands in the way, and then no steps", () => {
   expect(inTheWay({ members: [member("n1", { downgradeEnabled: true })] })[0]).toContain("a downgrade is under way");
   expect(inTheWay({ alarms: ["CORRUPT"] })[0]).toContain("the alarm CORRUPT is raised");
   expect(findingLines(judge({ members: [member("n1", "silent")], alarms: [] }))).toMatch(/^in the way: [^\n]*\n$/);
+});
+
+test("a member that was replaced already is not reported as an unfinished upgrade", () => {
+  const text = findingLines(judge({ members: [member("n1", { version: SERVER_VERSION }), member("n2")], alarms: [] }));
+  expect(text).toMatch(/^note: .*as holdfast does: n1\. Skip them/);
+  expect(text).toContain("the endpoints show no problem");
 });

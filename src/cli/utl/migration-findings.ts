@@ -1,6 +1,7 @@
 /**
  * Decides from their reported status whether holdfast can replace a running cluster's etcd members.
  */
+import { SERVER_VERSION } from "../../api/versions.ts";
 
 export interface SeenMember {
   readonly name: string;
@@ -49,7 +50,7 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
     if (isLearner) add("note", `member ${called} is a learner: promote it first, or replace it like the others; it counts in no quorum`);
     if (status === undefined) continue;
     const [major = 0, minor = 0] = status.version.split(".").map(Number);
-    minors.add(minor);
+    if (status.version !== SERVER_VERSION) minors.add(minor);
     if (major !== 3 || minor < MINOR_MIN)
       add("stop", `member ${called} is of version ${status.version}: bring the cluster to etcd 3.5 first`);
     else if (minor > MINOR_MAX)
@@ -58,6 +59,15 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
       add("stop", `member ${called} says that a downgrade is under way: finish or cancel it (etcdctl downgrade cancel)`);
   }
   if (minors.size > 1) add("stop", "the members are of different versions: finish that upgrade first");
+  // A member that was replaced already cannot be told from etcd of the version that it reports.
+  const newest = members.filter(({ status }) => status?.version === SERVER_VERSION).map(({ name }) => name);
+  if (newest.length > 0 && [...minors].some((minor) => minor < MINOR_MAX)) {
+    add(
+      "note",
+      `these members report version ${SERVER_VERSION}, as holdfast does: ${newest.join(", ")}. ` +
+        "Skip them if they run holdfast. If they run etcd, finish that upgrade first",
+    );
+  }
   if (alarms.includes("CORRUPT"))
     add("stop", "the alarm CORRUPT is raised: the members' data differ, and which of them is right has to be found out first");
   else if (alarms.length > 0) add("note", `alarms are raised, and stay so: ${alarms.join(", ")}`);

@@ -76,7 +76,10 @@ async function toEtcd(call: Call): Promise<void> {
       patienceOf(call),
     ),
   );
-  call.context.stdout(`${output} holds everything up to revision ${revision}. Start etcd with --data-dir ${shellWord(output)}\n`);
+  call.context.stdout(
+    `${output} holds everything up to revision ${revision}. Start etcd with --data-dir ${shellWord(output)}\n` +
+      `To keep the same --data-dir, replace its directory "member" with ${shellWord(`${output}/member`)} instead.\n`,
+  );
 }
 
 /** Storage versions that etcd's tool knows; of them holdfast's store has only the present one. */
