@@ -3,9 +3,9 @@ import { execFile } from "node:child_process";
 import { cpSync, readdirSync, renameSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { prepareBuild, ROOT, SERVER } from "../support/built.ts";
-import { ETCD_BINARIES } from "../support/etcd-versions.ts";
+import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../support/etcd-versions.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { holdfastKind } from "../support/server-process.ts";
 import { AgedCluster, type Member, PORTS } from "./aged/cluster.ts";
@@ -68,8 +68,11 @@ function damageLog({ dataDir, walDir = join(dataDir, "member/wal") }: Member): v
   truncateSync(join(walDir, readdirSync(walDir).find((name) => name.endsWith(".wal")) ?? ""), 200);
 }
 
-describe.skipIf(ETCD_BINARIES === undefined)("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
-  beforeAll(prepareBuild, TEST_MS);
+describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
+  beforeAll(() => {
+    if (ETCD_BINARIES !== undefined) prepareBuild();
+  }, TEST_MS);
+  beforeEach(({ skip }) => skip(ETCD_BINARIES === undefined, ETCD_VERSIONS_MISSING));
 
   test("for the damaged founder of a cluster replaces it within that cluster", async () => {
     const { cluster, founder } = await found("3.6");
@@ -187,7 +190,8 @@ describe.skipIf(ETCD_BINARIES === undefined)("the advice of a rejected takeover"
     await expectServing(cluster, follower);
   });
 
-  test.runIf(programs.has("3.4"))("for etcd 3.4 upgrades it to 3.5", async () => {
+  test("for etcd 3.4 upgrades it to 3.5", async ({ skip }) => {
+    skip(!programs.has("3.4"), "etcd 3.4 is not available");
     const { cluster, founder } = await found("3.4");
     await cluster.stop([founder], "stop");
     expect(await refusalAt(cluster, founder)).toContain("Upgrade all members to etcd 3.5 first");

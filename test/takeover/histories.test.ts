@@ -1,7 +1,7 @@
 /** A fixed dozen of the generated histories (docs/internals/testing.md). `npm run histories` runs any number. */
-import { beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { prepareBuild, SERVER } from "../support/built.ts";
-import { ETCD_BINARIES } from "../support/etcd-versions.ts";
+import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../support/etcd-versions.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { holdfastKind } from "../support/server-process.ts";
 import { PORTS } from "./aged/cluster.ts";
@@ -16,12 +16,14 @@ const SEEDS = [
   [10, 11, 12, 13],
 ];
 
-describe.skipIf(ETCD_BINARIES === undefined)("etcd data directories with a generated history", { timeout: TEST_MS }, () => {
+describe("etcd data directories with a generated history", { timeout: TEST_MS }, () => {
   let firstPort = 0;
   beforeAll(async () => {
+    if (ETCD_BINARIES === undefined) return;
     prepareBuild();
     firstPort = await freePorts(SEEDS.length * PORTS);
   }, TEST_MS);
+  beforeEach(({ skip }) => skip(ETCD_BINARIES === undefined, ETCD_VERSIONS_MISSING));
 
   test.concurrent.each(SEEDS.map((seeds, row) => ({ seeds, row })))(
     "are taken over and rolled back: seeds $seeds",
