@@ -1,10 +1,12 @@
 /** The version of a cluster without etcd members, and of its backups. With real etcd: versions.test.ts. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
+import * as api from "../../src/api/index.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { restoreSnapshot, snapshotStatus } from "../../src/embed/offline.ts";
 import { migrateMember } from "../../src/embed/offline-migrate.ts";
+import { startCluster } from "../support/cluster.ts";
 import { postJson } from "../support/server-process.ts";
 import { eventually } from "../support/waiting.ts";
 import { alterDatabase, scratch, start } from "./support.ts";
@@ -54,6 +56,18 @@ test("lowers the version one step at a time, and raises it in one", async () => 
     expect(await member.version()).toBe(`${version}.0`);
   }
   expect((await member.status()).downgradeInfo).toEqual({});
+});
+
+test("the version does not rise while a member is stopped, which may return as etcd", async () => {
+  const cluster = await startCluster(["a", "b", "c"], { electionTimeout: 600 });
+  onTestFinished(() => cluster.close());
+  const leader = await cluster.leader();
+  const enable = (version: string): Promise<unknown> =>
+    leader.services.maintenance.downgrade(api.DowngradeRequest.create({ action: api.DowngradeAction.ENABLE, version }), {});
+  await enable("3.6");
+  await cluster.stop(leader.name === "a" ? "b" : "a");
+  await expect(enable("3.7")).rejects.toMatchObject({ reason: "unhealthy-cluster" });
+  expect(leader.server.state.clusterVersion).toBe("3.6.0");
 });
 
 test("a downgrade job is in progress until it is cancelled, which restores the version", async () => {

@@ -62,6 +62,7 @@ export async function changeVersion(
 
   // A cluster that was taken over keeps its version until the operator raises it here.
   if (action === ENABLE && compareMinor(target, current) > 0 && compareMinor(target, CLUSTER_VERSION) <= 0 && ports.areAllOurs()) {
+    if (!(await ports.reachesAll()) || !ports.areAllOurs()) throw rpcError("unhealthy-cluster");
     if (job.enabled) await setJob(false, "");
     await setVersion(target);
     return response();
