@@ -11,9 +11,9 @@ import { Programs } from "./aged/programs.ts";
 const TEST_MS = 600_000;
 /** Together they contain every kind of step. Each row runs in sequence, and the rows concurrently. */
 const SEEDS = [
-  [2, 3, 4, 5],
-  [6, 7, 8, 9],
-  [10, 11, 12, 13],
+  [46, 48, 49, 54],
+  [61, 67, 77, 85],
+  [94, 97, 100, 106],
 ];
 
 describe("etcd data directories with a generated history", { timeout: TEST_MS }, () => {
