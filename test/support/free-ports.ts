@@ -3,9 +3,13 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
 
 const ATTEMPTS = 50;
-/** Below those that systems give to connections: one of them could take a port before its server does. */
-const FIRST = 23_500;
-const PORTS = 500;
+const PORTS = 3000;
+/**
+ * Each vitest worker has its own range, so that no other test takes the port of a stopped member.
+ * All ranges are below the ephemeral ports, which outgoing connections could take, and above 10080,
+ * which fetch rejects.
+ */
+const FIRST = 10_100 + PORTS * (Number(process.env.VITEST_POOL_ID ?? 0) % 4);
 
 async function listen(port: number): Promise<Server> {
   const server = createServer();
