@@ -9,7 +9,7 @@ import { inFull } from "../support/amounts.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING, OracleEtcd } from "../support/oracle-etcd.ts";
 import { type CollectedSpan, OtlpCollector } from "../support/otlp-collector.ts";
-import { eventually } from "../support/waiting.ts";
+import { eventually, sleep } from "../support/waiting.ts";
 
 const TRACE = "0af7651916cd43dd8448eb211c80319c";
 const CALLER = "b7ad6b7169203331";
@@ -146,10 +146,15 @@ describe("traces", () => {
       "1000000",
     ];
     const oracle = await OracleEtcd.start(port, flags);
+    // The calls with which the start waited for etcd are not compared.
+    const since = BigInt(Date.now() + 1) * 1_000_000n;
+    await sleep(2);
     await callEverything(`http://127.0.0.1:${port}`);
+    // etcd exports in batches, and `stop` kills it.
+    await eventually("etcd has exported the last call", () => theirs.spans.some(({ parent }) => parent === CALLER));
     await oracle.stop();
     // Its own look at its health is no call.
-    const calls = theirs.spans.filter(({ name, parent }) => parent !== "" || name.includes("/"));
+    const calls = theirs.spans.filter(({ name, parent, start }) => start >= since && (parent !== "" || name.includes("/")));
     expect(treeOf(ours.spans)).toEqual(treeOf(calls));
   });
 

@@ -118,15 +118,19 @@ test("a leader whose machine was suspended, its clocks too, renews nothing and t
     const calls = [
       lease.leaseKeepAlive(api.LeaseKeepAliveRequest.create({ id }), {}),
       lease.leaseTimeToLive(api.LeaseTimeToLiveRequest.create({ id }), {}),
-    ].map((call) => call.then((answer) => answers.push(answer)));
+    ].map((call) =>
+      call.then((answer) => {
+        answers.push(answer);
+        return answer;
+      }),
+    );
     await put(next, "k", "2");
     await turns(3);
     expect(answers).toEqual([]);
 
     gates.get(name)?.open();
     all.network.partition([]);
-    await Promise.all(calls);
-    expect(answers).toMatchObject([{ ttl: 60 }, { grantedTtl: 60 }]);
+    expect(await Promise.all(calls)).toMatchObject([{ ttl: 60 }, { grantedTtl: 60 }]);
     expect(old.isLeader).toBe(false);
   } finally {
     for (const gate of gates.values()) gate.open();

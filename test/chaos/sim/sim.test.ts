@@ -17,8 +17,9 @@ describe("the simulator", () => {
     const report = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 10 } }, { verify: true });
     expect(report.violation).toBeUndefined();
     expect(report.answered).toBeGreaterThan(5);
-    // Once, and again when more has been written.
-    expect(report.checks.durability).toBeGreaterThan(1);
+    // Once, and again when more has been written, unless a rollback has suspended that check.
+    const isRolledBack = plan.faults.some(({ kind }) => kind === "roll-back");
+    expect(report.checks.durability).toBeGreaterThan(isRolledBack ? 0 : 1);
   });
 
   it("does the same twice, and in another process", { timeout: PATIENCE_MS }, async () => {
