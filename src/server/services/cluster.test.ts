@@ -14,6 +14,7 @@ function followerOf(answers: Error[]): ServiceCore {
   return {
     memberId: 1n,
     leader: LEADER,
+    tenure: new AbortController().signal,
     clock: {
       monotonicMs: () => 0,
       wallMs: () => 0,
