@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { atOnce } from "../base/steps.ts";
 import { RowList } from "./row-list.ts";
 
 const position = fc.tuple(fc.constantFrom(2, 3, 1023, 1024, 5000, 2 ** 40), fc.constantFrom(0, 1, 2, 2 ** 32 - 2));
@@ -27,4 +28,15 @@ test("it is a sorted set of positions, with a digest that does not depend on how
     }),
     { seed: 1 },
   );
+});
+
+test("a prepared revision appears only when it is added, and equals one that was added row by row", () => {
+  const [prepared, single] = [new RowList(), new RowList()];
+  for (const list of [prepared, single]) list.add(1030, 0);
+  const add = atOnce(prepared.prepare(1031, 5000));
+  expect([prepared.digest, prepared.has(1031, 0)]).toEqual([single.digest, false]);
+  add();
+  for (let sub = 0; sub < 5000; sub += 1) single.add(1031, sub);
+  expect(prepared.digest).toBe(single.digest);
+  expect([prepared.has(1030, 0), prepared.has(1031, 4999), prepared.has(1031, 5000)]).toEqual([true, true, false]);
 });

@@ -7,6 +7,7 @@
  * position that is still listed when the read ends, and `digest` describes the batches so far.
  */
 import { scramble } from "../base/scramble.ts";
+import { STEP_ITEMS, type Steps } from "../base/steps.ts";
 
 const PAGE_REVISIONS = 1024;
 const SUBS = 2 ** 32;
@@ -37,17 +38,33 @@ export class RowList {
 
   /** In any order. */
   add(main: number, sub: number): void {
-    const at = this.#pageFrom(main);
-    let page = this.#pages[at];
-    if (page === undefined || page.firstMain > main) {
-      page = { firstMain: main - (main % PAGE_REVISIONS), entries: [], isSorted: true, removed: 0 };
-      this.#pages.splice(at, 0, page);
-    }
+    const page = this.#pageFor(main);
     const { entries } = page;
     const entry = entryOf(page, main, sub);
     if (entries.length > 0 && entry < (entries[entries.length - 1] as number)) page.isSorted = false;
     entries.push(entry);
     this.#digest = (this.#digest + hashOf(main, sub)) | 0;
+  }
+
+  /**
+   * Computes the `count` positions of a large revision in steps, without changing the list. The
+   * returned function adds them. The list must not have that revision or a later one by then.
+   */
+  *prepare(main: number, count: number): Steps<() => void> {
+    const first = (main % PAGE_REVISIONS) * SUBS;
+    const entries: number[] = [];
+    let digest = 0;
+    for (let sub = 0; sub < count; sub += 1) {
+      if (sub > 0 && sub % STEP_ITEMS === 0) yield;
+      entries.push(first + sub);
+      digest = (digest + hashOf(main, sub)) | 0;
+    }
+    return () => {
+      if (count === 0) return;
+      const page = this.#pageFor(main);
+      page.entries = page.entries.concat(entries);
+      this.#digest = (this.#digest + digest) | 0;
+    };
   }
 
   /** Does nothing if the position is not listed. */
@@ -87,6 +104,16 @@ export class RowList {
       }
     }
     return false;
+  }
+
+  /** Creates the page if necessary. */
+  #pageFor(main: number): Page {
+    const at = this.#pageFrom(main);
+    const found = this.#pages[at];
+    if (found !== undefined && found.firstMain <= main) return found;
+    const page: Page = { firstMain: main - (main % PAGE_REVISIONS), entries: [], isSorted: true, removed: 0 };
+    this.#pages.splice(at, 0, page);
+    return page;
   }
 
   /** The index of the first page that ends after this revision. */

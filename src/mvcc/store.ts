@@ -35,6 +35,7 @@ import { ByteArena } from "../base/byte-arena.ts";
 import type { KeyString } from "../base/bytes.ts";
 import type { Revision } from "../base/ids.ts";
 import { Slicer } from "../base/slicer.ts";
+import { inSlices } from "../base/steps.ts";
 import { AnswerBudget } from "./answer-budget.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import type { ChangeList } from "./changes.ts";
@@ -477,7 +478,8 @@ export class MvccStore {
     this.#rows.open = txn;
     try {
       const response = await execute(txn);
-      return { batch: txn.rows, commit: () => this.#commitLong(txn, response) };
+      const listRows = await inSlices(this.#rows.list.prepare(this.#revision + 1, txn.changes.length), this.#slicer(options));
+      return { batch: txn.rows, commit: () => this.#commitLong(txn, response, listRows) };
     } catch (error) {
       const failure = executionError(error);
       // A rejected request has changed nothing. An interrupted one leaves partial changes in the
@@ -489,9 +491,10 @@ export class MvccStore {
     }
   }
 
-  #commitLong<Response>(txn: LongTxn, response: Response): ReturnType<Prepared<Response>["commit"]> {
+  #commitLong<Response>(txn: LongTxn, response: Response, listRows: () => void): ReturnType<Prepared<Response>["commit"]> {
     const { changes } = txn;
     this.#halfWay = undefined;
+    listRows();
     this.#publish(txn, changes, txn.rows);
     return { response, refusal: txn.refusal, events: changes, revision: this.#revision };
   }
@@ -682,6 +685,7 @@ export class MvccStore {
 
   #commit<Response>(txn: WriteTxn, response: Response, batch: BackendBatch): WriteOutcome<Response> {
     const { events } = txn;
+    for (let sub = 0, count = events.length; sub < count; sub += 1) this.#rows.list.add(this.#revision + 1, sub);
     this.#publish(txn, events, batch);
     return { response, events, revision: this.#revision };
   }
@@ -691,7 +695,6 @@ export class MvccStore {
     if (events.length === 0) return;
     this.#revision += 1;
     this.#bytesInUse += bytes;
-    for (let sub = 0, count = events.length; sub < count; sub += 1) this.#rows.list.add(this.#revision, sub);
     this.#recent.push(this.#revision, events, batch);
   }
 
