@@ -83,7 +83,7 @@ export const MISTAKE_SCENARIOS: readonly Scenario[] = [
       await mustRefuse(stage, cluster, third, "a wiped member with its old identity", /already been bootstrapped/);
       // The reference lets it in with an empty log: what it has promised before is forgotten.
       if (isOurs)
-        await mustRefuse(stage, cluster, third, "a wiped member that says that it joins", /Remove it from the cluster, add it again/, [
+        await mustRefuse(stage, cluster, third, "a wiped member that says that it joins", /Remove it from the cluster .*, add it again/, [
           ...["--initial-cluster-state", "existing"],
         ]);
       await load.progress(50);
