@@ -98,10 +98,15 @@ class MixedCluster {
   }
 
   async #catchUpBySnapshot(follower: Member): Promise<void> {
-    await this.#cluster.stop(follower);
-    await this.#load.progress(SNAPSHOT_WRITES);
-    await this.#cluster.start(follower);
-    await eventually(`${follower.name} applies a snapshot`, () => follower.process?.output().includes(RECEIVED_SNAPSHOT), DEADLINE_MS);
+    // The leader may still have the entries in its log. The follower then stays away for longer.
+    for (let attempt = 1; attempt <= 4; attempt += 1) {
+      await this.#cluster.stop(follower);
+      await this.#load.progress(attempt * SNAPSHOT_WRITES);
+      await this.#cluster.start(follower);
+      await this.#everyMemberServes();
+      if (follower.process?.output().includes(RECEIVED_SNAPSHOT) === true) return;
+    }
+    this.#stage.require(false, `${follower.name} never needed a snapshot`);
   }
 
   /** A member without data joins under a leader of the other version. */

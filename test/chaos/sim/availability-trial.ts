@@ -57,7 +57,12 @@ export async function runAvailabilityTrial(
       for (const probe of probes) probe.send();
     }
   };
-  await Promise.all(probes.map((probe) => probe.grant(ttl)));
+  // One slow grant must not leave the other probes' leases without keep-alives.
+  let isGranted = false;
+  void Promise.all(probes.map((probe) => probe.grant(ttl))).then(() => {
+    isGranted = true;
+  });
+  while (!isGranted) await probeFor(PROBE_INTERVAL * electionMs);
   await probeFor(electionMs);
   const story = `${kind} on ${victims.map(({ name }) => name).join(" ")} (leader ${world.leader?.name})`;
   world.trace("world", `trial for ${forMs} ms: ${story}`);
