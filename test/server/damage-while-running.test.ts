@@ -30,8 +30,8 @@ test("the scrub finds silent damage, and a single member rebuilds its store with
   const member = cluster.member("a");
   await member.services.maintenance.defragment(api.DefragmentRequest.create(), {});
   const { metrics } = member;
-  await eventually("a pass of the scrub", () => metrics.scrubPasses.value > 0);
-  expect(metrics.scrubBytes.value).toBeGreaterThan(0);
+  // The first pass may end before the store has a table.
+  await eventually("a pass of the scrub reads a table", () => metrics.scrubPasses.value > 0 && metrics.scrubBytes.value > 0);
   const before = member.server;
   const store = join(cluster.directory("a"), "member/snap/db");
   const table = join(store, readdirSync(store).find((name) => name.endsWith(".ldb")) as string);
