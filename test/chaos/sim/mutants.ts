@@ -64,10 +64,8 @@ const HUNTS: readonly Hunt[] = [
   { name: "snapshot-without-conf", part: "strange-leader" },
   { name: "learner-counted", plan: { ...changing, faults: [...DEATHS, ...PARTS] } },
   { name: "two-pending-confs", plan: { ...crowded, faults: [] } },
-  {
-    name: "no-own-term-check-before-conf",
-    plan: { ...crowded, faults: ["crash", "partition"], faultsEveryMs: 700 },
-  },
+  // The server waits for ReadIndex before it proposes a change, which hides this fault.
+  { name: "no-own-term-check-before-conf", part: "raft-cluster" },
   {
     name: "removed-keeps-campaigning",
     plan: { ...changing, faults: PARTS, settings: { preVote: false } },
