@@ -4,7 +4,7 @@ import { defineConfig } from "vitest/config";
  * What measures its whole process, or changes it for good, has one of its own. All other files run one after the other in a few processes, which share what they import: loading that
  * anew takes longer than most of them. So each closes what it has opened, and puts back what it has changed.
  */
-const ALONE = ["src/backend/level-slice.test.ts", "test/http/profiling.test.ts", "test/server/turn-work.test.ts"];
+const ALONE = ["src/backend/level-slice.test.ts", "test/serving/http/profiling.test.ts", "test/server/turn-work.test.ts"];
 
 export default defineConfig({
   test: {

@@ -4,4 +4,4 @@ import { endLike, runNode } from "./lib/child.mjs";
 import { prepare, ROOT, SERVER } from "./lib/setup.mjs";
 
 prepare();
-endLike(await runNode(["--import", "tsx", join(ROOT, "test/ctl/compare-run.ts"), "--server", SERVER, ...process.argv.slice(2)]));
+endLike(await runNode(["--import", "tsx", join(ROOT, "test/cli/ctl/compare-run.ts"), "--server", SERVER, ...process.argv.slice(2)]));

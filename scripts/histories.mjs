@@ -4,5 +4,5 @@ import { endLike, runNode } from "./lib/child.mjs";
 import { prepare, ROOT, SERVER } from "./lib/setup.mjs";
 
 prepare();
-const main = join(ROOT, "test/takeover/aged/main.ts");
+const main = join(ROOT, "test/backup/takeover/aged/main.ts");
 endLike(await runNode(["--import", "tsx", main, "--server", SERVER, ...process.argv.slice(2)]));

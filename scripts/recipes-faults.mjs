@@ -4,4 +4,4 @@ import { endLike, runNode } from "./lib/child.mjs";
 import { prepare, ROOT } from "./lib/setup.mjs";
 
 prepare();
-endLike(await runNode(["--import", "tsx", join(ROOT, "test/recipes/main.ts"), ...process.argv.slice(2)]));
+endLike(await runNode(["--import", "tsx", join(ROOT, "test/client/concurrency/main.ts"), ...process.argv.slice(2)]));

@@ -6,6 +6,6 @@ export type { LogFields, Logger } from "./base/logger.ts";
 export type { Random } from "./base/random.ts";
 // The types and helpers needed for `server.client`. The rest of the client is in `holdfast/client`.
 export { compare, type EtcdClient, type KeyValue, mayHaveHappened, op, type View, type WatchBatch, type Watcher } from "./client/index.ts";
-export type { ConfigProblem, EtcdConfig } from "./embed/index.ts";
+export type { ConfigProblem, EtcdConfig } from "./config/index.ts";
 export { ConfigError, startEtcd } from "./embed/start.ts";
 export type { EtcdServer, EtcdStatus } from "./embed/start-etcd.ts";

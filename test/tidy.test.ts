@@ -95,8 +95,8 @@ const ROWS = ["src/backend/row-spaces.ts"];
 /** What the console's page and the member say to each other. */
 const CONSOLE = ["src/console/contract.ts"];
 
-/** Imports in one direction. "types": only types. A path: only that file. "face": only what the root shows (its index, its contracts). */
-const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "face" | readonly string[]>>>> = {
+/** Imports in one direction. "types": only types. A path: only that file. "entry": only what the root shows (its index, its contracts). */
+const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "entry" | readonly string[]>>>> = {
   base: {},
   raft: { base: "all" },
   api: { base: "all", raft: "types" },
@@ -106,13 +106,11 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
   lease: { base: "all", api: "all", backend: ROWS },
   auth: { base: "all", api: "all", backend: [...ROWS, "src/backend/backend.ts"] },
   watch: { base: "all", api: "all", mvcc: "types" },
-  bolt: { base: "all" },
   console: {},
-  "etcd-files": { base: "all", api: "all", raft: "types", wal: ["src/wal/segment.ts"] },
+  "etcd-compat": { base: "all", api: "all", raft: "all", wal: ["src/wal/segment.ts"] },
   tls: { base: "all" },
-  grpc: { base: "all", tls: "face" },
-  "etcd-raft": { base: "all", api: "all", raft: "all", "etcd-files": "all" },
-  peer: { base: "all", raft: "all", api: "all", tls: "face", "etcd-files": "all", "etcd-raft": "all" },
+  grpc: { base: "all", tls: "entry" },
+  peer: { base: "all", raft: "all", api: "all", tls: "entry", "etcd-compat": "all" },
   server: {
     base: "all",
     raft: "all",
@@ -123,13 +121,13 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     lease: "all",
     auth: "all",
     watch: "all",
-    bolt: "all",
     peer: "all",
-    "etcd-files": "all",
-    "etcd-raft": "all",
+    "etcd-compat": "all",
     console: CONSOLE,
   },
+  config: { base: "all", tls: "all", peer: "types", server: "types" },
   backup: {
+    config: "all",
     base: "all",
     raft: "all",
     api: "all",
@@ -138,52 +136,69 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     mvcc: "all",
     lease: "all",
     auth: "all",
-    bolt: "all",
-    "etcd-files": "all",
-    "etcd-raft": "all",
+    "etcd-compat": "all",
     server: "all",
   },
   metrics: { base: "all", api: "all", peer: "types", server: "all" },
-  serving: { base: "all", api: "all", grpc: "face", tls: "face", metrics: "all", server: "face", console: CONSOLE },
-  client: { base: "all", api: "all", grpc: "face", tls: "face" },
+  serving: { base: "all", api: "all", grpc: "entry", tls: "entry", metrics: "all", server: "entry", console: CONSOLE },
+  client: { base: "all", api: "all", grpc: "entry", tls: "entry" },
   proxy: {
     base: "all",
     api: "all",
     watch: "all",
-    grpc: "face",
-    tls: "face",
+    grpc: "entry",
+    tls: "entry",
     metrics: "all",
-    serving: "face",
-    server: "face",
+    serving: "entry",
+    server: "entry",
     client: "all",
   },
   embed: {
+    config: "all",
     base: "all",
-    api: "face",
-    wal: "face",
-    backend: "face",
-    bolt: "face",
-    "etcd-files": "face",
-    tls: "face",
-    peer: "face",
-    server: "face",
-    backup: "face",
-    metrics: "face",
-    serving: "face",
-    client: "face",
+    api: "entry",
+    wal: "entry",
+    backend: "entry",
+    "etcd-compat": "entry",
+    tls: "entry",
+    peer: "entry",
+    server: "entry",
+    backup: "entry",
+    metrics: "entry",
+    serving: "entry",
+    client: "entry",
     console: CONSOLE,
   },
-  cli: { base: "all", api: "face", grpc: "face", server: "face", backup: "face", client: "face", proxy: "face", embed: "face" },
-  testing: { base: "all", api: "face", backend: "face", peer: "face", server: "face", client: "face", embed: "face" },
-  "": { base: "all", api: "face", server: "face", client: "face", embed: "face" },
+  cli: {
+    base: "all",
+    api: "entry",
+    grpc: "entry",
+    server: "entry",
+    backup: "entry",
+    client: "entry",
+    proxy: "entry",
+    config: "entry",
+    embed: "entry",
+  },
+  testing: {
+    base: "all",
+    api: "entry",
+    backend: "entry",
+    peer: "entry",
+    server: "entry",
+    client: "entry",
+    config: "entry",
+    embed: "entry",
+  },
+  "": { base: "all", api: "entry", server: "entry", client: "entry", config: "entry", embed: "entry" },
 };
 
 /**
- * `start-etcd.ts` and the `offline` files are loaded by themselves, so that reading a configuration does not load the server; and gRPC, so that the client runs where there
+ * `start-etcd.ts` and the offline tools are loaded by themselves, so that reading a configuration does not load the server; and gRPC, so that the client runs where there
  * is no Node, and what it needs for TLS; and the version strings, which `--version` prints without anything else.
  */
-const FACE =
-  /^src\/[^/]+\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|offline|offline-dry-run|offline-migrate|offline-salvage)\.ts$|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$/;
+const ENTRY_POINT =
+  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|console\/url)\.ts$|^src\/(backup\/tools|tls\/files)\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
 
 /** Which part may use which package. */
 const PACKAGES: Readonly<Record<string, RegExp>> = {
@@ -200,12 +215,12 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   "preact/hooks": /^src\/console\//,
   "@preact/signals": /^src\/console\//,
   diff: /^src\/console\//,
-  yaml: /^src\/(embed|cli)\//,
+  yaml: /^src\/(config|cli)\//,
 };
 
 const PURE_ROOTS = new Set(["raft", "mvcc", "lease", "watch"]);
 /** Files under `base` that touch the platform. */
-const PLATFORM_FILES = /^src\/base\/(bytes|[a-z0-9-]+-system)\.ts$/;
+const PLATFORM_FILES = /^src\/base\/(bytes\/bytes|system\/[a-z0-9-]+)\.ts$/;
 
 function describeImport({ from, target }: Import): string {
   return `${from} imports ${target}`;
@@ -228,7 +243,7 @@ describe("imports", () => {
       const rule = TABLE[own]?.[other];
       if (rule === undefined) return true;
       if (rule === "types") return !typesOnly && !isTest(from);
-      if (rule === "face") return !FACE.test(target);
+      if (rule === "entry") return !ENTRY_POINT.test(target);
       return rule !== "all" && !rule.includes(target);
     });
     expect(wrong.map(describeImport)).toEqual([]);
@@ -273,8 +288,13 @@ describe("sources", () => {
   });
 
   it("of the server take time and chance as arguments", () => {
-    const server = code.filter((path) =>
-      ["server", "serving", "peer", "backup", "bolt", "metrics", "tls", "grpc", "wal", "backend", "auth", "api"].includes(rootOf(path)),
+    // Certificates expire by the wall clock.
+    const server = code.filter(
+      (path) =>
+        !path.startsWith("src/tls/files/") &&
+        ["server", "serving", "peer", "backup", "etcd-compat", "metrics", "tls", "grpc", "wal", "backend", "auth", "api"].includes(
+          rootOf(path),
+        ),
     );
     expect(uses(server, /(?<![.#\w])(?:new Date\(\)|Date\.now\b|Math\.random\b|(?:setTimeout|setInterval)\(|performance\.now\b)/g)).toEqual(
       [],
@@ -282,7 +302,7 @@ describe("sources", () => {
   });
 
   it("listen to abort signals in the way that Node takes for no leak", () => {
-    const others = code.filter((path) => path !== "src/base/abort-listeners.ts" && rootOf(path) !== "console");
+    const others = code.filter((path) => path !== "src/base/async/abort-listeners.ts" && rootOf(path) !== "console");
     expect(uses(others, /\b(?:add|remove)EventListener\(/g)).toEqual([]);
   });
 

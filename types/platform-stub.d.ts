@@ -1,5 +1,5 @@
 /**
- * For tsconfig.pure.json, where Node's types are absent so that the pure roots cannot use them by accident. `src/base/bytes.ts` touches the platform in their
+ * For tsconfig.pure.json, where Node's types are absent so that the pure roots cannot use them by accident. `src/base/bytes/bytes.ts` touches the platform in their
  * stead; it is checked with the real types by tsconfig.json.
  */
 declare module "node:buffer" {

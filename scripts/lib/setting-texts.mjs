@@ -9,7 +9,7 @@ import { join } from "node:path";
 /** `built` holds what the compiler made. */
 export function writeSettingTexts(built) {
   const { buildSync } = createRequire(import.meta.url)("esbuild");
-  const options = { entryPoints: [join(built, "embed/settings.js")], bundle: true, platform: "node", format: "cjs", write: false };
+  const options = { entryPoints: [join(built, "config/settings.js")], bundle: true, platform: "node", format: "cjs", write: false };
   const [{ text }] = buildSync(options).outputFiles;
   const module = { exports: {} };
   new Function("module", "require", text)(module, createRequire(import.meta.url));
@@ -26,7 +26,7 @@ export function writeSettingTexts(built) {
     const comment = lines.map((line) => `     * ${line.replaceAll("*/", "*\\/")}\n`).join("");
     return `    /**\n${comment}     */\n    readonly ${keyOf(name)}?: OfSpec<(typeof SETTINGS)["${name}"], KindInputs> | undefined;\n`;
   });
-  const file = join(built, "embed/settings.d.ts");
+  const file = join(built, "config/settings.d.ts");
   const declarations = readFileSync(file, "utf8");
   const made = /export type SettingInputs = \{[\s\S]*?\n\};\n/;
   if (!made.test(declarations)) throw new Error(`${file} declares the settings in another way than this expects`);

@@ -7,15 +7,15 @@ const EXECUTABLE = join(ROOT, "src/cli/executable");
 
 /** What finds things beside itself in an installation has another form in the executable. */
 const REPLACED = {
-  "require-system.ts": join(EXECUTABLE, "require.ts"),
-  "installed-system.ts": join(EXECUTABLE, "installed.ts"),
+  "require.ts": join(EXECUTABLE, "require.ts"),
+  "installed.ts": join(EXECUTABLE, "installed.ts"),
   "thread-program.ts": join(EXECUTABLE, "thread.ts"),
 };
 
 const inExecutable = {
   name: "in-executable",
   setup({ onResolve, onLoad }) {
-    onResolve({ filter: /\/(require-system|installed-system|thread-program)\.ts$/ }, ({ path }) => ({
+    onResolve({ filter: /\/(system\/(require|installed)|thread-program)\.ts$/ }, ({ path }) => ({
       path: REPLACED[path.slice(path.lastIndexOf("/") + 1)],
     }));
     onLoad({ filter: /classic-level\/binding\.js$/ }, () => ({

@@ -7,7 +7,7 @@ import { settingLines } from "../../src/cli/help.ts";
 import { gateway } from "../../src/cli/proxy/gateway-command.ts";
 import { grpcProxy } from "../../src/cli/proxy/grpc-proxy-command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
-import { environmentVariableOf, SECTIONS, SETTING_NAMES, settingSpec } from "../../src/embed/index.ts";
+import { environmentVariableOf, SECTIONS, SETTING_NAMES, settingSpec } from "../../src/config/index.ts";
 
 const [version = ""] = process.argv.slice(2);
 

@@ -1,6 +1,6 @@
 /** A Range response with pre-encoded key-values, so that a million of them need no object each. */
 import { assert } from "../base/assert.ts";
-import { copyBytes } from "../base/bytes.ts";
+import { copyBytes } from "../base/bytes/bytes.ts";
 import type { KeyValue } from "./gen/kv.ts";
 import { RangeResponse, type ResponseHeader } from "./gen/rpc.ts";
 

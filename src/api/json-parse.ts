@@ -5,7 +5,7 @@
  * Valid input takes one pass. Invalid input is parsed again in the gateway's order, to get the same
  * error: first the whole value as plain JSON, then as a message.
  */
-import { latin1Bytes, latin1Text, utf8Bytes, utf8TextStrict } from "../base/bytes.ts";
+import { latin1Bytes, latin1Text, utf8Bytes, utf8TextStrict } from "../base/bytes/bytes.ts";
 import { type FieldPlan, type MessagePlan, planOf, subPlan } from "./json-plan.ts";
 import {
   base64Bytes,

@@ -1,5 +1,5 @@
 /** Parses integers and bytes from JSON like Go's protojson. Inputs are raw or unescaped text. */
-import { base64BytesLenient, EMPTY_BYTES } from "../base/bytes.ts";
+import { base64BytesLenient, EMPTY_BYTES } from "../base/bytes/bytes.ts";
 import type { FieldPlan } from "./json-plan.ts";
 import type { FieldDescriptor } from "./wire/message-type.ts";
 

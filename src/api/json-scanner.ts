@@ -1,4 +1,4 @@
-import { latin1Bytes, utf8TextStrict } from "../base/bytes.ts";
+import { latin1Bytes, utf8TextStrict } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { rpcError } from "./rpc-errors.ts";
 

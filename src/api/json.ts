@@ -2,7 +2,7 @@
  * The v3 JSON mapping as etcd's gateway does it: one value to a message, several values of a
  * stream, messages and errors to text.
  */
-import { latin1Bytes, latin1Text } from "../base/bytes.ts";
+import { latin1Bytes, latin1Text } from "../base/bytes/bytes.ts";
 import type { EtcdError } from "../base/errors.ts";
 import { isSpace, JsonScanner, unexpectedEof } from "./json-scanner.ts";
 import { messageTooLarge } from "./rpc-errors.ts";

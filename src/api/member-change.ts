@@ -1,5 +1,5 @@
 /** The encoding of membership changes inside Raft configuration changes, and of stored members. */
-import { concatBytes } from "../base/bytes.ts";
+import { concatBytes } from "../base/bytes/bytes.ts";
 import type { MemberId } from "../base/ids.ts";
 import { Member } from "./gen/index.ts";
 

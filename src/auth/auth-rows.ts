@@ -12,7 +12,7 @@ import { type MessageType, Role, User } from "../api/index.ts";
 import type { BackendRow } from "../backend/backend.ts";
 import { RowSpace } from "../backend/row-spaces.ts";
 import { assert } from "../base/assert.ts";
-import { copyBytes, crc32, utf8Bytes, utf8TextStrict } from "../base/bytes.ts";
+import { copyBytes, crc32, utf8Bytes, utf8TextStrict } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
 

@@ -17,9 +17,18 @@ import {
   UserAddOptions,
 } from "../api/index.ts";
 import type { BackendBatch, BackendRow } from "../backend/backend.ts";
-import { base64BytesLenient, compareBytes, copyBytes, EMPTY_BYTES, equalBytes, keyStringOf, utf8Bytes, utf8Text } from "../base/bytes.ts";
+import {
+  base64BytesLenient,
+  compareBytes,
+  copyBytes,
+  EMPTY_BYTES,
+  equalBytes,
+  keyStringOf,
+  utf8Bytes,
+  utf8Text,
+} from "../base/bytes/bytes.ts";
+import { endOf } from "../base/bytes/range-end.ts";
 import type { Revision } from "../base/ids.ts";
-import { endOf } from "../base/range-end.ts";
 import { type AuthImage, FIRST_AUTH_REVISION, readAuthRows, roleRow, roleRowKey, switchRow, userRow, userRowKey } from "./auth-rows.ts";
 import { type KeyInterval, pointInterval } from "./key-intervals.ts";
 import { byBytes, NameList } from "./name-list.ts";

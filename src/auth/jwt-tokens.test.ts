@@ -1,6 +1,6 @@
 import { createHmac, generateKeyPairSync, type KeyObject } from "node:crypto";
 import { describe, expect, it } from "vitest";
-import { utf8Bytes } from "../base/bytes.ts";
+import { utf8Bytes } from "../base/bytes/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
 import { JWT_METHODS, JwtKeyError, type JwtMethod, JwtTokens, type JwtTokensOptions } from "./jwt-tokens.ts";
 

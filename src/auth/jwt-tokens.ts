@@ -6,7 +6,7 @@
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import type * as Jose from "jose";
 import { rpcError } from "../api/index.ts";
-import { utf8Bytes, utf8TextStrict } from "../base/bytes.ts";
+import { utf8Bytes, utf8TextStrict } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Identity } from "./auth-store.ts";
 import type { TokenGrant, TokenProvider, TokenSecret } from "./tokens.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
+import { OPEN_END } from "../base/bytes/range-end.ts";
 import { seededRandom } from "../base/random.ts";
-import { OPEN_END } from "../base/range-end.ts";
 import { type KeyInterval, KeyIntervals, pointInterval } from "./key-intervals.ts";
 
 const key = (text: string): KeyString => text as KeyString;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compareBytes, utf8Bytes } from "../base/bytes.ts";
+import { compareBytes, utf8Bytes } from "../base/bytes/bytes.ts";
 import { seededRandom } from "../base/random.ts";
 import { byBytes, NameList } from "./name-list.ts";
 

@@ -1,5 +1,5 @@
 import type * as Bcrypt from "bcryptjs";
-import { requirePackage } from "../base/require-system.ts";
+import { requirePackage } from "../base/system/require.ts";
 import type { PasswordHasher } from "./passwords.ts";
 
 /**

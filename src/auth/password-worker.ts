@@ -1,9 +1,9 @@
 import type { Worker } from "node:worker_threads";
 import { rpcError } from "../api/index.ts";
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
-import { lateBuiltin } from "../base/builtin-system.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import { requireText } from "../base/require-system.ts";
+import { lateBuiltin } from "../base/system/builtin.ts";
+import { requireText } from "../base/system/require.ts";
 import type { PasswordHasher } from "./passwords.ts";
 
 /**

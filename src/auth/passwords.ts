@@ -2,7 +2,7 @@
  * Passwords are stored as bcrypt hashes in etcd's text format, so backups work in both directions.
  */
 import { rpcError } from "../api/index.ts";
-import { utf8Bytes } from "../base/bytes.ts";
+import { utf8Bytes } from "../base/bytes/bytes.ts";
 import type { Random } from "../base/random.ts";
 
 /**

@@ -5,9 +5,9 @@
  * generators, because there may be very many keys.
  */
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../api/index.ts";
-import { EMPTY_BYTES, type KeyString } from "../base/bytes.ts";
+import { STEP_ITEMS, type Steps } from "../base/async/steps.ts";
+import { EMPTY_BYTES, type KeyString } from "../base/bytes/bytes.ts";
 import { type LeaseId, NO_LEASE } from "../base/ids.ts";
-import { STEP_ITEMS, type Steps } from "../base/steps.ts";
 import type { Rights } from "./rights.ts";
 
 /** The lease information that the checks need. */

@@ -1,6 +1,6 @@
 import { type RpcErrorReason, rpcError } from "../api/index.ts";
-import { type KeyString, keyStringOf } from "../base/bytes.ts";
-import { endOf } from "../base/range-end.ts";
+import { type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
+import { endOf } from "../base/bytes/range-end.ts";
 import { type KeyInterval, KeyIntervals } from "./key-intervals.ts";
 
 /**

@@ -3,7 +3,7 @@
  * Node has none. LevelDB's locks belong to the process, which loses them when it closes any
  * descriptor of the file, for example while copying a directory. The two kinds exclude each other.
  */
-import { requireAddon } from "../base/require-system.ts";
+import { requireAddon } from "../base/system/require.ts";
 
 /** LevelDB takes its lock on this file of a directory before it looks at any other. */
 export const LOCK_FILE = "LOCK";

@@ -5,7 +5,7 @@
  */
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { equalBytes, latin1Text } from "../base/bytes.ts";
+import { equalBytes, latin1Text } from "../base/bytes/bytes.ts";
 import { BackendCorruptError, DataDirectoryLockedError } from "./errors.ts";
 import { LOG, TABLE } from "./level-format.ts";
 import { parseManifest } from "./level-manifest.ts";

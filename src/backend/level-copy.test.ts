@@ -6,7 +6,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { latin1Bytes, latin1Text } from "../base/bytes.ts";
+import { latin1Bytes, latin1Text } from "../base/bytes/bytes.ts";
 import type { Backend } from "./backend.ts";
 import { createBatch } from "./batch.ts";
 import { BackendCorruptError } from "./errors.ts";

@@ -4,7 +4,7 @@
  */
 import { copyFile, mkdir, readdir, symlink } from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { type KeyString, keyStringOf } from "../base/bytes.ts";
+import { type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import type { Backend } from "./backend.ts";
 import { createBatch } from "./batch.ts";
 import { BackendCorruptError } from "./errors.ts";

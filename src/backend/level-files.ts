@@ -5,8 +5,8 @@
 
 import { open, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { latin1Text } from "../base/bytes.ts";
-import { crc32c } from "../base/crc32c.ts";
+import { latin1Text } from "../base/bytes/bytes.ts";
+import { crc32c } from "../base/bytes/crc32c.ts";
 import {
   Cursor,
   entriesOf,

@@ -1,6 +1,6 @@
 /** What LevelDB's tables are made of: doc/table_format.md of LevelDB. */
-import { EMPTY_BYTES } from "../base/bytes.ts";
-import { crc32c } from "../base/crc32c.ts";
+import { EMPTY_BYTES } from "../base/bytes/bytes.ts";
+import { crc32c } from "../base/bytes/crc32c.ts";
 
 export const LOG = /^\d+\.log$/;
 export const TABLE = /\.(ldb|sst)$/;

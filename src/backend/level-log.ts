@@ -1,5 +1,5 @@
 /** The record format of LevelDB's logs and of its manifest: doc/log_format.md of LevelDB. */
-import { concatBytes } from "../base/bytes.ts";
+import { concatBytes } from "../base/bytes/bytes.ts";
 import { maskedSum, uint32 } from "./level-format.ts";
 
 const BLOCK_BYTES = 32_768;

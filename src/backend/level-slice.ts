@@ -4,7 +4,7 @@
  * not see that memory, so a naive scan would end with the whole store in memory.
  */
 import type { Level } from "level";
-import { EMPTY_BYTES } from "../base/bytes.ts";
+import { EMPTY_BYTES } from "../base/bytes/bytes.ts";
 import type { BackendRange, BackendRow } from "./backend.ts";
 
 const SLICE_BYTES = 512 << 10;

@@ -10,7 +10,7 @@
  * Example with nodes of two: inner ["a" -> leaf {a, b}, "c" -> leaf {c, d}]; appending "e" makes a
  * new last leaf {e} instead of halving {c, d}, so that a store filled in order has full nodes.
  */
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 
 const NODE_MAX = 64;
 /**

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { amount } from "../../test/support/amounts.ts";
 import { describeBackend } from "../../test/support/backend.contract.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { seededRandom } from "../base/random.ts";
 import { type Backend, BackendClosedError, BackendFailedError, createBatch, MemoryBackend, MemoryStorage } from "./index.ts";
 import { MemoryTree, TreeCursor, type TreeSnapshot, treeGet } from "./memory-tree.ts";

@@ -4,9 +4,9 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { bytesOfKey, copyBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes.ts";
-import { nextTurn } from "../base/next-turn-system.ts";
+import { bytesOfKey, copyBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import type { Random } from "../base/random.ts";
+import { nextTurn } from "../base/system/next-turn.ts";
 import type { Backend, BackendBatch, BackendIterator, BackendRange, BackendRow } from "./backend.ts";
 import { BackendClosedError, BackendFailedError } from "./errors.ts";
 import { MemoryTree, TreeCursor, type TreeSnapshot } from "./memory-tree.ts";

@@ -8,7 +8,7 @@
  * revisions never overlap. Rarely written rows therefore sort before the revisions, and the link
  * row of each batch sorts among them.
  */
-import { readUint64, writeUint32, writeUint64 } from "../base/big-endian.ts";
+import { readUint64, writeUint32, writeUint64 } from "../base/bytes/big-endian.ts";
 import type { Revision } from "../base/ids.ts";
 
 export const RowSpace = {

@@ -3,7 +3,7 @@
  * (views.ts). That is harmless until a compaction moves only one of the tables. LevelDB reports the
  * first and last key of each table, and rewriting such a row supersedes both versions.
  */
-import { latin1Bytes } from "../base/bytes.ts";
+import { latin1Bytes } from "../base/bytes/bytes.ts";
 
 const LEVEL = /^--- level (\d+) ---$/;
 /** Number and size, then the first and the last key, each with its sequence number and kind. */

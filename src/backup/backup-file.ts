@@ -3,11 +3,11 @@
  * database, usually followed by its SHA-256.
  */
 import { createHash } from "node:crypto";
-import { equalBytes, keyStringOf, utf8Text } from "../base/bytes.ts";
-import { crc32c } from "../base/crc32c.ts";
+import { equalBytes, keyStringOf, utf8Text } from "../base/bytes/bytes.ts";
+import { crc32c } from "../base/bytes/crc32c.ts";
+import { hashOfText, LargeMap } from "../base/collections/large-map.ts";
 import type { Revision } from "../base/ids.ts";
-import { hashOfText, LargeMap } from "../base/large-map.ts";
-import { BoltFile, type BoltSource } from "../bolt/reader.ts";
+import { BoltFile, type BoltSource } from "../etcd-compat/bolt/reader.ts";
 import { HistoryHash, parseRevisionKey, type RevisionHash } from "../mvcc/index.ts";
 import { BackupRefusedError, compactionOf, SMALL_BUCKET_BYTES_MAX } from "../server/snapshots/database-contents.ts";
 import { META_KEYS } from "../server/snapshots/etcd-records.ts";

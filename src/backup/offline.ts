@@ -5,13 +5,13 @@
 import type * as api from "../api/index.ts";
 import { decodeMemberChange } from "../api/member-change.ts";
 import type { Backend } from "../backend/index.ts";
-import { latin1Text } from "../base/bytes.ts";
+import { latin1Text } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Disk } from "../base/disk.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { hexId, type Revision } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
-import type { BoltSource } from "../bolt/index.ts";
+import type { BoltSource } from "../etcd-compat/bolt/index.ts";
 import type { RevisionHash } from "../mvcc/index.ts";
 import { decodeConfChange, type Entry } from "../raft/index.ts";
 import { decodeRaftRequest, type RaftRequest } from "../server/consensus/raft-request.ts";

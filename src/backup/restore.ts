@@ -7,14 +7,14 @@
 import { encodeMemberChange, type MemberRecord } from "../api/member-change.ts";
 import { CLUSTER_VERSION, compareMinor } from "../api/versions.ts";
 import type { Backend } from "../backend/index.ts";
-import { equalBytes, utf8Text } from "../base/bytes.ts";
+import { equalBytes, utf8Text } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Disk } from "../base/disk.ts";
 import { makeDurableDirectories } from "../base/durable-directory.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { type ClusterId, compareIds, type MemberId, NO_MEMBER, type Revision } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
-import { BoltFile, type BoltSource } from "../bolt/reader.ts";
+import { BoltFile, type BoltSource } from "../etcd-compat/bolt/reader.ts";
 import { type ConfState, type Entry, encodeConfChange } from "../raft/index.ts";
 import type { ServerConfig, ServerPorts } from "../server/config.ts";
 import { readBack } from "../server/snapshots/check-new-store.ts";

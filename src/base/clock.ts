@@ -7,7 +7,7 @@ export interface Timer {
 /** Longest wait of a timer, in ms. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** The only source of time. Implementations: `clock-system.ts` and the simulator's. */
+/** The only source of time. Implementations: `system/clock.ts` and the simulator's. */
 export interface Clock {
   /**
    * Fractional milliseconds from an arbitrary start. It never decreases, and keeps running during

@@ -7,7 +7,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { resolve, sep } from "node:path";
 import { createInterface } from "node:readline";
-import { installedFile } from "../base/installed-system.ts";
+import { installedFile } from "../base/system/installed.ts";
 
 interface Member {
   readonly name: string;

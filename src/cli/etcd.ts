@@ -1,8 +1,8 @@
 /** The server as a process: `holdfast [flags]`. */
 import { openSync, readFileSync } from "node:fs";
 import { pino } from "pino";
-import { systemClock } from "../base/clock-system.ts";
-import { installedFile } from "../base/installed-system.ts";
+import { systemClock } from "../base/system/clock.ts";
+import { installedFile } from "../base/system/installed.ts";
 import { createLogger } from "./log.ts";
 import { ownerText } from "./owner-text.ts";
 import { RotatingFile } from "./rotating-file.ts";

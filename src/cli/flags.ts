@@ -15,7 +15,7 @@ import {
   settingSpec,
   successorOf,
   ValueError,
-} from "../embed/index.ts";
+} from "../config/index.ts";
 
 /** A command line that cannot be read. One line for stderr, exit status 2. */
 export class UsageError extends Error {}

@@ -4,8 +4,8 @@
  * member with a small heap therefore ran one every 200 writes of 8 KB, which took a quarter of its
  * CPU time. A fixed allowance that is independent of the heap size makes them rare.
  */
-import { lateBuiltin } from "../base/builtin-system.ts";
-import { memoryBytes } from "../base/memory-system.ts";
+import { lateBuiltin } from "../base/system/builtin.ts";
+import { memoryBytes } from "../base/system/memory.ts";
 
 /**
  * The allowance between two collections: this many bytes, or 1/ROOM_SHARE of memory if that is

@@ -1,12 +1,5 @@
-import {
-  describeFeatureGates,
-  environmentVariableOf,
-  formatDurationMs,
-  SECTIONS,
-  SETTING_NAMES,
-  type SettingName,
-  settingSpec,
-} from "../embed/index.ts";
+import { formatDurationMs } from "../base/text/go-duration.ts";
+import { describeFeatureGates, environmentVariableOf, SECTIONS, SETTING_NAMES, type SettingName, settingSpec } from "../config/index.ts";
 
 /** The text of `--help`: every flag by section, with its default. */
 export function helpText(): string {

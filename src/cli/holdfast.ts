@@ -5,7 +5,7 @@
  * threads, whose size is read when it is first used. The disk's calls (log, store) share that pool.
  */
 import { createRequire } from "node:module";
-import { lateBuiltin } from "../base/builtin-system.ts";
+import { lateBuiltin } from "../base/system/builtin.ts";
 import { enableCompileCache, flushCompileCache } from "./compile-cache.ts";
 import { collectRarely } from "./gc-tuning.ts";
 

@@ -4,7 +4,7 @@
  */
 import { type DestinationStream, multistream, pino } from "pino";
 import type { LogFields, Logger } from "../base/logger.ts";
-import type { ResolvedConfig } from "../embed/index.ts";
+import type { ResolvedConfig } from "../config/index.ts";
 
 /** A logger with the `fatal` level, which only a standalone process uses. */
 export interface ProcessLogger extends Logger {

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { processors } from "../base/processors-system.ts";
+import { processors } from "../base/system/processors.ts";
 import { withOwnProcessDefaults } from "./own-process.ts";
 
 const LARGE = { processors: 64, memoryBytes: 64e9, sharesPorts: true };

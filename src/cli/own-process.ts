@@ -2,9 +2,9 @@
  * Defaults that apply when the member has its own process. An embedding program must opt in to
  * each.
  */
-import { memoryBytes } from "../base/memory-system.ts";
-import { processors } from "../base/processors-system.ts";
-import { canReusePort, type EtcdConfig, settingSpec } from "../embed/index.ts";
+import { memoryBytes } from "../base/system/memory.ts";
+import { processors } from "../base/system/processors.ts";
+import { canReusePort, type EtcdConfig, settingSpec } from "../config/index.ts";
 
 /**
  * For each thread that serves clients: the member's own thread, the store and the garbage collector

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { LogRotation } from "../embed/index.ts";
+import type { LogRotation } from "../config/index.ts";
 import { RotatingFile } from "./rotating-file.ts";
 
 let directory: string;

@@ -7,7 +7,7 @@ import { closeSync, createReadStream, createWriteStream, fstatSync, openSync, re
 import { basename, dirname, extname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
-import type { LogRotation } from "../embed/index.ts";
+import type { LogRotation } from "../config/index.ts";
 
 const DAY_MS = 86_400_000;
 const MODE = 0o600;

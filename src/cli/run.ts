@@ -2,26 +2,24 @@
  * Runs the server command, from parsing its arguments to its exit. All dependencies are injected.
  */
 
+import { settlesWithin } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError } from "../base/errors.ts";
-import { settlesWithin } from "../base/waiting.ts";
+import { SYSTEM_TEXTS, systemText } from "../base/text/system-errors.ts";
 import {
   ADVERTISE_REQUIRED,
   ConfigError,
   type ConfigProblem,
-  consoleMode,
-  consoleUrl,
   type EtcdConfig,
   type LogRotation,
   parseConfigFile,
   type ResolvedConfig,
   resolveConfig,
   type SettingName,
-  SYSTEM_TEXTS,
-  systemText,
   toConfig,
   withEtcdAdvertiseDefaults,
-} from "../embed/index.ts";
+} from "../config/index.ts";
+import { consoleMode, consoleUrl } from "../embed/console/url.ts";
 import { parseCommandLine, readEnvironment, UsageError } from "./flags.ts";
 import { helpText } from "./help.ts";
 import { createLogger, type ProcessLogger } from "./log.ts";

@@ -1,5 +1,5 @@
 /** Where a domain's SRV records say that clients are served. */
-import { resolveSrv } from "../base/srv-records-system.ts";
+import { resolveSrv } from "../base/system/srv-records.ts";
 
 const SERVICES = [
   { name: "etcd-client-ssl", scheme: "https" },

@@ -1,5 +1,5 @@
 import { SERVER_VERSION } from "../api/versions.ts";
-import { buildCommit, HOLDFAST_VERSION } from "../base/build-info-system.ts";
+import { buildCommit, HOLDFAST_VERSION } from "../base/system/build-info.ts";
 
 /** Four lines like etcd's, of which programs read the first. */
 export function versionText(): string {

@@ -1,5 +1,5 @@
 /** Codecs convert keys and values between bytes and application types. */
-import { copyBytes, utf8Bytes, utf8TextStrict } from "../base/bytes.ts";
+import { copyBytes, utf8Bytes, utf8TextStrict } from "../base/bytes/bytes.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
 import { isStandardSchema, type StandardSchema, withSchema } from "./schema.ts";
 

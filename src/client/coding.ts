@@ -3,7 +3,7 @@
  * range selection.
  */
 import * as api from "../api/index.ts";
-import { concatBytes, copyBytes, EMPTY_BYTES, utf8Bytes } from "../base/bytes.ts";
+import { concatBytes, copyBytes, EMPTY_BYTES, utf8Bytes } from "../base/bytes/bytes.ts";
 import { type Codec, decoderOf } from "./codec.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
 import { CodecByKey } from "./typed-keys.ts";

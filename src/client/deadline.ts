@@ -4,10 +4,10 @@
  */
 
 import { rpcError } from "../api/index.ts";
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
+import * as waiting from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import type { EtcdError } from "../base/errors.ts";
-import * as waiting from "../base/waiting.ts";
 import type { Ending } from "./ending.ts";
 import { canceledError } from "./errors.ts";
 

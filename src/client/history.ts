@@ -6,7 +6,7 @@
  * caught up, so the client sends progress requests. That requires a full-duplex transport.
  */
 import * as api from "../api/index.ts";
-import { keyStringOf } from "../base/bytes.ts";
+import { keyStringOf } from "../base/bytes/bytes.ts";
 import type { Coding, KeyInput, KeyRange, KeyValue } from "./coding.ts";
 import { type CallOptions, Deadline, pause } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";

@@ -5,8 +5,8 @@
  */
 
 import * as api from "../api/index.ts";
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
-import { utf8Bytes } from "../base/bytes.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
+import { utf8Bytes } from "../base/bytes/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
 import { BadAnswerError, canceledError, errorOfAnswer, InvalidUseError, UnavailableError } from "./errors.ts";
 import { type ClosableFetch, fetchOver, hasHttps } from "./https-fetch.ts";

@@ -2,7 +2,7 @@
  * A `fetch` for `https://` endpoints on Node. It trusts the same CAs as the other transports and
  * accepts custom certificates. Browsers handle TLS themselves.
  */
-import { builtin } from "../base/builtin-system.ts";
+import { builtin } from "../base/system/builtin.ts";
 import { portableClock } from "./clock.ts";
 import { InvalidUseError } from "./errors.ts";
 import type { ByteReader, Fetch } from "./http.ts";

@@ -1,5 +1,5 @@
 /** Splits a streamed body into lines. */
-import { concatBytes } from "../base/bytes.ts";
+import { concatBytes } from "../base/bytes/bytes.ts";
 import { BadAnswerError } from "./errors.ts";
 import type { ByteReader } from "./http.ts";
 

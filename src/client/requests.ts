@@ -1,6 +1,6 @@
 /** Builds KV requests from call options. */
 import * as api from "../api/index.ts";
-import { EMPTY_BYTES } from "../base/bytes.ts";
+import { EMPTY_BYTES } from "../base/bytes/bytes.ts";
 import { leaseId } from "./checked-options.ts";
 import type { Coding, KeyInput, KeySelection, ValueInput } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";

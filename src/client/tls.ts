@@ -2,7 +2,7 @@
 import { GrpcCode } from "../base/errors.ts";
 import { ClientError } from "./errors.ts";
 
-export type { TlsOptions as ClientTls } from "../base/tls-options.ts";
+export type { TlsOptions as ClientTls } from "../base/net/tls-options.ts";
 
 /**
  * The client rejected the server's certificate, or the server rejected the client's. Nothing was

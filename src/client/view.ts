@@ -3,8 +3,8 @@
  * revision.
  */
 import * as api from "../api/index.ts";
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
-import { compareBytes, copyBytes, type KeyString, keyStringOf, utf8Text } from "../base/bytes.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
+import { compareBytes, copyBytes, type KeyString, keyStringOf, utf8Text } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Coding, KeyInput, KeyRange, KeySelection, KeyValue } from "./coding.ts";
 import { type CallOptions, Deadline, pause } from "./deadline.ts";

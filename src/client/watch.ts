@@ -1,7 +1,7 @@
 /** A watch as an async iterable of batches. Each batch holds one or more complete revisions. */
 
 import * as api from "../api/index.ts";
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { Coding, KeyInput, KeySelection, KeyValue } from "./coding.ts";
 import { BadAnswerError, canceledError } from "./errors.ts";

@@ -1,8 +1,8 @@
 import { readFile } from "node:fs/promises";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError } from "../base/errors.ts";
+import { type AuthTokens, ConfigError } from "../config/config.ts";
 import { JwtTokens, noTokens, type TokenProvider } from "../server/index.ts";
-import { type AuthTokens, ConfigError } from "./config.ts";
 
 /**
  * Creates the token provider. Undefined for simple tokens, which the server provides itself.

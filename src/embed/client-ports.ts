@@ -2,9 +2,9 @@
 import type { Socket } from "node:net";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
+import type { ListenUrl } from "../config/config.ts";
 import { ClientPort, type ClientPortOptions, type ConnectionLimit, type GrpcServer, type HttpApp, http2Handler } from "../serving/index.ts";
 import type { TlsIdentity, TlsRefusal } from "../tls/index.ts";
-import type { ListenUrl } from "./config.ts";
 
 export interface ClientPortParts {
   readonly clock: Clock;

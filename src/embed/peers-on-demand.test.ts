@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { systemClock } from "../base/clock-system.ts";
 import type { ClusterId, MemberId } from "../base/ids.ts";
+import { systemClock } from "../base/system/clock.ts";
 import { MemoryNetwork, type PeerHandlers, type PeerTransport } from "../peer/index.ts";
 import { PeersOnDemand } from "./peers-on-demand.ts";
 

@@ -7,18 +7,23 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { SERVER_VERSION } from "../api/versions.ts";
 import { DirectoryLostError, LevelBackend, MemoryBackend, systemFileLocks } from "../backend/index.ts";
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
+import { lockForMember } from "../backend/lock-wait.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import type { Clock } from "../base/clock.ts";
-import { systemClock } from "../base/clock-system.ts";
-import { descriptorLimit, openDescriptors } from "../base/descriptors-system.ts";
 import type { Disk } from "../base/disk.ts";
-import { systemDisk } from "../base/disk-system.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import { type Logger, silentLogger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
-import { systemRandom } from "../base/random-system.ts";
+import { systemClock } from "../base/system/clock.ts";
+import { descriptorLimit, openDescriptors } from "../base/system/descriptors.ts";
+import { systemDisk } from "../base/system/disk.ts";
+import { systemRandom } from "../base/system/random.ts";
 import { type EtcdClient, localClient } from "../client/index.ts";
+import { localAddressOf } from "../config/addresses.ts";
+import { type EtcdConfig, type ListenUrl, type ResolvedConfig, resolveConfig, withBoundPorts } from "../config/config.ts";
+import { listFeatures } from "../config/feature-gates.ts";
+import { isSecure, parseUrl } from "../config/urls.ts";
 import { bindMetrics, metricsObserver, ServerMetrics } from "../metrics/index.ts";
 import type { FetchOptions, HttpPeerTransport, PeerObserver, PeerTransport } from "../peer/index.ts";
 import {
@@ -52,14 +57,10 @@ import {
 import type { TlsIdentity } from "../tls/index.ts";
 import { openTokens } from "./auth-tokens.ts";
 import { addressOf, boundUrl, byAddress, clientPort, handOver, portTls } from "./client-ports.ts";
-import { type EtcdConfig, type ListenUrl, type ResolvedConfig, resolveConfig, withBoundPorts } from "./config.ts";
-import { localAddressOf } from "./config-addresses.ts";
 import type { ConsoleRecorder } from "./console/recorder.ts";
 import { consoleMode, consoleUrl } from "./console/url.ts";
 import { discoverCluster, type InitialCluster } from "./discovery/index.ts";
-import { listFeatures } from "./feature-gates.ts";
 import { LeaderChanges } from "./leader-changes.ts";
-import { lockForMember } from "./lock-wait.ts";
 import { PeersOnDemand } from "./peers-on-demand.ts";
 import { closeFilesToOthers, makeFilesPrivate, warnOfOpenDirectories } from "./private-files.ts";
 import { readyWithin } from "./ready.ts";
@@ -67,7 +68,6 @@ import { Supervisor } from "./supervisor.ts";
 import { refusingServices, switchingHealth, switchingServices } from "./switching-services.ts";
 import { needsTakeover, takeOverEtcd, takeoverHealth } from "./take-over.ts";
 import type { ClientThreads } from "./thread/client-threads.ts";
-import { isSecure, parseUrl } from "./urls.ts";
 
 /**
  * The state of a member. Apart from "ready", "closing" and "closed":
@@ -353,7 +353,7 @@ class Member implements EtcdServer {
     for (const notice of this.#config.notices) this.#logger[notice.level](notice.fields, notice.message);
     this.#tokens = await openTokens(this.#config.authTokens, this.#clock);
     if (this.#config.tls.client !== undefined || this.#config.tls.peer !== undefined) {
-      const { client, peer } = await (await import("./tls/open.ts")).openTls(this.#config, this.#logger);
+      const { client, peer } = await (await import("../config/open-tls.ts")).openTls(this.#config, this.#logger);
       this.#clientIdentity = client;
       this.#peerIdentity = peer;
     }

@@ -6,19 +6,19 @@
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { SERVER_VERSION } from "../api/versions.ts";
-import { systemClock } from "../base/clock-system.ts";
-import { systemDisk } from "../base/disk-system.ts";
+import { pause } from "../base/async/waiting.ts";
 import { silentLogger } from "../base/logger.ts";
-import { systemRandom } from "../base/random-system.ts";
-import { pause } from "../base/waiting.ts";
+import { systemClock } from "../base/system/clock.ts";
+import { systemDisk } from "../base/system/disk.ts";
+import { systemRandom } from "../base/system/random.ts";
 import type { Credentials } from "../client/index.ts";
+import { ConfigError, type EtcdConfig, resolveConfig } from "../config/config.ts";
+import { openTls } from "../config/open-tls.ts";
 import { createHttpPeerTransport } from "../peer/index.ts";
 import { holdsMember } from "../server/index.ts";
-import { ConfigError, type EtcdConfig, resolveConfig } from "./config.ts";
 import { clientTlsOf, OtherMembers } from "./joining/other-members.ts";
 import { findPlace } from "./joining/place.ts";
 import { type EtcdServer, type StartOptions, startEtcd } from "./start-etcd.ts";
-import { openTls } from "./tls/open.ts";
 
 /**
  * The time limit for leaving. Process managers typically allow about ten seconds for a shutdown.

@@ -1,8 +1,8 @@
 /** The public `startEtcd`. The server code is loaded on the first call, not on import. */
-import type { EtcdConfig } from "./config.ts";
+import type { EtcdConfig } from "../config/config.ts";
 import type { EtcdServer, StartOptions } from "./start-etcd.ts";
 
-export { ConfigError } from "./config-error.ts";
+export { ConfigError } from "../config/config-error.ts";
 
 /**
  * Starts a member. Resolves when its ports are bound, before it is ready. Await `server.ready`

@@ -6,7 +6,7 @@ import { SERVER_VERSION } from "../api/versions.ts";
 import { systemFileLocks } from "../backend/index.ts";
 import type { Disk } from "../base/disk.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import { findEtcdFiles } from "../etcd-files/index.ts";
+import { findEtcdFiles } from "../etcd-compat/files/index.ts";
 import { BootstrapError, type ServerConfig, type ServerPorts, type Services } from "../server/index.ts";
 import { refusingServices } from "./switching-services.ts";
 

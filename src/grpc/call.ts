@@ -1,8 +1,8 @@
 /** One gRPC call on one HTTP/2 stream: its messages in both directions and its final status. */
 
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
-import { utf8Text } from "../base/bytes.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
+import { utf8Text } from "../base/bytes/bytes.ts";
 import type { Failure } from "./failure.ts";
 import { type Codec, MessageReader } from "./framing.ts";
 

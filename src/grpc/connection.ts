@@ -5,7 +5,7 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { connect as connectSocket, type Socket } from "node:net";
 import type { Clock, Timer } from "../base/clock.ts";
-import type { TlsOptions } from "../base/tls-options.ts";
+import type { TlsOptions } from "../base/net/tls-options.ts";
 import { type Address, authorityOf } from "./address.ts";
 import { GrpcCall } from "./call.ts";
 import type { Failure } from "./failure.ts";

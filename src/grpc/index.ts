@@ -4,7 +4,7 @@
  * messages.
  */
 
-export type { TlsOptions } from "../base/tls-options.ts";
+export type { TlsOptions } from "../base/net/tls-options.ts";
 export { type Address, addressOf, authorityOf, CLIENT_PORT } from "./address.ts";
 export type { GrpcCall } from "./call.ts";
 export { type CallOptions, Connection, type ConnectionOptions, KEEPALIVE_MIN_MS } from "./connection.ts";

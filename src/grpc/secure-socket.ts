@@ -1,7 +1,7 @@
 /** TLS client sockets. */
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "../base/clock.ts";
-import type { TlsOptions } from "../base/tls-options.ts";
+import type { TlsOptions } from "../base/net/tls-options.ts";
 import { connectSecurely } from "../tls/connect.ts";
 
 export interface SocketPlace {

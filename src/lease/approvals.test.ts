@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { Approvals } from "./approvals.ts";
 
 const below = (end: string) => ({ mayWriteKey: (key: KeyString) => key < end });

@@ -3,7 +3,7 @@
  * keep-alive both require that, and checking a million keys per keep-alive would block the member.
  * A cached result stays valid until a key is attached that the permissions do not cover.
  */
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 
 /** An immutable set of permissions. */
 export interface KeyGuard {

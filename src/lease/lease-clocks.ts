@@ -1,7 +1,7 @@
 import { assert } from "../base/assert.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
+import type { LargeMap } from "../base/collections/large-map.ts";
 import type { LeaseId } from "../base/ids.ts";
-import type { LargeMap } from "../base/large-map.ts";
 import type { Approvals } from "./approvals.ts";
 import { CheckpointSchedule } from "./checkpoint.ts";
 import { ExpiryHeap } from "./expiry-heap.ts";

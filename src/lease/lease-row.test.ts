@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { hexText } from "../base/bytes.ts";
+import { hexText } from "../base/bytes/bytes.ts";
 import type { LeaseId } from "../base/ids.ts";
 import { seededRandom } from "../base/random.ts";
 import { CorruptLeaseRowError, decodeLeaseRow, encodeLeaseRow, LEASE_ROWS, LEASE_TTL_SECONDS_MAX, leaseRowKey } from "./lease-row.ts";

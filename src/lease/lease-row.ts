@@ -9,7 +9,7 @@
 
 import { RowSpace } from "../backend/row-spaces.ts";
 import { assert } from "../base/assert.ts";
-import { crc32 } from "../base/bytes.ts";
+import { crc32 } from "../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { hexId, type LeaseId } from "../base/ids.ts";
 

@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { seeds } from "../../test/support/amounts.ts";
 import { faultsIn, importFaulty } from "../../test/support/faulty-code.ts";
 import { verifying } from "../../test/support/verifying.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { type LeaseId, NO_LEASE } from "../base/ids.ts";
 import { type Random, seededRandom } from "../base/random.ts";
 import { decodeLeaseRow, encodeLeaseRow, leaseRowKey } from "./lease-row.ts";

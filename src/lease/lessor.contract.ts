@@ -2,10 +2,11 @@
  * The lessor's interface: leases, their attached keys and, on the leader only, their expiry.
  * `lessor.ts` implements it.
  */
-import type { KeyString } from "../base/bytes.ts";
+
+import type { Slicer } from "../base/async/slicer.ts";
+import type { Steps } from "../base/async/steps.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import type { LeaseId } from "../base/ids.ts";
-import type { Slicer } from "../base/slicer.ts";
-import type { Steps } from "../base/steps.ts";
 import type { Approvals } from "./approvals.ts";
 
 export interface LeaseCheckpointItem {

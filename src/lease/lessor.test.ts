@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { importFaulty } from "../../test/support/faulty-code.ts";
 import { verifying } from "../../test/support/verifying.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
 import { type LeaseId, NO_LEASE } from "../base/ids.ts";
 import { LEASE_TTL_SECONDS_MAX } from "./lease-row.ts";

@@ -12,11 +12,11 @@
  */
 import { LeaseExistsError, LeaseNotFoundError, rpcError } from "../api/index.ts";
 import { assert, verify } from "../base/assert.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { Slicer } from "../base/async/slicer.ts";
+import { atOnce, mapInSteps, STEP_ITEMS, type Steps, sortedInSteps } from "../base/async/steps.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
+import { hashOfId, hashOfText, LargeMap } from "../base/collections/large-map.ts";
 import { type LeaseId, NO_LEASE } from "../base/ids.ts";
-import { hashOfId, hashOfText, LargeMap } from "../base/large-map.ts";
-import type { Slicer } from "../base/slicer.ts";
-import { atOnce, mapInSteps, STEP_ITEMS, type Steps, sortedInSteps } from "../base/steps.ts";
 import { Approvals } from "./approvals.ts";
 import { Lease, LeaseClocks, scheduleCheckpoint, scheduleOf } from "./lease-clocks.ts";
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "./lease-row.ts";

@@ -8,9 +8,9 @@
  */
 import type * as PromClient from "prom-client";
 import { ALL_METHODS, type WatchResponse } from "../api/index.ts";
-import { buildCommit, HOLDFAST_VERSION } from "../base/build-info-system.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
-import { requirePackage } from "../base/require-system.ts";
+import { buildCommit, HOLDFAST_VERSION } from "../base/system/build-info.ts";
+import { requirePackage } from "../base/system/require.ts";
 import type { PeerObserver, SnapshotEvent } from "../peer/observer.ts";
 import { type ProcessFacts, ProcessReader, processFamilies } from "./process.ts";
 import { RpcCounterFamily, RpcHandledFamily, RpcSecondsFamily, type RpcSeries, type RpcShape, rpcSeriesOf } from "./rpc.ts";

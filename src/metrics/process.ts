@@ -4,7 +4,7 @@
  */
 import { readFile } from "node:fs/promises";
 import { performance } from "node:perf_hooks";
-import { openDescriptors } from "../base/descriptors-system.ts";
+import { openDescriptors } from "../base/system/descriptors.ts";
 import type { Gauge, MetricFamily } from "./text.ts";
 
 /** Values that come from `/proc` stay 0 on systems without it. */

@@ -3,7 +3,7 @@
  * memory. etcd also fails a response that exceeds the gRPC message limit.
  */
 import { answerTooLarge } from "../api/index.ts";
-import { MESSAGE_BYTES_MAX } from "../base/message-limits.ts";
+import { MESSAGE_BYTES_MAX } from "../base/net/message-limits.ts";
 
 /** Memory overhead per key-value. */
 export const PAIR_OVERHEAD_BYTES = 160;

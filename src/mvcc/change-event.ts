@@ -1,5 +1,5 @@
 import type { KeyValue } from "../api/index.ts";
-import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../base/bytes.ts";
+import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../base/bytes/bytes.ts";
 import { NO_LEASE, type Revision } from "../base/ids.ts";
 import type { RevisionPosition } from "./revision.ts";
 import type { StoredPair } from "./row.ts";

@@ -4,8 +4,8 @@
  * therefore keeps only a list of the previous positions, and builds events and rows on demand.
  */
 import type { BackendBatch, BackendOperation, BackendOperations } from "../backend/backend.ts";
-import { ByteArena } from "../base/byte-arena.ts";
-import type { KeyString } from "../base/bytes.ts";
+import { ByteArena } from "../base/bytes/byte-arena.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { ChangeEvent } from "./change-event.ts";
 import type { PositionList } from "./position-list.ts";
 import { TOMBSTONE_KEY_BYTES, tombstoneKeyIn } from "./revision.ts";

@@ -13,7 +13,7 @@ import {
   SortTarget,
   type TxnRequest,
 } from "../api/index.ts";
-import { type KeyString, keyStringOf } from "../base/bytes.ts";
+import { type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import { NO_LEASE } from "../base/ids.ts";
 import { KeyRanges } from "./key-ranges.ts";
 

@@ -12,10 +12,10 @@
 import type { BackendBatch } from "../backend/backend.ts";
 import { RowSpace } from "../backend/row-spaces.ts";
 import { assert } from "../base/assert.ts";
-import { readUint32, readUint64, writeUint64 } from "../base/big-endian.ts";
-import { concatBytes, crc32, type KeyString, utf8Bytes } from "../base/bytes.ts";
+import { Slicer } from "../base/async/slicer.ts";
+import { readUint32, readUint64, writeUint64 } from "../base/bytes/big-endian.ts";
+import { concatBytes, crc32, type KeyString, utf8Bytes } from "../base/bytes/bytes.ts";
 import type { Revision } from "../base/ids.ts";
-import { Slicer } from "../base/slicer.ts";
 import { walkChanges } from "./change-walk.ts";
 import { RowCorruptError } from "./errors.ts";
 import { type CompactionHashes, HistoryHash } from "./hash.ts";

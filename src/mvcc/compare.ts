@@ -3,9 +3,9 @@
  * anything of the request is executed.
  */
 import { type Compare, CompareResult, CompareTarget, type TxnRequest } from "../api/index.ts";
-import { compareBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes.ts";
+import type { Slicer } from "../base/async/slicer.ts";
+import { compareBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import { NO_LEASE } from "../base/ids.ts";
-import type { Slicer } from "../base/slicer.ts";
 import { PositionList } from "./position-list.ts";
 import { endOf, RANGE_NOW_PAIRS_MAX } from "./range.ts";
 import type { StoredPair } from "./row.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { ByteArena } from "../base/byte-arena.ts";
-import { hexText, keyStringOf, utf8Bytes } from "../base/bytes.ts";
+import { ByteArena } from "../base/bytes/byte-arena.ts";
+import { hexText, keyStringOf, utf8Bytes } from "../base/bytes/bytes.ts";
 import { EtcdRows, parseRevisionKey, revisionKey } from "./etcd-form.ts";
 import { rowKey, tombstoneKey } from "./revision.ts";
 import { encodePut, encodeTombstone } from "./row.ts";

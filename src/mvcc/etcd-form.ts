@@ -4,8 +4,8 @@
  * checksum. The order of the keys is the same in both forms.
  */
 import { RowSpace } from "../backend/row-spaces.ts";
-import { readUint64 } from "../base/big-endian.ts";
-import { ByteArena } from "../base/byte-arena.ts";
+import { readUint64 } from "../base/bytes/big-endian.ts";
+import { ByteArena } from "../base/bytes/byte-arena.ts";
 import type { LeaseId, Revision } from "../base/ids.ts";
 import { COMPACT_ASKED_KEY, COMPACT_FINISHED_KEY, decodeMark, encodeMark } from "./compaction.ts";
 import { RowCorruptError } from "./errors.ts";

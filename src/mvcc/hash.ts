@@ -3,8 +3,8 @@
  * What is hashed depends only on the history of the keys and on which compactions were asked for,
  * never on how far their physical part has come.
  */
-import { EMPTY_BYTES, utf8Bytes } from "../base/bytes.ts";
-import { crc32c } from "../base/crc32c.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../base/bytes/bytes.ts";
+import { crc32c } from "../base/bytes/crc32c.ts";
 import type { Revision } from "../base/ids.ts";
 import { NO_BUMP } from "./bump-mark.ts";
 import { hashedKey } from "./revision.ts";

@@ -1,8 +1,8 @@
 /** Reading changes in order of revisions: the history for watchers, and the hash over it. */
 
-import { bytesOfKey, type KeyString } from "../base/bytes.ts";
+import type { Slicer } from "../base/async/slicer.ts";
+import { bytesOfKey, type KeyString } from "../base/bytes/bytes.ts";
 import type { Revision } from "../base/ids.ts";
-import type { Slicer } from "../base/slicer.ts";
 import { NO_BUMP } from "./bump-mark.ts";
 import { ChangeEvent } from "./change-event.ts";
 import { walkChanges } from "./change-walk.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { seededRandom } from "../base/random.ts";
 import { KeyRanges } from "./key-ranges.ts";
 

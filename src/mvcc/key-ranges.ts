@@ -1,4 +1,4 @@
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 
 /** Disjoint ranges, ascending: [froms[i], tos[i]); `tos[i]` undefined has no end. */
 interface Run {

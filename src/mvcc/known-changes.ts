@@ -1,5 +1,5 @@
 /** History queries on the index: by key, by range and by revision. Each function does one slice. */
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { QUAD } from "./key-index.ts";
 import { childSlot, firstKey, keyAt, type Leaf, lowerBound, MAIN, type Node, PLACE, VERSION } from "./tree-node.ts";
 import { walkLeaves } from "./tree-walks.ts";

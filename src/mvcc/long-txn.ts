@@ -14,9 +14,9 @@ import {
   type TxnResponse,
 } from "../api/index.ts";
 import { assert } from "../base/assert.ts";
-import { type KeyString, keyStringOf } from "../base/bytes.ts";
+import type { Slicer } from "../base/async/slicer.ts";
+import { type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
-import type { Slicer } from "../base/slicer.ts";
 import type { AnswerBudget } from "./answer-budget.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import { DeletedKeys, ManyChanges, ManyRows } from "./changes.ts";

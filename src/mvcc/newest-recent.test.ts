@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { ChangeEvent } from "./change-event.ts";
 import { newestRecent } from "./newest-recent.ts";
 

@@ -1,4 +1,4 @@
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import type { ChangedTogether, KnownChange, Newest, Span } from "./known-changes.ts";
 import type { RecentChanges } from "./recent-changes.ts";

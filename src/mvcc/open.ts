@@ -2,10 +2,11 @@
  * Opens a store: rebuilds its in-memory state from all rows, or from a saved index and the rows
  * written after it.
  */
-import type { KeyString } from "../base/bytes.ts";
+
+import { Slicer } from "../base/async/slicer.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
+import { hashOfText, LargeMap } from "../base/collections/large-map.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
-import { hashOfText, LargeMap } from "../base/large-map.ts";
-import { Slicer } from "../base/slicer.ts";
 import { bumpMark } from "./bump-mark.ts";
 import { walkUnchecked } from "./change-walk.ts";
 import { COMPACT_ASKED_KEY, COMPACT_FINISHED_KEY, decodeMark } from "./compaction.ts";

@@ -1,4 +1,4 @@
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 
 const NO_COLUMNS = new Float64Array(0);
 /** Key-values copied between two clock checks: about 0.2 ms of work. */

@@ -1,4 +1,4 @@
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { QUAD } from "./key-index.ts";
 
 /** Entries per chunk (a power of two). */

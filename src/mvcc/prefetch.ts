@@ -3,9 +3,9 @@
  * execution does not block on the disk.
  */
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../api/index.ts";
-import { keyStringOf } from "../base/bytes.ts";
+import type { Slicer } from "../base/async/slicer.ts";
+import { keyStringOf } from "../base/bytes/bytes.ts";
 import type { Revision } from "../base/ids.ts";
-import type { Slicer } from "../base/slicer.ts";
 import { allHoldNow, compareNeeds } from "./compare.ts";
 import { PositionList } from "./position-list.ts";
 import { endOf, RangeRead } from "./range.ts";

@@ -6,11 +6,11 @@
  */
 
 import { type KeyValue, type RangeRequest, type RangeResponse, SortOrder, SortTarget } from "../api/index.ts";
-import { ByteArena } from "../base/byte-arena.ts";
-import { bytesOfKey, compareBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes.ts";
+import type { Slicer } from "../base/async/slicer.ts";
+import { ByteArena } from "../base/bytes/byte-arena.ts";
+import { bytesOfKey, compareBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
+import { MergeSort } from "../base/collections/merge-sort.ts";
 import { NO_LEASE } from "../base/ids.ts";
-import { MergeSort } from "../base/merge-sort.ts";
-import type { Slicer } from "../base/slicer.ts";
 import { AnswerBudget, PAIR_OVERHEAD_BYTES } from "./answer-budget.ts";
 import { PositionList } from "./position-list.ts";
 import type { StoredPair } from "./row.ts";

@@ -10,8 +10,8 @@
  */
 
 import { RowSpace } from "../backend/row-spaces.ts";
-import { readUint32, readUint64, writeUint32, writeUint64 } from "../base/big-endian.ts";
-import type { ByteArena } from "../base/byte-arena.ts";
+import { readUint32, readUint64, writeUint32, writeUint64 } from "../base/bytes/big-endian.ts";
+import type { ByteArena } from "../base/bytes/byte-arena.ts";
 import type { Revision } from "../base/ids.ts";
 
 /** Position of one change: revision and its number inside the revision. */

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { atOnce } from "../base/steps.ts";
+import { atOnce } from "../base/async/steps.ts";
 import { RowList } from "./row-list.ts";
 
 const position = fc.tuple(fc.constantFrom(2, 3, 1023, 1024, 5000, 2 ** 40), fc.constantFrom(0, 1, 2, 2 ** 32 - 2));

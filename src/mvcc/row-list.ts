@@ -6,8 +6,9 @@
  * the same step that puts its deletion into one. So a read of written revisions finds every
  * position that is still listed when the read ends, and `digest` describes the batches so far.
  */
-import { scramble } from "../base/scramble.ts";
-import { STEP_ITEMS, type Steps } from "../base/steps.ts";
+
+import { STEP_ITEMS, type Steps } from "../base/async/steps.ts";
+import { scramble } from "../base/bytes/scramble.ts";
 
 const PAGE_REVISIONS = 1024;
 const SUBS = 2 ** 32;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { amount } from "../../test/support/amounts.ts";
 import { KeyValue } from "../api/index.ts";
-import { ByteArena } from "../base/byte-arena.ts";
-import { bytesOfKey, type KeyString, keyStringOf } from "../base/bytes.ts";
+import { ByteArena } from "../base/bytes/byte-arena.ts";
+import { bytesOfKey, type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import { seededRandom } from "../base/random.ts";
 import { RowCorruptError } from "./errors.ts";
 import { hashedKey, isRowKey, isTombstoneKey, mainOf, rowKey, subOf, tombstoneKey } from "./revision.ts";

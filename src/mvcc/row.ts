@@ -8,9 +8,9 @@
  * BW21).
  */
 import type { KeyValue } from "../api/index.ts";
-import { readUint32, writeUint32 } from "../base/big-endian.ts";
-import { type ByteArena, SLAB_PIECE_MAX } from "../base/byte-arena.ts";
-import { crc32, crc32In, EMPTY_BYTES, type KeyString, keyStringIn } from "../base/bytes.ts";
+import { readUint32, writeUint32 } from "../base/bytes/big-endian.ts";
+import { type ByteArena, SLAB_PIECE_MAX } from "../base/bytes/byte-arena.ts";
+import { crc32, crc32In, EMPTY_BYTES, type KeyString, keyStringIn } from "../base/bytes/bytes.ts";
 import { NO_LEASE } from "../base/ids.ts";
 import { RowCorruptError } from "./errors.ts";
 

@@ -3,7 +3,7 @@
  * finally the backend. Every row from the backend is verified.
  */
 import type { Backend } from "../backend/backend.ts";
-import { ByteArena } from "../base/byte-arena.ts";
+import { ByteArena } from "../base/bytes/byte-arena.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import { RowCorruptError } from "./errors.ts";
 import type { RecentChanges } from "./recent-changes.ts";

@@ -4,10 +4,10 @@
  * The caller must ensure that they are read back intact and in order.
  */
 
-import { allocateBytes, type KeyString, keyStringIn, latin1Bytes } from "../base/bytes.ts";
+import type { Slicer } from "../base/async/slicer.ts";
+import { allocateBytes, type KeyString, keyStringIn, latin1Bytes } from "../base/bytes/bytes.ts";
+import { undoubled } from "../base/collections/undoubled.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
-import type { Slicer } from "../base/slicer.ts";
-import { undoubled } from "../base/undoubled.ts";
 import { findChange, type KeyHistory, QUAD } from "./key-index.ts";
 import type { RowList } from "./row-list.ts";
 import type { Rows } from "./rows.ts";

@@ -3,9 +3,9 @@
  * one revision. Compactions wait until the browser is closed, so close it soon. Each step examines
  * at most a few thousand keys, and `turn` is awaited between steps.
  */
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
+import { OPEN_END } from "../base/bytes/range-end.ts";
 import type { Revision } from "../base/ids.ts";
-import { OPEN_END } from "../base/range-end.ts";
 import type { HistoryParts } from "./history.ts";
 import {
   countChanges,

@@ -31,11 +31,11 @@ import {
 } from "../api/index.ts";
 import type { BackendBatch } from "../backend/backend.ts";
 import { assert } from "../base/assert.ts";
-import { ByteArena } from "../base/byte-arena.ts";
-import type { KeyString } from "../base/bytes.ts";
+import { Slicer } from "../base/async/slicer.ts";
+import { inSlices } from "../base/async/steps.ts";
+import { ByteArena } from "../base/bytes/byte-arena.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import type { Revision } from "../base/ids.ts";
-import { Slicer } from "../base/slicer.ts";
-import { inSlices } from "../base/steps.ts";
 import { AnswerBudget } from "./answer-budget.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import type { ChangeList } from "./changes.ts";

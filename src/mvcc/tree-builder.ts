@@ -3,7 +3,7 @@
  * moves.
  */
 import { assert } from "../base/assert.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { type KeyHistory, QUAD } from "./key-index.ts";
 import {
   ColumnStore,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { amount } from "../../test/support/amounts.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { type Random, seededRandom } from "../base/random.ts";
 import { PositionList } from "./position-list.ts";
 import { NEWEST, TreeIndex } from "./tree-index.ts";

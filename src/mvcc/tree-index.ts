@@ -28,8 +28,8 @@
  * cost more than the lookup. They are valid until the next call.
  */
 import { assert } from "../base/assert.ts";
-import type { KeyString } from "../base/bytes.ts";
-import { undoubled } from "../base/undoubled.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
+import { undoubled } from "../base/collections/undoubled.ts";
 import { findChange, type KeyHistory, pruneHistory, QUAD, staysAtCompaction } from "./key-index.ts";
 import type { PlaceList } from "./place-list.ts";
 import type { PositionList } from "./position-list.ts";

@@ -10,8 +10,8 @@
  * equal. Each string comparison costs a cache miss and a call, and a lookup among a million keys
  * would need twenty.
  */
-import { bytesOfKey, type KeyString, keyStringIn } from "../base/bytes.ts";
-import { undoubled } from "../base/undoubled.ts";
+import { bytesOfKey, type KeyString, keyStringIn } from "../base/bytes/bytes.ts";
+import { undoubled } from "../base/collections/undoubled.ts";
 import { type KeyHistory, QUAD } from "./key-index.ts";
 
 export const LEAF_KEYS_MAX = 128;

@@ -2,7 +2,7 @@
  * Read-only traversals of the tree index: finding a key by rank, and visiting a range including its
  * deleted keys. Both work in slices at one revision. The index may change between slices.
  */
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { findChange, QUAD } from "./key-index.ts";
 import { childSlot, firstKey, keyAt, type Leaf, LIVE, liveIn, lowerBound, MAIN, type Node, VERSION } from "./tree-node.ts";
 

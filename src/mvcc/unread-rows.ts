@@ -2,8 +2,9 @@
  * Reads, in the background, the rows that a store skipped by opening from a saved index. This
  * detects the same corruption and warms the range cache in the same way as a full open.
  */
+
+import type { Slicer } from "../base/async/slicer.ts";
 import type { Revision } from "../base/ids.ts";
-import type { Slicer } from "../base/slicer.ts";
 import { walkChanges } from "./change-walk.ts";
 import { RowCorruptError } from "./errors.ts";
 import type { HistoryParts } from "./history.ts";

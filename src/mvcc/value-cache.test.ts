@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { ByteArena } from "../base/byte-arena.ts";
-import { utf8Bytes } from "../base/bytes.ts";
+import { ByteArena } from "../base/bytes/byte-arena.ts";
+import { utf8Bytes } from "../base/bytes/bytes.ts";
 import { seededRandom } from "../base/random.ts";
 import { encodePut, type StoredPair } from "./row.ts";
 import { CACHED_PAIR_OVERHEAD_BYTES, ValueCache } from "./value-cache.ts";

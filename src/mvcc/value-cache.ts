@@ -7,7 +7,7 @@
  * An entry reused from the old generation is copied, because it shares a slab with unused rows.
  * Otherwise ten thousand hot keys could keep ten thousand slabs alive.
  */
-import { ByteArena } from "../base/byte-arena.ts";
+import { ByteArena } from "../base/bytes/byte-arena.ts";
 import type { StoredPair } from "./row.ts";
 
 /**

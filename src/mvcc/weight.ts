@@ -1,6 +1,6 @@
 /** Estimates the work of a write request, to decide whether it runs synchronously or in slices. */
 import type { Compare, DeleteRangeRequest, RangeRequest, RequestOp, TxnRequest } from "../api/index.ts";
-import { keyStringOf } from "../base/bytes.ts";
+import { keyStringOf } from "../base/bytes/bytes.ts";
 import { endOf } from "./range.ts";
 import type { TreeIndex } from "./tree-index.ts";
 

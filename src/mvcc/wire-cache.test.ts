@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { KeyValue, RangeResponse } from "../api/index.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { seededRandom } from "../base/random.ts";
 import { PlaceList } from "./place-list.ts";
 import { TreeIndex } from "./tree-index.ts";

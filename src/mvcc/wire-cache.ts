@@ -17,8 +17,8 @@
  * - Each entry records its revision, and is read only if that matches the index.
  */
 import { assert } from "../base/assert.ts";
-import type { ByteArena } from "../base/byte-arena.ts";
-import { allocateBytes, type KeyString, keyStringIn } from "../base/bytes.ts";
+import type { ByteArena } from "../base/bytes/byte-arena.ts";
+import { allocateBytes, type KeyString, keyStringIn } from "../base/bytes/bytes.ts";
 import { PLACES_MAX, type PlaceList } from "./place-list.ts";
 import { frameBytes, keyFromIn, keyLengthAt, messageFrom, NOTED_BYTES, WireSlab, writeFrame } from "./wire-slab.ts";
 

@@ -3,8 +3,8 @@
  * ranges in key order with values. `RangeRead` handles the rest.
  */
 import { EncodedRange, type RangeRequest, SortOrder, SortTarget } from "../api/index.ts";
-import { allocateBytes, type KeyString, keyStringOf } from "../base/bytes.ts";
-import type { Slicer } from "../base/slicer.ts";
+import type { Slicer } from "../base/async/slicer.ts";
+import { allocateBytes, type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import type { AnswerBudget } from "./answer-budget.ts";
 import { PLACES_MAX, type PlaceList } from "./place-list.ts";
 import { endOf, hasFilters, responseHeader } from "./range.ts";

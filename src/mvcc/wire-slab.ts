@@ -1,4 +1,4 @@
-import { allocateBytes } from "../base/bytes.ts";
+import { allocateBytes } from "../base/bytes/bytes.ts";
 
 /** Field 2 of a RangeResponse, a message. */
 const TAG_KVS = 0x12;

@@ -23,8 +23,8 @@ import {
 } from "../api/index.ts";
 import type { BackendBatch } from "../backend/backend.ts";
 import { assert } from "../base/assert.ts";
-import type { ByteArena } from "../base/byte-arena.ts";
-import { EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes.ts";
+import type { ByteArena } from "../base/bytes/byte-arena.ts";
+import { EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import { type LeaseId, NO_LEASE } from "../base/ids.ts";
 import { ChangeEvent } from "./change-event.ts";
 import { allHoldNow, decide } from "./compare.ts";

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from "node:http";
-import { utf8Text } from "../base/bytes.ts";
+import { utf8Text } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { ClusterId, LogIndex, MemberId } from "../base/ids.ts";

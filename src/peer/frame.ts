@@ -8,9 +8,9 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { readUint32, writeUint32 } from "../base/big-endian.ts";
-import { ByteArena } from "../base/byte-arena.ts";
-import { allocateBytes, crc32, crc32In, EMPTY_BYTES } from "../base/bytes.ts";
+import { readUint32, writeUint32 } from "../base/bytes/big-endian.ts";
+import { ByteArena } from "../base/bytes/byte-arena.ts";
+import { allocateBytes, crc32, crc32In, EMPTY_BYTES } from "../base/bytes/bytes.ts";
 import { PeerFrameError } from "./errors.ts";
 
 /** Bytes in front of a frame's content: length, checksum, kind. */

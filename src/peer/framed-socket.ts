@@ -1,8 +1,8 @@
 import type { Socket } from "node:net";
-import { concatBytes } from "../base/bytes.ts";
+import { soon } from "../base/async/waiting.ts";
+import { concatBytes } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
-import { DirectWriter, readChunks } from "../base/socket-system.ts";
-import { soon } from "../base/waiting.ts";
+import { DirectWriter, readChunks } from "../base/system/socket.ts";
 import { FrameDecoder } from "./frame.ts";
 
 /** Longest wait for a peer to take the last bytes. */

@@ -1,9 +1,9 @@
 import * as http from "node:http";
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
-import { lateBuiltin } from "../base/builtin-system.ts";
-import { concatBytes, utf8Text } from "../base/bytes.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
+import { concatBytes, utf8Text } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
-import { tlsReason } from "../base/tls-reasons.ts";
+import { tlsReason } from "../base/net/tls-reasons.ts";
+import { lateBuiltin } from "../base/system/builtin.ts";
 import { connectToPeer, type TlsIdentity } from "../tls/index.ts";
 import { PeerRefusedError } from "./errors.ts";
 import { parsePeerUrl, requestPlace } from "./handshake.ts";

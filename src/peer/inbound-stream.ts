@@ -1,8 +1,8 @@
 import { RpcError } from "../api/rpc-errors.ts";
-import { utf8Text } from "../base/bytes.ts";
+import { LightAbort } from "../base/async/light-abort.ts";
+import { utf8Text } from "../base/bytes/bytes.ts";
 import type { Timer } from "../base/clock.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
-import { LightAbort } from "../base/light-abort.ts";
 import type { Message } from "../raft/index.ts";
 import { PeerFrameError, PeerTransportClosedError } from "./errors.ts";
 import { FRAME_HEADER_BYTES, FrameKind, NUMBER_BYTES, numberContent, numberFrame, sealFrame, smallFrame } from "./frame.ts";

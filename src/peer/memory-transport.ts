@@ -6,13 +6,13 @@
  */
 
 import { RpcError } from "../api/rpc-errors.ts";
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
 import { assert } from "../base/assert.ts";
-import { copyBytes } from "../base/bytes.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
+import { pauseUnlessAborted, settlesWithin, unlessAborted } from "../base/async/waiting.ts";
+import { copyBytes } from "../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
-import { pauseUnlessAborted, settlesWithin, unlessAborted } from "../base/waiting.ts";
 import type { Message, SnapshotRequest } from "../raft/index.ts";
 import { errorFields, PeerTransportClosedError, PeerUnavailableError, SnapshotInProgressError } from "./errors.ts";
 import { MemoryEtcdCodec } from "./etcd/memory-codec.ts";

@@ -7,7 +7,7 @@
  * {@link PeerFrameError} and never reaches raft (failure catalogue BR22, I14).
  */
 import { assert, unreachable } from "../base/assert.ts";
-import { utf8Bytes, utf8Text } from "../base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../base/bytes/bytes.ts";
 import type { GrpcCode } from "../base/errors.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";

@@ -1,4 +1,4 @@
-import { readUint32 } from "../base/big-endian.ts";
+import { readUint32 } from "../base/bytes/big-endian.ts";
 import { PeerFrameError } from "./errors.ts";
 
 /**

@@ -1,5 +1,5 @@
-import { writeUint32 } from "../base/big-endian.ts";
-import { allocateBytes } from "../base/bytes.ts";
+import { writeUint32 } from "../base/bytes/big-endian.ts";
+import { allocateBytes } from "../base/bytes/bytes.ts";
 
 /** Messages are small and many: they share pieces of memory of this size. */
 const SLAB_BYTES = 16 << 10;

@@ -5,13 +5,13 @@
  */
 
 import { RpcError } from "../api/rpc-errors.ts";
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
-import { utf8Bytes } from "../base/bytes.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
+import { soon } from "../base/async/waiting.ts";
+import { utf8Bytes } from "../base/bytes/bytes.ts";
 import type { Timer } from "../base/clock.ts";
+import { PassingMap } from "../base/collections/passing-map.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
-import { PassingMap } from "../base/passing-map.ts";
-import { soon } from "../base/waiting.ts";
 import type { Message } from "../raft/index.ts";
 import { dial } from "./dial.ts";
 import { PeerFrameError, PeerRefusedError, PeerTransportClosedError, PeerUnavailableError } from "./errors.ts";

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { equalBytes } from "../base/bytes.ts";
+import { equalBytes } from "../base/bytes/bytes.ts";
 import type { Timer } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";

@@ -12,9 +12,9 @@
  * receiver's offset. A failure reported by the receiver is final.
  */
 import { createHash } from "node:crypto";
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
+import { pauseUnlessAborted } from "../base/async/waiting.ts";
 import type { MemberId } from "../base/ids.ts";
-import { pauseUnlessAborted } from "../base/waiting.ts";
 import type { SnapshotRequest } from "../raft/index.ts";
 import { type DialledConnection, dial } from "./dial.ts";
 import { PeerFrameError, PeerUnavailableError } from "./errors.ts";

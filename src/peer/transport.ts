@@ -3,7 +3,7 @@
  * HTTP Upgrade on the peer port) and in process. Sending never blocks: messages to a slow or absent
  * peer are dropped, and the peer is reported to raft as unreachable.
  */
-import type { LightEnding } from "../base/abort-listeners.ts";
+import type { LightEnding } from "../base/async/abort-listeners.ts";
 import type { ClusterId, LogIndex, MemberId } from "../base/ids.ts";
 import type { Message, SnapshotRequest } from "../raft/index.ts";
 import type { FetchedCluster } from "./fetch-members.ts";

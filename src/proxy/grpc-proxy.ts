@@ -4,7 +4,7 @@
  */
 import { hostname } from "node:os";
 import * as api from "../api/index.ts";
-import { utf8Bytes } from "../base/bytes.ts";
+import { utf8Bytes } from "../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";

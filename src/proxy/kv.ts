@@ -1,6 +1,6 @@
 /** The proxy's KV service. Serializable reads are cached, and everything else is forwarded. */
 import * as api from "../api/index.ts";
-import { EMPTY_BYTES } from "../base/bytes.ts";
+import { EMPTY_BYTES } from "../base/bytes/bytes.ts";
 import type { Services } from "../server/index.ts";
 import type { Namespace } from "./namespace.ts";
 import type { RangeCache } from "./range-cache.ts";

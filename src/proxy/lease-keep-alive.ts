@@ -7,9 +7,9 @@
  * earlier response could report a lease alive whose revocation has been acknowledged since.
  */
 import * as api from "../api/index.ts";
+import { pause } from "../base/async/waiting.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import { pause } from "../base/waiting.ts";
 import type { DuplexCall } from "../client/grpc/grpc-channel.ts";
 import type { Upstream } from "./upstream.ts";
 

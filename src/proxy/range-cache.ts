@@ -3,7 +3,7 @@
  * returns data older than a write made through this proxy.
  */
 import * as api from "../api/index.ts";
-import { compareBytes, latin1Text } from "../base/bytes.ts";
+import { compareBytes, latin1Text } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Revision } from "../base/ids.ts";
 

@@ -1,8 +1,8 @@
 /** Forwards range reads and tracks the highest revision that the proxy has seen. */
 import * as api from "../api/index.ts";
+import { pause } from "../base/async/waiting.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
-import { pause } from "../base/waiting.ts";
 import type { CallContext } from "../server/index.ts";
 import type { Upstream } from "./upstream.ts";
 

@@ -3,10 +3,10 @@
  * the registrations of other proxies. Keys and values use the format of etcd's naming package,
  * which Go programs use to resolve endpoints.
  */
-import { addAbortListener, removeAbortListener } from "../base/abort-listeners.ts";
+import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
+import { pause } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
-import { pause } from "../base/waiting.ts";
 import type { EtcdClient } from "../client/client.ts";
 import type { Lease } from "../client/lease.ts";
 import type { View } from "../client/view.ts";

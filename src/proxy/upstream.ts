@@ -3,9 +3,9 @@
  * token. Reads are retried on another member, and so are requests that were certainly not sent.
  */
 import type { MethodDescriptor } from "../api/index.ts";
+import { pause } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import { pause } from "../base/waiting.ts";
 import { Endpoints } from "../client/endpoints.ts";
 import { canceledError, type UnavailableError } from "../client/errors.ts";
 import { type DuplexCall, GrpcChannel } from "../client/grpc/grpc-channel.ts";

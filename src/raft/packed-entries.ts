@@ -1,5 +1,5 @@
+import { undoubled } from "../base/collections/undoubled.ts";
 import type { LogIndex, Term } from "../base/ids.ts";
-import { undoubled } from "../base/undoubled.ts";
 import type { Entry } from "./entry.ts";
 
 /** Entries in one pack. */

@@ -1,14 +1,14 @@
 import type { PasswordHasher, TokenProvider } from "../auth/index.ts";
 import type { Backend } from "../backend/backend.ts";
 import type { DirectoryLock, MemberDirectories } from "../backend/index.ts";
-import type { Ending } from "../base/abort-listeners.ts";
+import type { Ending } from "../base/async/abort-listeners.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Disk } from "../base/disk.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 
 /**
- * What one member runs with: resolved, validated and frozen by `embed/config.ts` (all problems
+ * What one member runs with: resolved, validated and frozen by `config/config.ts` (all problems
  * reported together), so nothing here is checked again. Units are in the names.
  */
 export interface ServerConfig {

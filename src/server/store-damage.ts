@@ -4,7 +4,7 @@
  * A marker file carries the finding to that start, and to all later ones
  * (docs/internals/adr/0008-store-integrity.md).
  */
-import { utf8Bytes, utf8Text } from "../base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../base/bytes/bytes.ts";
 import type { Disk } from "../base/disk.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../wal/index.ts";

@@ -5,7 +5,7 @@ import { connect as connectTls } from "node:tls";
 import { expect, it, onTestFinished } from "vitest";
 import { TestAuthority } from "../../test/support/certificates.ts";
 import { eventually } from "../../test/support/waiting.ts";
-import { systemClock } from "../base/clock-system.ts";
+import { systemClock } from "../base/system/clock.ts";
 import { ClientPort, type ClientPortOptions } from "./client-port.ts";
 import { ConnectionLimit } from "./connection-limit.ts";
 

@@ -7,7 +7,7 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Clock, Timer } from "../base/clock.ts";
-import { remoteAddressOf } from "../base/remote-address.ts";
+import { remoteAddressOf } from "../base/net/remote-address.ts";
 import { TlsAcceptor, type TlsIdentity, type TlsRefusal, type VerifiedPeer } from "../tls/index.ts";
 import type { ConnectionLimit } from "./connection-limit.ts";
 import { type ListenAddress, Listener } from "./listener.ts";

@@ -8,7 +8,7 @@
  */
 
 import * as net from "node:net";
-import { removeStaleSocket } from "../base/socket-file-system.ts";
+import { removeStaleSocket } from "../base/system/socket-file.ts";
 
 export type ListenAddress =
   /** `reusePort` sets SO_REUSEPORT. It has no effect before Node 22.12. */

@@ -1,7 +1,7 @@
 /** Pauses a member, simulating a stopped process or a suspended machine. */
 
+import { unlessAborted } from "../base/async/waiting.ts";
 import type { Clock, Timer } from "../base/clock.ts";
-import { unlessAborted } from "../base/waiting.ts";
 import type { LocalServices, WatchSession } from "../client/index.ts";
 
 /** Queues callbacks while closed, and runs them in order when opened. */

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { type EtcdClient, type LocalMember, type LocalServices, localClient } from "../client/index.ts";
-import type { EtcdConfig } from "../embed/index.ts";
+import type { EtcdConfig } from "../config/index.ts";
 import { type EtcdServer, startEtcd } from "../embed/start-etcd.ts";
 import { MemoryNetwork } from "../peer/index.ts";
 import { fixture, type Hooks } from "./fixture.ts";

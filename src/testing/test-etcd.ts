@@ -3,9 +3,9 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { nextTurn } from "../base/next-turn-system.ts";
+import { nextTurn } from "../base/system/next-turn.ts";
 import type { EtcdClient } from "../client/index.ts";
-import type { EtcdConfig } from "../embed/index.ts";
+import type { EtcdConfig } from "../config/index.ts";
 import { type EtcdServer, startEtcd } from "../embed/start-etcd.ts";
 import { fixture, type Hooks } from "./fixture.ts";
 import { VirtualClock } from "./virtual-clock.ts";

@@ -4,8 +4,8 @@
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
-import { systemClock } from "../base/clock-system.ts";
-import { nextTurn } from "../base/next-turn-system.ts";
+import { systemClock } from "../base/system/clock.ts";
+import { nextTurn } from "../base/system/next-turn.ts";
 
 const STEP_MS = 20;
 const STEPS_MAX = 5000;

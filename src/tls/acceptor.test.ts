@@ -5,7 +5,7 @@ import { connect as connectTls } from "node:tls";
 import { describe, expect, it } from "vitest";
 import { TestAuthority } from "../../test/support/certificates.ts";
 import { eventually } from "../../test/support/waiting.ts";
-import { systemClock } from "../base/clock-system.ts";
+import { systemClock } from "../base/system/clock.ts";
 import { TlsAcceptor, type TlsRefusal } from "./acceptor.ts";
 
 const authority = new TestAuthority();

@@ -5,10 +5,10 @@
  */
 import type { Socket } from "node:net";
 import type { SecureContext, TLSSocket } from "node:tls";
-import { lateBuiltin } from "../base/builtin-system.ts";
 import type { Clock } from "../base/clock.ts";
-import { remoteAddressOf } from "../base/remote-address.ts";
-import { tlsReason } from "../base/tls-reasons.ts";
+import { remoteAddressOf } from "../base/net/remote-address.ts";
+import { tlsReason } from "../base/net/tls-reasons.ts";
+import { lateBuiltin } from "../base/system/builtin.ts";
 import { authoritiesOf, refusalOf, type TlsIdentity, type TlsMaterial } from "./identity.ts";
 import { shownCertificates, type VerifiedPeer, verifyCertificates } from "./verification.ts";
 

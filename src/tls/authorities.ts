@@ -1,5 +1,5 @@
 /** Loads the trusted CAs from files or, if none are given, from the system, as Go does. */
-import { builtin } from "../base/builtin-system.ts";
+import { builtin } from "../base/system/builtin.ts";
 import { type Certificate, readCertificate } from "./x509/certificate.ts";
 import { CertificatePool } from "./x509/chain.ts";
 import { DerError } from "./x509/der.ts";

@@ -4,9 +4,9 @@
  * loads this file lazily.
  */
 import type { ConnectionOptions, TLSSocket } from "node:tls";
-import { builtin } from "../base/builtin-system.ts";
 import type { Clock } from "../base/clock.ts";
-import { ipBytes } from "../base/ip-address.ts";
+import { ipBytes } from "../base/net/ip-address.ts";
+import { builtin } from "../base/system/builtin.ts";
 import { authoritiesIn, type PemFiles, runtimeAuthorities, systemAuthorities } from "./authorities.ts";
 import { shownCertificates, type VerifiedPeer, verifyCertificates } from "./verification.ts";
 import type { CertificatePool } from "./x509/chain.ts";

@@ -1,5 +1,5 @@
 /** Checks that a peer connects from an address that its certificate covers. */
-import { ipBytes, ipText, isSameIp } from "../base/ip-address.ts";
+import { ipBytes, ipText, isSameIp } from "../base/net/ip-address.ts";
 import type { Certificate } from "./x509/certificate.ts";
 import { isForHost } from "./x509/hosts.ts";
 

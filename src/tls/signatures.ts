@@ -3,7 +3,7 @@
  * reconnect often, so successes are cached. The result depends only on the bytes. Dates, names and
  * revocation are checked elsewhere, every time.
  */
-import { builtin } from "../base/builtin-system.ts";
+import { builtin } from "../base/system/builtin.ts";
 
 const KNOWN_MAX = 4096;
 

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { ModelDisk } from "../../test/support/model-disk.ts";
 import { appended, TEST_METADATA } from "../../test/support/wal-model.ts";
-import { crc32, utf8Bytes, utf8Text } from "../base/bytes.ts";
+import { crc32, utf8Bytes, utf8Text } from "../base/bytes/bytes.ts";
 import type { Entry } from "../raft/entry.ts";
 import { loadEntries, readPieces } from "./pieces.ts";
 import { seedOf } from "./seed.ts";

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { programOf } from "../../test/support/built.ts";
 import { appended, confState, entries, TEST_METADATA } from "../../test/support/wal-model.ts";
-import { systemDisk } from "../base/disk-system.ts";
 import { NO_MEMBER } from "../base/ids.ts";
+import { systemDisk } from "../base/system/disk.ts";
 import { Wal } from "./index.ts";
 
 let root: string;

@@ -9,7 +9,7 @@
  *
  * docs/internals/adr/0003-wal-layout.md explains why this is not a general-purpose serializer.
  */
-import { crc32, crc32In } from "../base/bytes.ts";
+import { crc32, crc32In } from "../base/bytes/bytes.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../base/ids.ts";
 import type { ConfState, Entry, HardState, SnapshotMetadata } from "../raft/entry.ts";
 

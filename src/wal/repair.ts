@@ -38,7 +38,7 @@
  * - The disk drops or reverts fsynced blocks at the very end of the log together with the claims
  *   that follow them. Nothing inside the log could detect this.
  */
-import { equalBytes } from "../base/bytes.ts";
+import { equalBytes } from "../base/bytes/bytes.ts";
 import {
   decodeHeader,
   HEADER_BYTES,

@@ -2,7 +2,7 @@
  * Recovers the checksum seed of a log whose owner is unknown. A CRC can be computed backwards, so
  * every intact header reveals its seed.
  */
-import { crcTable } from "../base/crc.ts";
+import { crcTable } from "../base/bytes/crc.ts";
 import type { Disk } from "../base/disk.ts";
 import { HEADER_BYTES, MAGIC } from "./record.ts";
 import { type SegmentName, SegmentReader } from "./segment.ts";

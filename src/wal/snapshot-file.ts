@@ -3,7 +3,7 @@
  * progress of a store replacement. After a crash the file has either the old or the new contents.
  * Layout: "HFS1", the CRC-32 of the contents (u32, little-endian), the contents.
  */
-import { concatBytes, crc32 } from "../base/bytes.ts";
+import { concatBytes, crc32 } from "../base/bytes/bytes.ts";
 import type { Disk } from "../base/disk.ts";
 import { WalCorruptError } from "./errors.ts";
 

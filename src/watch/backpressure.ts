@@ -11,8 +11,9 @@
  *
  * If compaction removes a watcher's next revision first, the watcher is cancelled as compacted.
  */
+
+import { STEP_ITEMS, type Steps } from "../base/async/steps.ts";
 import type { Revision } from "../base/ids.ts";
-import { STEP_ITEMS, type Steps } from "../base/steps.ts";
 import type { SharedEvent, WatchEvent } from "./watch-event.ts";
 import { type Watcher, WatchOption } from "./watcher.ts";
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
 import { KeyValue } from "../api/index.ts";
-import { bytesOfKey, type KeyString } from "../base/bytes.ts";
+import { atOnce } from "../base/async/steps.ts";
+import { bytesOfKey, type KeyString } from "../base/bytes/bytes.ts";
+import { OPEN_END } from "../base/bytes/range-end.ts";
 import { seededRandom } from "../base/random.ts";
-import { OPEN_END } from "../base/range-end.ts";
-import { atOnce } from "../base/steps.ts";
 import { HistoryBatch, RecentRevisions } from "./catch-up.ts";
 import type { WatchStream } from "./stream.ts";
 import { WatchEvent } from "./watch-event.ts";

@@ -2,10 +2,10 @@
  * Batches of history for lagging watchers, read from the store or from a cache of recent revisions.
  */
 import { assert } from "../base/assert.ts";
+import { STEP_ITEMS, type Steps } from "../base/async/steps.ts";
+import { OPEN_END } from "../base/bytes/range-end.ts";
+import { MergeSort } from "../base/collections/merge-sort.ts";
 import type { Revision } from "../base/ids.ts";
-import { MergeSort } from "../base/merge-sort.ts";
-import { OPEN_END } from "../base/range-end.ts";
-import { STEP_ITEMS, type Steps } from "../base/steps.ts";
 import type { WatchEvent } from "./watch-event.ts";
 import { type Watcher, WatchOption } from "./watcher.ts";
 

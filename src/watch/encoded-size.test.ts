@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { Event, EventType, KeyValue, WatchResponse } from "../api/index.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import { type Random, seededRandom } from "../base/random.ts";
 import { keyValueBytes, varintBytes } from "./encoded-size.ts";
 import { SharedEvent, WatchEvent } from "./watch-event.ts";

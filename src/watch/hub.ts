@@ -14,9 +14,9 @@
  */
 import type { KeyValue, ResponseHeader } from "../api/index.ts";
 import { assert } from "../base/assert.ts";
+import { inSteps, STEP_ITEMS, type Steps } from "../base/async/steps.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { Revision } from "../base/ids.ts";
-import { inSteps, STEP_ITEMS, type Steps } from "../base/steps.ts";
 import type { ManyEvents, MvccEvent } from "../mvcc/index.ts";
 import { type Portion, portionOf } from "./backpressure.ts";
 import { HistoryBatch, previousMissing, RecentRevisions } from "./catch-up.ts";

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { seeds } from "../../test/support/amounts.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
+import { OPEN_END } from "../base/bytes/range-end.ts";
 import { type Random, seededRandom } from "../base/random.ts";
-import { OPEN_END } from "../base/range-end.ts";
 import { type Bucket, type IndexedItem, WatchIndex } from "./interval-tree.ts";
 
 class Item implements IndexedItem<Item> {

@@ -5,7 +5,7 @@
  * same range share a node, so a thousand watchers of one prefix cost one step.
  */
 import { assert } from "../base/assert.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 
 /** Fields that the index stores in each item, so that removal needs no search. */
 export interface IndexedItem<T> {

@@ -1,9 +1,9 @@
 import { type ResponseHeader, rpcError, type WatchCreateRequest, type WatchResponse } from "../api/index.ts";
 import { assert } from "../base/assert.ts";
-import { type KeyString, keyStringOf } from "../base/bytes.ts";
+import { atOnce } from "../base/async/steps.ts";
+import { type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
+import { endOf } from "../base/bytes/range-end.ts";
 import type { Revision } from "../base/ids.ts";
-import { endOf } from "../base/range-end.ts";
-import { atOnce } from "../base/steps.ts";
 import { EventsAnswer } from "./answer.ts";
 import { fragmentsOf, isTooLarge, type Piece } from "./backpressure.ts";
 import { varintBytes } from "./encoded-size.ts";

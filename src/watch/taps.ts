@@ -3,9 +3,9 @@
  * watcher, it needs no allocation or queue. In return it gets no history, and for bulk changes it
  * gets only the revisions.
  */
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
+import { OPEN_END } from "../base/bytes/range-end.ts";
 import type { Revision } from "../base/ids.ts";
-import { OPEN_END } from "../base/range-end.ts";
 import type { MvccEvent } from "../mvcc/index.ts";
 
 /** The applier calls these methods synchronously. They must be fast and must not throw. */

@@ -1,5 +1,5 @@
 import { Event, EventType, type KeyValue, Writer } from "../api/index.ts";
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import type { Revision } from "../base/ids.ts";
 import type { MvccEvent, RevisionPosition } from "../mvcc/index.ts";
 import { fieldBytes, keyValueBytes } from "./encoded-size.ts";

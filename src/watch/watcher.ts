@@ -1,4 +1,4 @@
-import type { KeyString } from "../base/bytes.ts";
+import type { KeyString } from "../base/bytes/bytes.ts";
 import type { Revision } from "../base/ids.ts";
 import type { Bucket, IndexedItem } from "./interval-tree.ts";
 import type { WatchStream } from "./stream.ts";

@@ -2,7 +2,7 @@
  * What leases cost: bytes each on a follower and on the leader, and the time of a leader change, renewals, expiry and listing.
  * Run: node --expose-gc --import tsx test/bench/lease.bench.ts [leases]
  */
-import type { KeyString } from "../../src/base/bytes.ts";
+import type { KeyString } from "../../src/base/bytes/bytes.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
 import { Lessor } from "../../src/lease/lessor.ts";
 

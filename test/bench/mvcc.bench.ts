@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest } from "../../src/api/index.ts";
 import { type Backend, type BackendBatch, createBatch, LevelBackend, MemoryBackend } from "../../src/backend/index.ts";
-import { keyStringOf } from "../../src/base/bytes.ts";
+import { keyStringOf } from "../../src/base/bytes/bytes.ts";
 import { NO_LEASE } from "../../src/base/ids.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { type LeaseView, MvccStore } from "../../src/mvcc/index.ts";

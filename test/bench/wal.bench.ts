@@ -6,7 +6,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Disk, DiskFile } from "../../src/base/disk.ts";
-import { systemDisk } from "../../src/base/disk-system.ts";
+import { systemDisk } from "../../src/base/system/disk.ts";
 import { Wal } from "../../src/wal/index.ts";
 import { TEST_METADATA } from "../support/wal-model.ts";
 

@@ -3,7 +3,7 @@
  * Run: node --expose-gc --import tsx test/bench/watch.bench.ts [watchers] [streams] [matching]
  */
 import { KeyValue, type WatchCreateRequest, WatchResponse } from "../../src/api/index.ts";
-import { bytesOfKey, type KeyString, utf8Bytes } from "../../src/base/bytes.ts";
+import { bytesOfKey, type KeyString, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import type { MvccEvent } from "../../src/mvcc/index.ts";
 import type { WatchSource } from "../../src/watch/hub.contract.ts";
 import { WatchHub } from "../../src/watch/hub.ts";

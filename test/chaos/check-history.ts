@@ -3,7 +3,7 @@
  * is needed: operations are sorted by revision, replayed through the naive model, and every answer and every event must be the model's.
  */
 import * as api from "../../src/api/index.ts";
-import { keyStringOf } from "../../src/base/bytes.ts";
+import { keyStringOf } from "../../src/base/bytes/bytes.ts";
 import { MvccModel } from "../support/mvcc-model.ts";
 import { WatchModel } from "../support/watch-checker.ts";
 import { hasEffect, isLinearizable, isMutation, type Operation, revisionOf, valuesOf } from "./history.ts";

@@ -1,8 +1,8 @@
 /** Every flag that etcd's `--help` names: taken as etcd takes it, or told in docs/reference/differences-from-etcd.md. */
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { parseConfigFile } from "../../src/embed/index.ts";
-import { isSettingName, SETTING_NAMES, settingSpec } from "../../src/embed/settings.ts";
+import { parseConfigFile } from "../../src/config/index.ts";
+import { isSettingName, SETTING_NAMES, settingSpec } from "../../src/config/settings.ts";
 import { perform } from "./stage.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");

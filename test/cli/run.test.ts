@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { EtcdError, GrpcCode } from "../../src/base/errors.ts";
-import { resolveConfig } from "../../src/embed/index.ts";
+import { resolveConfig } from "../../src/config/index.ts";
 import { perform, type Stage } from "./stage.ts";
 
 const ALONE = ["--name", "n1", "--data-dir", "/d"];

@@ -1,7 +1,7 @@
 /** A process to run the command in, without a process. */
 import type { Clock, Timer } from "../../src/base/clock.ts";
 import { type Ending, type EndingSignal, type Failure, type ProcessIo, type RunningServer, runCli } from "../../src/cli/run.ts";
-import type { EtcdConfig } from "../../src/embed/index.ts";
+import type { EtcdConfig } from "../../src/config/index.ts";
 
 export class ManualClock implements Clock {
   #nowMs = 0;

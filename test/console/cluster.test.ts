@@ -1,7 +1,7 @@
 /** Members, locks and what fills the store, on a cluster of three. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { EMPTY_BYTES, keyStringOf, utf8Bytes } from "../../src/base/bytes.ts";
+import { EMPTY_BYTES, keyStringOf, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { op } from "../../src/client/index.ts";
 import { startTestCluster, type TestCluster } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";

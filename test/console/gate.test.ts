@@ -1,7 +1,7 @@
 /** Who asks much waits for himself. */
 import { expect, test } from "vitest";
 import { ConcurrencyLimiter } from "../../src/server/console/concurrency-limiter.ts";
-import { settle } from "../http/support.ts";
+import { settle } from "../serving/http/support.ts";
 import { refusal } from "./support.ts";
 
 test("calls wait for those before them, of their own caller and altogether; too many are refused", async () => {

@@ -1,7 +1,7 @@
 /** The console shows nobody more than the port does. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { keyStringOf, utf8Bytes } from "../../src/base/bytes.ts";
+import { keyStringOf, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import type { CallContext } from "../../src/server/services/services.contract.ts";
 import { startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
 import { type AskConsole, b64, consoleOf, refusal } from "./support.ts";

@@ -5,7 +5,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import type { MethodDescriptor } from "../../src/api/index.ts";
 import * as api from "../../src/api/index.ts";
 import type { GrpcCode } from "../../src/base/errors.ts";
-import { type Answer, type Fields, grpcFrame, H2Client } from "../grpc/h2-client.ts";
+import { type Answer, type Fields, grpcFrame, H2Client } from "../serving/grpc/h2-client.ts";
 import type { RawAnswer } from "./pair.ts";
 
 /** The methods of all services by their JSON path and by their gRPC path. */

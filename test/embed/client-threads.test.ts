@@ -2,7 +2,7 @@
 import type { Worker } from "node:worker_threads";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { LockService } from "../../src/api/index.ts";
-import { utf8Bytes } from "../../src/base/bytes.ts";
+import { utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { type Credentials, createClient, type EtcdClient } from "../../src/client/index.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";

@@ -2,7 +2,7 @@
 import { getServers, setServers } from "node:dns/promises";
 import { afterEach, describe, expect, it } from "vitest";
 import { hexId } from "../../src/base/ids.ts";
-import type { EtcdConfig } from "../../src/embed/config.ts";
+import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { memberIdOf } from "../../src/server/index.ts";
 import { failureOf } from "../client/support.ts";

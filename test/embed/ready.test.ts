@@ -1,7 +1,7 @@
 /** What is told while a member is not ready. */
 import { expect, onTestFinished, test } from "vitest";
-import { systemClock } from "../../src/base/clock-system.ts";
 import type { LogFields, Logger } from "../../src/base/logger.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { MemoryNetwork } from "../../src/peer/index.ts";
 import { failureOf } from "../client/support.ts";

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import type { LogFields, Logger } from "../../src/base/logger.ts";
 import { compare, createClient, op } from "../../src/client/index.ts";
-import type { EtcdConfig } from "../../src/embed/config.ts";
+import type { EtcdConfig } from "../../src/config/config.ts";
 import { startEtcd } from "../../src/embed/start-etcd.ts";
 
 interface Line {

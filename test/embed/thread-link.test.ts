@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { describe, expect, it } from "vitest";
-import { RingReader, RingWriter, ringMemory } from "../../src/base/byte-ring.ts";
+import { RingReader, RingWriter, ringMemory } from "../../src/base/bytes/byte-ring.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { FrameQueue, FrameReader } from "../../src/embed/thread/frames.ts";
 import { Link, linkMemory } from "../../src/embed/thread/link.ts";

@@ -4,8 +4,8 @@ import * as api from "../../src/api/index.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient } from "../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
-import { grpcFrame, H2Client } from "../grpc/h2-client.ts";
-import { RawClient } from "../http/support.ts";
+import { grpcFrame, H2Client } from "../serving/grpc/h2-client.ts";
+import { RawClient } from "../serving/http/support.ts";
 import { eventually, settle } from "../support/waiting.ts";
 
 const MANY = 40;

@@ -3,7 +3,7 @@
  * HOLDFAST_TESTS=full; `npm run foreign` runs all of it, against a real etcd too.
  */
 import { expect } from "vitest";
-import { testMember } from "../grpc/member.ts";
+import { testMember } from "../serving/grpc/member.ts";
 import { IS_FULL, inFull } from "../support/amounts.ts";
 import { goProgram, runGo } from "./go-program.ts";
 

@@ -1,9 +1,9 @@
 import type { Edit, Mutant } from "./mutant.ts";
 
 const LESSOR = "src/lease/lessor.ts";
-const KEEPER = "src/server/upkeep/lease-keeper.ts";
+const KEEPER = "src/server/background/lease-keeper.ts";
 
-const COUNT_DURING_STALLS: Edit = { file: "src/server/upkeep/lease-time.ts", from: "this.#stalledMs += stalledMs;", to: "" };
+const COUNT_DURING_STALLS: Edit = { file: "src/server/background/lease-time.ts", from: "this.#stalledMs += stalledMs;", to: "" };
 const NEVER_TRANSFER: Edit = {
   file: "src/server/consensus/disk-watchdog.ts",
   from: "else if (driver.isLeader && (this.#wal.outrun || this.#store.outrun)) this.#transfer();",

@@ -1,7 +1,7 @@
 import { readdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import { expect, test } from "vitest";
-import { resolveConfig } from "../../src/embed/config.ts";
+import { resolveConfig } from "../../src/config/config.ts";
 import { staysAtCompaction } from "../../src/mvcc/key-index.ts";
 import { bundle, importFaulty, plant } from "../support/faulty-code.ts";
 import { MUTANTS } from "./index.ts";

@@ -1,8 +1,8 @@
 /** Looking around in the store, against a list of everything that ever happened. */
 import { beforeAll, describe, expect, test } from "vitest";
-import { type KeyString, keyStringOf, utf8Bytes } from "../../src/base/bytes.ts";
+import { type KeyString, keyStringOf, utf8Bytes } from "../../src/base/bytes/bytes.ts";
+import { OPEN_END } from "../../src/base/bytes/range-end.ts";
 import { seededRandom } from "../../src/base/random.ts";
-import { OPEN_END } from "../../src/base/range-end.ts";
 import type { StoreBrowser } from "../../src/mvcc/index.ts";
 import { deleteOp, MvccHarness, putOp, reasonOf } from "../support/mvcc-harness.ts";
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { CompareResult, CompareTarget, TxnRequest } from "../../src/api/index.ts";
 import { createBatch } from "../../src/backend/index.ts";
-import { type KeyString, latin1Bytes } from "../../src/base/bytes.ts";
+import { type KeyString, latin1Bytes } from "../../src/base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../src/base/errors.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { ExecutionFailedError, RowCorruptError } from "../../src/mvcc/index.ts";

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { createBatch, LevelBackend, linkKey, RowSpace } from "../../src/backend/index.ts";
 import { TABLE } from "../../src/backend/level-format.ts";
 import { TableReader } from "../../src/backend/tables/table-reader.ts";
-import { latin1Text } from "../../src/base/bytes.ts";
+import { latin1Text } from "../../src/base/bytes/bytes.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { rowKey, tombstoneKey } from "../../src/mvcc/revision.ts";
 

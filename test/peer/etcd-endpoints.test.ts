@@ -3,7 +3,7 @@ import * as http from "node:http";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { rpcError } from "../../src/api/rpc-errors.ts";
-import { utf8Bytes } from "../../src/base/bytes.ts";
+import { utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { ByteParser } from "../../src/peer/etcd/byte-parser.ts";
 import { type EtcdMessage, EtcdType, encodeEtcdMessage, etcdMessage } from "../../src/peer/etcd/raft-message.ts";
 import { parseStream, StreamEncoder, type StreamKind } from "../../src/peer/etcd/streams.ts";

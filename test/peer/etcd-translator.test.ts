@@ -1,9 +1,9 @@
 /** Raft's messages in etcd's form and back, and what may not pass in either direction. */
 import { describe, expect, it } from "vitest";
 import { Writer } from "../../src/api/wire/writer.ts";
-import { EMPTY_BYTES, utf8Bytes } from "../../src/base/bytes.ts";
-import type { EtcdEntry } from "../../src/etcd-files/index.ts";
-import { encodeConfChange as encodeEtcdConfChange } from "../../src/etcd-files/index.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../../src/base/bytes/bytes.ts";
+import type { EtcdEntry } from "../../src/etcd-compat/files/index.ts";
+import { encodeConfChange as encodeEtcdConfChange } from "../../src/etcd-compat/files/index.ts";
 import { type EtcdMessage, EtcdType, etcdMessage } from "../../src/peer/etcd/raft-message.ts";
 import { Translator } from "../../src/peer/etcd/translator.ts";
 import { type Entry, encodeConfChange, type Message } from "../../src/raft/index.ts";

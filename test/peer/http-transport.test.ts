@@ -1,9 +1,9 @@
 import * as http from "node:http";
 import * as net from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
-import { systemClock } from "../../src/base/clock-system.ts";
 import { EtcdError, GrpcCode } from "../../src/base/errors.ts";
 import type { ClusterId } from "../../src/base/ids.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
 import { FrameKind, smallFrame } from "../../src/peer/frame.ts";
 import { fetchMembers, fetchVersion, NoMembersError } from "../../src/peer/index.ts";
 import { encodeMessages } from "../../src/peer/message-codec.ts";

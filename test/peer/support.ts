@@ -1,7 +1,7 @@
-import { systemClock } from "../../src/base/clock-system.ts";
 import type { ClusterId, MemberId } from "../../src/base/ids.ts";
 import { type LogFields, type Logger, silentLogger } from "../../src/base/logger.ts";
 import { seededRandom } from "../../src/base/random.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
 import {
   createHttpPeerTransport,
   type HttpPeerTransport,

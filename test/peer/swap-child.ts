@@ -3,11 +3,11 @@
  * Prints nothing; exit code 0 when it came to the end.
  */
 import { LevelBackend } from "../../src/backend/index.ts";
-import { systemClock } from "../../src/base/clock-system.ts";
 import type { Disk, DiskFile } from "../../src/base/disk.ts";
-import { systemDisk } from "../../src/base/disk-system.ts";
 import type { ClusterId } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
+import { systemDisk } from "../../src/base/system/disk.ts";
 import type { SnapshotMetadata } from "../../src/raft/index.ts";
 import { decideSwap, finishSwap, IncomingStore, StateReceiver } from "../../src/server/snapshots/index.ts";
 import { snapshotOf, swapHeader } from "./swap-fixture.ts";

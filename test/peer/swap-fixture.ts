@@ -1,5 +1,5 @@
 import { type Backend, createBatch, MemoryBackend } from "../../src/backend/index.ts";
-import { utf8Bytes, utf8Text } from "../../src/base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import type { ClusterId, MemberId } from "../../src/base/ids.ts";
 import type { SnapshotSource } from "../../src/peer/index.ts";
 import type { SnapshotHeader } from "../../src/server/snapshots/index.ts";

@@ -1,7 +1,7 @@
 /** The gRPC proxy before members of this process: what is joined, what is kept, and that nobody notices. */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { utf8Bytes, utf8Text } from "../../src/base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { startTestCluster, useTestEtcd } from "../../src/testing/index.ts";
 import { failureOf } from "../client/support.ts";
 import { eventually } from "../support/waiting.ts";

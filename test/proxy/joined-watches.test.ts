@@ -1,8 +1,8 @@
 /** Watches of one range that catch up at their own pace and then share one at the cluster, whoever of them reads slowly. The cluster is a script here: it tells whom what, and when. */
 import { expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { utf8Bytes } from "../../src/base/bytes.ts";
-import { systemClock } from "../../src/base/clock-system.ts";
+import { utf8Bytes } from "../../src/base/bytes/bytes.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
 import type { WatchRequestOptions, WatchSink } from "../../src/client/watch-hub.ts";
 import { Namespace } from "../../src/proxy/namespace.ts";
 import { createWatchProxy } from "../../src/proxy/watch/service.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { utf8Bytes, utf8Text } from "../../src/base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { type ClientTls, createClient, type EtcdClient } from "../../src/client/index.ts";
 import { failureOf } from "../client/support.ts";

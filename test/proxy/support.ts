@@ -1,7 +1,8 @@
 /** What the tests of the gRPC proxy share: a proxy in this process, in front of whatever is there, and clients of it. */
-import { systemClock } from "../../src/base/clock-system.ts";
+
 import { silentLogger } from "../../src/base/logger.ts";
-import { systemRandom } from "../../src/base/random-system.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
+import { systemRandom } from "../../src/base/system/random.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { type ConnectOptions, createClient, type EtcdClient } from "../../src/client/index.ts";
 import type { EtcdServer } from "../../src/index.ts";

@@ -4,7 +4,7 @@
  * properties J1 to J6 of the failure catalogue are checked from outside; at the end everything is healed and must converge (J11).
  */
 import { InvariantError } from "../../src/base/assert.ts";
-import { EMPTY_BYTES, utf8Bytes } from "../../src/base/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { compareIds, type LogIndex, type MemberId, NO_MEMBER, type Term } from "../../src/base/ids.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
 import type { ConfChangeKind, ConfState, Entry, Message, RaftConfig, Role } from "../../src/raft/index.ts";

@@ -2,7 +2,7 @@
  * Short stories about one or two members, stepped by hand. Each throws when the core behaves wrongly; each is told about the sound core
  * (raw-node.test.ts) and about the mutants that the random cluster seldom catches (mutants.test.ts).
  */
-import { EMPTY_BYTES, utf8Bytes } from "../../src/base/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { type MemberId, NO_MEMBER } from "../../src/base/ids.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import {

@@ -31,7 +31,7 @@
  *   status [IDS] · log ID · disk ID · progress ID · applied ID · quiet · loud · check-logs
  */
 import { assert, InvariantError } from "../../src/base/assert.ts";
-import { EMPTY_BYTES, utf8Bytes } from "../../src/base/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { compareIds, type MemberId } from "../../src/base/ids.ts";
 import type { Random } from "../../src/base/random.ts";
 import {

@@ -3,7 +3,7 @@
  * everything it applied. Used by the scenario files and by the random cluster.
  */
 import { assert } from "../../src/base/assert.ts";
-import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../src/base/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { type LogIndex, type MemberId, NO_MEMBER } from "../../src/base/ids.ts";
 import type { Random } from "../../src/base/random.ts";
 import {

@@ -5,12 +5,12 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { systemClock } from "../../src/base/clock-system.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
 import { runTool } from "../../src/cli/cobra/command.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startInCluster } from "../../src/embed/start-in-cluster.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
-import { recordingIo } from "../ctl/support.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { base64, call, oldestRevisionTime } from "./json-api.ts";

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { systemClock } from "../../src/base/clock-system.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
 import { MemoryNetwork } from "../../src/peer/index.ts";
 import { login } from "./json-api.ts";

@@ -11,7 +11,7 @@ import { grpcProxy } from "../../src/cli/proxy/grpc-proxy-command.ts";
 import { runCli } from "../../src/cli/run.ts";
 import { utlTool } from "../../src/cli/utl/tool.ts";
 import { startEtcd } from "../../src/index.ts";
-import { recordingIo } from "../ctl/support.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
 import { IS_FULL } from "../support/amounts.ts";
 import { NEWEST_RELEASE, RELEASES, releasesFrom } from "./releases.ts";
 import { type Answer, callEach, type Form, PEER_STEPS, play, STEPS, SURFACE_CONFIG } from "./surface/calls.ts";

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { bytesOfKey, type KeyString } from "../../src/base/bytes.ts";
+import { bytesOfKey, type KeyString } from "../../src/base/bytes/bytes.ts";
 import { CompareAndSwap, swappedKey } from "../../src/server/services/compare-and-swap.ts";
 import { SimClock } from "../../src/testing/simulation/sim-clock.ts";
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { rpcError } from "../../src/api/rpc-errors.ts";
-import { utf8Bytes, utf8Text } from "../../src/base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import { createCoordination } from "../../src/server/services/coordination.ts";
 import type { CallContext } from "../../src/server/services/services.contract.ts";

@@ -9,11 +9,11 @@ import { EtcdError } from "../../src/base/errors.ts";
 import type { LogFields, Logger } from "../../src/base/logger.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";
+import { backupOf, sourceOf } from "../cli/utl/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { get, hashOf, put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { SmallFileSystem } from "../support/small-file-system.ts";
 import { eventually, sleep } from "../support/waiting.ts";
-import { backupOf, sourceOf } from "../utl/support.ts";
 
 const VALUE = "x".repeat(1_000_000);
 const KEYS = 50;

@@ -1,7 +1,7 @@
 /** Members whose data is not equal are found, whoever looks: the one that starts, the leader from time to time, or after a compaction. */
 import { afterEach, beforeAll, describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
-import type { EtcdConfig } from "../../src/embed/config.ts";
+import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { failureOf } from "../client/support.ts";
 import { inFull } from "../support/amounts.ts";

@@ -4,8 +4,8 @@
  */
 import { closeSync, openSync } from "node:fs";
 import type { Clock } from "../../src/base/clock.ts";
-import { systemClock } from "../../src/base/clock-system.ts";
 import { EtcdError } from "../../src/base/errors.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
 import { startEtcd } from "../../src/embed/start-etcd.ts";
 import { eventually, sleep } from "../support/waiting.ts";
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { KvService } from "../../src/api/index.ts";
-import { H2Client } from "../grpc/h2-client.ts";
+import { H2Client } from "../serving/grpc/h2-client.ts";
 import { inFull } from "../support/amounts.ts";
 import { programOf } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { EtcdError } from "../../src/base/errors.ts";
-import type { EtcdConfig } from "../../src/embed/config.ts";
+import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
 import { get, hashOf, put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { FailingDisk } from "../support/failing-disk.ts";

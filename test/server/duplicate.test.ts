@@ -2,7 +2,7 @@
 import { cpSync } from "node:fs";
 import { afterEach, expect, test } from "vitest";
 import { type Logger, silentLogger } from "../../src/base/logger.ts";
-import type { EtcdConfig } from "../../src/embed/config.ts";
+import type { EtcdConfig } from "../../src/config/config.ts";
 import { startEtcd } from "../../src/embed/start-etcd.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { encodeMemberChange, type MemberChange } from "../../src/api/member-change.ts";
-import { concatBytes, EMPTY_BYTES, hexText, utf8Bytes, utf8Text } from "../../src/base/bytes.ts";
+import { concatBytes, EMPTY_BYTES, hexText, utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import type { MemberId } from "../../src/base/ids.ts";
-import { decodeConfChange, type EtcdEntry, encodeConfChange as encodeEtcdConfChange } from "../../src/etcd-files/index.ts";
-import { EntryUntranslatableError, fromEtcd, toEtcd } from "../../src/etcd-raft/index.ts";
+import { decodeConfChange, type EtcdEntry, encodeConfChange as encodeEtcdConfChange } from "../../src/etcd-compat/files/index.ts";
+import { EntryUntranslatableError, fromEtcd, toEtcd } from "../../src/etcd-compat/raft/index.ts";
 import { whyFatalToEtcd } from "../../src/peer/etcd/fatal-entries.ts";
 import { type ConfChange, type Entry, encodeConfChange } from "../../src/raft/index.ts";
 import { decodeRaftRequest, encodeRaftRequest, raftRequest } from "../../src/server/consensus/raft-request.ts";

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
 import { silentLogger } from "../../src/base/logger.ts";
 import { RowCorruptError } from "../../src/mvcc/index.ts";
+import { IndexSaver } from "../../src/server/background/index-saver.ts";
 import type { IndexPlace } from "../../src/server/state/index-file.ts";
 import type { State } from "../../src/server/state/state.ts";
-import { IndexSaver } from "../../src/server/upkeep/index-saver.ts";
 import { SimClock } from "../../src/testing/simulation/sim-clock.ts";
 
 function keeperOf(state: object): IndexSaver {

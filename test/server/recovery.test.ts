@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { EtcdError } from "../../src/base/errors.ts";
-import type { EtcdConfig } from "../../src/embed/config.ts";
+import type { EtcdConfig } from "../../src/config/config.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { inFull } from "../support/amounts.ts";
 import { get, hashOf, put, startCluster, type TestCluster } from "../support/cluster.ts";

@@ -8,19 +8,19 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { LevelBackend } from "../../src/backend/index.ts";
-import { systemClock } from "../../src/base/clock-system.ts";
-import { systemDisk } from "../../src/base/disk-system.ts";
 import type { ClusterId, LeaseId } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import { BoltFile } from "../../src/bolt/index.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
+import { systemDisk } from "../../src/base/system/disk.ts";
+import { BoltFile } from "../../src/etcd-compat/bolt/index.ts";
 import type { PeerTransport } from "../../src/peer/index.ts";
+import { CompactionRunner } from "../../src/server/background/compactor.ts";
 import type { ServerConfig, ServerPorts } from "../../src/server/config.ts";
 import type { RaftDriver } from "../../src/server/consensus/raft-driver.ts";
 import { ServerStorage } from "../../src/server/consensus/raft-storage.ts";
 import { Snapshots } from "../../src/server/snapshots/snapshots.ts";
 import { MemoryWal } from "../../src/server/start/memory-wal.ts";
 import { State } from "../../src/server/state/state.ts";
-import { CompactionRunner } from "../../src/server/upkeep/compactor.ts";
 import { inFull } from "../support/amounts.ts";
 
 /** Fill LevelDB's second level, so that what is written behind them pushes tables on one by one. */

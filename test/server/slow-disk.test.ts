@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
-import type { EtcdConfig } from "../../src/embed/config.ts";
+import type { EtcdConfig } from "../../src/config/config.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import { startTestCluster } from "../../src/testing/index.ts";
 import { VirtualClock } from "../../src/testing/virtual-clock.ts";

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { Clock } from "../../src/base/clock.ts";
-import { systemClock } from "../../src/base/clock-system.ts";
+import { systemClock } from "../../src/base/system/clock.ts";
 import { Gate, gatedClock } from "../../src/testing/gate.ts";
 import { startTestCluster, type TestCluster } from "../../src/testing/index.ts";
 import { get, put, startCluster, text } from "../support/cluster.ts";

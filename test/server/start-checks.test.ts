@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import type { EtcdConfig } from "../../src/embed/config.ts";
+import type { EtcdConfig } from "../../src/config/config.ts";
 import { get, put, startCluster, type TestCluster } from "../support/cluster.ts";
 
 let cluster: TestCluster;

@@ -2,8 +2,8 @@
 import { generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeCertificate, nameOf, SIGNATURE_ALGORITHM, signed } from "../../src/embed/tls/certificate.ts";
-import { integer, sequence, time } from "../../src/embed/tls/der.ts";
+import { makeCertificate, nameOf, SIGNATURE_ALGORITHM, signed } from "../../src/tls/files/certificate.ts";
+import { integer, sequence, time } from "../../src/tls/files/der.ts";
 import type { TlsIdentity } from "../../src/tls/index.ts";
 
 const HOUR_MS = 3_600_000;

@@ -1,6 +1,6 @@
 /** The system's disk, which fails when it is told to. LevelDB does not write through it. */
 import type { Disk, DiskFile } from "../../src/base/disk.ts";
-import { systemDisk } from "../../src/base/disk-system.ts";
+import { systemDisk } from "../../src/base/system/disk.ts";
 
 export class FailingDisk implements Disk {
   /** Every write fails for want of space. */

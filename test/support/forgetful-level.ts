@@ -4,7 +4,7 @@
  * take a snapshot for as long, as those of `level` do.
  */
 import type { LevelStore } from "../../src/backend/level.ts";
-import { bytesOfKey, type KeyString, keyStringOf } from "../../src/base/bytes.ts";
+import { bytesOfKey, type KeyString, keyStringOf } from "../../src/base/bytes/bytes.ts";
 import type { Random } from "../../src/base/random.ts";
 
 interface Version {

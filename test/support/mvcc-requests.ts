@@ -1,6 +1,6 @@
 /** Random requests for the store: few keys with awkward names, every option, sensible and odd numbers. */
 import { Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest } from "../../src/api/index.ts";
-import { EMPTY_BYTES } from "../../src/base/bytes.ts";
+import { EMPTY_BYTES } from "../../src/base/bytes/bytes.ts";
 import type { Random } from "../../src/base/random.ts";
 
 export function latin1(text: string): Uint8Array {

@@ -5,7 +5,7 @@
 
 import { EncodedRange, KeyValue, RangeResponse, type ResponseHeader, type TxnRequest } from "../../src/api/index.ts";
 import { type Backend, type BackendBatch, createBatch } from "../../src/backend/index.ts";
-import type { KeyString } from "../../src/base/bytes.ts";
+import type { KeyString } from "../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";

@@ -3,7 +3,7 @@
  * Arguments: directory, first index, segment bytes.
  */
 import { writeSync } from "node:fs";
-import { systemDisk } from "../../src/base/disk-system.ts";
+import { systemDisk } from "../../src/base/system/disk.ts";
 import { Wal } from "../../src/wal/index.ts";
 import { entries, TEST_METADATA } from "./wal-model.ts";
 

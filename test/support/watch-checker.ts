@@ -3,7 +3,7 @@
  * made while a run goes on, and after it: the model need not be known before the end. Used by the hub's random tests and by the simulator.
  */
 import { type Event, EventType, FilterType, type KeyValue, type WatchCreateRequest, type WatchResponse } from "../../src/api/index.ts";
-import { equalBytes, type KeyString, keyStringOf } from "../../src/base/bytes.ts";
+import { equalBytes, type KeyString, keyStringOf } from "../../src/base/bytes/bytes.ts";
 import type { Revision } from "../../src/base/ids.ts";
 
 /** One change of one key. */

@@ -1,6 +1,6 @@
 /** A hub over a fake member, with streams that record what they send and get. */
 import { type Event, WatchCreateRequest, type WatchResponse } from "../../src/api/index.ts";
-import { keyStringOf, utf8Bytes, utf8Text } from "../../src/base/bytes.ts";
+import { keyStringOf, utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import type { Revision } from "../../src/base/ids.ts";
 import type { WatchHubOptions } from "../../src/watch/hub.contract.ts";
 import { WatchHub } from "../../src/watch/hub.ts";

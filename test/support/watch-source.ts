@@ -1,6 +1,6 @@
 /** A multi-version history in arrays, as a source for the watch hub, and the model for the checker. */
 import { CompactedError, KeyValue } from "../../src/api/index.ts";
-import { bytesOfKey, type KeyString, utf8Bytes } from "../../src/base/bytes.ts";
+import { bytesOfKey, type KeyString, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import type { Revision } from "../../src/base/ids.ts";
 import type { MvccEvent, RevisionPosition } from "../../src/mvcc/index.ts";
 import type { WatchSource } from "../../src/watch/hub.contract.ts";

@@ -10,7 +10,7 @@ import { afterAll, describe, expect, it } from "vitest";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient } from "../../src/client/index.ts";
 import { failureOf } from "../client/support.ts";
-import { Frame, H2Client } from "../grpc/h2-client.ts";
+import { Frame, H2Client } from "../serving/grpc/h2-client.ts";
 import { store, TestAuthority, type TestCertificate } from "../support/certificates.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING } from "../support/oracle-etcd.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { DeleteRangeRequest, KeyValue, PutRequest, RequestOp, TxnRequest } from "../../src/api/index.ts";
 import { createBatch, MemoryBackend, MemoryStorage } from "../../src/backend/index.ts";
-import { type KeyString, keyStringOf, utf8Bytes } from "../../src/base/bytes.ts";
+import { type KeyString, keyStringOf, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { NO_LEASE } from "../../src/base/ids.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
 import { type MvccEvent, MvccStore } from "../../src/mvcc/index.ts";

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { Event, FilterType, WatchResponse } from "../../src/api/index.ts";
-import { type KeyString, utf8Text } from "../../src/base/bytes.ts";
+import { type KeyString, utf8Text } from "../../src/base/bytes/bytes.ts";
+import { OPEN_END } from "../../src/base/bytes/range-end.ts";
 import { EtcdError } from "../../src/base/errors.ts";
-import { OPEN_END } from "../../src/base/range-end.ts";
 import { amount } from "../support/amounts.ts";
 import { verifying } from "../support/verifying.ts";
 import { HubHarness } from "../support/watch-harness.ts";

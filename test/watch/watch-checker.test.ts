@@ -1,7 +1,7 @@
 /** Negative controls (docs/internals/failure-catalogue.md: E7): the checker must object to each fault with exactly the rule that it breaks. */
 import { describe, expect, it } from "vitest";
 import { Event, KeyValue, WatchResponse } from "../../src/api/index.ts";
-import { utf8Bytes } from "../../src/base/bytes.ts";
+import { utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { checkConcatenation, checkWatchStream, StreamRecord, type WatchRule } from "../support/watch-checker.ts";
 import { createRequest, HubHarness, type WatchAsk } from "../support/watch-harness.ts";
 

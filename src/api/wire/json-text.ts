@@ -1,5 +1,5 @@
 /** Pieces of JSON text, as Go's protojson prints them. For generated code. */
-import { base64Text } from "../../base/bytes.ts";
+import { base64Text } from "../../base/bytes/bytes.ts";
 import type { EnumDescriptor } from "./message-type.ts";
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what must be escaped

@@ -1,4 +1,4 @@
-import { utf8TextStrict } from "../../base/bytes.ts";
+import { utf8TextStrict } from "../../base/bytes/bytes.ts";
 import { ProtoDecodeError } from "./decode-error.ts";
 import { joinSigned, joinUnsigned, saturateSigned, saturateUnsigned } from "./int64.ts";
 

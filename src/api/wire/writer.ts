@@ -1,5 +1,5 @@
 import { assert } from "../../base/assert.ts";
-import { utf8Bytes } from "../../base/bytes.ts";
+import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import { highWord, lowWord, splitBigint, splitNumber } from "./int64.ts";
 
 const CAPACITY_START = 4096;

@@ -1,4 +1,4 @@
-import { readUint32, readUint64 } from "../../base/big-endian.ts";
+import { readUint32, readUint64 } from "../../base/bytes/big-endian.ts";
 import { Cursor, KEY_END_BYTES, uint32, VALUE } from "../level-format.ts";
 import { RowSpace } from "../row-spaces.ts";
 

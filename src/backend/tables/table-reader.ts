@@ -9,8 +9,8 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { ByteArena } from "../../base/byte-arena.ts";
-import { nextTurn } from "../../base/next-turn-system.ts";
+import { ByteArena } from "../../base/bytes/byte-arena.ts";
+import { nextTurn } from "../../base/system/next-turn.ts";
 import { TABLE, TRAILER_BYTES } from "../level-format.ts";
 import { BlockWalk } from "./block-walk.ts";
 import { firstFrom, type Positions } from "./positions.ts";

@@ -4,7 +4,7 @@
  * omitted for changes that would mean something else if replayed.
  */
 import { KvService, LeaseService, type MethodDescriptor, printJson } from "../../api/index.ts";
-import { utf8Bytes } from "../../base/bytes.ts";
+import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import type { Entry } from "../../raft/index.ts";
 import { decodeRaftRequest, type RaftRequestKind } from "../../server/consensus/raft-request.ts";

@@ -1,6 +1,6 @@
 /** Derives facts about the log from the links between a store's batches. */
 import { type Backend, isLinkKey } from "../../backend/index.ts";
-import { readUint64 } from "../../base/big-endian.ts";
+import { readUint64 } from "../../base/bytes/big-endian.ts";
 import type { LogIndex, Revision, Term } from "../../base/ids.ts";
 import { REVISION_ROWS } from "../../mvcc/index.ts";
 import { type BackendPosition, type Digests, digestsIn, readLink } from "../../server/state/backend-writer.ts";

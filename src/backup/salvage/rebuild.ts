@@ -3,11 +3,11 @@
  * looked up in another state of the same member.
  */
 import { type Backend, createBatch, isLinkKey, RowSpace } from "../../backend/index.ts";
-import { readUint32, readUint64 } from "../../base/big-endian.ts";
-import { equalBytes } from "../../base/bytes.ts";
+import { readUint32, readUint64 } from "../../base/bytes/big-endian.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
+import { hashOfId, hashOfText, LargeMap } from "../../base/collections/large-map.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../../base/ids.ts";
-import { hashOfId, hashOfText, LargeMap } from "../../base/large-map.ts";
 import { decodeLeaseRow, encodeLeaseRow, LEASE_ROWS, LEASE_TTL_SECONDS_MAX, leaseRowKey } from "../../lease/index.ts";
 import { compactionMarks, EtcdRows, REVISION_ROWS, RowList } from "../../mvcc/index.ts";
 import { type Digests, putFirstLink } from "../../server/state/backend-writer.ts";

@@ -6,7 +6,7 @@
  * node where a cluster was founded. So a restore is advised only if the cluster may have no other
  * member, and always with a new token.
  */
-import { shellWord } from "../../base/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import type { ServerConfig } from "../../server/config.ts";
 import { hasOwnLogDirectory, placesOf } from "./places.ts";
 import type { TakeoverRefusedError } from "./refused.ts";

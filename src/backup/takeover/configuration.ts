@@ -18,8 +18,8 @@ import { decodeMemberChange, type MemberChange, type MemberRecord } from "../../
 import { compareMinor } from "../../api/versions.ts";
 import { createBatch } from "../../backend/index.ts";
 import { compareIds, hexId, type MemberId } from "../../base/ids.ts";
-import type { EtcdLog, EtcdSnapshot } from "../../etcd-files/index.ts";
-import { fromEtcd } from "../../etcd-raft/index.ts";
+import type { EtcdLog, EtcdSnapshot } from "../../etcd-compat/files/index.ts";
+import { fromEtcd } from "../../etcd-compat/raft/index.ts";
 import { ConfChangeDecodeError, type ConfState, decodeConfChange, type Entry } from "../../raft/index.ts";
 import { withMembers } from "../../server/snapshots/etcd-seat.ts";
 import type { StoreSeat } from "../../server/snapshots/new-store.ts";

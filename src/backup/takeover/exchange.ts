@@ -9,10 +9,10 @@
  * - Completion, which every start of holdfast resumes: etcd's files are unlinked, holdfast's are
  *   moved into place, and the hard links move to `etcd-<n>`, from which etcd can be started.
  */
-import { utf8Bytes } from "../../base/bytes.ts";
+import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
-import { shellWord } from "../../base/shell-word.ts";
-import { isOwnSegment, segmentsIn } from "../../etcd-files/index.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
+import { isOwnSegment, segmentsIn } from "../../etcd-compat/files/index.ts";
 import { hasOwnLogDirectory, type Places } from "./places.ts";
 
 const NOTE = "note";

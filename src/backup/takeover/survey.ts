@@ -3,7 +3,7 @@
  */
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import { EtcdError } from "../../base/errors.ts";
-import { type BoltBuckets, type BoltSource, sourceOf } from "../../bolt/index.ts";
+import { type BoltBuckets, type BoltSource, sourceOf } from "../../etcd-compat/bolt/index.ts";
 import { type DatabaseContents, type ReadingOptions, readContents } from "../../server/snapshots/database-contents.ts";
 import { readSeat } from "../../server/snapshots/etcd-seat.ts";
 import { shortageIn } from "../../server/storage-failure.ts";

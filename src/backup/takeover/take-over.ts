@@ -4,12 +4,12 @@
  * entries. etcd's files are only read until everything is written (exchange.ts).
  */
 import type { Backend } from "../../backend/index.ts";
-import { equalBytes, hexText } from "../../base/bytes.ts";
+import { equalBytes, hexText } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
 import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import { hexId } from "../../base/ids.ts";
-import { BoltFile, type BoltSource } from "../../bolt/index.ts";
-import { findEtcdFiles, lastSegmentIn } from "../../etcd-files/index.ts";
+import { BoltFile, type BoltSource } from "../../etcd-compat/bolt/index.ts";
+import { findEtcdFiles, lastSegmentIn } from "../../etcd-compat/files/index.ts";
 import type { ServerConfig, ServerPorts } from "../../server/config.ts";
 import { readBack } from "../../server/snapshots/check-new-store.ts";
 import type { DatabaseContents } from "../../server/snapshots/database-contents.ts";

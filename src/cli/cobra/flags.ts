@@ -2,7 +2,8 @@
  * Parses flags as etcd's tools do: anywhere before `--`, as `--name value`, `--name=value` or `-n
  * value`. Booleans take a value only with `=`. The error texts are etcd's, which scripts rely on.
  */
-import { DurationError, parseBoolean, parseDurationMs } from "../../embed/index.ts";
+import { DurationError, parseDurationMs } from "../../base/text/go-duration.ts";
+import { parseBoolean } from "../../config/index.ts";
 
 export type FlagKind = "string" | "bool" | "int" | "uint" | "duration" | "strings";
 

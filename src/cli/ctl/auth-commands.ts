@@ -1,6 +1,6 @@
 /** auth, user and role. */
 import * as api from "../../api/index.ts";
-import { equalBytes } from "../../base/bytes.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
 import type { Command } from "../cobra/command.ts";
 import { quoted } from "../cobra/go-format.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";

@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import * as api from "../../api/index.ts";
-import { pause } from "../../base/waiting.ts";
+import { pause } from "../../base/async/waiting.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { FlagSpec } from "../cobra/flags.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";

@@ -1,4 +1,4 @@
-import { systemClock } from "../../base/clock-system.ts";
+import { systemClock } from "../../base/system/clock.ts";
 
 /** The time of a command, which ends with its process. */
 export const clock = systemClock();

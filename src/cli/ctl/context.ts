@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { MESSAGE_BYTES_MAX } from "../../base/message-limits.ts";
+import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
 import { ExitError, type Invocation } from "../cobra/command.ts";
 import type { FlagSet, FlagSpec } from "../cobra/flags.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";

@@ -1,7 +1,7 @@
 /** endpoint health, status and hashkv: each endpoint is asked by itself. */
 import * as api from "../../api/index.ts";
 import { hexId } from "../../base/ids.ts";
-import { formatDurationMs } from "../../embed/index.ts";
+import { formatDurationMs } from "../../base/text/go-duration.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { siBytes, table } from "../cobra/go-format.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";

@@ -3,7 +3,7 @@
  * .proto file, zero values left out, numbers as numbers.
  */
 import type { FieldDescriptor, MessageType } from "../../api/index.ts";
-import { base64Text } from "../../base/bytes.ts";
+import { base64Text } from "../../base/bytes/bytes.ts";
 
 /** Ids that are to be shown as hexadecimal text, by their names. */
 export type HexNames = ReadonlySet<string>;

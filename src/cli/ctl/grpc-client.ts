@@ -3,8 +3,8 @@
  * calls. It keeps one connection per endpoint and round-robins over those that are up.
  */
 import type { MethodDescriptor } from "../../api/index.ts";
+import { Deadline } from "../../base/async/waiting.ts";
 import { GrpcCode } from "../../base/errors.ts";
-import { Deadline } from "../../base/waiting.ts";
 import { type Connection, frameOf, type GrpcCall } from "../../grpc/index.ts";
 import { clock } from "./clock.ts";
 import { type ConnectOptions, connectionTo } from "./endpoint.ts";

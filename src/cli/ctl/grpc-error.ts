@@ -1,7 +1,7 @@
 /** Call errors, with the texts of etcdctl and grpc-go. */
 import { STATUS_CODES } from "node:http";
 import { GrpcCode } from "../../base/errors.ts";
-import { tlsReason } from "../../base/tls-reasons.ts";
+import { tlsReason } from "../../base/net/tls-reasons.ts";
 import type { Address, Failure } from "../../grpc/index.ts";
 
 const CODE_NAMES = new Map<number, string>(Object.entries(GrpcCode).map(([name, code]) => [code, name]));

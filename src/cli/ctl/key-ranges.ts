@@ -1,5 +1,5 @@
 /** Ranges of keys as flags and arguments name them. */
-import { utf8Bytes } from "../../base/bytes.ts";
+import { utf8Bytes } from "../../base/bytes/bytes.ts";
 
 export const EVERYTHING = Uint8Array.of(0);
 

@@ -1,7 +1,7 @@
 /** put, get, del, compaction. */
 
 import * as api from "../../api/index.ts";
-import { pause } from "../../base/waiting.ts";
+import { pause } from "../../base/async/waiting.ts";
 import type { Command } from "../cobra/command.ts";
 import { ExitError } from "../cobra/command.ts";
 import { NumberError, parseInteger } from "../cobra/flags.ts";

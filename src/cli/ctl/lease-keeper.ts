@@ -1,7 +1,7 @@
 /** Sends keep-alives for one lease every third of its TTL, reconnecting as needed. */
 
 import * as api from "../../api/index.ts";
-import { pauseUnlessAborted } from "../../base/waiting.ts";
+import { pauseUnlessAborted } from "../../base/async/waiting.ts";
 import type { Client } from "./client.ts";
 import { clock } from "./clock.ts";
 import type { DuplexCall } from "./grpc-client.ts";

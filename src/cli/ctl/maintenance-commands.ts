@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { open, rename, rm } from "node:fs/promises";
 import * as api from "../../api/index.ts";
 import { hexId } from "../../base/ids.ts";
-import { formatDurationMs } from "../../embed/index.ts";
+import { formatDurationMs } from "../../base/text/go-duration.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { NumberError, parseInteger } from "../cobra/flags.ts";
 import { siBytes } from "../cobra/go-format.ts";

@@ -1,7 +1,7 @@
 /** member add, remove, update, promote and list. */
 import * as api from "../../api/index.ts";
 import { compareIds, hexId } from "../../base/ids.ts";
-import { parseUrls } from "../../embed/index.ts";
+import { parseUrls } from "../../config/index.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { NumberError, parseInteger } from "../cobra/flags.ts";
 import { table } from "../cobra/go-format.ts";

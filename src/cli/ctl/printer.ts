@@ -3,7 +3,7 @@
  * after the request has been executed.
  */
 import type * as api from "../../api/index.ts";
-import { latin1Bytes } from "../../base/bytes.ts";
+import { latin1Bytes } from "../../base/bytes/bytes.ts";
 import { ExitError, type Output } from "../cobra/command.ts";
 import { hexEscaped, quoted } from "../cobra/go-format.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import * as api from "../../api/index.ts";
-import { pauseUnlessAborted } from "../../base/waiting.ts";
+import { pauseUnlessAborted } from "../../base/async/waiting.ts";
 import type { Client } from "./client.ts";
 import { clock } from "./clock.ts";
 import type { DuplexCall } from "./grpc-client.ts";

@@ -1,4 +1,4 @@
-/** Takes the place of `base/installed-system.ts` in the executable. */
+/** Takes the place of `base/system/installed.ts` in the executable. */
 import { asset } from "./assets.ts";
 
 export function installedFile(path: string): Uint8Array | undefined {

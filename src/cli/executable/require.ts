@@ -1,5 +1,5 @@
 /**
- * Takes the place of `base/require-system.ts` in the executable: packages are in the same file, and
+ * Takes the place of `base/system/require.ts` in the executable: packages are in the same file, and
  * native code is in its assets.
  */
 import { EtcdError, GrpcCode } from "../../base/errors.ts";

@@ -2,7 +2,7 @@
  * `holdfast join URL,URL,URL [--kubernetes[=DIRECTORY]] [flags]`: a server that finds its place in
  * a cluster by itself.
  */
-import { parseUrls, ValueError } from "../../embed/index.ts";
+import { parseUrls, ValueError } from "../../config/index.ts";
 import { startInCluster } from "../../embed/start-in-cluster.ts";
 import { createLogger } from "../log.ts";
 import { type Ending, type ProcessIo, type RunningServer, runCli } from "../run.ts";

@@ -2,7 +2,7 @@
 import { lookup } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import type { Timer } from "../../base/clock.ts";
-import { systemText } from "../../embed/index.ts";
+import { systemText } from "../../base/text/system-errors.ts";
 import { ExitError, type Invocation } from "../cobra/command.ts";
 import type { FlagSet } from "../cobra/flags.ts";
 import { createLogger, type ProcessLogger } from "../log.ts";

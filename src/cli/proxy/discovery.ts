@@ -3,7 +3,7 @@
  * can be trusted.
  */
 import type { Clock } from "../../base/clock.ts";
-import { tlsReason } from "../../base/tls-reasons.ts";
+import { tlsReason } from "../../base/net/tls-reasons.ts";
 import { secureSocket } from "../../grpc/index.ts";
 import { type SrvClient, srvClients } from "../srv-clients.ts";
 import type { ProxyRun } from "./context.ts";

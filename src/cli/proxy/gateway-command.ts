@@ -1,6 +1,6 @@
 /** `holdfast gateway start`. */
-import { descriptorLimit } from "../../base/descriptors-system.ts";
-import { systemRandom } from "../../base/random-system.ts";
+import { descriptorLimit } from "../../base/system/descriptors.ts";
+import { systemRandom } from "../../base/system/random.ts";
 import type { GatewayTarget } from "../../proxy/index.ts";
 import type { Command, Invocation } from "../cobra/command.ts";
 import { type ProxyContext, ProxyRun, splitHostPort } from "./context.ts";

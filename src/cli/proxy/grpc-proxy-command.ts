@@ -1,9 +1,9 @@
 /** `holdfast grpc-proxy start`. */
 import { isIP } from "node:net";
-import { descriptorLimit } from "../../base/descriptors-system.ts";
-import { MESSAGE_BYTES_MAX } from "../../base/message-limits.ts";
-import { systemRandom } from "../../base/random-system.ts";
-import { ConfigError, openListenerTls, parseUrls } from "../../embed/index.ts";
+import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
+import { descriptorLimit } from "../../base/system/descriptors.ts";
+import { systemRandom } from "../../base/system/random.ts";
+import { ConfigError, openListenerTls, parseUrls } from "../../config/index.ts";
 import { KEEPALIVE_MIN_MS } from "../../grpc/index.ts";
 import type { GrpcProxyOptions } from "../../proxy/index.ts";
 import type { Command, Invocation } from "../cobra/command.ts";

@@ -3,7 +3,7 @@
  * through `koffi` and then used as ordinary file descriptors. Linux only.
  */
 import { closeSync, writeSync } from "node:fs";
-import { requirePackage } from "../../base/require-system.ts";
+import { requirePackage } from "../../base/system/require.ts";
 
 /** What is used of koffi. It is an optional package, so its types may be missing, too. */
 interface Koffi {

@@ -1,6 +1,7 @@
 /** The output of `check-migration --data-dir`. */
+
+import { type DryRun, megabytes } from "../../backup/tools/dry-run.ts";
 import { hexId } from "../../base/ids.ts";
-import { type DryRun, megabytes } from "../../embed/offline-dry-run.ts";
 
 export function dryRunLines(dataDir: string, result: DryRun | string): string {
   if (typeof result === "string") return `${dataDir} cannot be taken over: ${result}.\n`;

@@ -1,6 +1,7 @@
 /** salvage: a backup out of the data directory of a member that refuses to start. */
-import { shellWord } from "../../base/shell-word.ts";
-import { salvageMember } from "../../embed/offline-salvage.ts";
+
+import { salvageMember } from "../../backup/tools/salvage.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import { exactly, formatOf, logTo, orFail, patienceOf, Status, show } from "./context.ts";

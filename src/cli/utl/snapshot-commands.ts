@@ -1,6 +1,7 @@
 /** snapshot status and restore. */
+
+import { restoreSnapshot, snapshotStatus } from "../../backup/tools/store-tools.ts";
 import { hexId } from "../../base/ids.ts";
-import { restoreSnapshot, snapshotStatus } from "../../embed/offline.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { siBytes } from "../cobra/go-format.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";

@@ -1,9 +1,9 @@
 /** hashkv, defrag, migrate. */
 import { stat } from "node:fs/promises";
 import { SERVER_VERSION, STORAGE_VERSION } from "../../api/versions.ts";
-import { shellWord } from "../../base/shell-word.ts";
-import { defragmentOffline, offlineHashKv, storeOf } from "../../embed/offline.ts";
-import { migrateMember } from "../../embed/offline-migrate.ts";
+import { migrateMember } from "../../backup/tools/migrate.ts";
+import { defragmentOffline, offlineHashKv, storeOf } from "../../backup/tools/store-tools.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { siBytes } from "../cobra/go-format.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";

@@ -3,7 +3,7 @@
  * queued with other sessions' keys under a common prefix. The claim with the lowest create revision
  * is the holder. That revision is also the fencing token, since it increases with each holder.
  */
-import { equalBytes, utf8Text } from "../../base/bytes.ts";
+import { equalBytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { hexLease } from "../coding.ts";
 import { type CallOptions, Deadline, unlessAborted } from "../deadline.ts";

@@ -1,5 +1,5 @@
 /** Distributed queues with the same key layout as etcd's recipes, so Go programs can share them. */
-import { equalBytes, utf8Bytes } from "../../base/bytes.ts";
+import { equalBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyValue, ValueInput } from "../coding.ts";

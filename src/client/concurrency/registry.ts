@@ -2,7 +2,7 @@
  * Service registration and discovery. Keys are `service/<id>`, and values use the JSON format of
  * etcd's naming package, so gRPC clients in Go can resolve the same services.
  */
-import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import { Deadline, linked, pause, unlessAborted } from "../deadline.ts";

@@ -2,7 +2,7 @@
  * A session is a lease that is kept alive and owns locks, elections and barriers. If the process
  * dies, they are all released when the lease expires.
  */
-import { addAbortListener } from "../../base/abort-listeners.ts";
+import { addAbortListener } from "../../base/async/abort-listeners.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import { hexLease } from "../coding.ts";

@@ -4,7 +4,7 @@
  * of etcd's concurrency package.
  */
 import { isRpcError } from "../../api/index.ts";
-import { type KeyString, keyStringOf } from "../../base/bytes.ts";
+import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyInput, KeyValue, ValueInput } from "../coding.ts";
 import { type CallOptions, Deadline } from "../deadline.ts";

@@ -2,7 +2,7 @@
  * `holdfast/grpc`: the gRPC transport for Node. Use it as `createClient({ endpoints, transport:
  * grpc() })`.
  */
-import { MESSAGE_BYTES_MAX } from "../../base/message-limits.ts";
+import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
 import { addressOf, CLIENT_PORT } from "../../grpc/index.ts";
 import { portableClock } from "../clock.ts";
 import { InvalidUseError } from "../errors.ts";

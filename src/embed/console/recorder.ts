@@ -3,7 +3,7 @@
  * an hour of metrics. The recorder survives in-process restarts of the server.
  */
 
-import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
 import { EtcdError } from "../../base/errors.ts";

@@ -1,6 +1,6 @@
 /** Derives from the configuration whether the console is enabled, and its URL. */
-import type { ResolvedConfig } from "../config.ts";
-import { isSocketFile, parseUrl, withAddress } from "../urls.ts";
+import type { ResolvedConfig } from "../../config/config.ts";
+import { isSocketFile, parseUrl, withAddress } from "../../config/urls.ts";
 
 /** In `auto` mode, disabling the JSON gateway also disables the console. */
 export function consoleMode({

@@ -5,10 +5,11 @@
  */
 // The whole module: `setServers` puts new functions into it, and a program may call that later.
 import dns from "node:dns/promises";
-import { resolveSrv } from "../../base/srv-records-system.ts";
+import { resolveSrv } from "../../base/system/srv-records.ts";
+import type { Discovery } from "../../config/index.ts";
+import { parseUrl } from "../../config/urls.ts";
 import { BootstrapError } from "../../server/index.ts";
-import { parseUrl } from "../urls.ts";
-import type { Discovery, DiscoveryOptions, InitialCluster } from "./index.ts";
+import type { DiscoveryOptions, InitialCluster } from "./index.ts";
 
 const SERVICES = [
   { service: "etcd-server-ssl", scheme: "https" },

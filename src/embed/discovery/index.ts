@@ -1,32 +1,10 @@
 /** Discovers the initial cluster through a registry in another etcd, or through SRV records. */
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { Discovery } from "../../config/index.ts";
 import { BootstrapError, type ServerConfig } from "../../server/index.ts";
 
 export type InitialCluster = ServerConfig["initialCluster"];
-
-export type Discovery =
-  /**
-   * Members register under `/_etcd/registry/<token>/` in a running etcd until the expected size is
-   * reached.
-   */
-  | {
-      readonly kind: "registry";
-      readonly token: string;
-      readonly endpoints: readonly string[];
-      readonly dialTimeoutMs: number;
-      readonly requestTimeoutMs: number;
-      readonly credentials: { readonly username: string; readonly password: string } | undefined;
-      /** Absolute paths. Only for endpoints with `https://`. */
-      readonly tls: {
-        readonly caFile: string | undefined;
-        readonly certFile: string | undefined;
-        readonly keyFile: string | undefined;
-        readonly skipVerify: boolean;
-      };
-    }
-  /** `_etcd-server[-ssl][-<serviceName>]._tcp.<domain>` */
-  | { readonly kind: "dns"; readonly domain: string; readonly serviceName: string };
 
 export interface DiscoveryOptions {
   readonly discovery: Discovery;

@@ -5,15 +5,16 @@
  */
 
 import { readFile } from "node:fs/promises";
+import { pause } from "../../base/async/waiting.ts";
 import { hexId } from "../../base/ids.ts";
-import { pause } from "../../base/waiting.ts";
 import { grpc } from "../../client/grpc/index.ts";
 import { createClient, type EtcdClient } from "../../client/index.ts";
+import { parseInitialCluster } from "../../config/addresses.ts";
+import { ValueError } from "../../config/go-values.ts";
+import type { Discovery } from "../../config/index.ts";
 import { memberIdOf } from "../../server/index.ts";
-import { parseInitialCluster } from "../config-addresses.ts";
-import { ValueError } from "../go-values.ts";
 import { DiscoveryError } from "./error.ts";
-import type { Discovery, DiscoveryOptions, InitialCluster } from "./index.ts";
+import type { DiscoveryOptions, InitialCluster } from "./index.ts";
 
 type Registry = Extract<Discovery, { kind: "registry" }>;
 

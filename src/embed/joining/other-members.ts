@@ -7,9 +7,9 @@ import type { Clock } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { grpc } from "../../client/grpc/index.ts";
 import { type ClientTls, type ClusterClient, type Credentials, createClient } from "../../client/index.ts";
+import type { EtcdConfig } from "../../config/config.ts";
 import { type FetchedCluster, fetchMembers, fetchVersion } from "../../peer/index.ts";
 import type { TlsIdentity } from "../../tls/index.ts";
-import type { EtcdConfig } from "../config.ts";
 
 const ASK_MS = 2000;
 const CALL_MS = 5000;

@@ -5,11 +5,11 @@
  * with these URLs had voted and acknowledged entries, and its successor knows nothing of that.
  */
 import { SERVER_VERSION } from "../../api/versions.ts";
+import { pause } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";
-import { pause } from "../../base/waiting.ts";
 import type { ClusterClient } from "../../client/index.ts";
 import type { FetchedCluster, PeerHandlers, PeerTransport } from "../../peer/index.ts";
 import { memberIdOf, type ServerConfig } from "../../server/index.ts";

@@ -1,8 +1,8 @@
 /** The caller's side of a link: a channel to a member in another thread. */
 import * as api from "../../api/index.ts";
-import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/abort-listeners.ts";
-import { concatBytes } from "../../base/bytes.ts";
-import { nextTurn } from "../../base/next-turn-system.ts";
+import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { concatBytes } from "../../base/bytes/bytes.ts";
+import { nextTurn } from "../../base/system/next-turn.ts";
 import { type Channel, type CallContext as ClientContext, UnavailableError } from "../../client/index.ts";
 import { type CallContext as ServiceContext, type Services, servicesFrom, type WatchSession } from "../../server/index.ts";
 import type { ContextFacts } from "./crossed-call.ts";

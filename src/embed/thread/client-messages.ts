@@ -1,8 +1,8 @@
 /** Control messages between a member and its client threads. */
 
+import type { ListenUrl, ResolvedConfig } from "../../config/config.ts";
 import type { ServedCounts } from "../../metrics/index.ts";
 import type { HealthService } from "../../server/index.ts";
-import type { ListenUrl, ResolvedConfig } from "../config.ts";
 import type { ErrorFacts } from "./errors.ts";
 import type { LinkMemory } from "./link.ts";
 import type { BELL } from "./messages.ts";

@@ -1,8 +1,8 @@
 /** One thread that serves a member's clients, as the member sees it. */
 import type { Worker } from "node:worker_threads";
+import { settlesWithin } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
-import { settlesWithin } from "../../base/waiting.ts";
 import type { ServedCounts } from "../../metrics/index.ts";
 import type { Services } from "../../server/index.ts";
 import { type HttpApp, relayedConnection } from "../../serving/index.ts";

@@ -2,14 +2,15 @@
  * The threads that serve a member's clients: all listen on the same ports, and one that dies is
  * replaced.
  */
+
+import { pause } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
-import { pause } from "../../base/waiting.ts";
+import type { ListenUrl, ResolvedConfig } from "../../config/config.ts";
 import type { ServerMetrics } from "../../metrics/index.ts";
 import type { Services } from "../../server/index.ts";
 import { type HttpApp, Listener } from "../../serving/index.ts";
 import { addressOf, boundUrl, byAddress } from "../client-ports.ts";
-import type { ListenUrl, ResolvedConfig } from "../config.ts";
 import type { MemberState } from "./client-messages.ts";
 import { ClientThread } from "./client-thread.ts";
 

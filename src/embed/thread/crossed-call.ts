@@ -1,5 +1,5 @@
 /** The context of a call from another thread. */
-import { LightAbort } from "../../base/light-abort.ts";
+import { LightAbort } from "../../base/async/light-abort.ts";
 import type { CallContext } from "../../server/index.ts";
 
 /** The parts of a context that cross as text. */

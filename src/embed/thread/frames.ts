@@ -3,8 +3,8 @@
  * in shared memory. If the ring buffer is full, a frame is split and continued later. Both sides
  * use the machine's byte order.
  */
-import type { RingWriter } from "../../base/byte-ring.ts";
-import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import type { RingWriter } from "../../base/bytes/byte-ring.ts";
+import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 
 /**
  * From the caller. `target` is the number of the method in the API's table, or that of the stream

@@ -1,7 +1,7 @@
 /** The member's side of a link: its services for the calls of a `ThreadChannel`. */
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/index.ts";
-import { nextTurn } from "../../base/next-turn-system.ts";
+import { nextTurn } from "../../base/system/next-turn.ts";
 import type { CallContext, Services, WatchSession } from "../../server/index.ts";
 import { CancelableCall, type ContextFacts, CrossedCall } from "./crossed-call.ts";
 import { factsOf } from "./errors.ts";

@@ -7,7 +7,7 @@
  * if both threads have a CPU, so it backs off on a loaded machine. An idle side uses no CPU.
  */
 import { availableParallelism } from "node:os";
-import { RingReader, RingWriter, ringMemory } from "../../base/byte-ring.ts";
+import { RingReader, RingWriter, ringMemory } from "../../base/bytes/byte-ring.ts";
 import { FrameQueue, FrameReader, type OnFrame } from "./frames.ts";
 
 /** About as much as a busy side reads in one event-loop iteration. */

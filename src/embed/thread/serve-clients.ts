@@ -3,15 +3,15 @@
  * member's services.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { systemClock } from "../../base/clock-system.ts";
-import { descriptorLimit, openDescriptors } from "../../base/descriptors-system.ts";
 import { silentLogger } from "../../base/logger.ts";
-import { systemRandom } from "../../base/random-system.ts";
+import { systemClock } from "../../base/system/clock.ts";
+import { descriptorLimit, openDescriptors } from "../../base/system/descriptors.ts";
+import { systemRandom } from "../../base/system/random.ts";
+import { openTls } from "../../config/open-tls.ts";
 import { ServerMetrics } from "../../metrics/index.ts";
 import type { HealthService, Services } from "../../server/index.ts";
 import { buildThreadApp, ClientDescriptors, createGrpcServer, createTracer, RequestLog } from "../../serving/index.ts";
 import { clientPort } from "../client-ports.ts";
-import { openTls } from "../tls/open.ts";
 import { linkedServices, ThreadChannel } from "./channel.ts";
 import type { ClientThreadStart, FromClientThread, MemberState, ToClientThread } from "./client-messages.ts";
 import { factsOf } from "./errors.ts";

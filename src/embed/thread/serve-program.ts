@@ -1,8 +1,8 @@
 /** What runs in a member's own thread. */
 import { parentPort, workerData } from "node:worker_threads";
-import { systemClock } from "../../base/clock-system.ts";
-import { settlesWithin } from "../../base/waiting.ts";
-import type { EtcdConfig } from "../config.ts";
+import { settlesWithin } from "../../base/async/waiting.ts";
+import { systemClock } from "../../base/system/clock.ts";
+import type { EtcdConfig } from "../../config/config.ts";
 import { type EtcdServer, startEtcd } from "../start-etcd.ts";
 import { factsOf } from "./errors.ts";
 import { Link, type LinkMemory } from "./link.ts";

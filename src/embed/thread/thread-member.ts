@@ -3,12 +3,12 @@
  * interface.
  */
 import type { Worker } from "node:worker_threads";
-import { addAbortListener, removeAbortListener } from "../../base/abort-listeners.ts";
+import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { createClient, type EtcdClient } from "../../client/index.ts";
+import { ConfigError, type EtcdConfig, resolveConfig } from "../../config/config.ts";
 import { ServerFailedError, type Services } from "../../server/index.ts";
-import { ConfigError, type EtcdConfig, resolveConfig } from "../config.ts";
 import { LeaderChanges } from "../leader-changes.ts";
 import type { EtcdServer, EtcdStatus, StartOptions } from "../start-etcd.ts";
 import { linkedServices, ThreadChannel } from "./channel.ts";

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Worker } from "node:worker_threads";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { HERE } from "../../base/require-system.ts";
+import { HERE } from "../../base/system/require.ts";
 
 export function startThread(workerData: object): Worker {
   return new Worker(programOfThread(), { workerData });

@@ -1,5 +1,5 @@
 import type { ServerResponse } from "node:http";
-import { concatBytes } from "../../base/bytes.ts";
+import { concatBytes } from "../../base/bytes/bytes.ts";
 import type { Timer } from "../../base/clock.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { Message } from "../../raft/index.ts";

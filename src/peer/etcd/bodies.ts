@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { concatBytes } from "../../base/bytes.ts";
+import { concatBytes } from "../../base/bytes/bytes.ts";
 import type { TransportContext } from "../transport-context.ts";
 
 const TEXT = "text/plain; charset=utf-8";

@@ -1,4 +1,4 @@
-import { concatBytes } from "../../base/bytes.ts";
+import { concatBytes } from "../../base/bytes/bytes.ts";
 
 /** Yields the number of bytes that it needs next, and receives them. */
 export type Parser = Generator<number, never, Uint8Array>;

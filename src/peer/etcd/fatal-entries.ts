@@ -5,9 +5,9 @@
  */
 import { ProtoDecodeError } from "../../api/wire/decode-error.ts";
 import { Reader } from "../../api/wire/reader.ts";
-import { utf8Text } from "../../base/bytes.ts";
-import { decodeOldRequest } from "../../etcd-files/index.ts";
-import { decodeConfChange, type EtcdEntry } from "../../etcd-files/raft-messages.ts";
+import { utf8Text } from "../../base/bytes/bytes.ts";
+import { decodeOldRequest } from "../../etcd-compat/files/index.ts";
+import { decodeConfChange, type EtcdEntry } from "../../etcd-compat/files/raft-messages.ts";
 
 const BYTES = 2;
 const HEADER = 100;

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 
 /** Contexts are normally needed for one round trip. Beyond this many, the oldest is dropped. */
 const KEPT_MAX = 4096;

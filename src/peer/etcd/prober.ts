@@ -1,5 +1,5 @@
 import type { ClientRequest } from "node:http";
-import { utf8Text } from "../../base/bytes.ts";
+import { utf8Text } from "../../base/bytes/bytes.ts";
 import type { Timer } from "../../base/clock.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";

@@ -6,7 +6,7 @@
 import { ProtoDecodeError } from "../../api/wire/decode-error.ts";
 import { Reader } from "../../api/wire/reader.ts";
 import { Writer } from "../../api/wire/writer.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { type LogIndex, type MemberId, NO_MEMBER, type Term } from "../../base/ids.ts";
 import {
   decodeSnapshotMetadata,
@@ -15,7 +15,7 @@ import {
   readCounter,
   readEntry,
   writeEntry,
-} from "../../etcd-files/raft-messages.ts";
+} from "../../etcd-compat/files/raft-messages.ts";
 import type { SnapshotMetadata } from "../../raft/index.ts";
 
 /** The message types sent between members. The other types are local. */

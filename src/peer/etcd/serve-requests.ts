@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import * as api from "../../api/index.ts";
 import { isRpcError } from "../../api/rpc-errors.ts";
-import { EMPTY_BYTES, utf8Text } from "../../base/bytes.ts";
+import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { hexId, NO_MEMBER } from "../../base/ids.ts";
 import type { PeerHandlers, PeerRequestKind } from "../transport.ts";

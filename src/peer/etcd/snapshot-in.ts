@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
-import { concatBytes } from "../../base/bytes.ts";
+import { settlesWithin } from "../../base/async/waiting.ts";
+import { concatBytes } from "../../base/bytes/bytes.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
-import { settlesWithin } from "../../base/waiting.ts";
 import type { SnapshotRequest } from "../../raft/index.ts";
 import type { PeerHandlers } from "../transport.ts";
 import type { TransportContext } from "../transport-context.ts";

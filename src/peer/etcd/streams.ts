@@ -12,7 +12,7 @@
 import { Reader } from "../../api/wire/reader.ts";
 import { Writer } from "../../api/wire/writer.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
-import { type EtcdEntry, readEntry, writeEntry } from "../../etcd-files/raft-messages.ts";
+import { type EtcdEntry, readEntry, writeEntry } from "../../etcd-compat/files/raft-messages.ts";
 import { PeerFrameError } from "../errors.ts";
 import { type Parser, readLength } from "./byte-parser.ts";
 import {

@@ -4,10 +4,10 @@
  * crash an etcd member are neither sent nor accepted.
  */
 import { ProtoDecodeError } from "../../api/wire/decode-error.ts";
-import { EMPTY_BYTES, equalBytes, utf8Bytes } from "../../base/bytes.ts";
+import { EMPTY_BYTES, equalBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { LogIndex } from "../../base/ids.ts";
-import type { EtcdEntry } from "../../etcd-files/raft-messages.ts";
-import { EntryUntranslatableError, fromEtcd, toEtcd } from "../../etcd-raft/index.ts";
+import type { EtcdEntry } from "../../etcd-compat/files/raft-messages.ts";
+import { EntryUntranslatableError, fromEtcd, toEtcd } from "../../etcd-compat/raft/index.ts";
 import type { Entry, Message, Propose } from "../../raft/index.ts";
 import { whyFatalToEtcd } from "./fatal-entries.ts";
 import { HeartbeatContexts } from "./heartbeat-contexts.ts";

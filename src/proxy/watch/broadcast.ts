@@ -3,7 +3,7 @@
  * own position onward, exactly once.
  */
 import { type Event, EventType, type KeyValue } from "../../api/index.ts";
-import { copyBytes, keyStringOf } from "../../base/bytes.ts";
+import { copyBytes, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { WatchHandle, WatchHub, WatchSink } from "../../client/watch-hub.ts";

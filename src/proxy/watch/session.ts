@@ -3,12 +3,12 @@
  * coalesced with those of other clients, and its unread responses are held in a bounded queue.
  */
 import * as api from "../../api/index.ts";
-import { addAbortListener, removeAbortListener } from "../../base/abort-listeners.ts";
-import { copyBytes, keyStringOf } from "../../base/bytes.ts";
+import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { copyBytes, keyStringOf } from "../../base/bytes/bytes.ts";
+import { endOf } from "../../base/bytes/range-end.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
-import { endOf } from "../../base/range-end.ts";
 import type { CallContext, WatchSession } from "../../server/index.ts";
 import { WatchReader } from "../../watch/reader.ts";
 import { type StreamHost, WatchStream } from "../../watch/stream.ts";

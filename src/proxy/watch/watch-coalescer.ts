@@ -3,10 +3,10 @@
  * streams they are on.
  */
 import { type CompactedError, isRpcError } from "../../api/index.ts";
-import { bytesOfKey, type KeyString } from "../../base/bytes.ts";
+import { bytesOfKey, type KeyString } from "../../base/bytes/bytes.ts";
+import { OPEN_END } from "../../base/bytes/range-end.ts";
 import type { Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import { OPEN_END } from "../../base/range-end.ts";
 import type { WatchStream } from "../../watch/stream.ts";
 import type { Watcher } from "../../watch/watcher.ts";
 import type { Namespace } from "../namespace.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { amount } from "../../../test/support/amounts.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { compareIds, type MemberId } from "../../base/ids.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
 import type { ConfChange, ConfChangeKind, ConfChangeStep, ConfState } from "../entry.ts";

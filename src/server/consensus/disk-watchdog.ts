@@ -6,7 +6,7 @@
  * Safety never depends on this file: a leadership transfer is always allowed.
  */
 import * as api from "../../api/index.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import { hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";

@@ -2,11 +2,11 @@
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import type { Ending } from "../../base/abort-listeners.ts";
+import type { Ending } from "../../base/async/abort-listeners.ts";
+import { LightAbort } from "../../base/async/light-abort.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import { LightAbort } from "../../base/light-abort.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { PeerTransport } from "../../peer/index.ts";
 import type { RaftDriver } from "./raft-driver.ts";

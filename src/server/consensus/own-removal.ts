@@ -5,9 +5,10 @@
  * only member that knows, and until the others do, they may need its vote. It therefore keeps
  * running for a bounded time.
  */
+
+import type { Timers } from "../../base/async/timers.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { Timers } from "../../base/timers.ts";
 
 const GRACE_MS = 1000;
 /** How long a removed leader waits for another member to learn of the removal. */

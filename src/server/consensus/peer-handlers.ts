@@ -2,9 +2,9 @@
 import * as api from "../../api/index.ts";
 import { memberJson } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { endingOf } from "../../base/abort-listeners.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
 import { type ClusterId, hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import { withEtcdRules } from "../../etcd-raft/index.ts";
+import { withEtcdRules } from "../../etcd-compat/raft/index.ts";
 import type { PeerHandlers, PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { Message } from "../../raft/index.ts";
 import { type HistoryGuard, OtherHistoryError } from "../history/history-guard.ts";

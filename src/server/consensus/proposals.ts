@@ -6,8 +6,8 @@
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { lowWord, splitBigint } from "../../api/wire/int64.ts";
-import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/abort-listeners.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { RequestId, Term } from "../../base/ids.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { verifying } from "../../../test/support/verifying.ts";
-import { EMPTY_BYTES, utf8Bytes } from "../../base/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LogIndex, MemberId } from "../../base/ids.ts";
 import { seededRandom } from "../../base/random.ts";

@@ -6,10 +6,11 @@
  * arrives in one iteration shares one append and one fsync. Only while writes arrive one at a time
  * is a message processed immediately.
  */
+
+import { soon } from "../../base/async/waiting.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
-import { soon } from "../../base/waiting.ts";
 import type { PeerTransport } from "../../peer/index.ts";
 import type {
   ConfChange,

@@ -7,7 +7,7 @@ import * as api from "../../api/index.ts";
 import { Reader } from "../../api/wire/reader.ts";
 import { Writer } from "../../api/wire/writer.ts";
 import type { LeaseId, Term } from "../../base/ids.ts";
-import { ETCD_RULES_FIELD, LEADER_TERM_FIELD } from "../../etcd-raft/index.ts";
+import { ETCD_RULES_FIELD, LEADER_TERM_FIELD } from "../../etcd-compat/raft/index.ts";
 
 interface Bodies {
   put: api.PutRequest;

@@ -4,8 +4,8 @@
  */
 import { PermissionType } from "../../api/index.ts";
 import { type KeyInterval, Rights, ROOT } from "../../auth/index.ts";
-import { base64Text, bytesOfKey, EMPTY_BYTES, keyStringOf } from "../../base/bytes.ts";
-import { endOf } from "../../base/range-end.ts";
+import { base64Text, bytesOfKey, EMPTY_BYTES, keyStringOf } from "../../base/bytes/bytes.ts";
+import { endOf } from "../../base/bytes/range-end.ts";
 import type { AccessAnswer } from "../../console/contract.ts";
 import type { ConsoleHandler } from "./console-core.ts";
 import { Fields } from "./request.ts";

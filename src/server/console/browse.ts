@@ -1,6 +1,6 @@
 /** The `tree` and `keys` calls: browse the store by folder, or as a list with random access. */
-import type { KeyString } from "../../base/bytes.ts";
-import { endOfPrefix } from "../../base/range-end.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import type { Folder, KeysAnswer, TreeAnswer } from "../../console/contract.ts";
 import type { StoreBrowser } from "../../mvcc/index.ts";
 import { rowsOf, withReadView } from "./call-budget.ts";

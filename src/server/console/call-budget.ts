@@ -1,7 +1,7 @@
 /** Store reads for console calls, split into short time slices and limited by a budget per call. */
 import { abortError } from "../../api/rpc-errors.ts";
-import { type Ending, endingOf } from "../../base/abort-listeners.ts";
-import { base64Text } from "../../base/bytes.ts";
+import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
+import { base64Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { KeyRow } from "../../console/contract.ts";

@@ -1,6 +1,6 @@
 /** The `changes` and `activity` calls: recent changes, newest first, and their histogram. */
-import type { KeyString } from "../../base/bytes.ts";
-import { endOfPrefix } from "../../base/range-end.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import type { ActivityAnswer, ChangeGroup, ChangesAnswer } from "../../console/contract.ts";
 import type { ChangedTogether, KnownChange, StoreBrowser } from "../../mvcc/index.ts";
 import { type CallBudget, withReadView } from "./call-budget.ts";

@@ -3,7 +3,7 @@
  * are rejected when it is full.
  */
 import { abortError } from "../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "../../base/abort-listeners.ts";
+import { addAbortListener, type Ending, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
 export interface ConcurrencyLimits {

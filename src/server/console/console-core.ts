@@ -1,7 +1,7 @@
 /** Shared by all console calls: access to the member, and the caller's identity and permissions. */
 import type { Identity, Rights } from "../../auth/index.ts";
-import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes.ts";
-import { OPEN_END } from "../../base/range-end.ts";
+import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes/bytes.ts";
+import { OPEN_END } from "../../base/bytes/range-end.ts";
 import type { ServiceCore } from "../services/core.ts";
 import type { CallContext, Services } from "../services/services.contract.ts";
 import type { ConsoleCertificates, ConsoleContext, ConsoleMemory } from "./console.contract.ts";

@@ -2,8 +2,9 @@
  * The interface between the console's HTTP layer and the server. The calls themselves are defined
  * in `src/console/contract.ts`.
  */
-import type { KeyString } from "../../base/bytes.ts";
-import { LightAbort } from "../../base/light-abort.ts";
+
+import { LightAbort } from "../../base/async/light-abort.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
 import type { CertificateTimes, SeriesAnswer } from "../../console/contract.ts";
 import type { MvccEvent } from "../../mvcc/index.ts";
 import type { CallContext } from "../services/services.contract.ts";

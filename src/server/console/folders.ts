@@ -2,8 +2,8 @@
  * Lists folders, which are key prefixes up to a separator. Each folder costs one seek, however many
  * keys it contains.
  */
-import type { KeyString } from "../../base/bytes.ts";
-import { endOfPrefix } from "../../base/range-end.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import type { StoreBrowser } from "../../mvcc/index.ts";
 import type { CallBudget } from "./call-budget.ts";
 

@@ -3,10 +3,10 @@
  * Those that could not be delivered individually are counted.
  */
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { addAbortListener, removeAbortListener } from "../../base/abort-listeners.ts";
-import type { KeyString } from "../../base/bytes.ts";
+import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { endOfPrefix } from "../../base/range-end.ts";
 import type { Tap } from "../../watch/index.ts";
 import { withReadView } from "./call-budget.ts";
 import type { ConcurrencyLimiter } from "./concurrency-limiter.ts";

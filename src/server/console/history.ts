@@ -1,8 +1,8 @@
 /**
  * The `history` and `deleted` calls: a key's versions, and deleted keys that can still be restored.
  */
-import type { KeyString } from "../../base/bytes.ts";
-import { endOfPrefix } from "../../base/range-end.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import type { DeletedAnswer, DeletedKey, HistoryAnswer, KeyChange } from "../../console/contract.ts";
 import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";
 import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";

@@ -2,8 +2,9 @@
  * The server side of the console. It is loaded on the first call and accesses the member through
  * the same interface as the gRPC services.
  */
-import { endingOf } from "../../base/abort-listeners.ts";
+
 import { InvariantError } from "../../base/assert.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { RowCorruptError } from "../../mvcc/index.ts";
 import { about } from "./about.ts";

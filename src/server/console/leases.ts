@@ -2,8 +2,8 @@
  * The `leases` call. It is paginated because there can be a million leases, or a million keys on
  * one lease.
  */
-import { endingOf } from "../../base/abort-listeners.ts";
-import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
+import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import type { LeaseRow, LeasesAnswer } from "../../console/contract.ts";
 import { requireAllLeases } from "../services/lease.ts";

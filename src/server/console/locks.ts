@@ -5,9 +5,9 @@
  * ends the key. The oldest key holds the lock. Locks can therefore be found by iterating over the
  * leases, without scanning the store. etcd's recipes and our client's use the same layout.
  */
-import { base64Text, type KeyString } from "../../base/bytes.ts";
+import { base64Text, type KeyString } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import { hexId, type LeaseId } from "../../base/ids.ts";
-import { endOfPrefix } from "../../base/range-end.ts";
 import type { Claim, Lock, LocksAnswer } from "../../console/contract.ts";
 import type { Lessor } from "../../lease/index.ts";
 import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";

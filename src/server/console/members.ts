@@ -2,8 +2,8 @@
 
 import * as api from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
-import { endingOf } from "../../base/abort-listeners.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { MemberRow, MemberStatus, MembersAnswer } from "../../console/contract.ts";

@@ -1,7 +1,7 @@
 /** Looks up the remaining TTLs of leases, which only the leader knows. */
 
 import * as api from "../../api/index.ts";
-import { endingOf } from "../../base/abort-listeners.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { LeaseId } from "../../base/ids.ts";
 import { CallDeadline } from "../services/call-deadline.ts";

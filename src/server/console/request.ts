@@ -3,7 +3,7 @@
  * silently select the default.
  */
 
-import { base64BytesLenient, base64Text, bytesOfKey, type KeyString, keyStringOf } from "../../base/bytes.ts";
+import { base64BytesLenient, base64Text, bytesOfKey, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
 

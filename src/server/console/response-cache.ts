@@ -4,7 +4,7 @@
  * none bypass the cache.
  */
 import { abortError } from "../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/abort-listeners.ts";
+import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { ConsoleContext } from "./console.contract.ts";
 import { RunningCall } from "./console.contract.ts";

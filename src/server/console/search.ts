@@ -1,6 +1,6 @@
 /** The `search` call: finds keys by a substring of the key or value. */
-import { type KeyString, keyStringOf } from "../../base/bytes.ts";
-import { endOfPrefix } from "../../base/range-end.ts";
+import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import type { SearchAnswer } from "../../console/contract.ts";
 import type { StoreBrowser } from "../../mvcc/index.ts";
 import { notBefore } from "./browse.ts";

@@ -1,6 +1,6 @@
 /** The `storage` call: space usage by folder. */
-import type { KeyString } from "../../base/bytes.ts";
-import { endOfPrefix } from "../../base/range-end.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
+import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import type { StorageAnswer, Usage } from "../../console/contract.ts";
 import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";
 import { quotaBytes } from "../services/kv.ts";

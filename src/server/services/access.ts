@@ -6,7 +6,7 @@
 
 import { rpcError } from "../../api/rpc-errors.ts";
 import type { AuthStore, Identity, Rights, TokenProvider } from "../../auth/index.ts";
-import { type Ending, endingOf } from "../../base/abort-listeners.ts";
+import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { CallContext } from "./services.contract.ts";
 

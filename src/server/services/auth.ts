@@ -1,9 +1,9 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { checkPassword, impossibleHash, newSalt, type PasswordHasher, type TokenProvider } from "../../auth/index.ts";
-import type { Ending } from "../../base/abort-listeners.ts";
-import { endingOf } from "../../base/abort-listeners.ts";
-import { base64Text, utf8Bytes } from "../../base/bytes.ts";
+import type { Ending } from "../../base/async/abort-listeners.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
+import { base64Text, utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Random } from "../../base/random.ts";
 import { type RaftRequest, type RaftRequestOf, raftRequest } from "../consensus/raft-request.ts";
 import type { AuthRequestKind, AuthResults } from "../state/apply-auth.ts";

@@ -1,7 +1,7 @@
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "../../base/abort-listeners.ts";
+import { addAbortListener, type Ending, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { LightAbort } from "../../base/async/light-abort.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
-import { LightAbort } from "../../base/light-abort.ts";
 
 /**
  * A signal for work done on a caller's behalf. It aborts when the call ends, or after `timeoutMs`

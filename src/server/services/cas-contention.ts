@@ -10,8 +10,8 @@
  * delays the others only briefly.
  */
 import { abortError } from "../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "../../base/abort-listeners.ts";
-import type { KeyString } from "../../base/bytes.ts";
+import { addAbortListener, type Ending, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import type { KeyString } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 
 /** This many failed transactions within a second make a key contended. */

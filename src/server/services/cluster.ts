@@ -1,11 +1,11 @@
 import * as api from "../../api/index.ts";
 import { type MemberRecord, toMessage } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { endingOf } from "../../base/abort-listeners.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
+import { pause } from "../../base/async/waiting.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import { pause } from "../../base/waiting.ts";
 import { memberIdOf } from "../start/identity.ts";
 import { CallDeadline } from "./call-deadline.ts";
 import type { ServiceCore } from "./core.ts";

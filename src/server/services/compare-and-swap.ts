@@ -6,8 +6,8 @@
  * request and its response, and needs no log entry.
  */
 import * as api from "../../api/index.ts";
-import { type Ending, endingOf } from "../../base/abort-listeners.ts";
-import { equalBytes, type KeyString, keyStringOf } from "../../base/bytes.ts";
+import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
+import { equalBytes, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import { ContentionTracker, type KeyQueue } from "./cas-contention.ts";
 import type { CallContext } from "./services.contract.ts";

@@ -5,7 +5,7 @@
  */
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { concatBytes, utf8Bytes } from "../../base/bytes.ts";
+import { concatBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type Revision } from "../../base/ids.ts";
 import type { CallContext, KvService, LeaseService, WatchService } from "./services.contract.ts";

@@ -2,7 +2,7 @@
 
 import type * as api from "../../api/index.ts";
 import type { MemberChange, MemberRecord } from "../../api/member-change.ts";
-import type { Ending } from "../../base/abort-listeners.ts";
+import type { Ending } from "../../base/async/abort-listeners.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { ClusterId, LogIndex, MemberId, Revision, Term } from "../../base/ids.ts";
@@ -10,12 +10,12 @@ import type { Logger } from "../../base/logger.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { WatchHub } from "../../watch/index.ts";
+import type { CompactionRunner } from "../background/compactor.ts";
+import type { LeaseKeeper } from "../background/lease-keeper.ts";
 import type { ServerConfig } from "../config.ts";
 import type { RaftRequest } from "../consensus/raft-request.ts";
 import type { RequestIdGenerator } from "../consensus/request-id.ts";
 import type { State } from "../state/state.ts";
-import type { CompactionRunner } from "../upkeep/compactor.ts";
-import type { LeaseKeeper } from "../upkeep/lease-keeper.ts";
 import type { Access } from "./access.ts";
 import type { CallContext } from "./services.contract.ts";
 

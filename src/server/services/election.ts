@@ -1,6 +1,6 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { equalBytes } from "../../base/bytes.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";
 import {
   type CoordinationPort,

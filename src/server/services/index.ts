@@ -1,4 +1,4 @@
-import { crc32 } from "../../base/bytes.ts";
+import { crc32 } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { StateCopy } from "../snapshots/state-copy.ts";
 import type { State } from "../state/state.ts";

@@ -1,8 +1,8 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { checkTxn, type Identity, requireRange } from "../../auth/index.ts";
-import { endingOf } from "../../base/abort-listeners.ts";
-import { inSlices } from "../../base/steps.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
+import { inSlices } from "../../base/async/steps.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import { type Applied, txnHasPut } from "../state/state-machine.ts";
 import { requireSameEverywhere } from "./among-etcd.ts";

@@ -1,6 +1,6 @@
 import { abortError } from "../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "../../base/abort-listeners.ts";
-import { LightAbort } from "../../base/light-abort.ts";
+import { addAbortListener, type Ending, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { LightAbort } from "../../base/async/light-abort.ts";
 
 /**
  * Ends a wait that depends on the current leader: with the call, or as soon as the leader changes.

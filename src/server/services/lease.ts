@@ -1,11 +1,11 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { checkLeaseRead, checkLeaseWrite, type Identity, type Rights, requireRange } from "../../auth/index.ts";
-import { type Ending, endingOf } from "../../base/abort-listeners.ts";
-import { bytesOfKey, EMPTY_BYTES } from "../../base/bytes.ts";
+import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
+import type { Slicer } from "../../base/async/slicer.ts";
+import { inSlices, mapInSteps, STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
+import { bytesOfKey, EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { type LeaseId, NO_MEMBER } from "../../base/ids.ts";
-import type { Slicer } from "../../base/slicer.ts";
-import { inSlices, mapInSteps, STEP_ITEMS, type Steps } from "../../base/steps.ts";
 import { type Lessor, minimumTtlSeconds } from "../../lease/index.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { Applied } from "../state/state-machine.ts";

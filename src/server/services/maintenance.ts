@@ -1,7 +1,7 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { SERVER_VERSION, storedVersion } from "../../api/versions.ts";
-import { endingOf } from "../../base/abort-listeners.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId, Revision } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";

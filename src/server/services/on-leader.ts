@@ -1,10 +1,10 @@
 /** Forwards requests that only the leader can serve. Any member accepts them. */
 import type { MessageType } from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { endingOf } from "../../base/abort-listeners.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
+import { pause } from "../../base/async/waiting.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import { pause } from "../../base/waiting.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { ServiceCore } from "./core.ts";
 import { LeaderBound } from "./leader-bound.ts";

@@ -6,7 +6,7 @@
  * is enough for encoding.
  */
 import type { DeleteRangeResponse, KeyValue, RangeResponse, TxnResponse } from "../../api/index.ts";
-import { STEP_ITEMS, type Steps } from "../../base/steps.ts";
+import { STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
 import { isStoredPair, plainPair } from "../../mvcc/index.ts";
 
 export function* plainRange(response: RangeResponse): Steps<RangeResponse> {

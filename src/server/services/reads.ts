@@ -3,7 +3,7 @@
  * meanwhile.
  */
 import { abortError, isRpcError, rpcError } from "../../api/rpc-errors.ts";
-import type { Ending } from "../../base/abort-listeners.ts";
+import type { Ending } from "../../base/async/abort-listeners.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";

@@ -11,8 +11,8 @@
  */
 import type { MemberRecord } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { endingOf } from "../../base/abort-listeners.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { endingOf } from "../../base/async/abort-listeners.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { CallDeadline } from "./call-deadline.ts";

@@ -4,7 +4,7 @@
  * transport. Functions reject only with EtcdError. Any other error is a bug and stops the member.
  */
 import type * as api from "../../api/index.ts";
-import type { LightEnding } from "../../base/abort-listeners.ts";
+import type { LightEnding } from "../../base/async/abort-listeners.ts";
 
 export interface CallContext {
   /**

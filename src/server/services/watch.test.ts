@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { HubHarness } from "../../../test/support/watch-harness.ts";
 import { ResponseHeader, WatchCreateRequest, WatchRequest } from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { utf8Bytes } from "../../base/bytes.ts";
+import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { WatchSession } from "./services.contract.ts";
 import { createWatchService, type WatchCore } from "./watch.ts";
 

@@ -1,8 +1,8 @@
 import type * as api from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { type Identity, requireRange } from "../../auth/index.ts";
-import { addAbortListener, removeAbortListener } from "../../base/abort-listeners.ts";
-import { copyBytes } from "../../base/bytes.ts";
+import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { copyBytes } from "../../base/bytes/bytes.ts";
 import type { Timer } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { NO_MEMBER } from "../../base/ids.ts";

@@ -5,9 +5,9 @@
  */
 import { createHash } from "node:crypto";
 import { abortError } from "../../api/rpc-errors.ts";
-import { allocateBytes } from "../../base/bytes.ts";
+import { allocateBytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
-import type { BoltWriter } from "../../bolt/writer.ts";
+import type { BoltWriter } from "../../etcd-compat/bolt/writer.ts";
 import type { State } from "../state/state.ts";
 import { beginContents, writeContents } from "./backup-contents.ts";
 import { SlowCopyWatchdog } from "./slow-copy-watchdog.ts";

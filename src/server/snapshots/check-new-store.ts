@@ -3,7 +3,7 @@
  */
 import { type Backend, type BackendIterator, type BackendRow, isLinkKey, RowSpace } from "../../backend/index.ts";
 import { assert } from "../../base/assert.ts";
-import { equalBytes } from "../../base/bytes.ts";
+import { equalBytes } from "../../base/bytes/bytes.ts";
 import { EtcdRows } from "../../mvcc/index.ts";
 import { openState } from "../state/open-state.ts";
 import { encodeConfState } from "../state/state.ts";

@@ -4,12 +4,12 @@
  */
 import { AlarmMember } from "../../api/index.ts";
 import type { AuthImage } from "../../auth/index.ts";
-import { equalBytes, utf8Text } from "../../base/bytes.ts";
+import { equalBytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { hashOfId, hashOfText, LargeMap } from "../../base/collections/large-map.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type LeaseId, NO_LEASE, type Revision } from "../../base/ids.ts";
-import { hashOfId, hashOfText, LargeMap } from "../../base/large-map.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { BoltBuckets, BoltLeaf } from "../../bolt/reader.ts";
+import type { BoltBuckets, BoltLeaf } from "../../etcd-compat/bolt/reader.ts";
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "../../lease/index.ts";
 import { EtcdRows, NO_BUMP, parseRevisionKey } from "../../mvcc/index.ts";
 import { BUCKETS, type BucketName, decodeLease, META_KEYS, type Pair, readAuthBuckets } from "./etcd-records.ts";

@@ -5,9 +5,9 @@
 import { Role, User, Writer } from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
 import { type AuthImage, FIRST_AUTH_REVISION } from "../../auth/index.ts";
-import { equalBytes, utf8Bytes, utf8Text, utf8TextStrict } from "../../base/bytes.ts";
+import { equalBytes, utf8Bytes, utf8Text, utf8TextStrict } from "../../base/bytes/bytes.ts";
 import { hexId, type LeaseId, type MemberId } from "../../base/ids.ts";
-import { BoltCorruptError } from "../../bolt/format.ts";
+import { BoltCorruptError } from "../../etcd-compat/bolt/format.ts";
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "../../lease/index.ts";
 import type { ConfState } from "../../raft/index.ts";
 

@@ -13,7 +13,7 @@
 import { createHash, type Hash } from "node:crypto";
 import type { BackendRow } from "../../backend/backend.ts";
 import { assert } from "../../base/assert.ts";
-import { allocateBytes, concatBytes, crc32, equalBytes, hexText } from "../../base/bytes.ts";
+import { allocateBytes, concatBytes, crc32, equalBytes, hexText } from "../../base/bytes/bytes.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../../base/ids.ts";
 import type { ConfState } from "../../raft/index.ts";
 import { SnapshotCorruptError } from "./errors.ts";

@@ -12,12 +12,12 @@ import {
   MemoryStorage,
   RowSpace,
 } from "../../backend/index.ts";
-import { compareBytes } from "../../base/bytes.ts";
+import { compareBytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
-import { systemClock } from "../../base/clock-system.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { seededRandom } from "../../base/random.ts";
+import { systemClock } from "../../base/system/clock.ts";
 import type { SnapshotSource } from "../../peer/transport.ts";
 import type { SnapshotMetadata } from "../../raft/index.ts";
 import type { SnapshotHeader } from "./format.ts";

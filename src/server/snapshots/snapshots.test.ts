@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { memoryReceiver, sourceOf } from "../../../test/support/copied-rows.ts";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
 import { createBatch, MemoryBackend, RowSpace } from "../../backend/index.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";

@@ -7,11 +7,11 @@
 import { rpcError } from "../../api/rpc-errors.ts";
 import { type Backend, createBatch } from "../../backend/index.ts";
 import { assert } from "../../base/assert.ts";
+import { settlesWithin } from "../../base/async/waiting.ts";
 import type { Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { ClusterId, LogIndex } from "../../base/ids.ts";
 import { hexId } from "../../base/ids.ts";
-import { settlesWithin } from "../../base/waiting.ts";
 import type { PeerTransport, SnapshotInfo } from "../../peer/index.ts";
 import type { SnapshotMetadata, SnapshotRequest } from "../../raft/index.ts";
 import type { WriteAheadLog } from "../../wal/index.ts";

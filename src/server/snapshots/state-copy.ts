@@ -4,7 +4,7 @@
  * (`HistoryView`). Everything else is small and is copied to memory.
  */
 import { type BackendRange, type BackendRow, RowSpace } from "../../backend/index.ts";
-import { compareBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes.ts";
+import { compareBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes/bytes.ts";
 import { decodeLeaseRow } from "../../lease/index.ts";
 import { compactionMarks, EtcdRows, type HistoryView, REVISION_ROWS } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
-import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
 import { seededRandom } from "../../base/random.ts";
 import { SnapshotSwapError } from "./errors.ts";

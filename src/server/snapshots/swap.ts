@@ -21,7 +21,7 @@
  * store's index. It must then compare the terms and discard such a WAL.
  */
 import { assert } from "../../base/assert.ts";
-import { crc32, utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { crc32, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import { SnapshotSwapError } from "./errors.ts";

@@ -5,9 +5,9 @@
  */
 
 import { isIP } from "node:net";
+import { pauseUnlessAborted } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
-import { ipBytes, ipText } from "../../base/ip-address.ts";
-import { pauseUnlessAborted } from "../../base/waiting.ts";
+import { ipBytes, ipText } from "../../base/net/ip-address.ts";
 import type { ServerConfig } from "../config.ts";
 
 export interface AdvertisedUrlsOptions {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { decodeMemberChange, encodeMemberChange, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { seededRandom } from "../../base/random.ts";
 import {

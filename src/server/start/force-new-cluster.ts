@@ -6,7 +6,7 @@
 
 import { decodeMemberChange, encodeMemberChange, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { assert } from "../../base/assert.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { compareIds, type LogIndex, type MemberId, type Term } from "../../base/ids.ts";
 import {
   type ConfChange,

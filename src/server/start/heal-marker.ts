@@ -3,7 +3,7 @@
  * healed. While it exists, the member starts in quarantine (docs/internals/adr/0004-healing.md). It
  * is written before any data is moved, and removed when the member is healed.
  */
-import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
 import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../wal/index.ts";
 import { type Identity, type IdentityJson, identityFromJson, identityToJson } from "./identity-file.ts";

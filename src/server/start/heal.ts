@@ -8,7 +8,7 @@
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { Disk } from "../../base/disk.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
-import { shellWord } from "../../base/shell-word.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import type { WalMetadata } from "../../wal/index.ts";
 import { DataDamagedError } from "./bootstrap-error.ts";
 import type { Identity } from "./identity-file.ts";

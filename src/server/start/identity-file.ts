@@ -5,7 +5,7 @@
  */
 
 import type { MemberRecord } from "../../api/member-change.ts";
-import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
 import { type ClusterId, hexId, type MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";

@@ -3,11 +3,11 @@
  * and client URLs.
  */
 import * as api from "../../api/index.ts";
+import type { Timers } from "../../base/async/timers.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { Timers } from "../../base/timers.ts";
 import type { PeerTransport } from "../../peer/index.ts";
 import type { ServerConfig } from "../config.ts";
 import type { Proposals } from "../consensus/proposals.ts";

@@ -4,7 +4,7 @@
  */
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
-import { addAbortListener, type Ending, removeAbortListener } from "../../base/abort-listeners.ts";
+import { addAbortListener, type Ending, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";

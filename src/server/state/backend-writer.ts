@@ -22,8 +22,8 @@ import {
   sequenceOfLink,
 } from "../../backend/index.ts";
 import { assert } from "../../base/assert.ts";
-import { readUint32, readUint64, writeUint32, writeUint64 } from "../../base/big-endian.ts";
-import { crc32, crc32In } from "../../base/bytes.ts";
+import { readUint32, readUint64, writeUint32, writeUint64 } from "../../base/bytes/big-endian.ts";
+import { crc32, crc32In } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { LogIndex, Revision, Term } from "../../base/ids.ts";
 import { BackendBrokenError } from "./checked-row.ts";

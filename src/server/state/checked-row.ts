@@ -4,7 +4,7 @@
  * Layout: the content, then its CRC-32 (u32, big-endian). The CRC is seeded with the CRC-32 of the
  * key, which also detects a value under the wrong key.
  */
-import { concatBytes, crc32 } from "../../base/bytes.ts";
+import { concatBytes, crc32 } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
 const SUM_BYTES = 4;

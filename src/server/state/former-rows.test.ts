@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { createBatch, linkKey, MemoryBackend } from "../../backend/index.ts";
-import { writeUint32, writeUint64 } from "../../base/big-endian.ts";
-import { concatBytes, crc32, hexText, utf8Bytes } from "../../base/bytes.ts";
+import { writeUint32, writeUint64 } from "../../base/bytes/big-endian.ts";
+import { concatBytes, crc32, hexText, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { putFirstLink } from "./backend-writer.ts";
 import { sealRow } from "./checked-row.ts";
 import { moveFormerRows } from "./former-rows.ts";

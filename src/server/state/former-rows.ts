@@ -5,8 +5,8 @@
  */
 import { type Backend, type BackendBatch, createBatch } from "../../backend/index.ts";
 import { RowSpace } from "../../backend/row-spaces.ts";
-import { readUint32, readUint64, writeUint32, writeUint64 } from "../../base/big-endian.ts";
-import { crc32, utf8Bytes } from "../../base/bytes.ts";
+import { readUint32, readUint64, writeUint32, writeUint64 } from "../../base/bytes/big-endian.ts";
+import { crc32, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { putFirstLink } from "./backend-writer.ts";
 import { BackendBrokenError, openRow, sealRow } from "./checked-row.ts";
 import { SIZE_KEY } from "./meta-rows.ts";

@@ -7,7 +7,7 @@
  * written after that batch are read as usual.
  */
 import { type Backend, type BackendRow, linkKey } from "../../backend/index.ts";
-import { concatBytes, crc32, crc32In, hexText, utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { concatBytes, crc32, crc32In, hexText, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import type { Revision } from "../../base/ids.ts";
 import { type SavedIndex, SavedIndexError } from "../../mvcc/index.ts";

@@ -7,7 +7,7 @@ import { decodeMember, encodeMember, type MemberChange, type MemberRecord } from
 import { rpcError } from "../../api/rpc-errors.ts";
 import { type BackendBatch, RowSpace } from "../../backend/index.ts";
 import { assert } from "../../base/assert.ts";
-import { EMPTY_BYTES } from "../../base/bytes.ts";
+import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import { openRow, sealRow } from "./checked-row.ts";

@@ -2,7 +2,7 @@
  * Keys of the server's own rows. The store's are in src/mvcc. Layout: docs/internals/formats.md.
  */
 import { RowSpace } from "../../backend/row-spaces.ts";
-import { concatBytes, utf8Bytes } from "../../base/bytes.ts";
+import { concatBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 
 function metaKey(name: string): Uint8Array {
   return concatBytes([new Uint8Array([RowSpace.meta]), utf8Bytes(`s/${name}`)]);

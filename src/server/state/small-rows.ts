@@ -4,9 +4,9 @@
  * of them shows both (docs/internals/adr/0008-store-integrity.md).
  */
 import { type Backend, type BackendBatch, type BackendRange, type BackendRow, isWrittenOnce } from "../../backend/index.ts";
-import { EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes.ts";
-import { hashOfText, LargeMap } from "../../base/large-map.ts";
-import { scramble } from "../../base/scramble.ts";
+import { EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
+import { scramble } from "../../base/bytes/scramble.ts";
+import { hashOfText, LargeMap } from "../../base/collections/large-map.ts";
 import { REVISION_ROWS } from "../../mvcc/index.ts";
 import { BackendBrokenError } from "./checked-row.ts";
 

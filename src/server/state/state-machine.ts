@@ -8,9 +8,9 @@ import { decodeMemberChange, type MemberChange, type MemberRecord } from "../../
 import { RpcError, rpcError } from "../../api/rpc-errors.ts";
 import { checkLeaseWrite, checkPut, checkTxn, requireDeleteRange } from "../../auth/index.ts";
 import { assert, InvariantError } from "../../base/assert.ts";
+import { atOnce, inSlices, type Steps } from "../../base/async/steps.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { type LeaseId, type LogIndex, type MemberId, NO_LEASE, type Revision, type Term } from "../../base/ids.ts";
-import { atOnce, inSlices, type Steps } from "../../base/steps.ts";
 import { encodeLeaseRow, leaseRowKey } from "../../lease/index.ts";
 import type { ExecutedEvent, ManyEvents, MvccEvent, Prepared } from "../../mvcc/index.ts";
 import {

@@ -4,11 +4,11 @@
  */
 import { AUTH_ROWS, AuthStore, CorruptAuthRowError } from "../../auth/index.ts";
 import { type Backend, type BackendBatch, type BackendRange, type BackendRow, sequenceOfLink } from "../../backend/index.ts";
-import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes, type KeyString, utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { type CancelSignal, Slicer } from "../../base/async/slicer.ts";
+import { inSlices } from "../../base/async/steps.ts";
+import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes, type KeyString, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LeaseId, LogIndex, MemberId, Term } from "../../base/ids.ts";
-import { type CancelSignal, Slicer } from "../../base/slicer.ts";
-import { inSlices } from "../../base/steps.ts";
 import { CorruptLeaseRowError, decodeLeaseRow, LEASE_ROWS, type LeaseRow, Lessor } from "../../lease/index.ts";
 import { type MvccOptions, MvccStore, type SavedIndex } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";

@@ -11,8 +11,8 @@ import {
   type TxnResponse,
 } from "../../api/index.ts";
 import type { Clock } from "../../base/clock.ts";
-import { formatDurationMs } from "../../base/go-duration.ts";
 import type { Logger } from "../../base/logger.ts";
+import { formatDurationMs } from "../../base/text/go-duration.ts";
 import { requestContent } from "./request-content.ts";
 
 export interface RequestLogOptions {

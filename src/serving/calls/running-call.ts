@@ -3,8 +3,8 @@
  * once.
  */
 import { rpcError } from "../../api/index.ts";
-import type { LightEnding } from "../../base/abort-listeners.ts";
-import { latin1Bytes, utf8TextStrict } from "../../base/bytes.ts";
+import type { LightEnding } from "../../base/async/abort-listeners.ts";
+import { latin1Bytes, utf8TextStrict } from "../../base/bytes/bytes.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { CallContext } from "../../server/services/services.contract.ts";
 import type { CallSpan } from "../tracing/tracer.ts";

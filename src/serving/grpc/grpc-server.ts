@@ -4,7 +4,7 @@ import { invalidContentType, noDecompressor, requestFieldsMax, wrongHttpMethod }
 import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
-import { MESSAGE_OVERHEAD_BYTES } from "../../base/message-limits.ts";
+import { MESSAGE_OVERHEAD_BYTES } from "../../base/net/message-limits.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
 import type { Services } from "../../server/services/services.contract.ts";
 import type { Method } from "../calls/methods.ts";

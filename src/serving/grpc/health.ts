@@ -12,8 +12,8 @@ import {
   ServingStatus,
 } from "../../api/index.ts";
 import { abortError } from "../../api/rpc-errors.ts";
+import { pause } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
-import { pause } from "../../base/waiting.ts";
 import type { CallContext, HealthService } from "../../server/services/services.contract.ts";
 
 export interface GrpcHealthService {

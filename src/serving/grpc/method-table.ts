@@ -1,6 +1,6 @@
 /** Maps request paths to methods. */
 import { HealthService, malformedMethod, unknownRpcMethod, unknownRpcService } from "../../api/index.ts";
-import { latin1Bytes, utf8Text } from "../../base/bytes.ts";
+import { latin1Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
 import type { Services } from "../../server/services/services.contract.ts";

@@ -1,8 +1,8 @@
 /** The dependencies and response encoding shared by all calls of one gRPC server. */
 import { answerTooLarge, type EncodedRange, encodePieces, type MessageType, Writer } from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
-import { MESSAGE_BYTES_MAX } from "../../base/message-limits.ts";
-import { nextTurn } from "../../base/next-turn-system.ts";
+import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
+import { nextTurn } from "../../base/system/next-turn.ts";
 import { CallParts, type CallPartsOptions } from "../calls/call-parts.ts";
 import { PREFIX_BYTES } from "./message-reader.ts";
 import type { GrpcCall, ReceiveBudget } from "./transport.ts";

@@ -1,4 +1,4 @@
-import { utf8Bytes } from "../../base/bytes.ts";
+import { utf8Bytes } from "../../base/bytes/bytes.ts";
 
 const PLAIN = /^[\x20-\x24\x26-\x7e]*$/;
 

@@ -4,8 +4,8 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import { settlesWithin } from "../../base/async/waiting.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
-import { settlesWithin } from "../../base/waiting.ts";
 
 /** The work running for a connection's current request. */
 export interface Disconnectable {

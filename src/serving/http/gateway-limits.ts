@@ -1,6 +1,6 @@
 /** How large messages may be on the gateway. */
 import { requestFieldsMax } from "../../api/index.ts";
-import { MESSAGE_OVERHEAD_BYTES } from "../../base/message-limits.ts";
+import { MESSAGE_OVERHEAD_BYTES } from "../../base/net/message-limits.ts";
 
 /**
  * Whitespace, names, escapes and base64 make JSON longer than the binary message. This is the

@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { httpStatusOf, printError } from "../../api/index.ts";
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
-import { remoteAddressOf } from "../../base/remote-address.ts";
+import { remoteAddressOf } from "../../base/net/remote-address.ts";
 import type { Method } from "../calls/methods.ts";
 import type { CallSpan } from "../tracing/tracer.ts";
 import { type FlatHeaders, JSON_FROM_RPC, JSON_TYPE, quietKeepAlive } from "./answers.ts";

@@ -2,8 +2,8 @@
 import type { ServerResponse } from "node:http";
 import { type MessageType, printPieces } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { MESSAGE_BYTES_MAX } from "../../base/message-limits.ts";
-import { nextTurn } from "../../base/next-turn-system.ts";
+import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
+import { nextTurn } from "../../base/system/next-turn.ts";
 
 /** Aborts serialization when the response is no longer needed. */
 class Stopped extends Error {}

@@ -8,7 +8,7 @@ import type { Duplex } from "node:stream";
 import { type RawData, type WebSocket, WebSocketServer } from "ws";
 import { JsonSplitter, printError, printStreamError, rpcError } from "../../api/index.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import { remoteAddressOf } from "../../base/remote-address.ts";
+import { remoteAddressOf } from "../../base/net/remote-address.ts";
 import type { Method } from "../calls/methods.ts";
 import type { Caller } from "../calls/running-call.ts";
 import type { CallSpan } from "../tracing/tracer.ts";

@@ -1,8 +1,8 @@
 /** Records V8 profiles of this thread. The profiler is enabled only while recording. */
 
 import type { HeapProfiler, Profiler } from "node:inspector";
+import { pause } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
-import { pause } from "../../base/waiting.ts";
 import type { Profile } from "./pprof.ts";
 import { cpuProfile, heapProfile, type Span } from "./v8-profiles.ts";
 

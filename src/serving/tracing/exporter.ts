@@ -3,8 +3,8 @@
  * re-established after a failure.
  */
 import { SERVER_VERSION } from "../../api/versions.ts";
+import { Deadline } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
-import { Deadline } from "../../base/waiting.ts";
 import { type Address, addressOf, Connection, type Failure, frameOf } from "../../grpc/index.ts";
 
 const PATH = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";

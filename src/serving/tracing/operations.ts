@@ -12,7 +12,7 @@ import type {
   TxnRequest,
 } from "../../api/index.ts";
 import { KvService, LeaseService } from "../../api/index.ts";
-import { utf8Text } from "../../base/bytes.ts";
+import { utf8Text } from "../../base/bytes/bytes.ts";
 import type { Attributes } from "./span.ts";
 
 export interface Operation {

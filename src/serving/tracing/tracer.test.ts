@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { systemClock } from "../../base/clock-system.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { seededRandom } from "../../base/random.ts";
+import { systemClock } from "../../base/system/clock.ts";
 import { remoteContext } from "./span.ts";
 import { Tracer } from "./tracer.ts";
 

@@ -3,9 +3,9 @@
  * and are lost when the connection breaks.
  */
 
+import { unlessAborted } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Random } from "../../base/random.ts";
-import { unlessAborted } from "../../base/waiting.ts";
 import {
   type CallContext,
   type Channel,

@@ -2,13 +2,13 @@
  * A cluster, its clients and their network in simulated time, on one thread, driven by one seed.
  */
 import { DataDirectoryLockedError, type DirectoryLock, MemoryBackend, MemoryStorage } from "../../backend/index.ts";
-import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
 import { createClient, type EtcdClient } from "../../client/index.ts";
-import { resolveConfig } from "../../embed/index.ts";
+import { resolveConfig } from "../../config/index.ts";
 import { MemoryNetwork } from "../../peer/index.ts";
 import { inThreadHasher, Server, type ServerConfig, type ServerOptions } from "../../server/index.ts";
 import { gatedClock } from "../gate.ts";

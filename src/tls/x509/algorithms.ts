@@ -1,5 +1,5 @@
 /** The accepted key and signature algorithms. SHA-1, MD5 and DSA are rejected as insecure. */
-import { hexText } from "../../base/bytes.ts";
+import { hexText } from "../../base/bytes/bytes.ts";
 import { CURVES, isOnCurve } from "./curves.ts";
 import { bitsOf, countOf, DerError, DerReader, integerBytes, objectIdOf, Tag } from "./der.ts";
 

@@ -1,5 +1,5 @@
 /** The texts that names of certificates consist of. */
-import { latin1Text, utf8TextStrict } from "../../base/bytes.ts";
+import { latin1Text, utf8TextStrict } from "../../base/bytes/bytes.ts";
 import { DerError, type DerValue, Tag } from "./der.ts";
 
 /** What Go lets pass as printable: also `*` and `&`, which are not meant to be. */

@@ -2,7 +2,7 @@
  * Parses certificates (RFC 5280) for {@link findChain}, rejecting what Go's crypto/x509 rejects.
  * Fields that do not affect trust are omitted.
  */
-import { hexText, keyStringOf } from "../../base/bytes.ts";
+import { hexText, keyStringOf } from "../../base/bytes/bytes.ts";
 import { type KeyKind, publicKeyKindOf, type SignatureKind, signatureKindOf } from "./algorithms.ts";
 import { textOf } from "./attribute-text.ts";
 import { bitsOf, booleanOf, countOf, DerError, DerReader, integerBytes, objectIdOf, Tag, timeOf } from "./der.ts";

@@ -3,8 +3,8 @@
  * Every configured CA is a trust anchor, even an intermediate or the certificate itself. If several
  * CAs share a name, all are tried.
  */
-import { keyStringOf } from "../../base/bytes.ts";
-import { ipBytes } from "../../base/ip-address.ts";
+import { keyStringOf } from "../../base/bytes/bytes.ts";
+import { ipBytes } from "../../base/net/ip-address.ts";
 import type { Certificate } from "./certificate.ts";
 import { hostsOf, isForHost } from "./hosts.ts";
 import { nameProblem } from "./name-constraints.ts";

@@ -1,5 +1,5 @@
 /** The elliptic curves that certificates may use: y² = x³ - 3x + b modulo p (SEC 2). */
-import { hexText } from "../../base/bytes.ts";
+import { hexText } from "../../base/bytes/bytes.ts";
 
 export interface Curve {
   readonly coordinateBytes: number;

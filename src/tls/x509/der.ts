@@ -2,7 +2,7 @@
  * Reads DER (X.690) as strictly as Go does: there is one way to write each value, and every other
  * way is refused.
  */
-import { hexText, latin1Text } from "../../base/bytes.ts";
+import { hexText, latin1Text } from "../../base/bytes/bytes.ts";
 
 export const Tag = {
   boolean: 0x01,

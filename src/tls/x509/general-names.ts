@@ -1,5 +1,5 @@
 /** Subject alternative names: hosts, addresses, mailboxes and URIs (RFC 5280 section 4.2.1.6). */
-import { latin1Text } from "../../base/bytes.ts";
+import { latin1Text } from "../../base/bytes/bytes.ts";
 import { isAscii } from "./attribute-text.ts";
 import { DerError, DerReader, Tag } from "./der.ts";
 import { hostAndPortOf } from "./uri.ts";

@@ -1,5 +1,5 @@
 /** Host name verification. Only subject alternative names count, not the common name. */
-import { ipBytes, ipText, isSameIp } from "../../base/ip-address.ts";
+import { ipBytes, ipText, isSameIp } from "../../base/net/ip-address.ts";
 import type { Certificate } from "./certificate.ts";
 
 /** `host` is a name or an address, the latter also in brackets. */

@@ -2,7 +2,7 @@
  * A CA's name constraints (RFC 5280 section 4.2.1.10). They apply to every name of every
  * certificate below it, not only to the name being verified.
  */
-import { ipBytes, ipText } from "../../base/ip-address.ts";
+import { ipBytes, ipText } from "../../base/net/ip-address.ts";
 import { DerError, DerReader, Tag } from "./der.ts";
 import { asciiOf, type GeneralNames, isHostName, Kind } from "./general-names.ts";
 import { type Mailbox, mailboxOf } from "./mailbox.ts";

@@ -2,7 +2,7 @@
  * Parses PEM as Go does: the BEGIN and END markers are on their own lines, and other text is
  * skipped.
  */
-import { base64BytesLenient, latin1Text } from "../../base/bytes.ts";
+import { base64BytesLenient, latin1Text } from "../../base/bytes/bytes.ts";
 
 export interface PemBlock {
   /** Such as `CERTIFICATE`. */

@@ -2,7 +2,7 @@
  * Certificate policies (RFC 5280 section 6.1 as updated by RFC 9618). We request no policy, so they
  * matter only where a certificate in the chain requires an explicit one.
  */
-import { hexText } from "../../base/bytes.ts";
+import { hexText } from "../../base/bytes/bytes.ts";
 import { DerError, type DerReader, int64Of, isObjectId, Tag } from "./der.ts";
 
 /** An object identifier's bytes in hexadecimal. Its arcs may have any size, as in `2.25.<uuid>`. */

@@ -3,7 +3,7 @@
  * host, so any other reading would let a name escape them. The WHATWG `URL` class reads
  * differently.
  */
-import { ipBytes } from "../../base/ip-address.ts";
+import { ipBytes } from "../../base/net/ip-address.ts";
 
 const BAD_ESCAPE = /%(?![0-9A-Fa-f]{2})/;
 const USER_INFO = /^[\w\-.:~!$&'()*+,;=%@]*$/;

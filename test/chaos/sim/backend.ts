@@ -4,7 +4,7 @@
  */
 import type { Backend, BackendBatch, BackendIterator, BackendRange } from "../../../src/backend/backend.ts";
 import { MemoryBackend, MemoryStorage } from "../../../src/backend/memory.ts";
-import { utf8Bytes, utf8Text } from "../../../src/base/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import type { Random } from "../../../src/base/random.ts";
 

@@ -3,7 +3,7 @@
  * mistakes, so the member must heal or stop with advice: see recovery.ts for the checks.
  */
 import * as api from "../../../src/api/index.ts";
-import { concatBytes } from "../../../src/base/bytes.ts";
+import { concatBytes } from "../../../src/base/bytes/bytes.ts";
 import { memberIdOf } from "../../../src/server/start/identity.ts";
 import { Dice, seedFor } from "./dice.ts";
 import { CLUSTER_TOKEN, LOG, type Machine } from "./machine.ts";

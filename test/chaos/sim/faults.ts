@@ -1,6 +1,6 @@
 /** Carries out the faults of a plan. */
 import { TreeCursor } from "../../../src/backend/memory-tree.ts";
-import { keyStringOf } from "../../../src/base/bytes.ts";
+import { keyStringOf } from "../../../src/base/bytes/bytes.ts";
 import type { CopyFault } from "./copy-room.ts";
 import { loseData } from "./data-loss-faults.ts";
 import { Dice, seedFor } from "./dice.ts";

@@ -1,6 +1,6 @@
 /** A client of the KV service: puts, deletes, transactions, reads of every kind and now and then a compaction, each recorded. */
 import * as api from "../../../src/api/index.ts";
-import { EMPTY_BYTES } from "../../../src/base/bytes.ts";
+import { EMPTY_BYTES } from "../../../src/base/bytes/bytes.ts";
 import type { CallContext, Services } from "../../../src/server/services/services.contract.ts";
 import { Dice } from "./dice.ts";
 import { isDefinite, type Op, type OpFor, type OpKind } from "./history.ts";

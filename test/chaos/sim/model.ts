@@ -4,7 +4,7 @@
  * Keys and values are latin1 strings.
  */
 import * as api from "../../../src/api/index.ts";
-import { bytesOfKey, type KeyString, keyStringOf } from "../../../src/base/bytes.ts";
+import { bytesOfKey, type KeyString, keyStringOf } from "../../../src/base/bytes/bytes.ts";
 import type { RaftRequest } from "../../../src/server/consensus/raft-request.ts";
 
 /** One state of one key; version 0 is a deletion. */

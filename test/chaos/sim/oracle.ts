@@ -2,7 +2,7 @@
  * Sees all members at once and holds what they say against each other: the invariants J1 to J10 of the failure catalogue, and those of the I list that show
  * from outside. Never touches what it looks at.
  */
-import { equalBytes } from "../../../src/base/bytes.ts";
+import { equalBytes } from "../../../src/base/bytes/bytes.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import { hexId } from "../../../src/base/ids.ts";

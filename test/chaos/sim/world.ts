@@ -11,7 +11,7 @@ import type { MemberId } from "../../../src/base/ids.ts";
 import { hexId } from "../../../src/base/ids.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { seededRandom } from "../../../src/base/random.ts";
-import { EntryUntranslatableError, toEtcd } from "../../../src/etcd-raft/index.ts";
+import { EntryUntranslatableError, toEtcd } from "../../../src/etcd-compat/raft/index.ts";
 import { MemoryNetwork, type Parcel } from "../../../src/peer/memory-transport.ts";
 import type { Server } from "../../../src/server/server.ts";
 import type { CallContext, Services } from "../../../src/server/services/services.contract.ts";

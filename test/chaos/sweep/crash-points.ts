@@ -4,7 +4,7 @@
  * anybody, and go on.
  */
 import * as api from "../../../src/api/index.ts";
-import { utf8Bytes } from "../../../src/base/bytes.ts";
+import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { MemoryNetwork } from "../../../src/peer/index.ts";
 import type { Server } from "../../../src/server/server.ts";

@@ -6,7 +6,7 @@
 
 import * as api from "../../../src/api/index.ts";
 import { restoreBackup } from "../../../src/backup/restore.ts";
-import { crc32 } from "../../../src/base/bytes.ts";
+import { crc32 } from "../../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";

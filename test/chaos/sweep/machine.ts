@@ -1,5 +1,5 @@
 /** A modelled machine: disk and stores, which can be copied as they are at any instant, and the boot of a whole member on them. */
-import { crc32, utf8Bytes } from "../../../src/base/bytes.ts";
+import { crc32, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../../src/base/disk.ts";
 import type { Logger } from "../../../src/base/logger.ts";
 import { silentLogger } from "../../../src/base/logger.ts";

@@ -1,7 +1,7 @@
 /** A thin slice of `npm run sweep`, and proof that it would notice. */
 import { describe, expect, test, vi } from "vitest";
 import * as api from "../../../src/api/index.ts";
-import { utf8Bytes } from "../../../src/base/bytes.ts";
+import { utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import { MemoryNetwork } from "../../../src/peer/index.ts";
 import { amount, IS_FULL, inFull, STRIDE, someOf } from "../../support/amounts.ts";
 import { importFaulty } from "../../support/faulty-code.ts";

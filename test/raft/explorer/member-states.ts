@@ -6,7 +6,7 @@
  * The result is cached, so the search over whole clusters mostly looks up numbers.
  */
 import { createHash } from "node:crypto";
-import { EMPTY_BYTES, utf8Bytes } from "../../../src/base/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import type { LogIndex, MemberId, Term } from "../../../src/base/ids.ts";
 import type { Random } from "../../../src/base/random.ts";
 import { type ConfChangeKind, EMPTY_CONF, type Message, type RawNode, type ReadState } from "../../../src/raft/index.ts";

@@ -3,7 +3,7 @@ import { execFile, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
-import type * as Disk from "../../../src/base/disk-system.ts";
+import type * as Disk from "../../../src/base/system/disk.ts";
 import type * as Embed from "../../../src/embed/start-etcd.ts";
 import type * as Joining from "../../../src/embed/start-in-cluster.ts";
 import type { EtcdConfig } from "../../../src/index.ts";
@@ -31,7 +31,7 @@ export class Released {
       checkout,
       await module<typeof Embed>("src/embed/start-etcd.ts"),
       await module<typeof Peer>("src/peer/index.ts"),
-      await module<typeof Disk>("src/base/disk-system.ts"),
+      await module<typeof Disk>("src/base/system/disk.ts"),
       await module<typeof Joining>("src/embed/start-in-cluster.ts"),
     );
   }

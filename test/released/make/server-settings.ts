@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type * as Run from "../../../src/cli/run.ts";
-import type * as Embed from "../../../src/embed/index.ts";
+import type * as Embed from "../../../src/config/index.ts";
 import type { ReleasedSetting, ReleasedSettings } from "../surface/released.ts";
 import { FILE, type Given, runServerCommand } from "../surface/server-command.ts";
 
@@ -42,7 +42,7 @@ const VALUES: Readonly<Record<string, Values>> = {
 export async function makeServerSettings(checkout: string): Promise<ReleasedSettings> {
   const module = <T>(path: string): Promise<T> => import(pathToFileURL(join(checkout, path)).href) as Promise<T>;
   const { runCli } = await module<typeof Run>("src/cli/run.ts");
-  const embed = await module<typeof Embed>("src/embed/index.ts");
+  const embed = await module<typeof Embed>("src/config/index.ts");
   const help = (await runServerCommand(runCli, { words: ["--help"] })).said;
   const settings: ReleasedSetting[] = [];
   for (const name of embed.SETTING_NAMES) {

@@ -2,7 +2,7 @@
  * Encodes response header blocks (HPACK). There are few distinct ones, so the client's dynamic
  * table is used only for the three fields that every successful response has.
  */
-import { latin1Bytes } from "../../../base/bytes.ts";
+import { latin1Bytes } from "../../../base/bytes/bytes.ts";
 import { percentEncoded } from "../status-message.ts";
 import { GRPC_CONTENT_TYPE } from "../transport.ts";
 

@@ -5,11 +5,11 @@
  */
 
 import type { Duplex } from "node:stream";
-import { readUint32 } from "../../../base/big-endian.ts";
-import { concatBytes, EMPTY_BYTES, plainBytes } from "../../../base/bytes.ts";
+import { readUint32 } from "../../../base/bytes/big-endian.ts";
+import { concatBytes, EMPTY_BYTES, plainBytes } from "../../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
-import { PassingMap } from "../../../base/passing-map.ts";
-import { readChunks } from "../../../base/socket-system.ts";
+import { PassingMap } from "../../../base/collections/passing-map.ts";
+import { readChunks } from "../../../base/system/socket.ts";
 import type { OpenCall, PeerIdentity, ReceiveBudget, TransportLimits } from "../transport.ts";
 import { STREAMS_MAX, UNLIMITED_STREAMS } from "../transport.ts";
 import { DeferredRequests } from "./deferred-requests.ts";

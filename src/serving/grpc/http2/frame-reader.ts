@@ -1,4 +1,4 @@
-import { allocateBytes } from "../../../base/bytes.ts";
+import { allocateBytes } from "../../../base/bytes/bytes.ts";
 import { ConnectionError, H2Code } from "./errors.ts";
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, PREFACE } from "./frame.ts";
 

@@ -1,4 +1,4 @@
-import { keyStringIn as latin1TextIn } from "../../../base/bytes.ts";
+import { keyStringIn as latin1TextIn } from "../../../base/bytes/bytes.ts";
 import { broken, type HpackDecoder } from "./hpack.ts";
 import { HuffmanText, huffmanRoom } from "./huffman.ts";
 

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { amount } from "../../../../test/support/amounts.ts";
-import { latin1Bytes } from "../../../base/bytes.ts";
+import { latin1Bytes } from "../../../base/bytes/bytes.ts";
 import { AnswerHeaders } from "./answer-headers.ts";
 import { ConnectionError } from "./errors.ts";
 import { HeaderPieces } from "./header-pieces.ts";

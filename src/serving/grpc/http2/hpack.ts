@@ -1,5 +1,5 @@
 /** Header compression (RFC 7541), the receiving side. */
-import { keyStringIn as latin1TextIn } from "../../../base/bytes.ts";
+import { keyStringIn as latin1TextIn } from "../../../base/bytes/bytes.ts";
 import { ConnectionError, H2Code } from "./errors.ts";
 import { HuffmanText, huffmanRoom } from "./huffman.ts";
 

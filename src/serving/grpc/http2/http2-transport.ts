@@ -3,8 +3,8 @@
  * docs/internals/adr/0005-http2-for-grpc.md explains why.
  */
 
+import { settlesWithin } from "../../../base/async/waiting.ts";
 import type { Timer } from "../../../base/clock.ts";
-import { settlesWithin } from "../../../base/waiting.ts";
 import type { GrpcTransport, TransportOptions } from "../transport.ts";
 import { Connection, type ConnectionOptions } from "./connection.ts";
 import { ReadScheduler } from "./read-scheduler.ts";

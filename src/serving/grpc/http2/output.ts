@@ -1,8 +1,8 @@
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { allocateBytes } from "../../../base/bytes.ts";
-import { DirectWriter } from "../../../base/socket-system.ts";
-import { soon } from "../../../base/waiting.ts";
+import { soon } from "../../../base/async/waiting.ts";
+import { allocateBytes } from "../../../base/bytes/bytes.ts";
+import { DirectWriter } from "../../../base/system/socket.ts";
 import { FRAME_HEADER_BYTES } from "./frame.ts";
 import type { SlabPool } from "./slab-pool.ts";
 

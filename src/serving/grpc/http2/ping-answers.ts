@@ -3,7 +3,7 @@
  * whether their windows are too small for the link. For a sequential client, that adds a second
  * round trip to each call and wakes both sides again.
  */
-import { equalBytes } from "../../../base/bytes.ts";
+import { equalBytes } from "../../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../../base/clock.ts";
 import { FrameFlag, FrameType } from "./frame.ts";
 import type { Output } from "./output.ts";

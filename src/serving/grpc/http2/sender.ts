@@ -1,5 +1,5 @@
 import type { Duplex } from "node:stream";
-import { writeUint32 } from "../../../base/big-endian.ts";
+import { writeUint32 } from "../../../base/bytes/big-endian.ts";
 import type { Clock } from "../../../base/clock.ts";
 import type { TransportLimits } from "../transport.ts";
 import { UNLIMITED_STREAMS } from "../transport.ts";

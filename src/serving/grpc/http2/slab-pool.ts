@@ -1,4 +1,4 @@
-import { allocateBytes } from "../../../base/bytes.ts";
+import { allocateBytes } from "../../../base/bytes/bytes.ts";
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES } from "./frame.ts";
 
 /** Holds eight of the largest frames. */

@@ -1,4 +1,4 @@
-import { copyBytes } from "../../../base/bytes.ts";
+import { copyBytes } from "../../../base/bytes/bytes.ts";
 import type { CallHandler, GrpcCall } from "../transport.ts";
 import { H2Code } from "./errors.ts";
 import { FRAME_BYTES_MAX, WINDOW_BYTES_DEFAULT } from "./frame.ts";

@@ -3,7 +3,7 @@
  * kept for the page. Values are never recorded.
  */
 import type * as api from "../../../api/index.ts";
-import { base64Text, utf8Text } from "../../../base/bytes.ts";
+import { base64Text, utf8Text } from "../../../base/bytes/bytes.ts";
 import type { Clock } from "../../../base/clock.ts";
 import type { Logger } from "../../../base/logger.ts";
 import type { ConsoleWrite } from "../../../console/contract.ts";

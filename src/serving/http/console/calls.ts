@@ -9,7 +9,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { httpStatusOf, rpcError } from "../../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
-import { remoteAddressOf } from "../../../base/remote-address.ts";
+import { remoteAddressOf } from "../../../base/net/remote-address.ts";
 import { CONSOLE_HEADER, SEEN_HEADER } from "../../../console/contract.ts";
 import type { Caller } from "../../../server/console/console.contract.ts";
 import { RunningCall } from "../../../server/console/console.contract.ts";

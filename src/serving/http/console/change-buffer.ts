@@ -1,5 +1,5 @@
 /** Buffers a live view's unsent changes: a count of all of them, and the latest visible ones. */
-import { base64Text, type KeyString } from "../../../base/bytes.ts";
+import { base64Text, type KeyString } from "../../../base/bytes/bytes.ts";
 import type { KeyChange, LiveAnswer } from "../../../console/contract.ts";
 import type { FollowedChange } from "../../../server/console/console.contract.ts";
 

@@ -1,7 +1,7 @@
 /** Dispatches the console's own calls, whether they arrive over HTTP or over a WebSocket. */
 import { abortError, rpcError } from "../../../api/index.ts";
 import type { EtcdError } from "../../../base/errors.ts";
-import { nextTurn } from "../../../base/next-turn-system.ts";
+import { nextTurn } from "../../../base/system/next-turn.ts";
 import type { AboutAnswer, ErrorAnswer, WritesAnswer } from "../../../console/contract.ts";
 import type { ConsoleContext, RunningCall } from "../../../server/console/console.contract.ts";
 import type { ConsoleWrites } from "./audit-log.ts";

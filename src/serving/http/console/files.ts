@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { join } from "node:path";
-import { installedFile } from "../../../base/installed-system.ts";
+import { installedFile } from "../../../base/system/installed.ts";
 import { answer, answerError, answerNotFound, decideHeaders, type FlatHeaders } from "../answers.ts";
 import { consoleHeaders } from "./router.ts";
 

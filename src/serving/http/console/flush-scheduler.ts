@@ -4,7 +4,7 @@
  */
 
 import type { Clock, Timer } from "../../../base/clock.ts";
-import { nextTurn } from "../../../base/next-turn-system.ts";
+import { nextTurn } from "../../../base/system/next-turn.ts";
 
 /** The minimum interval between updates to a page. */
 const FLUSH_INTERVAL_MS = 200;

@@ -4,7 +4,7 @@
  * fewer and larger messages with the same total count.
  */
 import { rpcError } from "../../../api/index.ts";
-import { base64BytesLenient, type KeyString, keyStringOf } from "../../../base/bytes.ts";
+import { base64BytesLenient, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import type { ErrorAnswer, LiveAnswer, LiveRequest } from "../../../console/contract.ts";
 import type { Caller, ChangeSubscriber } from "../../../server/console/console.contract.ts";

@@ -1,9 +1,9 @@
 /** The data that the damage trials start from, and all that clients can see of it. */
 import { createHash } from "node:crypto";
 import * as api from "../../../../src/api/index.ts";
-import { concatBytes } from "../../../../src/base/bytes.ts";
+import { concatBytes } from "../../../../src/base/bytes/bytes.ts";
 import { seededRandom } from "../../../../src/base/random.ts";
-import { BoltFile } from "../../../../src/bolt/reader.ts";
+import { BoltFile } from "../../../../src/etcd-compat/bolt/reader.ts";
 import type { CallContext, Services } from "../../../../src/server/index.ts";
 import { text } from "../../../support/cluster.ts";
 

@@ -5,11 +5,11 @@
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as api from "../../../../src/api/index.ts";
+import { salvageMember } from "../../../../src/backup/tools/salvage.ts";
 import { EtcdError, GrpcCode } from "../../../../src/base/errors.ts";
 import { silentLogger } from "../../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../../src/base/random.ts";
-import type { EtcdConfig } from "../../../../src/embed/config.ts";
-import { salvageMember } from "../../../../src/embed/offline-salvage.ts";
+import type { EtcdConfig } from "../../../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../../../src/embed/start-etcd.ts";
 import { type CallContext, inThreadHasher } from "../../../../src/server/index.ts";
 import { startCluster, type TestCluster } from "../../../support/cluster.ts";

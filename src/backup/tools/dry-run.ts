@@ -1,0 +1,24 @@
+/** `holdfastutl check-migration --data-dir`: a takeover that only reads. */
+import { resolve } from "node:path";
+import { systemClock } from "../../base/system/clock.ts";
+import { readOnlyDisk } from "../../base/system/disk.ts";
+import { adviceFor, type DryRun, dryRun, TakeoverRefusedError } from "../index.ts";
+
+export { type DryRun, megabytes } from "../index.ts";
+
+/**
+ * Returns the reason and the advice as text if the takeover would be rejected. @throws the system's
+ * error
+ */
+export async function dryRunTakeover(dataDir: string, walDir: string | undefined): Promise<DryRun | string> {
+  const dataDirectory = resolve(dataDir);
+  const directories = { dataDirectory, walDirectory: resolve(walDir ?? `${dataDirectory}/member/wal`) };
+  const clock = systemClock();
+  try {
+    return await dryRun({ ...directories, disk: readOnlyDisk(), clock, defer: setImmediate });
+  } catch (error) {
+    if (!(error instanceof TakeoverRefusedError)) throw error;
+    const advice = adviceFor(error, { ...directories, wallMs: clock.wallMs() });
+    return advice === undefined ? error.message : `${error.message}. ${advice}`;
+  }
+}

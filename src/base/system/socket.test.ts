@@ -1,0 +1,82 @@
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { PassThrough } from "node:stream";
+import { expect, onTestFinished, test } from "vitest";
+import { nextTurn } from "./next-turn.ts";
+import { DirectWriter, readChunks } from "./socket.ts";
+
+async function connected(): Promise<[near: Socket, far: Socket]> {
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const far = connect((server.address() as AddressInfo).port, "127.0.0.1").setNoDelay();
+  const [near] = (await once(server, "connection")) as [Socket];
+  server.close();
+  for (const socket of [near, far]) onTestFinished(() => void socket.on("error", () => undefined).destroy());
+  return [near, far];
+}
+
+test("chunks come in order behind what was put back, past the stream, and stay as they are", async () => {
+  const [near, far] = await connected();
+  const sent = [randomBytes(5), randomBytes(7)];
+  for (const head of [...sent].reverse()) near.unshift(head);
+  const chunks: Uint8Array[] = [];
+  let throughStream = 0;
+  readChunks(near, (chunk) => chunks.push(chunk));
+  near.on("data", (chunk: Buffer) => {
+    throughStream += chunk.length;
+  });
+  for (const length of [1, 300, 8192, 8193, 40, 200_000, 3]) {
+    sent.push(randomBytes(length));
+    far.write(sent.at(-1) as Buffer);
+    await nextTurn();
+  }
+  far.end();
+  await once(near, "end");
+  expect(Buffer.concat(chunks).equals(Buffer.concat(sent))).toBe(true);
+  expect(throughStream).toBe(12);
+});
+
+test("a socket that is paused is not read on, and loses nothing", async () => {
+  const [near, far] = await connected();
+  const sent = randomBytes(2_000_000);
+  const chunks: Uint8Array[] = [];
+  readChunks(near, (chunk) => {
+    if (chunks.push(chunk) === 3) near.pause();
+  });
+  far.end(sent);
+  await once(near, "pause");
+  for (let turn = 0; turn < 50; turn += 1) await nextTurn();
+  expect(chunks.length).toBeLessThanOrEqual(4);
+  await once(near.resume(), "end");
+  expect(Buffer.concat(chunks).equals(sent)).toBe(true);
+});
+
+test("what is written directly never overtakes what waits in the stream", async () => {
+  const [near, far] = await connected();
+  const writer = new DirectWriter(near);
+  expect(writer.write(Buffer.from("-ab-"), 1, 3)).toBe(2);
+  near.cork();
+  near.write("c");
+  expect(writer.write(Buffer.from("d"), 0, 1)).toBe(0);
+  near.end();
+  expect((await far.toArray()).join("")).toBe("abc");
+});
+
+test("a full socket takes what it has room for", async () => {
+  const [near, far] = await connected();
+  const writer = new DirectWriter(near);
+  const bytes = randomBytes(1_000_000);
+  const taken: Buffer[] = [];
+  while (taken.at(-1)?.length !== 0) taken.push(bytes.subarray(0, writer.write(bytes, 0, bytes.length)));
+  near.end();
+  expect(Buffer.concat(await far.toArray()).equals(Buffer.concat(taken))).toBe(true);
+});
+
+test("nothing goes to a descriptor that has become another's, or to what is no socket", async () => {
+  const [near, far] = await connected();
+  const writers = [near, far, new PassThrough()].map((socket) => new DirectWriter(socket));
+  await Promise.all([near, far].map((socket) => once(socket.destroy(), "close")));
+  await connected();
+  expect(writers.map((writer) => writer.write(Buffer.from("a"), 0, 1))).toEqual([0, 0, 0]);
+});

@@ -1,0 +1,481 @@
+/**
+ * Resolves the configuration from a program, the command line or a file. It fills in defaults,
+ * checks etcd's rules, reports all problems together and freezes the result. It touches neither the
+ * data directory nor the network.
+ */
+import { resolve } from "node:path";
+import type { Clock } from "../base/clock.ts";
+import type { Disk } from "../base/disk.ts";
+import type { LogFields, Logger } from "../base/logger.ts";
+import { MESSAGE_OVERHEAD_BYTES } from "../base/net/message-limits.ts";
+import type { Random } from "../base/random.ts";
+import { memoryBytes } from "../base/system/memory.ts";
+import { formatDurationMs } from "../base/text/go-duration.ts";
+import type { PeerTransport } from "../peer/index.ts";
+import type { ServerConfig, ServerPorts } from "../server/index.ts";
+import {
+  advertisedUrls,
+  bindUrls,
+  checkAdvertised,
+  checkOverlap,
+  defaultRouteAddress,
+  type ListenUrl,
+  replaceDefaultHosts,
+  resolveInitialCluster,
+  toListenUrl,
+} from "./addresses.ts";
+import { ConfigError, type ConfigProblem } from "./config-error.ts";
+import type { Discovery } from "./discovery.ts";
+import { type FeatureGates, resolveFeatureGates } from "./feature-gates.ts";
+import { ValueError } from "./go-values.ts";
+import { rangeCacheBytesFor, valueCacheBytesFor } from "./memory-limit.ts";
+import {
+  type AuthTokens,
+  type ConfigNotice,
+  checkAmounts,
+  checkTiming,
+  type LogConfig,
+  noteSettings,
+  resolveAuthTokens,
+  resolveBcryptCost,
+  resolveDiscovery,
+  resolveLog,
+  resolveRetention,
+  resolveThreads,
+  resolveTracing,
+  type TracingConfig,
+} from "./rules.ts";
+import {
+  DEFAULT_NAME,
+  keyOf,
+  readSettingInput,
+  SETTING_NAMES,
+  SETTINGS,
+  type SettingInputs,
+  type SettingName,
+  type SettingValues,
+} from "./settings.ts";
+import { shownSettings } from "./shown-settings.ts";
+import { type ResolvedTls, resolveTls } from "./tls.ts";
+import { isSocketFile, parseUrl, withAddress } from "./urls.ts";
+
+export type { ListenUrl } from "./addresses.ts";
+export { ConfigError, type ConfigProblem } from "./config-error.ts";
+export type { AuthTokens, ConfigNotice } from "./rules.ts";
+
+/**
+ * The settings of one member: every etcd flag in camelCase (`listenClientUrls` for
+ * `--listen-client-urls`), plus options for embedding. Durations are milliseconds or strings such
+ * as "1m30s".
+ *
+ * All settings are optional and have etcd's defaults. An empty config serves on ports 2379 and 2380
+ * and stores its data in `default.etcd` in the working directory.
+ *
+ * Differences from the flags:
+ * - An empty URL list opens no port.
+ * - Port 0 lets the operating system choose the port.
+ * - Advertised URLs default to the listen URLs.
+ */
+export interface EtcdConfig extends SettingInputs {
+  /** Keeps all data in memory. The data directory is not used, and the data is lost on close. */
+  readonly inMemory?: boolean | undefined;
+  /**
+   * Runs the member in a worker thread, so that a busy event loop in your program cannot delay
+   * heartbeats and cause elections. Calls are passed between the threads. Default: false.
+   */
+  readonly thread?: boolean | undefined;
+  /** Default: nothing is logged. */
+  readonly logger?: Logger | undefined;
+  /** Default: the system clock. */
+  readonly clock?: Clock | undefined;
+  /** Default: the system's random source. */
+  readonly random?: Random | undefined;
+  /** Default: the file system. */
+  readonly disk?: Disk | undefined;
+  /**
+   * The peer transport. Default: HTTP on the peer URLs. A function is called again for each
+   * in-process restart, for example after a full disk. With an object, such a failure is fatal.
+   */
+  readonly transport?: PeerTransport | (() => PeerTransport) | undefined;
+  /** Default: `setImmediate`. */
+  readonly defer?: ServerPorts["defer"] | undefined;
+  /** The password hasher. Default: a worker thread. */
+  readonly passwords?: ServerPorts["passwords"];
+  /** @deprecated Has no effect. It is accepted for compatibility with earlier versions. */
+  readonly mutants?: ReadonlySet<string> | undefined;
+}
+
+export interface ResolvedConfig {
+  readonly server: ServerConfig;
+  readonly listen: {
+    readonly peer: readonly ListenUrl[];
+    /** gRPC, and HTTP too while `clientHttp` is empty. */
+    readonly client: readonly ListenUrl[];
+    readonly clientHttp: readonly ListenUrl[];
+    readonly metrics: readonly ListenUrl[];
+    readonly reusePort: boolean;
+    /** The number of threads that serve `client`. 0 means the member's own thread. */
+    readonly threads: number;
+  };
+  readonly tls: ResolvedTls;
+  /** Undefined: the initial cluster is named. */
+  readonly discovery: Discovery | undefined;
+  /** The base directory of relative paths. */
+  readonly workingDirectory: string;
+  /** Origins, or just "*". */
+  readonly cors: readonly string[];
+  /** Host names, or just "*". */
+  readonly hostWhitelist: readonly string[];
+  readonly enableGrpcGateway: boolean;
+  /** Default: `off` for an embedded member. The command passes its own default. */
+  readonly console: SettingValues["console"];
+  /** Profiles over HTTP: asked for, or because the log level is debug. */
+  readonly enableProfiling: boolean;
+  readonly grpc: {
+    readonly keepaliveMinTimeMs: number;
+    /** 0: the server does not ping. */
+    readonly keepaliveIntervalMs: number;
+    /** 0: an unanswered ping does not end the connection. */
+    readonly keepaliveTimeoutMs: number;
+    readonly maxConcurrentStreams: number;
+    /** The maximum gRPC message size: the request limit plus overhead. */
+    readonly receiveBytesMax: number;
+  };
+  /** Which requests of clients are logged. */
+  readonly requests: { readonly slowMs: number; readonly all: boolean };
+  /** Undefined: nothing is traced. */
+  readonly tracing: TracingConfig | undefined;
+  readonly authTokens: AuthTokens;
+  readonly log: LogConfig;
+  readonly featureGates: FeatureGates;
+  /** The latency of each RPC method, too. */
+  readonly extensiveMetrics: boolean;
+  readonly notices: readonly ConfigNotice[];
+  /** For the log, under the flags' names. */
+  readonly shown: Readonly<Partial<Record<SettingName, unknown>>>;
+  /** What the program injected; absent parts are the system's. */
+  readonly injected: Pick<EtcdConfig, "logger" | "clock" | "random" | "disk" | "transport" | "defer" | "passwords">;
+}
+
+export interface ResolveOptions {
+  /** Problems found before (in flags or a file), reported together with those found here. */
+  readonly problems?: readonly ConfigProblem[];
+  /** Base of relative paths. Default: the working directory. */
+  readonly workingDirectory?: string;
+  /**
+   * Address of the interface with the default route, if it can be told. Default: asks the system.
+   */
+  readonly defaultHost?: () => string | undefined;
+}
+
+const MIB = 2 ** 20;
+const REQUEST_BYTES_RECOMMENDED_MAX = 10 * MIB;
+const QUOTA_BYTES_DEFAULT = 2 * 2 ** 30;
+const QUOTA_BYTES_RECOMMENDED_MAX = 8 * 2 ** 30;
+const AUTH_TOKEN_TTL_SECONDS_DEFAULT = 300;
+
+const INJECTED = ["inMemory", "thread", "logger", "clock", "random", "disk", "transport", "defer", "passwords", "mutants"] as const;
+
+/**
+ * Validates a configuration and fills in defaults. Throws a {@link ConfigError} that lists every
+ * problem. The same input always gives the same result.
+ */
+export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = {}): ResolvedConfig {
+  const problems: ConfigProblem[] = [];
+  const notices: ConfigNotice[] = [];
+  const { values, given } = readInputs(input, problems);
+  const isGiven = (name: SettingName): boolean => given.has(name);
+  const problem = (setting: SettingName, message: string, stage?: "start"): void => {
+    problems.push(stage === undefined ? { setting, message } : { setting, message, stage });
+  };
+  const warn = (message: string, fields: LogFields = {}): void => {
+    notices.push({ level: "warn", message, fields });
+  };
+  const inMemory = input.inMemory === true;
+
+  // The order is etcd's, so that the first problem named is the one that etcd would name.
+  const log = resolveLog(values, problem);
+
+  const listenPeer = bindUrls("listen-peer-urls", values["listen-peer-urls"], problem);
+  const listenClient = bindUrls("listen-client-urls", values["listen-client-urls"], problem);
+  const listenClientHttp = bindUrls("listen-client-http-urls", values["listen-client-http-urls"], problem);
+  const listenMetrics = bindUrls("listen-metrics-urls", values["listen-metrics-urls"], problem);
+  if (listenClient.length > 0 && listenClientHttp.length === 0) {
+    warn("Running http and grpc server on single port. This is not recommended for production.");
+  }
+  checkOverlap(listenClient, listenClientHttp, problem);
+
+  const advertisedPeer = advertisedUrls(
+    isGiven("initial-advertise-peer-urls"),
+    values["initial-advertise-peer-urls"],
+    listenPeer,
+    isGiven("listen-peer-urls"),
+  );
+  const advertisedClient = advertisedUrls(
+    isGiven("advertise-client-urls"),
+    values["advertise-client-urls"],
+    listenClient,
+    isGiven("listen-client-urls"),
+  );
+  // The peer URL stays even if there is no listener: the member's id is made of it.
+  if (listenClient.length === 0 && !isGiven("advertise-client-urls")) advertisedClient.urls = [];
+  const host = replaceDefaultHosts(advertisedPeer, listenPeer, advertisedClient, listenClient, options.defaultHost ?? defaultRouteAddress);
+  if (host !== undefined) notices.push({ level: "info", message: "detected default host for advertise", fields: { host } });
+  checkAdvertised(advertisedPeer.urls, advertisedClient, problem);
+
+  const initialCluster = resolveInitialCluster(values, isGiven, advertisedPeer, problem);
+  if (listenPeer.length === 0 && input.transport === undefined && initialCluster.some((member) => member.name !== values.name)) {
+    problem("listen-peer-urls", "--listen-peer-urls must not be empty when --initial-cluster names other members");
+  }
+
+  const workingDirectory = options.workingDirectory ?? process.cwd();
+  const discovery = resolveDiscovery(values, isGiven, workingDirectory, problem);
+  checkTiming(values, problem);
+  const retention = resolveRetention(values, problem, notices);
+  const featureGates = resolveFeatureGates(values["feature-gates"]);
+  if (featureGates.LeaseCheckpointPersist && !featureGates.LeaseCheckpoint) {
+    problem("feature-gates", "enabling feature gate LeaseCheckpointPersist requires enabling feature gate LeaseCheckpoint");
+  }
+  if (values["compact-hash-check-time"] <= 0) {
+    problem(
+      "compact-hash-check-time",
+      `--compact-hash-check-time must be >0 (set to ${formatDurationMs(values["compact-hash-check-time"])})`,
+    );
+  }
+  if (values.name === DEFAULT_NAME && !inMemory) {
+    warn(
+      "it isn't recommended to use default name, please set a value for --name. Note that etcd might run into issue when multiple members have the same " +
+        "default name",
+      { name: values.name },
+    );
+  }
+  const tls = resolveTls(
+    values,
+    { peer: listenPeer, client: listenClient, clientHttp: listenClientHttp, metrics: listenMetrics },
+    { problem, notices, workingDirectory },
+  );
+  checkAmounts(values, problem);
+  const authTokens = resolveAuthTokens(values, problem, notices);
+  const bcryptCost = resolveBcryptCost(values, notices);
+  if (values["enable-pprof"]) notices.push({ level: "info", message: "pprof is enabled", fields: { path: "/debug/pprof" } });
+  const tracing = resolveTracing(values, problem);
+  if (values["socket-reuse-port"] && !canReusePort()) warn("SO_REUSEPORT needs Node 22.12 or newer; listening without it");
+
+  const threads = resolveThreads(values.threads, canReusePort(), problem, notices);
+  if (threads > 0 && input.clock !== undefined) problem("threads", "threads have the system's clock, so that no other can be given");
+
+  const maxRequestBytes = values["max-request-bytes"];
+  if (maxRequestBytes > REQUEST_BYTES_RECOMMENDED_MAX) {
+    warn("exceeded recommended request limit", {
+      "max-request-bytes": maxRequestBytes,
+      "recommended-request-bytes": REQUEST_BYTES_RECOMMENDED_MAX,
+    });
+  }
+  if (values["quota-backend-bytes"] > QUOTA_BYTES_RECOMMENDED_MAX) {
+    warn("quota exceeds the maximum value", {
+      "quota-name": "v3-applier",
+      "quota-size-bytes": values["quota-backend-bytes"],
+      "quota-maximum-size-bytes": QUOTA_BYTES_RECOMMENDED_MAX,
+    });
+  }
+  const dataDirectoryName = values["data-dir"] === "" ? `${values.name}.etcd` : values["data-dir"];
+  if (values["data-dir"] === "" && !inMemory) warn("'data-dir' was empty; using default", { "data-dir": dataDirectoryName });
+  noteSettings(values, given, notices);
+
+  const all = [...problems, ...(options.problems ?? [])];
+  if (all.length > 0) throw new ConfigError(all);
+
+  const dataDirectory = resolve(workingDirectory, dataDirectoryName);
+  // Do not block the embedding program's event loop by default.
+  const walInlineSyncMs = isGiven("wal-inline-sync-duration") ? values["wal-inline-sync-duration"] : 0;
+  const consoleMode = isGiven("console") ? values.console : "off";
+  return {
+    ...freeze({
+      server: {
+        name: values.name,
+        dataDirectory,
+        walDirectory: values["wal-dir"] === "" ? resolve(dataDirectory, "member", "wal") : resolve(workingDirectory, values["wal-dir"]),
+        inMemory,
+        initialCluster,
+        initialClusterState: values["initial-cluster-state"],
+        initialClusterToken: discovery?.kind === "registry" ? discovery.token : values["initial-cluster-token"],
+        initialAdvertisePeerUrls: advertisedPeer.urls.map((url) => url.text).sort(),
+        advertiseClientUrls: advertisedClient.urls.map((url) => url.text).sort(),
+        heartbeatMs: values["heartbeat-interval"],
+        electionMs: values["election-timeout"],
+        initialElectionTickAdvance: values["initial-election-tick-advance"],
+        preVote: values["pre-vote"],
+        strictReconfigCheck: values["strict-reconfig-check"],
+        forceNewCluster: values["force-new-cluster"],
+        maxLearners: values["max-learners"],
+        snapshotCount: values["snapshot-count"] || SETTINGS["snapshot-count"].default,
+        snapshotCatchUpEntries: values["snapshot-catchup-entries"] || SETTINGS["snapshot-catchup-entries"].default,
+        maxWals: values["max-wals"] || Number.POSITIVE_INFINITY,
+        quotaBackendBytes: values["quota-backend-bytes"],
+        maxRequestBytes,
+        maxTxnOps: values["max-txn-ops"],
+        autoCompactionMode: values["auto-compaction-mode"] === "revision" ? ("revision" as const) : ("periodic" as const),
+        autoCompactionRetention: retention,
+        compactionBatchLimit: values["compaction-batch-limit"] === 0 ? 1000 : values["compaction-batch-limit"],
+        compactionSleepMs: values["compaction-sleep-interval"] === 0 ? 10 : values["compaction-sleep-interval"],
+        watchProgressNotifyMs:
+          values["watch-progress-notify-interval"] === 0 ? 600_000 : Math.max(values["watch-progress-notify-interval"], 100),
+        warningApplyMs: values["warning-apply-duration"],
+        leaseCheckpoint: featureGates.LeaseCheckpoint,
+        urgentRevocations: featureGates.PriorityRequest,
+        unhealthyWhileDefragmenting: featureGates.StopGRPCServiceOnDefrag,
+        initialCorruptCheck: featureGates.InitialCorruptCheck,
+        corruptCheckMs: values["corrupt-check-time"],
+        compactHashCheckMs: featureGates.CompactHashCheck ? values["compact-hash-check-time"] : 0,
+        bcryptCost,
+        authTokenTtlMs: (values["auth-token-ttl"] === 0 ? AUTH_TOKEN_TTL_SECONDS_DEFAULT : values["auth-token-ttl"]) * 1000,
+        clientCertAuth: values["client-cert-auth"],
+        walInlineSyncMs,
+        valueCacheBytes: isGiven("value-cache-bytes")
+          ? values["value-cache-bytes"]
+          : valueCacheBytesFor(memoryBytes(), values["value-cache-bytes"]),
+        rangeCacheBytes: values["range-cache-bytes"] === 0 ? rangeCacheBytesFor(memoryBytes()) : values["range-cache-bytes"],
+        unsafeNoFsync: values["unsafe-no-fsync"],
+      },
+      listen: {
+        peer: listenPeer.map(toListenUrl),
+        client: listenClient.map(toListenUrl),
+        clientHttp: listenClientHttp.map(toListenUrl),
+        metrics: listenMetrics.map(toListenUrl),
+        reusePort: values["socket-reuse-port"],
+        threads,
+      },
+      tls,
+      discovery,
+      workingDirectory,
+      cors: values.cors,
+      hostWhitelist: values["host-whitelist"].some((name) => name === "" || name === "*") ? ["*"] : values["host-whitelist"],
+      enableGrpcGateway: values["enable-grpc-gateway"],
+      console: consoleMode,
+      enableProfiling: values["enable-pprof"] || log.level === "debug",
+      grpc: {
+        keepaliveMinTimeMs: values["grpc-keepalive-min-time"],
+        keepaliveIntervalMs: values["grpc-keepalive-interval"],
+        keepaliveTimeoutMs: values["grpc-keepalive-timeout"],
+        maxConcurrentStreams: values["max-concurrent-streams"],
+        receiveBytesMax: maxRequestBytes + MESSAGE_OVERHEAD_BYTES,
+      },
+      requests: { slowMs: values["warning-unary-request-duration"], all: log.level === "debug" },
+      tracing,
+      authTokens: withAbsolutePaths(authTokens, workingDirectory),
+      log,
+      featureGates,
+      extensiveMetrics: values.metrics === "extensive",
+      notices,
+      shown: shownSettings(values, {
+        "data-dir": dataDirectory,
+        "initial-cluster": initialCluster.flatMap(({ name, urls }) => urls.map((url) => `${name}=${url}`)).join(","),
+        "initial-advertise-peer-urls": advertisedPeer.urls.map((url) => url.text),
+        "advertise-client-urls": advertisedClient.urls.map((url) => url.text),
+        "quota-backend-bytes": values["quota-backend-bytes"] || QUOTA_BYTES_DEFAULT,
+        "auto-compaction-retention": autoRetentionText(values["auto-compaction-mode"], retention),
+        "log-level": log.level,
+        console: consoleMode,
+        "wal-inline-sync-duration": walInlineSyncMs,
+      }),
+    }),
+    injected: {
+      logger: input.logger,
+      clock: input.clock,
+      random: input.random,
+      disk: input.disk,
+      transport: input.transport,
+      defer: input.defer,
+      passwords: input.passwords,
+    },
+  };
+}
+
+/**
+ * The configuration with the ports that the system chose: advertised URLs with port 0 get the port
+ * of the listener with the same host (or the first one), also in the initial cluster. Call it after
+ * binding and before the member's identity is computed. `bound` are the URLs really listened on.
+ */
+export function withBoundPorts(
+  config: ResolvedConfig,
+  bound: { readonly peer: readonly string[]; readonly client: readonly string[] },
+): ResolvedConfig {
+  const fill = (urls: readonly string[], listeners: readonly string[]): readonly string[] => {
+    const parsed = listeners.map(parseUrl);
+    return urls
+      .map((text) => {
+        const url = parseUrl(text);
+        if (isSocketFile(url) || url.port !== 0) return text;
+        const listener = parsed.find((candidate) => candidate.host === url.host) ?? parsed[0];
+        return listener === undefined ? text : withAddress(url, { port: listener.port }).text;
+      })
+      .sort();
+  };
+  const server: ServerConfig = {
+    ...config.server,
+    initialAdvertisePeerUrls: fill(config.server.initialAdvertisePeerUrls, bound.peer),
+    advertiseClientUrls: fill(config.server.advertiseClientUrls, bound.client),
+    initialCluster: config.server.initialCluster.map((member) =>
+      member.name === config.server.name ? { name: member.name, urls: fill(member.urls, bound.peer) } : member,
+    ),
+  };
+  return { ...config, server: freeze(server) };
+}
+
+export function canReusePort(): boolean {
+  const [major = 0, minor = 0] = process.versions.node.split(".").map(Number);
+  return major > 22 || (major === 22 && minor >= 12);
+}
+
+function autoRetentionText(mode: string, retention: number): string {
+  return mode === "revision" ? String(retention) : formatDurationMs(retention);
+}
+
+function withAbsolutePaths(tokens: AuthTokens, workingDirectory: string): AuthTokens {
+  if (tokens.kind !== "jwt") return tokens;
+  const absolute = (path: string | undefined): string | undefined => (path === undefined ? undefined : resolve(workingDirectory, path));
+  return { ...tokens, publicKeyFile: absolute(tokens.publicKeyFile), privateKeyFile: absolute(tokens.privateKeyFile) };
+}
+
+type Values = { -readonly [Name in SettingName]: SettingValues[Name] };
+
+function readInputs(input: EtcdConfig, problems: ConfigProblem[]): { values: SettingValues; given: ReadonlySet<SettingName> } {
+  const values = {} as Record<SettingName, unknown>;
+  const given = new Set<SettingName>();
+  const known = new Set<string>(INJECTED);
+  for (const name of SETTING_NAMES) {
+    const key = keyOf(name);
+    known.add(key);
+    values[name] = SETTINGS[name].default;
+    const raw: unknown = input[key];
+    if (raw === undefined) continue;
+    given.add(name);
+    try {
+      values[name] = readSettingInput(name, raw);
+    } catch (error) {
+      if (!(error instanceof ValueError)) throw error;
+      problems.push({ setting: name, message: wrongValue(name, raw, error.message) });
+    }
+  }
+  for (const key of Object.keys(input)) {
+    if (!known.has(key)) problems.push({ setting: key, message: `unknown setting ${JSON.stringify(key)}` });
+  }
+  return { values: values as unknown as Values, given };
+}
+
+function wrongValue(name: SettingName, raw: unknown, why: string): string {
+  // The only choice that a configuration file or a program can get wrong and etcd has a text for.
+  if (name === "initial-cluster-state") return `unexpected clusterState ${JSON.stringify(raw)}`;
+  if (name === "feature-gates") return why;
+  // The value may be a private key, so do not print it.
+  if (SETTINGS[name].kind === "file") return `invalid value for --${name}: ${why}`;
+  const shown = Array.isArray(raw) ? raw.join(",") : String(raw);
+  return `invalid value ${JSON.stringify(shown)} for --${name}: ${why}`;
+}
+
+function freeze<Value>(value: Value): Value {
+  // Typed arrays cannot be frozen.
+  if (typeof value !== "object" || value === null || value instanceof Set || ArrayBuffer.isView(value)) return value;
+  for (const part of Object.values(value)) freeze(part);
+  return Object.freeze(value);
+}

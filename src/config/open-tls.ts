@@ -1,0 +1,75 @@
+/** Creates the TLS identities of a member's ports from its settings. */
+import { join } from "node:path";
+import type { Logger } from "../base/logger.ts";
+import { ReloadingIdentity, type TlsFile, type TlsSettings } from "../tls/files/certificate-reload.ts";
+import type { TlsIdentity } from "../tls/index.ts";
+import { type EtcdConfig, type ResolvedConfig, resolveConfig } from "./config.ts";
+
+export interface OpenedTls {
+  readonly client: TlsIdentity | undefined;
+  readonly peer: TlsIdentity | undefined;
+}
+
+/** Also generates self-signed certificates if they are configured and missing. */
+export async function openTls(config: ResolvedConfig, logger: Logger, only?: "client"): Promise<OpenedTls> {
+  const { tls, listen, workingDirectory } = config;
+  const open = async (
+    side: "client" | "peer",
+    settings: TlsSettings | undefined,
+    urls: ResolvedConfig["listen"]["peer"],
+  ): Promise<TlsIdentity | undefined> => {
+    if (settings === undefined) return undefined;
+    logger.info({ "tls-info": describe(settings) }, `starting with ${side} TLS`);
+    if (!settings.selfSigned) return new ReloadingIdentity(settings, workingDirectory, logger);
+    // Loaded on demand, because it is rarely used.
+    const { selfSigned } = await import("../tls/files/self-signed.ts");
+    const pair = await selfSigned({
+      directory: config.server.inMemory ? undefined : join(config.server.dataDirectory, "fixtures", side),
+      hosts: urls.map((url) => (url.kind === "tcp" ? url.host : "localhost")),
+      years: tls.selfSignedYears,
+      logger,
+    });
+    return new ReloadingIdentity({ ...settings, ...pair }, workingDirectory, logger);
+  };
+  return {
+    peer: only === "client" ? undefined : await open("peer", tls.peer, listen.peer),
+    client: await open("client", tls.client, [...listen.client, ...listen.clientHttp, ...listen.metrics]),
+  };
+}
+
+/** In etcd's form. What was given as contents is not shown. */
+function describe({ cert, key, clientCert, clientKey, ca, revoked, demandsCertificates }: TlsSettings): string {
+  const path = (file: TlsFile | undefined): string => (typeof file?.value === "string" ? file.value : file === undefined ? "" : "(given)");
+  return (
+    `cert = ${path(cert)}, key = ${path(key)}, client-cert=${path(clientCert)}, client-key=${path(clientKey)}, trusted-ca = ${path(ca)}, ` +
+    `client-cert-auth = ${demandsCertificates}, crl-file = ${path(revoked)}`
+  );
+}
+
+/** The TLS settings of a proxy's listener. They mean the same as for a member's client port. */
+export interface ListenerTlsSettings
+  extends Pick<
+    EtcdConfig,
+    | "certFile"
+    | "keyFile"
+    | "trustedCaFile"
+    | "clientCrlFile"
+    | "autoTls"
+    | "selfSignedCertValidity"
+    | "cipherSuites"
+    | "tlsMinVersion"
+    | "tlsMaxVersion"
+  > {
+  /** The directory for a generated certificate. */
+  readonly dataDir: string;
+  readonly host: string;
+}
+
+/** Undefined: without TLS. @throws ConfigError */
+export async function openListenerTls({ host, ...settings }: ListenerTlsSettings, logger: Logger): Promise<TlsIdentity | undefined> {
+  const { certFile = "", keyFile = "", trustedCaFile = "", autoTls = false } = settings;
+  const secure = certFile !== "" || keyFile !== "" || trustedCaFile !== "" || autoTls;
+  const listenClientUrls = `${secure ? "https" : "http"}://${host.includes(":") ? `[${host}]` : host}:0`;
+  const config = resolveConfig({ name: "proxy", listenPeerUrls: [], listenClientUrls, ...settings });
+  return secure ? (await openTls(config, logger)).client : undefined;
+}

@@ -1,0 +1,253 @@
+/**
+ * Compares the members' data hashes (docs/reference/semantics.md): at startup, periodically on the
+ * leader, and on the leader after compactions. A mismatch raises the CORRUPT alarm for that member,
+ * which blocks writes until an operator intervenes.
+ *
+ * A mismatch must be seen twice. As in etcd, the hash of a revision in a store without keys changes
+ * when that revision is compacted, and members compact at different times.
+ */
+
+import * as api from "../../api/index.ts";
+import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import { hexId, type MemberId, NO_MEMBER, type Revision } from "../../base/ids.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { RevisionHash } from "../../mvcc/index.ts";
+
+/** A hash, and the revision that its member was at when it gave it. */
+export interface MemberHash extends RevisionHash {
+  readonly revision: Revision;
+}
+
+export interface CorruptionCheckerOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly memberId: MemberId;
+  /** Interval of the full check. 0 disables it. */
+  readonly periodicMs: number;
+  /** Interval of the compaction hash check. 0 disables it. */
+  readonly compactionsMs: number;
+  readonly requestTimeoutMs: number;
+  isLeader(): boolean;
+  /** The other members, learners included. */
+  peers(): readonly MemberId[];
+  /** This member's hash. 0 means the current revision. */
+  hashAt(revision: Revision): Promise<MemberHash>;
+  hasKeys(): boolean;
+  /** Newest last. */
+  compactionHashes(): readonly RevisionHash[];
+  /**
+   * Resolves when this member has applied everything that any member had applied before the call.
+   */
+  caughtUp(signal: AbortSignal): Promise<void>;
+  ask(to: MemberId, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
+  /** `NO_MEMBER` means that there is no majority to decide whose data is right. */
+  raiseAlarm(member: MemberId): void;
+}
+
+/** This member's data is not what the others have. It must not serve. */
+export class InconsistentDataError extends EtcdError {
+  constructor(member: MemberId) {
+    super("inconsistent-data", GrpcCode.DataLoss, `${hexId(member)} found data inconsistency with peers`);
+    this.name = "InconsistentDataError";
+  }
+}
+
+const UNDECIDED_ROUNDS_MAX = 3;
+
+export class CorruptionChecker {
+  readonly #options: CorruptionCheckerOptions;
+  readonly #stop = new AbortController();
+  readonly #timers = new Set<Timer>();
+  /** Compactions up to this revision were found equal everywhere. */
+  #comparedUpTo: Revision = 0;
+  /** The result of the last round with a mismatch. The next round must confirm it. */
+  #verdict = "";
+  /** Rounds in a row that ended with different hashes and no majority for one. */
+  #undecidedRounds = 0;
+
+  constructor(options: CorruptionCheckerOptions) {
+    this.#options = options;
+  }
+
+  start(): void {
+    const { periodicMs, compactionsMs } = this.#options;
+    if (periodicMs > 0) this.#every(periodicMs, () => this.compareAll());
+    if (compactionsMs > 0) this.#every(compactionsMs, () => this.compareCompactions());
+  }
+
+  stop(): void {
+    this.#stop.abort(new EtcdError("stopped", GrpcCode.Canceled, "the member stops"));
+    for (const timer of this.#timers) timer.cancel();
+  }
+
+  /**
+   * The initial corruption check. Peers that do not respond are skipped. @throws
+   * InconsistentDataError
+   */
+  async checkBeforeServing(): Promise<void> {
+    const { logger, memberId } = this.#options;
+    logger.info({ "local-member-id": hexId(memberId) }, "starting initial corruption check");
+    // Without a key there is nothing to be wrong, and the hash says little: see above.
+    if (!this.#options.hasKeys()) return;
+    const own = await this.#options.hashAt(0);
+    let mismatches = 0;
+    for (const [peer, hash] of await this.#hashesOfPeers(own.hashRevision)) {
+      if (hash.hash === own.hash) continue;
+      const fields = this.#fields(peer, own, hash);
+      if (hash.compactRevision === own.compactRevision) {
+        mismatches += 1;
+        logger.warn(fields, "found different hash values from remote peer");
+      } else logger.warn(fields, "found different compact revision values from remote peer");
+    }
+    if (mismatches > 0) throw new InconsistentDataError(memberId);
+    logger.info({ "local-member-id": hexId(memberId) }, "initial corruption checking passed; no corruption");
+  }
+
+  /** The full check. A mismatch counts only if a second pass confirms it. */
+  async compareAll(): Promise<void> {
+    const { logger, memberId } = this.#options;
+    const suspect = await this.#findSuspect();
+    if (suspect === undefined || (await this.#findSuspect()) !== suspect) return;
+    logger.error({ "local-member-id": hexId(memberId), "member-id": hexId(suspect) }, "found data inconsistency between members");
+    this.#options.raiseAlarm(suspect);
+  }
+
+  async #findSuspect(): Promise<MemberId | undefined> {
+    const before = await this.#options.hashAt(0);
+    const peers = await this.#hashesOfPeers(before.hashRevision);
+    // Whatever a peer had applied when it answered is applied here then.
+    await this.#withDeadline((signal) => this.#options.caughtUp(signal));
+    const after = await this.#options.hashAt(0);
+    return this.#suspect(before, after, peers);
+  }
+
+  #suspect(before: MemberHash, after: MemberHash, peers: ReadonlyMap<MemberId, MemberHash>): MemberId | undefined {
+    if (before.hash !== after.hash && before.hashRevision === after.hashRevision && before.compactRevision === after.compactRevision) {
+      return this.#options.memberId;
+    }
+    for (const [peer, hash] of peers) {
+      const isAhead = hash.revision > after.revision || hash.compactRevision > after.compactRevision;
+      if (isAhead || (hash.compactRevision === before.compactRevision && hash.hash !== before.hash)) return peer;
+    }
+    return undefined;
+  }
+
+  /**
+   * Compares what the members computed when they compacted, newest first, until all agree on one.
+   */
+  async compareCompactions(): Promise<void> {
+    const { logger, memberId } = this.#options;
+    const own = this.#options.compactionHashes().filter((hash) => hash.hashRevision > this.#comparedUpTo);
+    for (const hash of own.reverse()) {
+      const peers = await this.#hashesOfPeers(hash.hashRevision);
+      const comparable = [...peers].filter(([, other]) => other.compactRevision === hash.compactRevision);
+      const hashes = new Map<number, MemberId[]>([[hash.hash, [memberId]]]);
+      for (const [peer, other] of comparable) hashes.set(other.hash, [...(hashes.get(other.hash) ?? []), peer]);
+      const areAll = comparable.length === this.#options.peers().length;
+      if (hashes.size > 1) {
+        this.#judge(hash, hashes, areAll);
+        return;
+      }
+      if (areAll) {
+        logger.info({ revision: hash.hashRevision, "compact-revision": hash.compactRevision }, "finished compaction hash check");
+        this.#comparedUpTo = hash.hashRevision;
+        return;
+      }
+    }
+  }
+
+  /**
+   * The majority's hash is taken as correct. Without a majority, members that have not compacted
+   * yet get a few more rounds.
+   */
+  #judge(own: RevisionHash, hashes: ReadonlyMap<number, readonly MemberId[]>, areAll: boolean): void {
+    const members = this.#options.peers().length + 1;
+    const majority = [...hashes.values()].find((some) => some.length > members / 2);
+    this.#undecidedRounds += 1;
+    if (majority === undefined && !areAll && this.#undecidedRounds < UNDECIDED_ROUNDS_MAX) return;
+    this.#undecidedRounds = 0;
+    // A member that has not heard of the compaction yet may give another hash, when there is no key
+    // left: see above.
+    const verdict = `${own.hashRevision} ${[...hashes].map(([hash, some]) => `${hash} ${some.join()}`).sort()}`;
+    const isConfirmed = verdict === this.#verdict;
+    this.#verdict = verdict;
+    if (!isConfirmed) return;
+    const wrong = majority === undefined ? [NO_MEMBER] : [...hashes.values()].filter((some) => some !== majority).flat();
+    this.#options.logger.error(
+      { revision: own.hashRevision, "compact-revision": own.compactRevision, "member-ids": wrong.map(hexId) },
+      majority === undefined ? "found different compaction hashes, and no majority for one" : "found different compaction hashes",
+    );
+    // The next round repeats this, in case the alarm could not be raised.
+    for (const member of wrong) this.#options.raiseAlarm(member);
+  }
+
+  /** The hashes of the peers that respond. The others are logged. */
+  async #hashesOfPeers(revision: Revision): Promise<ReadonlyMap<MemberId, MemberHash>> {
+    const body = api.HashKVRequest.encode(api.HashKVRequest.create({ revision }));
+    const hashes = new Map<MemberId, MemberHash>();
+    await Promise.all(
+      this.#options.peers().map(async (peer) => {
+        try {
+          const answer = api.HashKVResponse.decode(await this.#withDeadline((signal) => this.#options.ask(peer, body, signal)));
+          const { hash, compactRevision, hashRevision } = answer;
+          hashes.set(peer, { hash, compactRevision, hashRevision, revision: answer.header?.revision ?? 0 });
+        } catch (error) {
+          if (this.#stop.signal.aborted) throw error;
+          this.#options.logger.warn(
+            { "remote-peer-id": hexId(peer), "requested-revision": revision, error: String(error) },
+            "failed to get the hash of a peer",
+          );
+        }
+      }),
+    );
+    return hashes;
+  }
+
+  async #withDeadline<Result>(work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+    const controller = new AbortController();
+    const onStop = (): void => controller.abort(this.#stop.signal.reason);
+    if (this.#stop.signal.aborted) onStop();
+    addAbortListener(this.#stop.signal, onStop);
+    const { clock, requestTimeoutMs } = this.#options;
+    const timer = clock.timer(requestTimeoutMs, () =>
+      controller.abort(new EtcdError("timeout", GrpcCode.DeadlineExceeded, "no answer in time")),
+    );
+    try {
+      return await work(controller.signal);
+    } finally {
+      timer.cancel();
+      removeAbortListener(this.#stop.signal, onStop);
+    }
+  }
+
+  /** Runs `check` periodically on the leader. Rounds never overlap. */
+  #every(ms: number, check: () => Promise<void>): void {
+    const timer = this.#options.clock.timer(ms, () => {
+      this.#timers.delete(timer);
+      const round = this.#options.isLeader() ? check() : Promise.resolve();
+      round
+        .catch((error: unknown) => {
+          if (!this.#stop.signal.aborted) this.#options.logger.warn({ error: String(error) }, "failed to compare the data of the members");
+        })
+        .finally(() => {
+          if (!this.#stop.signal.aborted) this.#every(ms, check);
+        });
+    });
+    this.#timers.add(timer);
+  }
+
+  #fields(peer: MemberId, own: MemberHash, other: MemberHash): Record<string, unknown> {
+    return {
+      "local-member-id": hexId(this.#options.memberId),
+      "local-member-revision": own.revision,
+      "local-member-compact-revision": own.compactRevision,
+      "local-member-hash": own.hash,
+      "remote-peer-id": hexId(peer),
+      "remote-peer-revision": other.revision,
+      "remote-peer-compact-revision": other.compactRevision,
+      "remote-peer-hash": other.hash,
+    };
+  }
+}

@@ -1,0 +1,347 @@
+/**
+ * The leader's work on leases: keep-alives, expiry through the log, and checkpoints of the
+ * remaining times. The rules and their reasons are in
+ * docs/internals/adr/0007-leases-and-slow-disks.md.
+ */
+
+import * as api from "../../api/index.ts";
+import { abortError, rpcError } from "../../api/rpc-errors.ts";
+import type { Ending } from "../../base/async/abort-listeners.ts";
+import { unlessAborted } from "../../base/async/waiting.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
+import { EtcdError } from "../../base/errors.ts";
+import type { LeaseId, LogIndex, Term } from "../../base/ids.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { Lessor } from "../../lease/index.ts";
+import type { Entry } from "../../raft/index.ts";
+import type { Proposals } from "../consensus/proposals.ts";
+import { type RaftRequest, raftRequest } from "../consensus/raft-request.ts";
+import { CallDeadline } from "../services/call-deadline.ts";
+import { LeaderBound } from "../services/leader-bound.ts";
+import { LeaseTime, type StallCause } from "./lease-time.ts";
+import { UnappliedLeases } from "./unapplied-leases.ts";
+
+export interface LeaseKeeperOptions {
+  readonly clock: Clock;
+  /** See `ServerPorts.realMs`. */
+  realMs(): number;
+  readonly logger: Logger;
+  readonly proposals: Proposals;
+  lessor(): Lessor;
+  isLeader(): boolean;
+  term(): Term;
+  /** See `Leadership.tenure`. */
+  tenure(): Ending;
+  appliedIndex(): LogIndex;
+  waitApplied(index: LogIndex, signal: Ending): Promise<void>;
+  /**
+   * The user that revokes expired leases when authentication is enabled. etcd members accept only
+   * `root`.
+   */
+  authority(): Pick<RaftRequest, "username" | "authRevision">;
+  /** This member is the whole cluster, so its leadership needs no confirmation. */
+  leadsAlone(): boolean;
+  /** Resolves when a quorum has confirmed the leader. */
+  confirmLeadership(signal: Ending): Promise<void>;
+  readonly heartbeatMs: number;
+  readonly electionMs: number;
+  readonly requestTimeoutMs: number;
+  readonly checkpoint: boolean;
+  onExpired?: (count: number) => void;
+  onRenewed?: () => void;
+  /** Leases did not count down for this long. */
+  onPaused?: (milliseconds: number) => void;
+}
+
+const SCAN_MS = 500;
+const EXPIRED_PER_SCAN = 500;
+const REVOKES_IN_FLIGHT = 16;
+const CHECKPOINT_MS = 5 * 60_000;
+const CHECKPOINT_LEASES = 1000;
+
+export class LeaseKeeper {
+  readonly #options: LeaseKeeperOptions;
+  #timer: Timer | undefined;
+  #stopped = false;
+  #inFlight = 0;
+  #due: LeaseId[] = [];
+  #checkpointing = false;
+  readonly #time: LeaseTime;
+  readonly #unapplied = new UnappliedLeases();
+  /** The last entry that this member appended as the leader; 0 while it does not lead. */
+  #lastIndex: LogIndex = 0;
+  /** As of the last tick. */
+  #appliedIndex: LogIndex = 0;
+  /** Requests that are waiting for an entry to be applied. */
+  #heldUp = 0;
+  /** The pause that is under way, for the log. */
+  #pause: { ms: number; cause: StallCause; continues: boolean } | undefined;
+  /** Keep-alives for an expired lease wait here until it is revoked. */
+  readonly #endWaiters = new Map<LeaseId, (() => void)[]>();
+
+  constructor(options: LeaseKeeperOptions) {
+    this.#options = options;
+    const { clock, realMs, heartbeatMs, electionMs } = options;
+    this.#time = new LeaseTime({ clock, realMs, heartbeatMs, electionMs, onStalled: (ms, cause) => this.#onStalled(ms, cause) });
+  }
+
+  /** The time for every call to the lessor: see {@link LeaseTime}. */
+  nowMs(): number {
+    return this.#time.nowMs();
+  }
+
+  start(): void {
+    this.#timer = this.#options.clock.timer(SCAN_MS, () => this.#scan());
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#timer?.cancel();
+  }
+
+  /** To be called once per heartbeat interval. */
+  tick(): void {
+    const applied = this.#options.appliedIndex();
+    this.#time.report("log not applied", { waiting: applied < this.#lastIndex, progressed: applied > this.#appliedIndex });
+    this.#appliedIndex = applied;
+    this.#unapplied.forgetUpTo(applied);
+    this.#logPause();
+  }
+
+  /** Raft has appended these entries to this member's log. */
+  onAppend(entries: readonly Entry[]): void {
+    if (!this.#options.isLeader()) return;
+    this.#unapplied.appended(entries);
+    this.#lastIndex = entries.at(-1)?.index ?? this.#lastIndex;
+  }
+
+  /** The first entry of this leader's term is applied: from now on its clock counts. */
+  promote(): void {
+    this.#due = [];
+    this.#options.lessor().promote(this.nowMs(), this.#options.electionMs);
+  }
+
+  demote(): void {
+    this.#due = [];
+    this.#options.lessor().demote();
+    this.#unapplied.clear();
+    this.#lastIndex = 0;
+  }
+
+  /** The applier removed a lease. */
+  onRevoked(id: LeaseId): void {
+    const waiters = this.#endWaiters.get(id);
+    if (waiters === undefined) return;
+    this.#endWaiters.delete(id);
+    for (const wake of waiters) wake();
+  }
+
+  /**
+   * Renews on the leader. Returns the TTL, or 0 if the lease does not exist.
+   * @throws not-primary-lessor or leader-changed when the caller should retry with the next leader
+   */
+  async renew(id: LeaseId, signal: Ending | undefined): Promise<number> {
+    const options = this.#options;
+    // A keep-alive counts on arrival. Extending a lease is always safe; only the response waits.
+    options.lessor().renew(id, this.nowMs());
+    const current = this.awaitCurrent(id, signal);
+    if (current !== undefined) await current;
+    for (;;) {
+      const renewal = options.lessor().renew(id, this.nowMs());
+      switch (renewal.outcome) {
+        case "renewed":
+          if (renewal.checkpointed) {
+            await this.#waitForLog(signal, (ending) => this.#clearCheckpoint(id, ending));
+            // Revoked while the checkpoint was being cleared: the renewal came too late
+            // (docs/internals/failure-catalogue.md: BL2).
+            if (!options.lessor().exists(id)) return 0;
+          }
+          options.onRenewed?.();
+          return renewal.ttlSeconds;
+        case "unknown":
+          return 0;
+        case "not-primary":
+          throw rpcError("not-primary-lessor");
+        case "expired":
+          // Not 0 yet: if this leader fails before the revocation commits, the lease lives on.
+          await this.#waitForLog(signal, (ending) => this.#waitForEnd(id, ending));
+          break;
+        default:
+          renewal satisfies never;
+      }
+    }
+  }
+
+  /**
+   * Resolves when the lessor reflects every grant and revocation of `id` that any member had
+   * acknowledged when this was called. Returns undefined if it already does.
+   *
+   * 1. A quorum confirms the leadership after the call began, so there was no newer leader, and
+   *    every acknowledged entry is in this member's log. No clock can replace this step, because
+   *    all clocks stop in a suspended machine (docs/internals/failure-catalogue.md: BL1).
+   * 2. The lessor is primary, so the entries of earlier terms are applied.
+   * 3. The entries of this term that grant or revoke `id` are applied.
+   *
+   * @throws not-primary-lessor or leader-changed when the caller should retry with the next leader
+   */
+  awaitCurrent(id: LeaseId, signal: Ending | undefined): Promise<void> | undefined {
+    const options = this.#options;
+    if (!options.isLeader()) throw rpcError("not-primary-lessor");
+    return options.leadsAlone() ? this.#awaitChanges(id, signal) : this.#confirm(signal).then(() => this.#awaitChanges(id, signal));
+  }
+
+  /** Ends with the leadership: with a hung disk, a former leader cannot send in a new term. */
+  async #confirm(signal: Ending | undefined): Promise<void> {
+    const bound = new LeaderBound(signal, this.#options.tenure());
+    try {
+      await this.#options.confirmLeadership(bound);
+    } finally {
+      bound.done();
+    }
+  }
+
+  #awaitChanges(id: LeaseId, signal: Ending | undefined): Promise<void> | undefined {
+    const options = this.#options;
+    if (!options.lessor().primary) throw rpcError("not-primary-lessor");
+    const index = this.#unapplied.lastChange(id);
+    if (index <= options.appliedIndex()) return undefined;
+    return this.#waitForLog(signal, (ending) => options.waitApplied(index, ending));
+  }
+
+  /**
+   * A keep-alive stream is answered in order, so a request that waits here also holds up the
+   * requests for other leases after it. Lease time stops if that takes long.
+   */
+  async #waitForLog(signal: Ending | undefined, wait: (ending: LeaderBound) => Promise<unknown>): Promise<void> {
+    const { clock, requestTimeoutMs } = this.#options;
+    const deadline = new CallDeadline(clock, requestTimeoutMs, signal);
+    const bound = new LeaderBound(deadline, this.#options.tenure());
+    this.#heldUp += 1;
+    this.#time.report("keep-alive held up", { waiting: true, progressed: false });
+    try {
+      if (bound.aborted) throw abortError(bound);
+      await wait(bound);
+    } finally {
+      this.#heldUp -= 1;
+      this.#time.report("keep-alive held up", { waiting: this.#heldUp > 0, progressed: true });
+      bound.done();
+      deadline.done();
+    }
+  }
+
+  #clearCheckpoint(id: LeaseId, ending: LeaderBound): Promise<unknown> {
+    const body = api.LeaseCheckpointRequest.create({ checkpoints: [api.LeaseCheckpoint.create({ id, remainingTtl: 0 })] });
+    return this.#options.proposals.submit(raftRequest("lease-checkpoint", body, { leaderTerm: this.#options.term() }), { ending });
+  }
+
+  async #waitForEnd(id: LeaseId, { signal }: LeaderBound): Promise<void> {
+    let wake = (): void => undefined;
+    const ended = new Promise<void>((resolve) => {
+      wake = resolve;
+    });
+    this.#endWaiters.set(id, [...(this.#endWaiters.get(id) ?? []), wake]);
+    try {
+      await unlessAborted(ended, signal);
+    } finally {
+      const waiters = this.#endWaiters.get(id)?.filter((one) => one !== wake) ?? [];
+      if (waiters.length === 0) this.#endWaiters.delete(id);
+      else this.#endWaiters.set(id, waiters);
+    }
+  }
+
+  #onStalled(ms: number, cause: StallCause): void {
+    const lessor = this.#options.lessor();
+    if (!lessor.primary || lessor.size === 0) return;
+    this.#options.onPaused?.(ms);
+    this.#pause = { ms: (this.#pause?.ms ?? 0) + ms, cause, continues: true };
+  }
+
+  /** One line for each pause that is long enough to matter, when it is over. */
+  #logPause(): void {
+    const pause = this.#pause;
+    if (pause === undefined) return;
+    if (pause.continues) {
+      pause.continues = false;
+      return;
+    }
+    this.#pause = undefined;
+    if (pause.ms < this.#options.electionMs) return;
+    this.#options.logger.warn(
+      { paused: `${Math.round(pause.ms)}ms`, cause: pause.cause },
+      "leases did not count down while this member was stalled",
+    );
+  }
+
+  #scan(): void {
+    if (this.#stopped) return;
+    this.#timer = this.#options.clock.timer(SCAN_MS, () => this.#scan());
+    const options = this.#options;
+    const lessor = options.lessor();
+    if (!lessor.primary || !options.isLeader()) return;
+    const now = this.nowMs();
+    if (this.#due.length === 0) this.#due = lessor.expired(now, EXPIRED_PER_SCAN, options.requestTimeoutMs);
+    this.#revokeDue();
+    if (options.checkpoint && !this.#checkpointing) this.#checkpointSome(now);
+  }
+
+  #revokeDue(): void {
+    while (this.#due.length > 0 && this.#inFlight < REVOKES_IN_FLIGHT && !this.#stopped) {
+      const id = this.#due.shift() as LeaseId;
+      this.#inFlight++;
+      this.#revoke(id).then(
+        () => {
+          this.#inFlight--;
+          this.#revokeDue();
+        },
+        (error: unknown) => {
+          this.#inFlight--;
+          // The lessor offers it again after the request timeout.
+          this.#options.logger.warn({ lease: id.toString(16), error: String(error) }, "failed to revoke lease");
+          this.#revokeDue();
+        },
+      );
+    }
+  }
+
+  /**
+   * Needs no confirmation by a quorum: the request takes effect only in this leader's term, so it
+   * is applied before any later leader starts to count, or never
+   * (docs/internals/failure-catalogue.md: BL1).
+   */
+  async #revoke(id: LeaseId): Promise<void> {
+    const options = this.#options;
+    const term = options.term();
+    // The id may belong to a new lease by now, also in entries that only followers have applied.
+    const index = this.#unapplied.lastChange(id);
+    if (index > options.appliedIndex()) await options.waitApplied(index, options.tenure());
+    const remaining = options.lessor().remainingMs(id, this.nowMs());
+    if (remaining === undefined || remaining > 0) return;
+    try {
+      const request = raftRequest("lease-revoke", api.LeaseRevokeRequest.create({ id }), { leaderTerm: term });
+      await options.proposals.submit(Object.assign(request, options.authority()), {}, "urgent");
+      options.onExpired?.(1);
+    } catch (error) {
+      if (EtcdError.is(error) && error.reason === "lease-not-found") return;
+      throw error;
+    }
+  }
+
+  #checkpointSome(now: number): void {
+    const due = this.#options.lessor().checkpointsDue(now, CHECKPOINT_MS, CHECKPOINT_LEASES);
+    // As in `#revoke`, the id may belong to a new lease.
+    const items = due.filter(({ id }) => this.#unapplied.lastChange(id) <= this.#options.appliedIndex());
+    if (items.length === 0) return;
+    this.#checkpointing = true;
+    const checkpoints = items.map((item) => api.LeaseCheckpoint.create({ id: item.id, remainingTtl: item.remainingTtlSeconds }));
+    const body = api.LeaseCheckpointRequest.create({ checkpoints });
+    this.#options.proposals.submit(raftRequest("lease-checkpoint", body, { leaderTerm: this.#options.term() }), {}).then(
+      () => {
+        this.#checkpointing = false;
+      },
+      (error: unknown) => {
+        this.#checkpointing = false;
+        this.#options.logger.warn({ error: String(error) }, "failed to checkpoint leases");
+      },
+    );
+  }
+}

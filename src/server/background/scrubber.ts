@@ -1,0 +1,79 @@
+/**
+ * Reads the whole store in the background, at a bounded rate, so that damage is found before a
+ * client or a compaction of LevelDB needs the data (docs/internals/adr/0008-store-integrity.md).
+ */
+
+import { pauseUnlessAborted } from "../../base/async/waiting.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { State } from "../state/state.ts";
+import { damageIn } from "../store-damage.ts";
+
+/** Before each pass. Opening the store has just checked its files, so also before the first. */
+const PAUSE_MS = 10 * 60_000;
+/** 8 MiB per second. */
+const BYTES_PER_MS = (8 << 20) / 1000;
+
+export interface ScrubberOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  state(): State;
+  onDamage(error: Error): void;
+  onRead(bytes: number): void;
+  /** A pass has ended without finding damage. */
+  onPassed(): void;
+}
+
+export class Scrubber {
+  readonly #options: ScrubberOptions;
+  readonly #abort = new AbortController();
+  /** Never rejects. */
+  #running: Promise<void> | undefined;
+
+  constructor(options: ScrubberOptions) {
+    this.#options = options;
+  }
+
+  /** Does nothing for a store without files. */
+  start(): void {
+    if (this.#options.state().backend.checkFiles !== undefined) this.#running = this.#run(this.#abort.signal);
+  }
+
+  stop(): void {
+    this.#abort.abort();
+  }
+
+  /** Resolves when it reads nothing any more. */
+  async close(): Promise<void> {
+    this.stop();
+    await this.#running;
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const { clock, logger, state, onDamage, onRead, onPassed } = this.#options;
+    for (;;) {
+      await pauseUnlessAborted(clock, PAUSE_MS, signal);
+      if (signal.aborted) return;
+      try {
+        for await (const bytes of scrub(state())) {
+          onRead(bytes);
+          await pauseUnlessAborted(clock, bytes / BYTES_PER_MS, signal);
+          if (signal.aborted) return;
+        }
+        onPassed();
+      } catch (error) {
+        const damage = damageIn(error);
+        if (damage !== undefined) return onDamage(damage);
+        // A snapshot has replaced the store, or the process is out of file descriptors.
+        logger.info({ reason: String(error) }, "the scrub of the store was interrupted; it will start again");
+      }
+    }
+  }
+}
+
+/** Files first: LevelDB must not read a damaged block. Then rows, for damage that it has copied. */
+async function* scrub({ backend, writer, store }: State): AsyncGenerator<number, void, undefined> {
+  yield* backend.checkFiles?.() ?? [];
+  await writer.atBoundary(() => writer.readSmallRows());
+  yield* store.checkRows();
+}

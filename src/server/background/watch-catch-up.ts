@@ -1,0 +1,67 @@
+/** Serves lagging (unsynced) watchers from history, in rounds with pauses. */
+import type { Timers } from "../../base/async/timers.ts";
+import type { MvccStore } from "../../mvcc/index.ts";
+import type { WatchHub } from "../../watch/index.ts";
+
+const PAUSE_MS = 100;
+/**
+ * Watchers that start lagging this soon after a round are batched into the next one. Watches on
+ * past revisions often arrive by the thousand, and each response costs a write.
+ */
+const GATHER_MS = 10;
+
+export interface WatchCatchUpOptions {
+  readonly timers: Timers;
+  hub(): WatchHub;
+  /**
+   * The present one: a state from the leader replaces it, and the watchers go on from the new one.
+   */
+  store(): MvccStore;
+  /** False while the store is being replaced, and once the member has ended. */
+  mayRun(): boolean;
+  onFatal(error: unknown): void;
+}
+
+export class WatchCatchUp {
+  readonly #options: WatchCatchUpOptions;
+  #running = false;
+  #gathering = false;
+  #awaited = false;
+
+  constructor(options: WatchCatchUpOptions) {
+    this.#options = options;
+  }
+
+  kick(): void {
+    if (this.#running || !this.#options.mayRun()) return;
+    if (this.#gathering) {
+      this.#awaited = true;
+      return;
+    }
+    this.#running = true;
+    const hub = this.#options.hub();
+    const source = this.#options.store();
+    hub.catchUp().then(
+      () => {
+        this.#running = false;
+        if (!this.#options.mayRun()) return;
+        this.#gather();
+        if (hub.lagging) this.#options.timers.after(PAUSE_MS, () => this.kick());
+      },
+      (error: unknown) => {
+        this.#running = false;
+        if (this.#options.mayRun() && source === this.#options.store()) this.#options.onFatal(error);
+      },
+    );
+  }
+
+  #gather(): void {
+    this.#gathering = true;
+    this.#options.timers.after(GATHER_MS, () => {
+      this.#gathering = false;
+      if (!this.#awaited) return;
+      this.#awaited = false;
+      this.kick();
+    });
+  }
+}

@@ -1,0 +1,138 @@
+/** A takeover arrives at the members that etcd would have, or rejects the directory. */
+import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { describe, expect, test } from "vitest";
+import type { MemberRecord } from "../../../src/api/member-change.ts";
+import { MemoryBackend } from "../../../src/backend/index.ts";
+import type { EtcdMember } from "../../../src/backup/takeover/etcd-member.ts";
+import { placesOf } from "../../../src/backup/takeover/places.ts";
+import { withSurvey } from "../../../src/backup/takeover/survey.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { systemClock } from "../../../src/base/system/clock.ts";
+import { readOnlyDisk, systemDisk } from "../../../src/base/system/disk.ts";
+import { BoltFile } from "../../../src/etcd-compat/bolt/index.ts";
+import { takeEtcdState } from "../../../src/server/snapshots/etcd-state.ts";
+import type { IncomingStore } from "../../../src/server/snapshots/incoming-store.ts";
+import { openState } from "../../../src/server/state/open-state.ts";
+import { EMPTY_CONF_STATE } from "../../../src/server/state/state.ts";
+import { databaseOf, learner, madeUp, member, OWN, SNAPSHOT_INDEX, type Sources, TERM } from "./made-up.ts";
+import { scratch } from "./support.ts";
+
+const OPTIONS = { logger: silentLogger, defer: setImmediate };
+
+function read(dataDir: string): Promise<EtcdMember> {
+  const options = { ...OPTIONS, disk: readOnlyDisk(), openDatabase: BoltFile.open };
+  return withSurvey(placesOf(dataDir, `${dataDir}/member/wal`), options, async ({ member }) => member);
+}
+
+async function expectMembers(sources: Sources | string, expected: readonly MemberRecord[]): Promise<void> {
+  const { seat } = await read(typeof sources === "string" ? sources : await madeUp(sources));
+  const idsOf = (isLearner: boolean): bigint[] => expected.filter((one) => one.isLearner === isLearner).map(({ id }) => id);
+  expect(seat.members).toEqual(expected);
+  expect(seat.confState).toMatchObject({ voters: idsOf(false), learners: idsOf(true) });
+}
+
+const THREE = [member(1), member(2), member(3)];
+
+describe.each([{}, { storageVersion: "3.6.0" }, { storageVersion: "3.7.0" }])("with %o", (version) => {
+  test("a restored cluster does not get the voters of the backup", async () => {
+    await expectMembers({ ...version, snapshot: THREE, bucket: THREE }, THREE);
+  });
+
+  test("applied changes count, unless etcd rejected them", async () => {
+    const moved = member(2, { peerUrls: ["http://127.0.0.1:22"] });
+    const expected = [member(1), moved, member(4), learner(7)];
+    const applied = [
+      ["add", learner(4)],
+      // Too many learners, a peer URL in use, and an id that was removed.
+      ["add", learner(5)],
+      ["add", member(6, { peerUrls: member(2).peerUrls })],
+      ["remove", member(3)],
+      ["add", member(3)],
+      ["promote", member(4)],
+      ["update", moved],
+      ["add", learner(7)],
+    ] as const;
+    const uncommitted = [["add", member(8)]] as const;
+    await expectMembers({ ...version, snapshot: THREE, applied, uncommitted, bucket: expected, removed: [3] }, expected);
+  });
+
+  test("a member that has not reached the entry that adds it is accepted", async () => {
+    const { seat } = await read(await madeUp({ ...version, snapshot: [member(2)], bucket: [member(2)] }));
+    expect(seat).toMatchObject({ members: [member(2)], etcdRules: true });
+  });
+
+  test("a member is rejected once its removal is committed", async () => {
+    const removal = [["remove", member(OWN)]] as const;
+    await expectMembers({ ...version, snapshot: THREE, uncommitted: removal, bucket: THREE }, THREE);
+    const removed = await madeUp({ ...version, snapshot: THREE, applied: removal, bucket: THREE.slice(1), removed: [OWN] });
+    await expect(read(removed)).rejects.toThrow("this member was removed");
+  });
+
+  test("the record in the log stands in for a snapshot file that is damaged or missing", async () => {
+    const dataDir = await madeUp({ ...version, snapshot: THREE, bucket: THREE });
+    const snap = join(dataDir, "member/snap");
+    const path = join(snap, readdirSync(snap).find((name) => name.endsWith(".snap")) ?? "");
+    writeFileSync(path, "damaged");
+    await expectMembers(dataDir, THREE);
+    rmSync(path);
+    await expectMembers(dataDir, THREE);
+  });
+});
+
+test("a snapshot from the leader that etcd has not renamed yet counts once the log has committed to it", async () => {
+  const dataDir = await madeUp({ snapshot: THREE, bucket: THREE });
+  const snap = join(dataDir, "member/snap");
+  const received = (index: number): string => join(snap, `${index.toString(16).padStart(16, "0")}.snap.db`);
+  renameSync(join(snap, "db"), received(SNAPSHOT_INDEX));
+  writeFileSync(join(snap, "db"), await databaseOf({ bucket: [member(OWN)] }, SNAPSHOT_INDEX - 5));
+  writeFileSync(received(SNAPSHOT_INDEX + 5), await databaseOf({ bucket: [member(9)] }, SNAPSHOT_INDEX + 5));
+  expect((await read(dataDir)).seat).toMatchObject({ position: { index: SNAPSHOT_INDEX }, members: THREE });
+});
+
+test("the members in a snapshot from an etcd leader are those of its message", async () => {
+  const confState = { ...EMPTY_CONF_STATE, voters: THREE.map(({ id }) => id) };
+  const receive = async (bucket: readonly MemberRecord[]): Promise<readonly MemberRecord[]> => {
+    const backend = new MemoryBackend();
+    const store = { backend, remove: () => backend.close() } as unknown as IncomingStore;
+    const options = { ...OPTIONS, disk: systemDisk(), directory: scratch(), clock: systemClock(), signal: new AbortController().signal };
+    const chunks = Readable.from([await databaseOf({ bucket }, SNAPSHOT_INDEX)]);
+    await takeEtcdState(
+      chunks,
+      { index: SNAPSHOT_INDEX, term: TERM, confState },
+      { ...options, knownMembers: [member(2)], openStore: async () => store },
+    );
+    const state = await openState(options, backend);
+    await state.close();
+    return state.membership.list();
+  };
+  expect(await receive([member(1), learner(3), member(9)])).toEqual(THREE);
+  await expect(receive([member(1), member(2)])).rejects.toThrow("no record of member 3");
+});
+
+describe("a bucket of members that is out of date", () => {
+  const stale = {
+    "an extra member": [...THREE, member(9)],
+    "a missing member": THREE.slice(0, 2),
+    "a missed promotion": [member(1), member(2), learner(3)],
+  };
+
+  test.each(Object.entries(stale))("with %s is ignored for etcd 3.5", async (_, bucket) => {
+    await expectMembers({ snapshot: THREE, bucket }, THREE);
+  });
+
+  test("with a missed promotion is repaired for etcd 3.6", async () => {
+    await expectMembers({ storageVersion: "3.6.0", snapshot: THREE, bucket: stale["a missed promotion"] }, THREE);
+  });
+
+  test.each([
+    ["3.6.0", "an extra member", "[1, 2, 3, 9]"],
+    ["3.6.0", "a missing member", "[1, 2]"],
+    ["3.7.0", "an extra member", "[1, 2, 3, 9]"],
+    ["3.7.0", "a missed promotion", "[1, 2, 3 (learner)]"],
+  ] as const)("is rejected for etcd %s with %s", async (storageVersion, kind, listed) => {
+    const dataDir = await madeUp({ storageVersion, snapshot: THREE, bucket: stale[kind] });
+    await expect(read(dataDir)).rejects.toThrow(`the log has [1, 2, 3], the database has ${listed}`);
+  });
+});

@@ -1,0 +1,125 @@
+/** Data of etcd that cannot be taken over: refused with the reason and what to do, and left exactly as it was. */
+import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
+import { systemFileLocks } from "../../../src/backend/index.ts";
+import { systemDisk } from "../../../src/base/system/disk.ts";
+import { startEtcd } from "../../../src/embed/start-etcd.ts";
+import { failureOf } from "../../client/support.ts";
+import { madeUp, member, OWN } from "./made-up.ts";
+import { alterDatabase, etcdData, stateOf, VERSIONS } from "./support.ts";
+
+const SEGMENT = "member/wal/0000000000000000-0000000000000000.wal";
+const DATABASE = "member/snap/db";
+
+beforeAll(() => {
+  expect(VERSIONS.length).toBeGreaterThan(0);
+});
+
+/** Starts on recorded data after it was changed, and gives the refusal. */
+async function refusalOf(change: (dataDir: string) => unknown, more: Partial<Parameters<typeof startEtcd>[0]> = {}): Promise<string> {
+  const { dataDir } = etcdData(VERSIONS[0] as string);
+  await change(dataDir);
+  const before = stateOf(dataDir);
+  const initialCluster = "n1=http://localhost:2380";
+  const { reason, message } = await failureOf(
+    startEtcd({ name: "n1", listenClientUrls: [], listenPeerUrls: [], initialCluster, dataDir, ...more }),
+  );
+  expect(reason).toBe("bootstrap");
+  expect(stateOf(dataDir)).toEqual(before);
+  expect(message).toContain(`the data of etcd in ${dataDir} was not taken over: `);
+  expect(message).toContain("Nothing was changed");
+  return message;
+}
+
+test("of an etcd that still runs", async () => {
+  const locked = (dataDir: string): void => {
+    const file = openSync(join(dataDir, SEGMENT), "r+");
+    onTestFinished(() => closeSync(file));
+    expect(systemFileLocks()?.tryLock(file, "exclusive")).toBe(true);
+  };
+  expect(await refusalOf(locked)).toContain("an etcd runs on it. Stop that, and start again");
+});
+
+test("of a member that was removed: names the way that there is", async () => {
+  const removed = await madeUp({
+    snapshot: [member(1), member(2)],
+    applied: [["remove", member(OWN)]],
+    bucket: [member(2)],
+    removed: [OWN],
+  });
+  const message = await refusalOf((dataDir) => {
+    rmSync(dataDir, { recursive: true });
+    renameSync(removed, dataDir);
+  });
+  expect(message).toContain("this member was removed from its cluster");
+  expect(message).toContain("holdfastctl member add n1 --peer-urls http://localhost:2380");
+  expect(message).not.toContain("restore");
+});
+
+test("of a later etcd, and of one before 3.5", async () => {
+  const meta = (change: (pairs: Map<string, string>) => void) => (dataDir: string) =>
+    alterDatabase(join(dataDir, DATABASE), (bucket, pairs) => {
+      if (bucket === "meta") change(pairs);
+    });
+  expect(await refusalOf(meta((pairs) => pairs.set("storageVersion", "3.8.0")))).toContain("it is of version 3.8.0, later than 3.7.0");
+  expect(await refusalOf(meta((pairs) => pairs.delete("term")))).toContain("Upgrade all members to etcd 3.5 first");
+});
+
+test("that is damaged", async () => {
+  const flip = (name: string, at: (text: Buffer) => readonly number[]) => (dataDir: string) => {
+    const path = join(dataDir, name);
+    const bytes = readFileSync(path);
+    for (const position of at(bytes)) bytes[position] = (bytes[position] as number) ^ 1;
+    writeFileSync(path, bytes);
+  };
+  const inLog = await refusalOf(flip(SEGMENT, (text) => [text.indexOf("at the end")]));
+  expect(inLog).toMatch(/0000000000000000-0000000000000000\.wal is damaged: the record at \d+ has a wrong checksum/);
+  expect(inLog).toContain("holdfastutl snapshot restore ");
+  // In both of its heads, where they say which page is the root.
+  expect(await refusalOf(flip(DATABASE, () => [32, 4096 + 32]))).toContain("checksum error");
+  expect(
+    await refusalOf((dataDir) => writeFileSync(join(dataDir, SEGMENT), readFileSync(join(dataDir, SEGMENT)).subarray(0, 200))),
+  ).toContain("the log has lost entries");
+});
+
+test("of one of several members: never advises a restore, although --initial-cluster names only this one", async () => {
+  const members = [member(1), member(2)];
+  const damaged = await madeUp({ snapshot: members, bucket: members });
+  const message = await refusalOf((dataDir) => {
+    rmSync(dataDir, { recursive: true });
+    renameSync(damaged, dataDir);
+    writeFileSync(join(dataDir, SEGMENT), readFileSync(join(dataDir, SEGMENT)).subarray(0, 40));
+  });
+  expect(message).toContain("holdfastctl member remove ID");
+  expect(message).toContain("needs a quorum without this member");
+  expect(message).not.toContain("snapshot restore");
+});
+
+test("of which a part is missing", async () => {
+  const noLog = await refusalOf((dataDir) => rmSync(join(dataDir, "member/wal"), { recursive: true }));
+  expect(noLog).toContain("pass the same --wal-dir");
+  const noDatabase = await refusalOf((dataDir) => rmSync(join(dataDir, DATABASE)));
+  expect(noDatabase).toContain("restore your latest backup");
+});
+
+test("for which there is no room", async () => {
+  expect(await refusalOf(() => undefined, { disk: { ...systemDisk(), freeBytes: async () => 1_000_000 } })).toMatch(
+    /needs about \d+ MB in \S+, and 1 MB are free\. Free some disk space/,
+  );
+  // The estimate was right, but somebody else fills the disk meanwhile.
+  const full = Object.assign(new Error("ENOSPC: no space left on device, write"), { code: "ENOSPC", syscall: "write" });
+  const disk = systemDisk();
+  const link = (): Promise<never> => Promise.reject(full);
+  expect(await refusalOf(() => undefined, { disk: { ...disk, link } })).toContain("the disk is full");
+});
+
+test("beside a log directory that holds the log of an etcd, while the data directory is new", async () => {
+  const { dataDir } = etcdData(VERSIONS[0] as string);
+  const walDir = join(dataDir, "../log");
+  renameSync(join(dataDir, "member/wal"), walDir);
+  const { message } = await failureOf(
+    startEtcd({ name: "n1", listenClientUrls: [], listenPeerUrls: [], dataDir: join(dataDir, "../new"), walDir }),
+  );
+  expect(message).toContain(`there is a log in ${walDir}, but no database`);
+});

@@ -1,0 +1,101 @@
+/** What lies in `deploy` names settings and metrics that exist, and Kubernetes takes it. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it } from "vitest";
+import { parse, parseAllDocuments } from "yaml";
+import { parseCommandLine, readEnvironment } from "../../src/cli/flags.ts";
+import { resolveConfig, type SettingName, toConfig } from "../../src/config/index.ts";
+import { ServerMetrics } from "../../src/metrics/index.ts";
+import { ROOT } from "../support/built.ts";
+
+const read = (path: string): string => readFileSync(join(ROOT, "deploy", path), "utf8");
+const VERSION: string = JSON.parse(read("../../package.json")).version;
+
+interface Container {
+  readonly args: readonly string[];
+}
+
+interface ComposeService {
+  readonly command: readonly string[];
+  readonly entrypoint: readonly string[];
+  readonly environment: Readonly<Record<string, string>>;
+}
+
+/** The certificates are where the pods are, so the URLs cannot be secure here. */
+function withoutFiles(values: ReadonlyMap<SettingName, unknown>): ReadonlyMap<SettingName, unknown> {
+  return new Map([...values].filter(([name]) => !/-(file|auth)$/.test(name)));
+}
+
+describe("deploy", () => {
+  it("starts the pods of Kubernetes and the services of compose with settings that a server takes", () => {
+    const [set] = parseAllDocuments(read("kubernetes/three/members.yaml")).map((document) => document.toJS());
+    const [{ args }] = set.spec.template.spec.containers as [Container];
+    const [founders = "", kubernetes, ...flags] = args.map((text) =>
+      text
+        .replace(/^(--listen\S+=)https/, "$1http")
+        .replaceAll("$(POD_NAME)", "holdfast-1")
+        .replaceAll("$(NAMESPACE)", "stores"),
+    );
+    expect(kubernetes).toBe("--kubernetes");
+    const { server } = resolveConfig(toConfig(withoutFiles(parseCommandLine(flags).values)));
+    expect(founders.split(",")).toHaveLength(3);
+    expect(founders.split(",")).toContain(server.initialAdvertisePeerUrls[0]);
+
+    const { services } = parse(read("compose.yaml"), { merge: true });
+    for (const [name, { command, environment, entrypoint }] of Object.entries<ComposeService>(services)) {
+      const line = parseCommandLine(command);
+      const variables = readEnvironment(environment, line.values);
+      expect({ ...variables, values: undefined, used: undefined }).toMatchObject({ unknown: [], conflicts: [], problems: [] });
+      const resolved = resolveConfig(toConfig(new Map([...line.values, ...variables.values])));
+      expect(resolved.server.name).toBe(name);
+      expect(entrypoint[2]?.split(",")).toContain(resolved.server.initialAdvertisePeerUrls[0]);
+    }
+  });
+
+  it("has variables in /etc/default/holdfast that a server takes", () => {
+    const lines = [...read("systemd/default").matchAll(/^# (ETCD_\w+)="(.*)"$/gm)].map(([, name = "", value = ""]) => [name, value]);
+    expect(lines.length).toBeGreaterThan(10);
+    expect(readEnvironment(Object.fromEntries(lines), new Map())).toMatchObject({ unknown: [], problems: [], outdated: [] });
+  });
+
+  it("draws and watches metrics that a member has", async () => {
+    const known = await new ServerMetrics().text();
+    const { groups } = parse(read("monitoring/alerts.yaml"));
+    const { panels } = JSON.parse(read("monitoring/dashboard.json"));
+    const expressions: string[] = [
+      ...groups.flatMap(({ rules }: { rules: { expr: string }[] }) => rules.map(({ expr }) => expr)),
+      ...panels.flatMap(({ targets }: { targets: { expr: string }[] }) => targets.map(({ expr }) => expr)),
+    ];
+    const names = expressions.flatMap((text) => text.match(/\bnodejs_\w+/g) ?? []);
+    expect(names.length).toBeGreaterThan(5);
+    expect(names.filter((name) => !known.includes(`# TYPE ${name} `))).toEqual([]);
+  });
+
+  it("reports the version of the package in holdfast_build_info", async () => {
+    expect(await new ServerMetrics().text()).toContain(`\nholdfast_build_info{commit="unknown",version="${VERSION}"} 1\n`);
+  });
+
+  it("is what Kubernetes' schemas allow, with three members and with five", (context) => {
+    context.skip(spawnSync("kubectl", ["version", "--client"]).status !== 0, "there is no kubectl here");
+    const validator = "kubernetes-validate";
+    context.skip(spawnSync(validator, ["--version"]).status !== 0, "there is no kubernetes-validate (of PyPI) here");
+    for (const name of ["three", "five"]) {
+      const input = execFileSync("kubectl", ["kustomize", join(ROOT, "deploy/kubernetes", name)]);
+      execFileSync(validator, ["--strict", "-"], { input, stdio: ["pipe", "ignore", "pipe"] });
+    }
+  });
+
+  it("passes what kube-apiserver checks before it stores anything, with three members and with five", (context) => {
+    const program = process.env.HOLDFAST_KUBERNETES_CHECK;
+    context.skip(program === undefined, "HOLDFAST_KUBERNETES_CHECK names no program: test/foreign/go-kubernetes has it");
+    context.skip(spawnSync("kubectl", ["version", "--client"]).status !== 0, "there is no kubectl here");
+    for (const name of ["three", "five"]) {
+      const input = execFileSync("kubectl", ["kustomize", join(ROOT, "deploy/kubernetes", name)]);
+      const { status, stdout } = spawnSync(program as string, { input, encoding: "utf8" });
+      expect({ status, stdout }).toMatchObject({ status: 0, stdout: expect.stringContaining("StatefulSet holdfast\n") });
+    }
+    const refused = spawnSync(program as string, { input: "apiVersion: v1\nkind: Service\nmetadata: {name: Wrong}\n", encoding: "utf8" });
+    expect([refused.status, refused.stdout]).toEqual([1, expect.stringContaining("metadata.name")]);
+  });
+});
