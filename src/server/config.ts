@@ -129,6 +129,8 @@ export interface ServerPorts {
    * order.
    */
   readonly defer: (fn: () => void) => void;
+  /** Returns the addresses of a host name. Default: the system's resolver. */
+  readonly resolveHost?: ((host: string) => Promise<readonly string[]>) | undefined;
   /** Closed with the member. Default: a worker thread of its own, started by the first password. */
   readonly passwords?: PasswordHasher | undefined;
   /** Default: simple tokens. */

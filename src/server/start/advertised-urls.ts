@@ -13,7 +13,7 @@ import type { ServerConfig } from "../config.ts";
 export interface AdvertisedUrlsOptions {
   readonly clock: Clock;
   /** Addresses of a host name; rejects when it has none. Default: the system's resolver. */
-  readonly resolveHost?: (host: string) => Promise<readonly string[]>;
+  readonly resolveHost?: ((host: string) => Promise<readonly string[]>) | undefined;
   /**
    * How long to retry name resolution, once per second. At boot, the resolver may start after this
    * process.

@@ -576,7 +576,7 @@ async function createNew(options: BootstrapOptions): Promise<Begun> {
   const { config, ports } = options;
   const members = configuredMembers(config);
   const own = ownEntry(config, members);
-  const mismatch = await advertisedUrlsMismatch(config, { clock: ports.clock });
+  const mismatch = await advertisedUrlsMismatch(config, { clock: ports.clock, resolveHost: ports.resolveHost });
   if (mismatch !== undefined) throw new BootstrapError(mismatch);
   const clusterId = clusterIdOf(members.map((member) => member.id));
   const others = members.filter((member) => member.id !== own.id).flatMap((member) => member.peerUrls);

@@ -210,6 +210,7 @@ export class Machine {
       disk,
       logger: ports.logger,
       lockDirectories: async () => this.lock.take(life),
+      resolveHost: (host) => Promise.reject(new Error(`no such host: ${host}`)),
       openBackend: (directory) => this.stores.open(disk, directory, /\/db\.incoming-/.test(directory) ? limited : delay),
       defer: (fn) => {
         scheduler.after(0, fn, life, Phase.deferred);

@@ -195,8 +195,13 @@ export class Operator {
       (services, context) => services.cluster.memberUpdate(request, context),
       (members) => members.some((member) => member.id === id && member.peerUrls.includes(url)),
     );
-    if (updated) machine.url = url;
-    return updated;
+    if (!updated) return false;
+    // These flags count only on an empty disk. They must agree, and with the state "new" they
+    // would describe another cluster, because ids are derived from the URLs.
+    machine.initialState = "existing";
+    machine.url = url;
+    machine.initialCluster = machine.initialCluster.map((one) => (one.name === machine.name ? { ...one, urls: [url] } : one));
+    return true;
   }
 
   async #moveLeader(dice: Dice, target: Target): Promise<boolean> {
