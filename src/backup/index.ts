@@ -18,6 +18,6 @@ export { NothingToSalvageError, salvage } from "./salvage/salvage.ts";
 export type { Scratch } from "./salvage/states.ts";
 export { adviceFor } from "./takeover/advice.ts";
 export { type DryRun, dryRun } from "./takeover/dry-run.ts";
-export { TakeoverRefusedError } from "./takeover/refused.ts";
+export { TakeoverRefusedError } from "./takeover/rejection.ts";
 export { megabytes } from "./takeover/survey.ts";
 export { takeOver } from "./takeover/take-over.ts";

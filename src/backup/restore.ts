@@ -20,7 +20,7 @@ import type { ServerConfig, ServerPorts } from "../server/config.ts";
 import { readBack } from "../server/snapshots/check-new-store.ts";
 import { type DatabaseContents, readContents, SMALL_BUCKET_BYTES_MAX } from "../server/snapshots/database-contents.ts";
 import { CLUSTER_KEYS } from "../server/snapshots/etcd-records.ts";
-import { type StoreSeat, writeStore } from "../server/snapshots/new-store.ts";
+import { type ClusterMetadata, writeStore } from "../server/snapshots/new-store.ts";
 import { advertisedUrlsMismatch } from "../server/start/advertised-urls.ts";
 import { clusterIdOf, memberIdOf } from "../server/start/identity.ts";
 import { EMPTY_CONF_STATE } from "../server/state/state.ts";
@@ -106,10 +106,10 @@ async function write(file: BoltFile, contents: DatabaseContents, founders: Found
   try {
     await makeDurableDirectories(disk, [snapshotDirectory(options), walDirectory]);
     const { members, confState, clusterVersion } = founders;
-    const seat: StoreSeat = { members, confState, clusterVersion, position: { index: members.length, term: TERM } };
+    const metadata: ClusterMetadata = { members, confState, clusterVersion, position: { index: members.length, term: TERM } };
     const store = { ...options, directory: `${snapshotDirectory(options)}/db` };
-    await writeStore(file, contents, seat, store);
-    const keyCount = await readBack(contents, seat, store);
+    await writeStore(file, contents, metadata, store);
+    const keyCount = await readBack(contents, metadata, store);
     await writeLog(founders, options);
     return keyCount;
   } catch (error) {

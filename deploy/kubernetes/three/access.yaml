@@ -1,4 +1,4 @@
-# A member that is told to end looks whether its StatefulSet still wants it, and leaves the cluster if not.
+# On SIGTERM, a member checks its StatefulSet and leaves the cluster if it was scaled away.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

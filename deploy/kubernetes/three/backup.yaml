@@ -1,4 +1,4 @@
-# Every night the whole store into one file, which takes the place of the one before when it is complete. Keep copies elsewhere: of the volume, or of the file.
+# A nightly backup, which replaces the previous one when it is complete. Keep copies elsewhere.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

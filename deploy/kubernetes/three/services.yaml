@@ -13,7 +13,7 @@ spec:
     - { name: peer, port: 2380 }
     - { name: metrics, port: 2381 }
 ---
-# For clients: whoever is ready.
+# For clients: all ready members.
 apiVersion: v1
 kind: Service
 metadata:

@@ -8,8 +8,8 @@
  */
 import { shellWord } from "../../base/text/shell-word.ts";
 import type { ServerConfig } from "../../server/config.ts";
-import { hasOwnLogDirectory, placesOf } from "./places.ts";
-import type { TakeoverRefusedError } from "./refused.ts";
+import { hasOwnLogDirectory, takeoverPaths } from "./paths.ts";
+import type { TakeoverRefusedError } from "./rejection.ts";
 
 export interface AdviceOptions extends Pick<ServerConfig, "dataDirectory" | "walDirectory"> {
   /** A dry run does not know the member's flags. */
@@ -24,7 +24,7 @@ const NEEDS_QUORUM =
   "The removal needs a quorum without this member, which a cluster of two lacks. " +
   'Without one, follow "Recovering from quorum loss" in docs/operations/disaster-recovery.md on another voter instead';
 
-/** Sentences without the last full stop. Undefined if the refusal itself says what to do. */
+/** Sentences without the last full stop. Undefined if the rejection itself says what to do. */
 export function adviceFor({ remedy, memberCount }: TakeoverRefusedError, options: AdviceOptions): string | undefined {
   if (remedy === undefined) return undefined;
   const rejoin = rejoinSteps(options);
@@ -46,8 +46,8 @@ export function adviceFor({ remedy, memberCount }: TakeoverRefusedError, options
 }
 
 function rejoinSteps({ dataDirectory, walDirectory, member }: AdviceOptions): string {
-  const places = placesOf(dataDirectory, walDirectory);
-  const files = hasOwnLogDirectory(places) ? `${places.member} and the contents of ${walDirectory}` : places.member;
+  const paths = takeoverPaths(dataDirectory, walDirectory);
+  const files = hasOwnLogDirectory(paths) ? `${paths.member} and the contents of ${walDirectory}` : paths.member;
   const peer =
     member === undefined
       ? "NAME --peer-urls URL"
@@ -60,7 +60,7 @@ function rejoinSteps({ dataDirectory, walDirectory, member }: AdviceOptions): st
 
 /** Stays inside the data directory, which may be a mount point. */
 function restoreSteps(isDatabaseUsable: boolean, { dataDirectory, walDirectory, member, wallMs }: AdviceOptions): string {
-  const places = placesOf(dataDirectory, walDirectory);
+  const paths = takeoverPaths(dataDirectory, walDirectory);
   const what = isDatabaseUsable ? "restore its database, which may lack the last writes" : "restore your latest backup";
   if (member === undefined) return `${what}, with \`holdfastutl snapshot restore\` and a new --initial-cluster-token`;
   const { name, initialAdvertisePeerUrls: urls } = member;
@@ -70,12 +70,12 @@ function restoreSteps(isDatabaseUsable: boolean, { dataDirectory, walDirectory, 
     ...["--data-dir", restored, "--name", name, "--initial-cluster", urls.map((url) => `${name}=${url}`).join(",")],
     ...["--initial-advertise-peer-urls", urls.join(","), "--initial-cluster-token", token],
   ];
-  const source = isDatabaseUsable ? `${shellWord(`${places.snap}/db`)} --skip-hash-check` : "BACKUP";
+  const source = isDatabaseUsable ? `${shellWord(`${paths.snap}/db`)} --skip-hash-check` : "BACKUP";
   const commands = [
     `holdfastutl snapshot restore ${source} ${BUMP} ${flags.map(shellWord).join(" ")}`,
-    `mv ${shellWord(places.member)} ${shellWord(`${restored}/member.etcd`)}`,
-    `mv ${shellWord(`${restored}/member`)} ${shellWord(places.member)}`,
+    `mv ${shellWord(paths.member)} ${shellWord(`${restored}/member.etcd`)}`,
+    `mv ${shellWord(`${restored}/member`)} ${shellWord(paths.member)}`,
   ];
-  const start = hasOwnLogDirectory(places) ? "start holdfast without --wal-dir" : "start holdfast again";
+  const start = hasOwnLogDirectory(paths) ? "start holdfast without --wal-dir" : "start holdfast again";
   return `${what}: run \`${commands.join(" && ")}\` as the user that runs the server, and ${start}`;
 }

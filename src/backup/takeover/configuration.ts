@@ -21,15 +21,15 @@ import { compareIds, hexId, type MemberId } from "../../base/ids.ts";
 import type { EtcdLog, EtcdSnapshot } from "../../etcd-compat/files/index.ts";
 import { fromEtcd } from "../../etcd-compat/raft/index.ts";
 import { ConfChangeDecodeError, type ConfState, decodeConfChange, type Entry } from "../../raft/index.ts";
-import { withMembers } from "../../server/snapshots/etcd-seat.ts";
-import type { StoreSeat } from "../../server/snapshots/new-store.ts";
+import { withMembers } from "../../server/snapshots/etcd-metadata.ts";
+import type { ClusterMetadata } from "../../server/snapshots/new-store.ts";
 import { Membership } from "../../server/state/membership.ts";
 import { EMPTY_CONF_STATE } from "../../server/state/state.ts";
-import { TakeoverRefusedError } from "./refused.ts";
+import { TakeoverRefusedError } from "./rejection.ts";
 
 export interface ConfigurationSources {
   /** With the members as the bucket has them. */
-  readonly stored: StoreSeat;
+  readonly stored: ClusterMetadata;
   /** Undefined before etcd 3.6. */
   readonly storageVersion: string | undefined;
   /** The newest snapshot file at or below the applied index. */
@@ -38,7 +38,7 @@ export interface ConfigurationSources {
 }
 
 /** `stored` with the members that etcd would have. @throws TakeoverRefusedError */
-export function configured(sources: ConfigurationSources): StoreSeat {
+export function configured(sources: ConfigurationSources): ClusterMetadata {
   const { stored } = sources;
   // A cluster that began before 3.5 may never get a storage version.
   const storageVersion = sources.storageVersion ?? stored.clusterVersion ?? "3.5";

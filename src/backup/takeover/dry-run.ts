@@ -10,10 +10,10 @@ import { silentLogger } from "../../base/logger.ts";
 import { BoltBusyError, LiveBoltFile } from "../../etcd-compat/bolt/index.ts";
 import { findEtcdFiles } from "../../etcd-compat/files/index.ts";
 import { SMALL_BUCKET_BYTES_MAX } from "../../server/snapshots/database-contents.ts";
-import { SEAT_BUCKETS } from "../../server/snapshots/etcd-seat.ts";
-import { refuseIncomplete } from "./etcd-member.ts";
-import { type Places, placesOf } from "./places.ts";
-import { TakeoverRefusedError } from "./refused.ts";
+import { METADATA_BUCKETS } from "../../server/snapshots/etcd-metadata.ts";
+import { rejectIncomplete } from "./etcd-member.ts";
+import { type TakeoverPaths, takeoverPaths } from "./paths.ts";
+import { TakeoverRefusedError } from "./rejection.ts";
 import { type SpaceNeed, withSurvey } from "./survey.ts";
 
 export interface DryRunOptions {
@@ -48,21 +48,21 @@ const START_MS = 1000;
 
 /** @throws TakeoverRefusedError as the takeover would; the disk's error */
 export async function dryRun(options: DryRunOptions): Promise<DryRun> {
-  const places = placesOf(options.dataDirectory, options.walDirectory);
+  const paths = takeoverPaths(options.dataDirectory, options.walDirectory);
   // Without permission this throws, whereas a file that cannot be opened counts as absent below.
-  const isOurs = await options.disk.exists(`${places.snap}/db/CURRENT`).catch((error: NodeJS.ErrnoException) => {
+  const isOurs = await options.disk.exists(`${paths.snap}/db/CURRENT`).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "ENOTDIR") return false;
     throw error;
   });
   if (isOurs) throw new TakeoverRefusedError("it is a data directory of holdfast already");
-  const found = await findEtcdFiles(options.disk, places);
+  const found = await findEtcdFiles(options.disk, paths);
   if (!found.database && !found.log) {
     throw new TakeoverRefusedError("it holds no data of etcd that this user can read. Pass etcd's --data-dir, the parent of `member`");
   }
-  await refuseIncomplete(options.disk, places, found);
+  await rejectIncomplete(options.disk, paths, found);
   for (let attempt = 1; ; attempt += 1) {
     try {
-      return await tryOnce(places, options);
+      return await tryOnce(paths, options);
     } catch (error) {
       if (error instanceof BoltBusyError) throw new TakeoverRefusedError(`${error.message}. Repeat the check when etcd has less load`);
       const mayPass = error instanceof TakeoverRefusedError ? error.remedy !== undefined : (error as { code?: unknown }).code === "ENOENT";
@@ -71,20 +71,20 @@ export async function dryRun(options: DryRunOptions): Promise<DryRun> {
   }
 }
 
-function tryOnce(places: Places, { disk, clock, defer }: DryRunOptions): Promise<DryRun> {
+function tryOnce(paths: TakeoverPaths, { disk, clock, defer }: DryRunOptions): Promise<DryRun> {
   const beganMs = clock.monotonicMs();
   let logReadMs = beganMs;
   return withSurvey(
-    places,
+    paths,
     {
       ...{ disk, defer, logger: silentLogger },
-      openDatabase: (source) => LiveBoltFile.open(source, SEAT_BUCKETS, SMALL_BUCKET_BYTES_MAX),
+      openDatabase: (source) => LiveBoltFile.open(source, METADATA_BUCKETS, SMALL_BUCKET_BYTES_MAX),
       onMember: () => {
         logReadMs = clock.monotonicMs();
       },
     },
-    async ({ member: { log, seat, version }, contents: { revision, rows, rowBytes }, space }) => ({
-      ...{ memberId: log.memberId, clusterId: log.clusterId, members: seat.members, clusterVersion: version },
+    async ({ member: { log, metadata, version }, contents: { revision, rows, rowBytes }, space }) => ({
+      ...{ memberId: log.memberId, clusterId: log.clusterId, members: metadata.members, clusterVersion: version },
       ...{ revision, rows, rowBytes, space },
       estimatedMs: START_MS + (logReadMs - beganMs) + (clock.monotonicMs() - logReadMs) * CHECKS_PER_TAKEOVER,
     }),

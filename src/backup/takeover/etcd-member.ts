@@ -11,18 +11,18 @@ import { type EtcdEntry, type EtcdLog, readEtcdLog, readSnapshotFile, segmentsIn
 import { EntryUntranslatableError, fromEtcd } from "../../etcd-compat/raft/index.ts";
 import type { Entry, HardState } from "../../raft/index.ts";
 import { decodeRaftRequest } from "../../server/consensus/raft-request.ts";
-import { readSeat } from "../../server/snapshots/etcd-seat.ts";
-import type { StoreSeat } from "../../server/snapshots/new-store.ts";
+import { readClusterMetadata } from "../../server/snapshots/etcd-metadata.ts";
+import type { ClusterMetadata } from "../../server/snapshots/new-store.ts";
 import { configured, memberChangeOf } from "./configuration.ts";
-import type { Places } from "./places.ts";
+import type { TakeoverPaths } from "./paths.ts";
 import type { OnProgress } from "./progress.ts";
-import { TakeoverRefusedError } from "./refused.ts";
+import { TakeoverRefusedError } from "./rejection.ts";
 
 export interface EtcdMember {
   readonly log: EtcdLog;
   readonly database: BoltBuckets;
   /** The cluster metadata for the new store. */
-  readonly seat: StoreSeat;
+  readonly metadata: ClusterMetadata;
   readonly hardState: HardState;
   /** The entries that the database has not applied yet. */
   readonly entries: readonly Entry[];
@@ -38,7 +38,7 @@ export interface ReadOptions {
   readonly onProgress?: OnProgress | undefined;
 }
 
-const OLD_KEYS =
+const V2_KEYS =
   "it holds keys of the v2 API, which holdfast and etcd 3.6 do not serve. Start etcd 3.5 with --enable-v2 --snapshot-count 1, " +
   "delete them with `ETCDCTL_API=2 etcdctl rm --recursive KEY`, write two keys with the v3 API, stop etcd, and start again";
 
@@ -51,22 +51,22 @@ const IF_KILLED =
   "and start holdfast. Otherwise the log is damaged";
 
 /** @throws TakeoverRefusedError; errors of damage; the disk's error; the signal's reason */
-export async function readEtcdMember(places: Places, options: ReadOptions): Promise<EtcdMember> {
+export async function readEtcdMember(paths: TakeoverPaths, options: ReadOptions): Promise<EtcdMember> {
   const { disk, signal, onProgress } = options;
-  const database = await openNewestDatabase(places, options);
-  const { stored, storageVersion, version } = await checkedSeat(database);
+  const database = await openNewestDatabase(paths, options);
+  const { stored, storageVersion, version } = await checkedMetadata(database);
   const { index } = stored.position;
-  const snapshot = await readSnapshotFile(disk, places.snap, index);
+  const snapshot = await readSnapshotFile(disk, paths.snap, index);
   const since = snapshot?.index ?? 0;
   const log = await readEtcdLog({
     disk,
-    directory: places.wal,
+    directory: paths.wal,
     after: index,
     since,
     signal,
     onProgress: (share) => onProgress?.("reading etcd's log", share),
   });
-  if (snapshot?.hasOldKeys === true || log.lastOldWrite > since) throw new TakeoverRefusedError(OLD_KEYS);
+  if (snapshot?.hasV2Keys === true || log.lastV2Write > since) throw new TakeoverRefusedError(V2_KEYS);
   const ifKilled = stored.members.length > 1 ? IF_KILLED : "";
   if (index > log.lastIndex) {
     throw new TakeoverRefusedError(
@@ -83,25 +83,25 @@ export async function readEtcdMember(places: Places, options: ReadOptions): Prom
     );
   }
   const entries = log.entries.map(translated);
-  const seat = configured({ stored, storageVersion, snapshot, log });
-  const etcdRules = hasOthers(seat, entries, log);
+  const metadata = configured({ stored, storageVersion, snapshot, log });
+  const etcdRules = hasOthers(metadata, entries, log);
   const { hardState } = log;
   return {
     log,
     database,
-    seat: { ...seat, etcdRules },
+    metadata: { ...metadata, etcdRules },
     entries,
     // The commit index gets no fsync of its own, but applied entries were committed.
-    hardState: { ...hardState, term: Math.max(hardState.term, seat.position.term), commit: Math.max(hardState.commit, index) },
+    hardState: { ...hardState, term: Math.max(hardState.term, metadata.position.term), commit: Math.max(hardState.commit, index) },
     version,
   };
 }
 
-async function checkedSeat(
+async function checkedMetadata(
   database: BoltBuckets,
-): Promise<{ readonly stored: StoreSeat; readonly storageVersion: string | undefined; readonly version: string }> {
-  const { seat, storageVersion } = await readSeat(database);
-  const { position, clusterVersion: version = "" } = seat;
+): Promise<{ readonly stored: ClusterMetadata; readonly storageVersion: string | undefined; readonly version: string }> {
+  const { metadata, storageVersion } = await readClusterMetadata(database);
+  const { position, clusterVersion: version = "" } = metadata;
   for (const one of [storageVersion, version]) {
     if (one !== undefined && one !== "" && compareMinor(one, STORAGE_VERSION) > 0) {
       throw new TakeoverRefusedError(
@@ -115,16 +115,16 @@ async function checkedSeat(
       "an etcd older than 3.5 has written it. Upgrade all members to etcd 3.5 first, and let this one run until it serves",
     );
   }
-  return { stored: seat, storageVersion, version };
+  return { stored: metadata, storageVersion, version };
 }
 
 /**
  * etcd stores a snapshot from the leader as a second database, commits to it in its log, and then
  * renames it. If etcd stopped in between, the log decides which database counts.
  */
-async function openNewestDatabase({ snap, wal }: Places, { disk, signal, open }: ReadOptions): Promise<BoltBuckets> {
+async function openNewestDatabase({ snap, wal }: TakeoverPaths, { disk, signal, open }: ReadOptions): Promise<BoltBuckets> {
   const database = await open(`${snap}/db`);
-  const applied = (await readSeat(database)).seat.position.index;
+  const applied = (await readClusterMetadata(database)).metadata.position.index;
   for (const name of ((await disk.list(snap)) ?? []).toSorted().reverse()) {
     const index = Number.parseInt(/^([0-9a-f]{16})\.snap\.db$/.exec(name)?.[1] ?? "0", 16);
     if (index <= applied) continue;
@@ -143,7 +143,7 @@ function translated(entry: EtcdEntry): Entry {
     return ours;
   } catch (error) {
     if (error instanceof EntryUntranslatableError)
-      throw new TakeoverRefusedError(entry.type === "normal" ? OLD_KEYS : error.message, { cause: error });
+      throw new TakeoverRefusedError(entry.type === "normal" ? V2_KEYS : error.message, { cause: error });
     if (!EtcdError.is(error)) throw error;
     throw new TakeoverRefusedError(`entry ${entry.index} of its log holds a request that is not known here (${error.message})`, {
       cause: error,
@@ -156,9 +156,9 @@ function translated(entry: EtcdEntry): Entry {
  * A member that has just joined may not have reached the entry that adds it.
  * @throws TakeoverRefusedError if it was removed
  */
-function hasOthers(seat: StoreSeat, entries: readonly Entry[], { memberId, hardState }: EtcdLog): boolean {
-  const ids = new Set<MemberId>([memberId, ...seat.members.map(({ id }) => id)]);
-  let isRemoved = seat.removed?.includes(memberId) === true;
+function hasOthers(metadata: ClusterMetadata, entries: readonly Entry[], { memberId, hardState }: EtcdLog): boolean {
+  const ids = new Set<MemberId>([memberId, ...metadata.members.map(({ id }) => id)]);
+  let isRemoved = metadata.removed?.includes(memberId) === true;
   for (const entry of entries) {
     const change = memberChangeOf(entry);
     if (change === undefined) continue;
@@ -170,19 +170,19 @@ function hasOthers(seat: StoreSeat, entries: readonly Entry[], { memberId, hardS
 }
 
 /** Requires both a database and a WAL. @throws TakeoverRefusedError if one is missing */
-export async function refuseIncomplete(disk: Disk, places: Places, has: { database: boolean; log: boolean }): Promise<void> {
+export async function rejectIncomplete(disk: Disk, paths: TakeoverPaths, has: { database: boolean; log: boolean }): Promise<void> {
   if (has.database && has.log) return;
-  if (has.database && (await segmentsIn(disk, places.wal)).length > 0) {
-    throw new TakeoverRefusedError(`the log in ${places.wal} is not etcd's, or its beginning is damaged`, { remedy: "log-unusable" });
+  if (has.database && (await segmentsIn(disk, paths.wal)).length > 0) {
+    throw new TakeoverRefusedError(`the log in ${paths.wal} is not etcd's, or its beginning is damaged`, { remedy: "log-unusable" });
   }
   if (has.database) {
     throw new TakeoverRefusedError(
-      `there is no log in ${places.wal}. If etcd ran with --wal-dir, pass the same --wal-dir. Otherwise the log is lost`,
+      `there is no log in ${paths.wal}. If etcd ran with --wal-dir, pass the same --wal-dir. Otherwise the log is lost`,
       { remedy: "log-unusable" },
     );
   }
   throw new TakeoverRefusedError(
-    `there is a log in ${places.wal}, but no database ${places.snap}/db. If this is a new member, pass an empty --wal-dir. ` +
+    `there is a log in ${paths.wal}, but no database ${paths.snap}/db. If this is a new member, pass an empty --wal-dir. ` +
       "If not, check --data-dir. Otherwise the database is lost",
     { remedy: "database-unusable" },
   );

@@ -13,7 +13,7 @@ import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import type { Disk } from "../../base/disk.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import { isOwnSegment, segmentsIn } from "../../etcd-compat/files/index.ts";
-import { hasOwnLogDirectory, type Places } from "./places.ts";
+import { hasOwnLogDirectory, type TakeoverPaths } from "./paths.ts";
 
 const NOTE = "note";
 const STORE = "db";
@@ -32,13 +32,13 @@ export interface KeptFiles {
  * True if the commit point has passed but completion may not have finished: the work directory
  * exists without its note.
  */
-export async function isDecided(disk: Disk, { work }: Places): Promise<boolean> {
+export async function isCommitted(disk: Disk, { work }: TakeoverPaths): Promise<boolean> {
   return (await disk.exists(work)) && !(await disk.exists(`${work}/${NOTE}`));
 }
 
 /** Removes the files of an attempt that did not reach the commit point. */
-export async function removeAttempt(disk: Disk, places: Places): Promise<void> {
-  const { work, workPart, logWork, logWorkPart, member } = places;
+export async function removeAttempt(disk: Disk, paths: TakeoverPaths): Promise<void> {
+  const { work, workPart, logWork, logWorkPart, member } = paths;
   if (await disk.exists(work)) {
     // Rename first, because a partly deleted directory without its note would look committed.
     await disk.removeTree(workPart);
@@ -49,9 +49,9 @@ export async function removeAttempt(disk: Disk, places: Places): Promise<void> {
 }
 
 /** Hard-links etcd's files, which finishes the preparation. Durable when it resolves. */
-export async function complete(disk: Disk, places: Places): Promise<void> {
-  const { member, snap, wal, work, workPart, logWork, logWorkPart } = places;
-  const kept = keptAs(places, 1 + (await lastKept(disk, places)));
+export async function complete(disk: Disk, paths: TakeoverPaths): Promise<void> {
+  const { member, snap, wal, work, workPart, logWork, logWorkPart } = paths;
+  const kept = keptAs(paths, 1 + (await lastKept(disk, paths)));
   const name = kept.dataDirectory.slice(member.length + 1);
   const apart = kept.walDirectory !== undefined;
   const data = `${workPart}/${name}`;
@@ -97,14 +97,14 @@ const NO_LINKS: ReadonlySet<unknown> = new Set(["EXDEV", "EPERM", "ENOTSUP", "EO
 const COPY_BYTES = 1024 * 1024;
 
 /** The commit point. Afterwards the directory belongs to holdfast. */
-export async function decide(disk: Disk, { work, snap }: Places): Promise<void> {
+export async function commit(disk: Disk, { work, snap }: TakeoverPaths): Promise<void> {
   await disk.rename(`${work}/${NOTE}`, `${snap}/db`);
   await disk.syncDirectory(snap);
 }
 
 /** Completes a committed takeover, resuming after any interruption. */
-export async function finish(disk: Disk, places: Places): Promise<KeptFiles> {
-  const { member, snap, wal, work, logWork } = places;
+export async function finish(disk: Disk, paths: TakeoverPaths): Promise<KeptFiles> {
+  const { member, snap, wal, work, logWork } = paths;
   // Move the WAL first. The note in place of the database keeps etcd from starting meanwhile.
   for (const name of await segmentsIn(disk, wal)) if (!(await isOwnSegment(disk, `${wal}/${name}`))) await disk.remove(`${wal}/${name}`);
   await disk.syncDirectory(wal);
@@ -123,7 +123,7 @@ export async function finish(disk: Disk, places: Places): Promise<KeptFiles> {
     for (const name of (await disk.list(from)) ?? []) if (KEPT.test(name)) await disk.rename(`${from}/${name}`, `${to}/${name}`);
     await disk.syncDirectory(to);
   }
-  const kept = keptAs(places, await lastKept(disk, places));
+  const kept = keptAs(paths, await lastKept(disk, paths));
   // Remove `work` last, because its presence makes the next start resume.
   await disk.removeTree(logWork);
   await disk.syncDirectory(wal);
@@ -133,23 +133,23 @@ export async function finish(disk: Disk, places: Places): Promise<KeptFiles> {
 }
 
 /** The highest number that is taken; 0 for none. */
-async function lastKept(disk: Disk, { member, wal }: Places): Promise<number> {
+async function lastKept(disk: Disk, { member, wal }: TakeoverPaths): Promise<number> {
   const names = [...((await disk.list(member)) ?? []), ...((await disk.list(wal)) ?? [])];
   return Math.max(0, ...names.map((name) => Number(KEPT.exec(name)?.[1] ?? 0)));
 }
 
-function keptAs(places: Places, number: number): KeptFiles {
+function keptAs(paths: TakeoverPaths, number: number): KeptFiles {
   const name = `etcd-${number}`;
-  return { dataDirectory: `${places.member}/${name}`, walDirectory: hasOwnLogDirectory(places) ? `${places.wal}/${name}` : undefined };
+  return { dataDirectory: `${paths.member}/${name}`, walDirectory: hasOwnLogDirectory(paths) ? `${paths.wal}/${name}` : undefined };
 }
 
 /** Where our store is to be made. */
-export function storeOf({ workPart }: Places): string {
+export function storeOf({ workPart }: TakeoverPaths): string {
   return `${workPart}/${STORE}`;
 }
 
 /** Where our log is to be made. */
-export function logOf({ logWorkPart }: Places): string {
+export function logOf({ logWorkPart }: TakeoverPaths): string {
   return `${logWorkPart}/${LOG}`;
 }
 

@@ -5,12 +5,12 @@ import type { Disk, DiskFile } from "../../base/disk.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type BoltBuckets, type BoltSource, sourceOf } from "../../etcd-compat/bolt/index.ts";
 import { type DatabaseContents, type ReadingOptions, readContents } from "../../server/snapshots/database-contents.ts";
-import { readSeat } from "../../server/snapshots/etcd-seat.ts";
+import { readClusterMetadata } from "../../server/snapshots/etcd-metadata.ts";
 import { shortageIn } from "../../server/storage-failure.ts";
 import { type EtcdMember, readEtcdMember } from "./etcd-member.ts";
-import { hasOwnLogDirectory, type Places } from "./places.ts";
+import { hasOwnLogDirectory, type TakeoverPaths } from "./paths.ts";
 import type { OnProgress } from "./progress.ts";
-import { TakeoverRefusedError } from "./refused.ts";
+import { TakeoverRefusedError } from "./rejection.ts";
 
 export interface SurveyOptions extends ReadingOptions {
   readonly disk: Disk;
@@ -46,7 +46,7 @@ const MAKE_SPACE = "Free some disk space, or copy the data directory to a larger
  * etcd's database stays open while `use` runs. @throws TakeoverRefusedError; the signal's reason;
  * the disk's error
  */
-export async function withSurvey<T>(places: Places, options: SurveyOptions, use: (survey: Survey) => Promise<T>): Promise<T> {
+export async function withSurvey<T>(paths: TakeoverPaths, options: SurveyOptions, use: (survey: Survey) => Promise<T>): Promise<T> {
   const { disk, onProgress } = options;
   const files: DiskFile[] = [];
   let memberCount: number | undefined;
@@ -54,31 +54,36 @@ export async function withSurvey<T>(places: Places, options: SurveyOptions, use:
     const file = await disk.open(path);
     files.push(file);
     const database = await options.openDatabase(sourceOf(file, await file.sizeBytes()));
-    memberCount = (await readSeat(database)).seat.members.length;
+    memberCount = (await readClusterMetadata(database)).metadata.members.length;
     return database;
   };
   try {
-    const member = await readEtcdMember(places, { ...options, open });
+    const member = await readEtcdMember(paths, { ...options, open });
     options.onMember?.(member);
     const onBytes = (bytes: number): void => onProgress?.("checking etcd's database", bytes / member.database.sizeBytes);
     const contents = await readContents(member.database, { ...options, onBytes });
-    return await use({ member, contents, space: await spaceFor(disk, places, member, contents) });
+    return await use({ member, contents, space: await spaceFor(disk, paths, member, contents) });
   } catch (error) {
-    const refusal = refusalOf(error);
-    if (refusal instanceof TakeoverRefusedError) refusal.memberCount = memberCount;
-    throw refusal;
+    const rejection = rejectionOf(error);
+    if (rejection instanceof TakeoverRefusedError) rejection.memberCount = memberCount;
+    throw rejection;
   } finally {
     for (const file of files) await file.close();
   }
 }
 
 /** @throws TakeoverRefusedError if a disk has less space than the takeover needs */
-async function spaceFor(disk: Disk, places: Places, { entries }: EtcdMember, { rows, rowBytes }: DatabaseContents): Promise<SpaceNeed[]> {
+async function spaceFor(
+  disk: Disk,
+  paths: TakeoverPaths,
+  { entries }: EtcdMember,
+  { rows, rowBytes }: DatabaseContents,
+): Promise<SpaceNeed[]> {
   const storeBytes = Math.ceil((rowBytes + rows * ROW_OVERHEAD_BYTES) * STORE_FACTOR);
   const logBytes = entries.reduce((sum, { data }) => sum + data.length, LOG_BYTES);
   // The two directories may share a file system, so the first must have space for both.
-  const needs = new Map([[places.member, storeBytes + logBytes]]);
-  if (hasOwnLogDirectory(places)) needs.set(places.wal, logBytes);
+  const needs = new Map([[paths.member, storeBytes + logBytes]]);
+  if (hasOwnLogDirectory(paths)) needs.set(paths.wal, logBytes);
   const space: SpaceNeed[] = [];
   for (const [directory, neededBytes] of needs) {
     const freeBytes = await disk.freeBytes?.(directory);
@@ -96,7 +101,7 @@ export function megabytes(bytes: number): string {
   return `${Math.ceil(bytes / 1_000_000)} MB`;
 }
 
-function refusalOf(error: unknown): unknown {
+function rejectionOf(error: unknown): unknown {
   if (shortageIn(error) === "space") return new TakeoverRefusedError(`the disk is full. ${MAKE_SPACE}`, { cause: error });
   if (!EtcdError.is(error) || error instanceof TakeoverRefusedError) return error;
   if (error.reason === "etcd-file-damaged") return new TakeoverRefusedError(error.message, { cause: error, remedy: "log-unusable" });

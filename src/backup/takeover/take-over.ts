@@ -15,11 +15,11 @@ import { readBack } from "../../server/snapshots/check-new-store.ts";
 import type { DatabaseContents } from "../../server/snapshots/database-contents.ts";
 import { type NewStoreOptions, writeStore } from "../../server/snapshots/new-store.ts";
 import { Wal } from "../../wal/index.ts";
-import { type EtcdMember, refuseIncomplete } from "./etcd-member.ts";
-import { complete, decide, finish, isDecided, type KeptFiles, logOf, removeAttempt, storeOf } from "./exchange.ts";
-import { type Places, placesOf } from "./places.ts";
+import { type EtcdMember, rejectIncomplete } from "./etcd-member.ts";
+import { commit, complete, finish, isCommitted, type KeptFiles, logOf, removeAttempt, storeOf } from "./exchange.ts";
+import { type TakeoverPaths, takeoverPaths } from "./paths.ts";
 import { type OnProgress, type ProgressOptions, reportProgress } from "./progress.ts";
-import { TakeoverRefusedError } from "./refused.ts";
+import { TakeoverRefusedError } from "./rejection.ts";
 import { withSurvey } from "./survey.ts";
 
 export interface TakeoverOptions extends Pick<ServerConfig, "dataDirectory" | "walDirectory" | "limits">, ProgressOptions {
@@ -41,75 +41,75 @@ export interface TakeoverOptions extends Pick<ServerConfig, "dataDirectory" | "w
  */
 export async function takeOver(options: TakeoverOptions): Promise<void> {
   const { disk, dataDirectory, walDirectory, logger } = options;
-  const places = placesOf(dataDirectory, walDirectory);
-  if (await isDecided(disk, places)) {
+  const paths = takeoverPaths(dataDirectory, walDirectory);
+  if (await isCommitted(disk, paths)) {
     logger.info({ "data-dir": dataDirectory }, "finishing to take over the data of etcd");
     const lock = await options.lockDirectories({ data: dataDirectory, log: walDirectory });
     try {
       // Another process may have finished it during the wait for the lock.
-      if (await isDecided(disk, places)) tell(options, await finish(disk, places));
+      if (await isCommitted(disk, paths)) logCompletion(options, await finish(disk, paths));
     } finally {
       await lock.close();
     }
     return;
   }
-  const found = await findEtcdFiles(disk, places);
+  const found = await findEtcdFiles(disk, paths);
   if (!found.database && !found.log) return;
-  await refuseIncomplete(disk, places, found);
-  const etcdLock = await options.lockLogFile(`${places.wal}/${await lastSegmentIn(disk, places.wal)}`);
+  await rejectIncomplete(disk, paths, found);
+  const etcdLock = await options.lockLogFile(`${paths.wal}/${await lastSegmentIn(disk, paths.wal)}`);
   if (etcdLock === undefined) throw new TakeoverRefusedError("an etcd runs on it. Stop that, and start again");
   try {
-    await exchange(options, places);
+    await exchange(options, paths);
   } finally {
     await etcdLock.close();
   }
 }
 
-async function exchange(options: TakeoverOptions, places: Places): Promise<void> {
+async function exchange(options: TakeoverOptions, paths: TakeoverPaths): Promise<void> {
   const { disk, logger, dataDirectory, walDirectory, signal } = options;
-  const head = await headOf(disk, places);
+  const head = await headOf(disk, paths);
   const onProgress = reportProgress(options);
-  const onMember = ({ log, seat, entries, version, database }: EtcdMember): void => {
+  const onMember = ({ log, metadata, entries, version, database }: EtcdMember): void => {
     const facts = {
       "cluster-id": hexId(log.clusterId),
       "local-member-id": hexId(log.memberId),
       "cluster-version": version,
-      voters: seat.confState.voters.map(hexId),
+      voters: metadata.confState.voters.map(hexId),
       "database-bytes": database.sizeBytes,
-      "applied-index": seat.position.index,
+      "applied-index": metadata.position.index,
       "entries-behind-it": entries.length,
     };
     logger.info({ "data-dir": dataDirectory, ...facts }, "taking over the data of etcd");
   };
   const surveying = { ...options, onProgress, onMember, openDatabase: (source: BoltSource) => BoltFile.open(source) };
-  // After the decision an error is no refusal any more: the next start finishes the takeover.
-  const failure = await withSurvey(places, surveying, async ({ member, contents }): Promise<{ error: unknown } | undefined> => {
+  // After the commit point an error is no rejection any more: the next start finishes the takeover.
+  const failure = await withSurvey(paths, surveying, async ({ member, contents }): Promise<{ error: unknown } | undefined> => {
     try {
-      const tail = await tailOf(disk, places, member);
-      await prepare({ ...options, onProgress }, places, member, contents);
+      const tail = await tailOf(disk, paths, member);
+      await prepare({ ...options, onProgress }, paths, member, contents);
       signal.throwIfAborted();
       // Not every file system has locks that others see.
-      if (!equalBytes(head, await headOf(disk, places)) || (await tailOf(disk, places, member)) !== tail) {
+      if (!equalBytes(head, await headOf(disk, paths)) || (await tailOf(disk, paths, member)) !== tail) {
         throw new TakeoverRefusedError("it changed while it was read, so an etcd runs on it. Stop that, and start again");
       }
       const lock = await options.lockDirectories({ data: dataDirectory, log: walDirectory });
       try {
-        await decide(disk, places);
-        tell(options, await finish(disk, places));
+        await commit(disk, paths);
+        logCompletion(options, await finish(disk, paths));
       } finally {
         await lock.close();
       }
       return undefined;
     } catch (error) {
-      if (await isDecided(disk, places)) return { error };
-      await removeAttempt(disk, places);
+      if (await isCommitted(disk, paths)) return { error };
+      await removeAttempt(disk, paths);
       throw error;
     }
   });
   if (failure !== undefined) throw failure.error;
 }
 
-async function headOf(disk: Disk, { snap }: Places): Promise<Uint8Array> {
+async function headOf(disk: Disk, { snap }: TakeoverPaths): Promise<Uint8Array> {
   const file = await disk.open(`${snap}/db`);
   return file.read(0, HEAD_BYTES).finally(() => file.close());
 }
@@ -122,37 +122,37 @@ const HEAD_BYTES = 2 * 65_536;
 /** Writes holdfast's files and hard-links etcd's. Durable when it resolves. */
 async function prepare(
   options: TakeoverOptions & { readonly onProgress: OnProgress },
-  places: Places,
+  paths: TakeoverPaths,
   member: EtcdMember,
   contents: DatabaseContents,
 ): Promise<void> {
   const { disk, signal, onProgress } = options;
-  const { seat, database } = member;
-  await removeAttempt(disk, places);
-  await makeDurableDirectories(disk, [places.workPart, places.logWorkPart]);
+  const { metadata, database } = member;
+  await removeAttempt(disk, paths);
+  await makeDurableDirectories(disk, [paths.workPart, paths.logWorkPart]);
   const store = (step: Parameters<OnProgress>[0]): NewStoreOptions => ({
     ...options,
-    directory: storeOf(places),
+    directory: storeOf(paths),
     onRows: (rows) => onProgress(step, rows / contents.rows),
   });
-  await writeStore(database, contents, seat, store("writing the store"));
-  await readBack(contents, seat, { ...store("verifying the store"), skipIndex: true });
+  await writeStore(database, contents, metadata, store("writing the store"));
+  await readBack(contents, metadata, { ...store("verifying the store"), skipIndex: true });
   signal.throwIfAborted();
-  await syncFiles(disk, storeOf(places));
-  await writeLog(options, places, member);
-  await complete(disk, places);
+  await syncFiles(disk, storeOf(paths));
+  await writeLog(options, paths, member);
+  await complete(disk, paths);
 }
 
 async function writeLog(
   { disk, clock, logger, limits }: TakeoverOptions,
-  places: Places,
-  { log, seat, hardState, entries }: EtcdMember,
+  paths: TakeoverPaths,
+  { log, metadata, hardState, entries }: EtcdMember,
 ): Promise<void> {
   const { memberId, clusterId } = log;
   const segment = limits?.walSegmentBytes === undefined ? {} : { segmentBytes: limits.walSegmentBytes };
-  const wal = await Wal.create({ disk, clock, logger, directory: logOf(places), metadata: { memberId, clusterId }, ...segment });
+  const wal = await Wal.create({ disk, clock, logger, directory: logOf(paths), metadata: { memberId, clusterId }, ...segment });
   try {
-    const { position, confState } = seat;
+    const { position, confState } = metadata;
     // The store's data cannot be replayed from entries, so write a snapshot marker.
     const snapshot = position.index === 0 ? undefined : { ...position, confState };
     await new Promise<void>((resolve, reject) => {
@@ -179,7 +179,7 @@ async function syncFiles(disk: Disk, directory: string): Promise<void> {
 }
 
 /** A fingerprint of the end of the WAL, which changes if etcd is still writing. */
-async function tailOf(disk: Disk, { wal }: Places, { log }: EtcdMember): Promise<string> {
+async function tailOf(disk: Disk, { wal }: TakeoverPaths, { log }: EtcdMember): Promise<string> {
   const { segment, offset } = log.end;
   const file = await disk.open(`${wal}/${segment}`);
   try {
@@ -189,7 +189,7 @@ async function tailOf(disk: Disk, { wal }: Places, { log }: EtcdMember): Promise
   }
 }
 
-function tell({ logger, dataDirectory }: TakeoverOptions, kept: KeptFiles): void {
+function logCompletion({ logger, dataDirectory }: TakeoverOptions, kept: KeptFiles): void {
   const { dataDirectory: data, walDirectory: wal } = kept;
   logger.info(
     { "data-dir": dataDirectory, "etcd-data-dir": data, ...(wal === undefined ? {} : { "etcd-wal-dir": wal }) },

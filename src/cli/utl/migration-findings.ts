@@ -35,7 +35,7 @@ export interface Finding {
 const MINOR_MIN = 5;
 const MINOR_MAX = 7;
 /** The extra disk space for a takeover: 1.5 times the data, plus the WAL. */
-const ROOM_SHARE = 1.5;
+const SPACE_FACTOR = 1.5;
 const LOG_BYTES = 2 * 64_000_000;
 
 export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
@@ -59,7 +59,7 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
       add("stop", `member ${called} says that a downgrade is under way: finish or cancel it (etcdctl downgrade cancel)`);
   }
   if (minors.size > 1) add("stop", "the members are of different versions: finish that upgrade first");
-  // A member that was replaced already cannot be told from etcd of the version that it reports.
+  // A member that was replaced already cannot be distinguished from etcd of the version that it reports.
   const newest = members.filter(({ status }) => status?.version === SERVER_VERSION).map(({ name }) => name);
   if (newest.length > 0 && [...minors].some((minor) => minor < MINOR_MAX)) {
     add(
@@ -73,10 +73,10 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
   else if (alarms.length > 0) add("note", `alarms are raised, and stay so: ${alarms.join(", ")}`);
   if (findings.some(({ kind }) => kind === "stop")) return findings;
   for (const { name, status } of inOrder(members)) {
-    const room = Math.ceil(((status?.databaseBytesInUse ?? 0) * ROOM_SHARE + LOG_BYTES) / 1_000_000);
+    const neededMb = Math.ceil(((status?.databaseBytesInUse ?? 0) * SPACE_FACTOR + LOG_BYTES) / 1_000_000);
     add(
       "do",
-      `${name}: stop etcd, start holdfast with the same flags on the same data directory (${room} MB must be free there), and wait until it serves`,
+      `${name}: stop etcd, start holdfast with the same flags on the same data directory (${neededMb} MB must be free there), and wait until it serves`,
     );
   }
   if (members.length > 1)

@@ -13,7 +13,7 @@ import { BoltWriter } from "./writer.ts";
 type Pair = readonly [Uint8Array, Uint8Array];
 type Buckets = readonly (readonly [string, readonly Pair[]])[];
 
-/** `large`: those buckets are filled on the way, with room for some more than there is. */
+/** `large`: those buckets are filled on the way, with space for some more than there is. */
 function write(buckets: Buckets, large: readonly string[] = [], slack = 1): Uint8Array {
   const isLarge = ([name]: Buckets[number]): boolean => large.includes(name);
   const bytesOf = (pairs: readonly Pair[]): number => pairs.reduce((sum, [key, value]) => sum + 16 + key.length + value.length, 0);
@@ -91,7 +91,7 @@ describe("a bbolt file", () => {
     }
   });
 
-  it("takes little more room than its pairs, whatever their sizes", () => {
+  it("takes little more space than its pairs, whatever their sizes", () => {
     const random = seededRandom(3);
     for (const valueBytesMax of [1, 50, 1000, 5000, 70_000, 1_500_000]) {
       let bytes = 0;
@@ -105,7 +105,7 @@ describe("a bbolt file", () => {
     }
   });
 
-  it("is refused when a bucket is larger than it was said to be, or has long keys", () => {
+  it("is rejected when a bucket is larger than it was said to be, or has long keys", () => {
     const writer = new BoltWriter(new Map(), [{ name: "key", bytesMax: 100_000 }]);
     writer.beginBucket("key");
     expect(() => writer.put(new Uint8Array(33), new Uint8Array(0))).toThrow("too long");
@@ -145,14 +145,14 @@ describe("a bbolt file", () => {
     expect(most).toBeLessThan(150 * 1024);
   });
 
-  it("is refused when keys do not ascend", () => {
+  it("is rejected when keys do not ascend", () => {
     const writer = new BoltWriter(new Map(), [{ name: "b", bytesMax: 100 }]);
     writer.beginBucket("b");
     writer.put(utf8Bytes("b"), utf8Bytes(""));
     expect(() => writer.put(utf8Bytes("b"), utf8Bytes(""))).toThrow("keys are out of order");
   });
 
-  it("is read from the other head when one is damaged, and refused when both are", async () => {
+  it("is read from the other head when one is damaged, and rejected when both are", async () => {
     const buckets: Buckets = [["b", numbered(300, 30)]];
     const bytes = write(buckets);
     for (const at of [20, PAGE_BYTES + 20]) {
@@ -166,7 +166,7 @@ describe("a bbolt file", () => {
     await expect(read(new Uint8Array(100_000))).rejects.toThrow("invalid database");
   });
 
-  it("is refused when it was cut anywhere", async () => {
+  it("is rejected when it was cut anywhere", async () => {
     const bytes = write([["b", numbered(100, 50)]]);
     for (let length = 0; length < bytes.byteLength; length += 97) await expect(read(bytes.subarray(0, length))).rejects.toThrow(EtcdError);
     await expect(read(bytes.subarray(0, bytes.byteLength - 1))).rejects.toThrow(EtcdError);
@@ -179,7 +179,7 @@ describe("a bbolt file", () => {
       ["c", numbered(2, 9000)],
     ]);
     const random = seededRandom(20);
-    let refused = 0;
+    let rejected = 0;
     for (let run = 0; run < amount(1500); run += 1) {
       const bytes = good.slice();
       for (let n = random.below(4); n >= 0; n -= 1) {
@@ -190,20 +190,20 @@ describe("a bbolt file", () => {
       }
       try {
         const found = await read(bytes);
-        // No more pairs than the file has room for, each key once and in order.
+        // No more pairs than the file has space for, each key once and in order.
         const total = found
           .flatMap(([, pairs]) => pairs.map(([key = "", value = ""]) => key.length + value.length))
           .reduce((a, b) => a + b, 0);
         expect(total).toBeLessThanOrEqual(bytes.byteLength);
       } catch (error) {
         expect(EtcdError.is(error), String(error)).toBe(true);
-        refused += 1;
+        rejected += 1;
       }
     }
-    expect(refused).toBeGreaterThan(amount(500));
+    expect(rejected).toBeGreaterThan(amount(500));
   });
 
-  it("is refused when its trees run in circles, go too deep or name pages outside", async () => {
+  it("is rejected when its trees run in circles, go too deep or name pages outside", async () => {
     const bytes = write([["b", numbered(2000, 30)]]);
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     const branch = Array.from({ length: bytes.byteLength / PAGE_BYTES }, (_, page) => page).find(

@@ -51,7 +51,8 @@ async function beginsWith(
   try {
     file = await disk.open(path);
   } catch {
-    return false; // Not there, or a directory, as holdfast's own store is. Whoever needs it tells what is wrong with it.
+    // The file is missing, or a directory like holdfast's store. Its reader reports any problem.
+    return false;
   }
   try {
     const head = await file.read(at, bytes.length);

@@ -11,13 +11,13 @@ import type { HardState } from "../../raft/entry.ts";
 import { type SegmentName, SegmentReader, sortSegments } from "../../wal/segment.ts";
 import { EtcdFileDamagedError } from "./errors.ts";
 import { decodeLength, decodeOwner, decodeRecord, LENGTH_BYTES, type LogOwner, type LogRecord, RecordType } from "./log-record.ts";
-import { isOldWrite } from "./old-request.ts";
 import { decodeEntry, decodeHardState, decodeSnapshotRecord, type EtcdEntry, type SnapshotRecord } from "./raft-messages.ts";
+import { isV2Write } from "./v2-request.ts";
 
 export interface EtcdLog extends LogOwner {
   /** As last written. A commit index alone is not fsynced, so the store may be ahead of it. */
   readonly hardState: HardState;
-  /** Term of the entry `after`; undefined when the log does not tell any more. */
+  /** Term of the entry `after`; undefined when the log no longer has it. */
   readonly termAfter: Term | undefined;
   /** The contiguous entries that follow `after`. */
   readonly entries: readonly EtcdEntry[];
@@ -26,7 +26,7 @@ export interface EtcdLog extends LogOwner {
   /** The configuration changes from `firstIndex` up to `after`. */
   readonly appliedChanges: readonly EtcdEntry[];
   /** The newest entry up to `after` with which a client of the v2 API wrote a key; 0 for none. */
-  readonly lastOldWrite: LogIndex;
+  readonly lastV2Write: LogIndex;
   /** From this index on, no entry is missing from the files that were read. */
   readonly firstIndex: LogIndex;
   /** The last index that was ever in the log, or that a snapshot replaced it up to. */
@@ -175,7 +175,7 @@ class LogBuilder {
   #appliedChanges: EtcdEntry[] = [];
   #firstIndex: LogIndex | undefined;
   #lastEntry: LogIndex = 0;
-  #lastOldWrite: LogIndex = 0;
+  #lastV2Write: LogIndex = 0;
   #lastIndex: LogIndex = 0;
 
   constructor(directory: string, after: LogIndex) {
@@ -210,7 +210,7 @@ class LogBuilder {
       entries: this.#entries,
       snapshots: this.#snapshots,
       appliedChanges: this.#appliedChanges,
-      lastOldWrite: this.#lastOldWrite,
+      lastV2Write: this.#lastV2Write,
       firstIndex: this.#firstIndex ?? this.#lastIndex + 1,
       lastIndex: this.#lastIndex,
       end,
@@ -234,7 +234,7 @@ class LogBuilder {
     if (at >= 0) this.#entries.push({ ...entry, data: copyBytes(entry.data) });
     if (entry.index <= this.#lastEntry) this.#appliedChanges = this.#appliedChanges.filter(({ index }) => index < entry.index);
     if (at < 0 && entry.type === "conf-change") this.#appliedChanges.push({ ...entry, data: copyBytes(entry.data) });
-    if (at < 0 && entry.type === "normal" && isOldWrite(entry.data)) this.#lastOldWrite = entry.index;
+    if (at < 0 && entry.type === "normal" && isV2Write(entry.data)) this.#lastV2Write = entry.index;
     // A snapshot from the leader leaves a gap.
     const isAfterGap = entry.index > this.#lastEntry + 1;
     this.#firstIndex = isAfterGap ? entry.index : Math.min(entry.index, this.#firstIndex ?? entry.index);

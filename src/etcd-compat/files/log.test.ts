@@ -7,9 +7,9 @@ import { findEtcdFiles } from "./find.ts";
 import { type EtcdLog, readEtcdLog } from "./log-reader.ts";
 import { decodeLength, encodeOwner, type LogOwner, RecordType, RecordWriter } from "./log-record.ts";
 import { encodeFirstSegment, FIRST_SEGMENT } from "./log-writer.ts";
-import { decodeOldRequest } from "./old-request.ts";
 import { encodeSnapshotRecord } from "./raft-messages.ts";
 import { decodeSnapshotFile, encodeSnapshotFile } from "./snapshot-file.ts";
+import { decodeV2Request } from "./v2-request.ts";
 
 const OWNER: LogOwner = { memberId: 0xfedc_ba98_7654_3210n as MemberId, clusterId: 7n as ClusterId };
 const VOTERS = [OWNER.memberId];
@@ -79,7 +79,7 @@ describe("a log of etcd", () => {
     expect(await read(files, 1)).toMatchObject({ entries: [{ index: 2 }, { index: 3 }], termAfter: 1, lastIndex: 3 });
   });
 
-  it("ends where a write was torn, and is refused when anything else is wrong", async () => {
+  it("ends where a write was torn, and is rejected when anything else is wrong", async () => {
     const text = "x".repeat(100);
     const whole = log(...Array.from({ length: 20 }, (_, i) => entry(1, i + 1, text)));
     const before = log(...Array.from({ length: 19 }, (_, i) => entry(1, i + 1, text)));
@@ -97,17 +97,17 @@ describe("a log of etcd", () => {
       const { length, padding } = decodeLength(whole.subarray(at, at + 8));
       at += 8 + length + padding;
     }
-    let refused = 0;
+    let rejected = 0;
     for (let at = 0; at < whole.length; at += 37) {
       const altered = reserved(whole);
       altered[at] = (altered[at] as number) ^ 0x10;
-      const end = await indexes(altered).catch(() => "refused");
-      if (end === "refused") refused += 1;
+      const end = await indexes(altered).catch(() => "rejected");
+      if (end === "rejected") rejected += 1;
       // Zeros behind a record count for nothing, and a length that leads out of the file is a torn
       // end.
       else if (!lengths.has(at)) expect(end, `byte ${at}`).toBe(20);
     }
-    expect(refused).toBeGreaterThan(50);
+    expect(rejected).toBeGreaterThan(50);
     await expect(indexes(log(entry(1, 1, "a"), entry(1, 3, "c")))).rejects.toThrow("the entries before entry 3 are missing");
     await expect(read({ "0000000000000002-0000000000000009.wal": whole }, 3)).rejects.toThrow("the log begins after entry 3");
   });
@@ -132,7 +132,7 @@ describe("the newest file of a log", () => {
 });
 
 describe("what etcd keeps for its past", () => {
-  it("tells members from keys that somebody wrote", () => {
+  it("distinguishes members from keys that clients wrote", () => {
     const file = encodeSnapshotFile(SNAPSHOT, {
       members: [{ id: OWNER.memberId, name: "n1", peerUrls: ["http://a:1"], clientUrls: [], isLearner: false }],
       removed: [7n as MemberId],
@@ -142,7 +142,7 @@ describe("what etcd keeps for its past", () => {
       ...SNAPSHOT,
       members: [{ name: "n1", peerUrls: ["http://a:1"] }],
       removed: [7n],
-      hasOldKeys: false,
+      hasV2Keys: false,
     });
     file[40] = (file[40] as number) ^ 1;
     expect(decodeSnapshotFile(file)).toBeUndefined();
@@ -151,11 +151,11 @@ describe("what etcd keeps for its past", () => {
   it("reads requests of the old form, and only those", () => {
     const old = (method: string, path: string, value: string): Uint8Array =>
       Buffer.concat([method, path, value].map((text, i) => Buffer.from([(i + 2) * 8 + 2, text.length, ...utf8Bytes(text)])));
-    expect(decodeOldRequest(old("PUT", "/0/version", "3.5.0"))).toEqual({ id: 0n, kind: "cluster-version", version: "3.5.0" });
-    expect(decodeOldRequest(old("PUT", "/0/members/ff/attributes", '{"name":"n","clientURLs":["u"]}'))).toEqual({
+    expect(decodeV2Request(old("PUT", "/0/version", "3.5.0"))).toEqual({ id: 0n, kind: "cluster-version", version: "3.5.0" });
+    expect(decodeV2Request(old("PUT", "/0/members/ff/attributes", '{"name":"n","clientURLs":["u"]}'))).toEqual({
       ...{ id: 0n, kind: "attributes", memberId: 255n, name: "n", clientUrls: ["u"] },
     });
-    expect(decodeOldRequest(old("POST", "/1/k", "v"))).toMatchObject({ kind: "old-api" });
-    expect(decodeOldRequest(Uint8Array.of(0x22, 1, 0x41))).toBeUndefined();
+    expect(decodeV2Request(old("POST", "/1/k", "v"))).toMatchObject({ kind: "client-write" });
+    expect(decodeV2Request(Uint8Array.of(0x22, 1, 0x41))).toBeUndefined();
   });
 });

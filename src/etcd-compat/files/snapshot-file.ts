@@ -46,7 +46,7 @@ export function snapshotFileName({ index, term }: SnapshotMetadata): string {
 /** The contents of a snapshot file. */
 export interface EtcdSnapshot extends SnapshotMetadata, Pick<OldStoreContents, "members" | "removed"> {
   /** True if clients of the v2 API have left keys in it. */
-  readonly hasOldKeys: boolean;
+  readonly hasV2Keys: boolean;
 }
 
 /**
@@ -103,7 +103,7 @@ function decodeOldStore(json: Uint8Array): Omit<EtcdSnapshot, keyof SnapshotMeta
   return {
     members,
     removed: Object.keys(cluster?.removed_members?.Children ?? {}).map(idOf),
-    hasOldKeys: Object.keys(Root?.Children?.["1"]?.Children ?? {}).length > 0,
+    hasV2Keys: Object.keys(Root?.Children?.["1"]?.Children ?? {}).length > 0,
   };
 }
 

@@ -12,10 +12,10 @@ import type { MemberId } from "../../base/ids.ts";
 import { type ConfChange, ConfChangeDecodeError, decodeConfChange, type Entry, encodeConfChange } from "../../raft/index.ts";
 import {
   decodeConfChange as decodeEtcdConfChange,
-  decodeOldRequest,
+  decodeV2Request,
   type EtcdEntry,
   encodeConfChange as encodeEtcdConfChange,
-  type OldRequest,
+  type V2Request,
 } from "../files/index.ts";
 import { EntryUntranslatableError } from "./errors.ts";
 import { OLD_FORM_FIELD, readOwnFields, withEtcdRules } from "./own-fields.ts";
@@ -39,7 +39,7 @@ export function toEtcd({ term, index, type, data }: Entry): EtcdEntry {
 
 function requestFromEtcd(data: Uint8Array): Uint8Array {
   if (data.length === 0) return EMPTY_BYTES;
-  const old = decodeOldRequest(data);
+  const old = decodeV2Request(data);
   return withEtcdRules(old === undefined ? data : newForm(old, data));
 }
 
@@ -53,7 +53,7 @@ const BYTES = 2;
  * Converts to etcd 3.6's form and keeps the original bytes, because an etcd 3.5 proposer recognizes
  * only those. The writer works back to front.
  */
-function newForm(old: OldRequest, data: Uint8Array): Uint8Array {
+function newForm(old: V2Request, data: Uint8Array): Uint8Array {
   const writer = new Writer(256 + data.length);
   writer.bytes(OLD_FORM_FIELD * 8 + BYTES, data);
   const headerEnd = writer.length;

@@ -6,7 +6,7 @@
 import { ProtoDecodeError } from "../../api/wire/decode-error.ts";
 import { Reader } from "../../api/wire/reader.ts";
 import { utf8Text } from "../../base/bytes/bytes.ts";
-import { decodeOldRequest } from "../../etcd-compat/files/index.ts";
+import { decodeV2Request } from "../../etcd-compat/files/index.ts";
 import { decodeConfChange, type EtcdEntry } from "../../etcd-compat/files/raft-messages.ts";
 
 const BYTES = 2;
@@ -43,7 +43,7 @@ function whyNoRequest(data: Uint8Array): string | undefined {
   while (reader.pos < end) {
     const tag = reader.tag(end);
     const field = tag >>> 3;
-    if (field === 2) return whyNoOldRequest(data);
+    if (field === 2) return whyNoV2Request(data);
     if (tag === HEADER * 8 + BYTES) {
       hasId = headerHasId(reader, reader.open(end));
       continue;
@@ -66,9 +66,9 @@ function headerHasId(reader: Reader, end: number): boolean {
 }
 
 /** etcd 3.5 still writes some requests in the form of etcd 2. */
-function whyNoOldRequest(data: Uint8Array): string | undefined {
-  const old = decodeOldRequest(data);
-  return old === undefined || old.kind === "old-api" ? "a request of the API of etcd 2" : undefined;
+function whyNoV2Request(data: Uint8Array): string | undefined {
+  const old = decodeV2Request(data);
+  return old === undefined || old.kind === "client-write" ? "a request of the API of etcd 2" : undefined;
 }
 
 function whyNoChange(data: Uint8Array): string | undefined {

@@ -8,7 +8,7 @@ import { EtcdRows } from "../../mvcc/index.ts";
 import { openState } from "../state/open-state.ts";
 import { encodeConfState } from "../state/state.ts";
 import type { DatabaseContents } from "./database-contents.ts";
-import type { NewStoreOptions, StoreSeat } from "./new-store.ts";
+import type { ClusterMetadata, NewStoreOptions } from "./new-store.ts";
 
 /**
  * Opens the store as a starting member does, and checks every row. Returns the number of live keys.
@@ -19,7 +19,7 @@ import type { NewStoreOptions, StoreSeat } from "./new-store.ts";
  */
 export async function readBack(
   contents: DatabaseContents,
-  seat: StoreSeat,
+  metadata: ClusterMetadata,
   options: NewStoreOptions & { readonly skipIndex?: boolean },
 ): Promise<number> {
   const changes = new EtcdRows();
@@ -47,8 +47,8 @@ export async function readBack(
     assert(auth.enabled === contents.auth.enabled && auth.revision === contents.auth.revision, "the new store has another auth state");
     assert(auth.userNames().length === contents.auth.users.length, "the new store lacks users");
     assert(auth.roleNames().length === contents.auth.roles.length, "the new store lacks roles");
-    assert(membership.size === seat.members.length && appliedIndex === seat.position.index, "the new store lacks members");
-    assert(equalBytes(encodeConfState(confState), encodeConfState(seat.confState)), "the new store has another configuration");
+    assert(membership.size === metadata.members.length && appliedIndex === metadata.position.index, "the new store lacks members");
+    assert(equalBytes(encodeConfState(confState), encodeConfState(metadata.confState)), "the new store has another configuration");
     return store.keyCount;
   } finally {
     await state.close();

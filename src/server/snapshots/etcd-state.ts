@@ -11,7 +11,7 @@ import { BoltFile, sourceOf } from "../../etcd-compat/bolt/index.ts";
 import type { ConfState, SnapshotMetadata } from "../../raft/index.ts";
 import { readContents } from "./database-contents.ts";
 import { SnapshotCorruptError } from "./errors.ts";
-import { readSeat, withMembers } from "./etcd-seat.ts";
+import { readClusterMetadata, withMembers } from "./etcd-metadata.ts";
 import type { IncomingStore } from "./incoming-store.ts";
 import { fillStore } from "./new-store.ts";
 
@@ -51,17 +51,21 @@ export async function takeEtcdState(
       sizeBytes += chunk.length;
     }
     const database = await BoltFile.open(sourceOf(file, sizeBytes));
-    const { seat } = await readSeat(database);
-    const { index, term } = seat.position;
+    const { metadata } = await readClusterMetadata(database);
+    const { index, term } = metadata.position;
     if (index !== expected.index || term !== expected.term)
       throw new SnapshotCorruptError(
         `it is of entry ${index} of term ${term}, but entry ${expected.index} of term ${expected.term} was announced`,
       );
-    const members = membersOf(expected.confState, [...seat.members, ...options.knownMembers]);
+    const members = membersOf(expected.confState, [...metadata.members, ...options.knownMembers]);
     const contents = await readContents(database, options);
     const store = await openStore(index, contents.rowBytes);
     try {
-      await fillStore(store.backend, { file: database, contents, seat: { ...withMembers(seat, members), etcdRules: true } }, options);
+      await fillStore(
+        store.backend,
+        { file: database, contents, metadata: { ...withMembers(metadata, members), etcdRules: true } },
+        options,
+      );
       return { store, sizeBytes };
     } catch (error) {
       await store.remove();

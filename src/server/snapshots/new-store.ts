@@ -19,7 +19,7 @@ import { type DowngradeInfo, ETCD_RULES_ROW, encodeConfState } from "../state/st
 import { BackupRefusedError, type DatabaseContents, isBumpRecord, slicesOf } from "./database-contents.ts";
 
 /** A store's cluster metadata, as opposed to client data. */
-export interface StoreSeat {
+export interface ClusterMetadata {
   readonly members: readonly MemberRecord[];
   readonly removed?: readonly MemberId[];
   readonly confState: ConfState;
@@ -47,7 +47,7 @@ type FillOptions = Pick<NewStoreOptions, "defer" | "signal" | "onRows">;
 interface StoreSource {
   readonly file: BoltBuckets;
   readonly contents: DatabaseContents;
-  readonly seat: StoreSeat;
+  readonly metadata: ClusterMetadata;
 }
 
 const BATCH_BYTES = 1024 * 1024;
@@ -58,10 +58,15 @@ const BATCH_ROWS = 4096;
  * entries are not.
  * @throws the backend's error, the signal's reason
  */
-export async function writeStore(file: BoltBuckets, contents: DatabaseContents, seat: StoreSeat, options: NewStoreOptions): Promise<void> {
+export async function writeStore(
+  file: BoltBuckets,
+  contents: DatabaseContents,
+  metadata: ClusterMetadata,
+  options: NewStoreOptions,
+): Promise<void> {
   const backend = await options.openBackend(options.directory);
   try {
-    await fillStore(backend, { file, contents, seat }, options);
+    await fillStore(backend, { file, contents, metadata }, options);
     await backend.checkpoint();
   } finally {
     await backend.close();
@@ -87,7 +92,7 @@ export async function fillStore(backend: Backend, source: StoreSource, options: 
 }
 
 async function* batchesOf(
-  { file, contents, seat }: StoreSource,
+  { file, contents, metadata }: StoreSource,
   { defer, signal, onRows }: FillOptions,
 ): AsyncGenerator<BackendBatch, void, undefined> {
   let batch = createBatch();
@@ -118,19 +123,19 @@ async function* batchesOf(
   for (const alarm of contents.alarms) alarms.activate(alarm, batch);
   for (const [key, value] of authImageRows(contents.auth)) batch.put(key, value);
   const membership = new Membership({ learnersMax: 0 });
-  for (const member of seat.members) membership.apply({ action: "add", member, requestId: 0n }, batch);
-  for (const id of seat.removed ?? []) membership.apply({ action: "remove", member: { ...NOBODY, id }, requestId: 0n }, batch);
+  for (const member of metadata.members) membership.apply({ action: "add", member, requestId: 0n }, batch);
+  for (const id of metadata.removed ?? []) membership.apply({ action: "remove", member: { ...UNNAMED, id }, requestId: 0n }, batch);
   const { askedKey, finishedKey, encode } = compactionMarks;
   if (contents.compactAsked >= 0) batch.put(askedKey, encode(contents.compactAsked));
   if (contents.compactFinished >= 0) batch.put(finishedKey, encode(contents.compactFinished));
   if (contents.bump !== NO_BUMP) batch.put(bumpMark.key, bumpMark.encode(contents.bump));
-  batch.put(CONF_STATE_KEY, encodeConfState(seat.confState));
+  batch.put(CONF_STATE_KEY, encodeConfState(metadata.confState));
   const text = (key: Uint8Array, value: string): void => batch.put(key, sealRow(key, utf8Bytes(value)));
-  if (seat.clusterVersion !== undefined) text(CLUSTER_VERSION_KEY, seat.clusterVersion);
-  if (seat.downgrade !== undefined) text(DOWNGRADE_KEY, JSON.stringify(seat.downgrade));
-  if (seat.etcdRules === true) batch.put(...ETCD_RULES_ROW);
-  putFirstLink(batch, seat.position.index, seat.position.term);
+  if (metadata.clusterVersion !== undefined) text(CLUSTER_VERSION_KEY, metadata.clusterVersion);
+  if (metadata.downgrade !== undefined) text(DOWNGRADE_KEY, JSON.stringify(metadata.downgrade));
+  if (metadata.etcdRules === true) batch.put(...ETCD_RULES_ROW);
+  putFirstLink(batch, metadata.position.index, metadata.position.term);
   yield batch;
 }
 
-const NOBODY: Omit<MemberRecord, "id"> = { name: "", peerUrls: [], clientUrls: [], isLearner: false };
+const UNNAMED: Omit<MemberRecord, "id"> = { name: "", peerUrls: [], clientUrls: [], isLearner: false };

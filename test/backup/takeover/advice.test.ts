@@ -36,7 +36,7 @@ async function found(version: Version, hasWalDirs = false): Promise<{ cluster: A
 }
 
 /** Starts holdfast on the stopped member, and returns why it exits. */
-async function refusalAt(cluster: AgedCluster, member: Member): Promise<string> {
+async function rejectionAt(cluster: AgedCluster, member: Member): Promise<string> {
   member.kind = HOLDFAST;
   cluster.start(member);
   const { process } = member;
@@ -81,7 +81,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     const id = await cluster.retry("list", async (client) => (await cluster.idOf(client, founder)) ?? false);
     await cluster.stop([founder], "stop");
     damageLog(founder);
-    const advice = await refusalAt(cluster, founder);
+    const advice = await rejectionAt(cluster, founder);
     expect(advice).not.toContain("snapshot restore");
 
     const other = cluster.members[1] as Member;
@@ -101,7 +101,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     await steps.promote(cluster, other);
     await cluster.stop(cluster.members, "stop");
     damageLog(founder);
-    expect(await refusalAt(cluster, founder)).toContain("Recovering from quorum loss");
+    expect(await rejectionAt(cluster, founder)).toContain("Recovering from quorum loss");
     cluster.members = [other];
     other.kind = HOLDFAST;
     cluster.start(other, ["--force-new-cluster"]);
@@ -116,7 +116,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     await cluster.stop([founder], "stop");
     if (part === "log") damageLog(founder);
     else truncateSync(join(founder.dataDir, "member/snap/db"), 10_000);
-    const advice = await refusalAt(cluster, founder);
+    const advice = await rejectionAt(cluster, founder);
     await follow(advice, "holdfastutl snapshot restore", (command) => command.replace("BACKUP", backup));
     if (advice.endsWith("without --wal-dir")) founder.walDir = undefined;
     expect(await expectServing(cluster, founder)).not.toBe(clusterId);
@@ -128,7 +128,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     await alterDatabase(join(founder.dataDir, "member/snap/db"), (bucket, pairs) => {
       if (bucket === "members") pairs.set("9", '{"id":9,"peerURLs":["http://127.0.0.1:9"],"name":"zombie"}');
     });
-    const advice = await refusalAt(cluster, founder);
+    const advice = await rejectionAt(cluster, founder);
     expect(advice).toContain("its log and its database disagree on the members");
     await follow(advice, "holdfastutl snapshot restore");
     await expectServing(cluster, founder);
@@ -145,7 +145,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
       await cluster.stop([founder], "stop");
     };
     await withV2("PUT", []);
-    expect(await refusalAt(cluster, founder)).toContain("--enable-v2 --snapshot-count 1");
+    expect(await rejectionAt(cluster, founder)).toContain("--enable-v2 --snapshot-count 1");
     await withV2("DELETE", ["--snapshot-count", "1"]);
     await expectServing(cluster, founder);
   });
@@ -183,7 +183,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     await cluster.retry("catch up", async (client) => (await client.get("later", { serializable: true })) !== undefined, follower);
     await cluster.stop(cluster.members, "stop");
     cpSync(saved, log, { recursive: true });
-    expect(await refusalAt(cluster, follower)).toContain("start etcd again, let it catch up");
+    expect(await rejectionAt(cluster, follower)).toContain("start etcd again, let it catch up");
     await cluster.startAll();
     await steps.promote(cluster, follower);
     await cluster.stop([follower], "stop");
@@ -194,7 +194,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     skip(!programs.has("3.4"), "etcd 3.4 is not available");
     const { cluster, founder } = await found("3.4");
     await cluster.stop([founder], "stop");
-    expect(await refusalAt(cluster, founder)).toContain("Upgrade all members to etcd 3.5 first");
+    expect(await rejectionAt(cluster, founder)).toContain("Upgrade all members to etcd 3.5 first");
     cluster.version = "3.5";
     await cluster.startAll();
     await cluster.stop([founder], "stop");

@@ -77,7 +77,7 @@ describe("with etcd itself", () => {
       while (killed.process.ending === undefined && !killed.process.output().includes("taking over the data of etcd")) await sleep(1);
       await sleep(n * 20);
       await killed.process.kill();
-      // Where holdfast had got to the end, etcd refuses the directory, and has its own beside it.
+      // Where holdfast had got to the end, etcd rejects the directory, and has its own beside it.
       if (n % 2 === 0) {
         const there = await on(etcd(version), await whereEtcdIs(dataDir));
         expect(await everythingOf(there.url)).toEqual(seen);
@@ -92,8 +92,8 @@ describe("with etcd itself", () => {
 
 /** In place, or set aside. */
 async function whereEtcdIs(dataDir: string): Promise<string> {
-  for (const place of ["", "member/etcd-1", "member/taking-over/etcd-1"]) {
-    const data = join(dataDir, place);
+  for (const location of ["", "member/etcd-1", "member/taking-over/etcd-1"]) {
+    const data = join(dataDir, location);
     const found = await findEtcdFiles(systemDisk(), { snap: join(data, "member/snap"), wal: join(data, "member/wal") });
     if (found.database) return data;
   }

@@ -42,12 +42,12 @@ async function start(cluster: ProcessCluster, member: Member): Promise<void> {
 async function hashesOf(cluster: ProcessCluster): Promise<readonly number[]> {
   const clients = cluster.running.map(({ spec }) => connect(spec.clientUrl, ROOT_USER));
   try {
-    return await eventually("all members tell the hash of one revision", async () => {
+    return await eventually("all members report the hash of one revision", async () => {
       const revision = Math.min(
         ...(await Promise.all(clients.map(async (client) => (await client.maintenance.hashKv()).header?.revision ?? 0))),
       );
       const answers = await Promise.all(clients.map((client) => client.maintenance.hashKv({ revision })));
-      // One that has compacted and one that has not tell different hashes.
+      // One that has compacted and one that has not report different hashes.
       return new Set(answers.map(({ compactRevision }) => compactRevision)).size === 1 ? answers.map(({ hash }) => hash) : undefined;
     });
   } finally {
@@ -66,7 +66,7 @@ describe("under load", () => {
     async (version, context) => {
       const kind = etcdOf(version);
       if (kind === undefined) return context.skip(ETCD_VERSIONS_MISSING);
-      // Whoever leads compares the data of all: one difference raises an alarm, which stops all writes.
+      // The leader compares the data of all: one difference raises an alarm, which stops all writes.
       const checkFlag = version === "3.5" ? "--experimental-corrupt-check-time" : "--corrupt-check-time";
       await using cluster = new ProcessCluster({ kind, size: 3, portBase: await freePorts(6), flags: [checkFlag, "1s"] });
       await cluster.startAll();

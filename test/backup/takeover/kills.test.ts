@@ -25,13 +25,13 @@ async function machineWith(version: string, log: string): Promise<{ readonly ima
   const files = new Map<string, Uint8Array>();
   for (const directory of [SNAP, log]) await image.disk.makeDirectory(directory);
   for (const { path, bytes, begin } of recorded(version).files) {
-    const place = path.startsWith("member/wal/") ? `${log}/${path.slice("member/wal/".length)}` : `${DATA}/${path}`;
-    const file = await image.disk.open(place, { create: true });
+    const location = path.startsWith("member/wal/") ? `${log}/${path.slice("member/wal/".length)}` : `${DATA}/${path}`;
+    const file = await image.disk.open(location, { create: true });
     const whole = new Uint8Array(bytes);
     whole.set(begin);
     await file.write(0, path.endsWith("/db") ? await altered(whole, () => undefined) : whole);
     await file.close();
-    files.set(place, image.disk.peek(place));
+    files.set(location, image.disk.peek(location));
   }
   // Everything that is there is durable.
   image.crash("kill", seededRandom(1));
@@ -77,15 +77,15 @@ async function memberOf(image: Image, log: string): Promise<{ readonly log: WalC
 }
 
 /** What an etcd that is started now would do. */
-function etcdOn(image: Image, files: Files, log: string): "goes on" | "refuses" | "forgets" {
+function etcdOn(image: Image, files: Files, log: string): "continues" | "rejects" | "forgets" {
   const present = new Set(image.disk.filesBelow(""));
-  if ([...files].every(([path, content]) => present.has(path) && isSame(image, path, content))) return "goes on";
+  if ([...files].every(([path, content]) => present.has(path) && isSame(image, path, content))) return "continues";
   const database = present.has(`${SNAP}/db`) ? image.disk.peek(`${SNAP}/db`) : undefined;
   const segments = [...present].filter((path) => path.startsWith(log) && path.slice(log.length + 1).match(/^[^/]+\.wal$/));
   const isForeign = segments.some((path) => equalBytes(image.disk.peek(path).subarray(0, 3), utf8Bytes("HFW")));
   // A file that is no database, a directory in its place, or a log that is not its own.
   const isDatabase = database !== undefined && Buffer.from(database.subarray(16, 20)).toString("hex") === "edda0ced";
-  return isForeign || (database !== undefined && !isDatabase) ? "refuses" : "forgets";
+  return isForeign || (database !== undefined && !isDatabase) ? "rejects" : "forgets";
 }
 
 /** Everything that etcd had is in one directory that can be given to it. */
@@ -107,7 +107,7 @@ test.each([`${DATA}/member/wal`, "/log"])("with the log in %s", { timeout: TEST_
   expect(expected.log.entries.length).toBeGreaterThan(10);
   expect(isKept(whole, files, log)).toBe(true);
 
-  const seen = { "goes on": 0, refuses: 0, forgets: 0 };
+  const seen = { continues: 0, rejects: 0, forgets: 0 };
   for (let at = 1; at <= changes + 1; at += STRIDE) {
     for (const how of ["kill", "power-loss"] as const) {
       const what = `${how} at change ${at} of ${changes}`;
@@ -118,7 +118,7 @@ test.each([`${DATA}/member/wal`, "/log"])("with the log in %s", { timeout: TEST_
       const etcd = etcdOn(one, files, log);
       seen[etcd] += 1;
       expect(etcd, what).not.toBe("forgets");
-      if (etcd === "refuses") expect(isKept(one, files, log), what).toBe(true);
+      if (etcd === "rejects") expect(isKept(one, files, log), what).toBe(true);
       await takeOverOn(one, log);
       expect(await memberOf(one, log), what).toEqual(expected);
       expect(isKept(one, files, log), what).toBe(true);
@@ -128,6 +128,6 @@ test.each([`${DATA}/member/wal`, "/log"])("with the log in %s", { timeout: TEST_
       ).toEqual([]);
     }
   }
-  expect(seen["goes on"]).toBeGreaterThan(0);
-  expect(seen.refuses).toBeGreaterThan(0);
+  expect(seen.continues).toBeGreaterThan(0);
+  expect(seen.rejects).toBeGreaterThan(0);
 });

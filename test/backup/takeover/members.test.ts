@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import type { MemberRecord } from "../../../src/api/member-change.ts";
 import { MemoryBackend } from "../../../src/backend/index.ts";
 import type { EtcdMember } from "../../../src/backup/takeover/etcd-member.ts";
-import { placesOf } from "../../../src/backup/takeover/places.ts";
+import { takeoverPaths } from "../../../src/backup/takeover/paths.ts";
 import { withSurvey } from "../../../src/backup/takeover/survey.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
@@ -16,21 +16,21 @@ import { takeEtcdState } from "../../../src/server/snapshots/etcd-state.ts";
 import type { IncomingStore } from "../../../src/server/snapshots/incoming-store.ts";
 import { openState } from "../../../src/server/state/open-state.ts";
 import { EMPTY_CONF_STATE } from "../../../src/server/state/state.ts";
-import { databaseOf, learner, madeUp, member, OWN, SNAPSHOT_INDEX, type Sources, TERM } from "./made-up.ts";
 import { scratch } from "./support.ts";
+import { databaseOf, learner, member, OWN, SNAPSHOT_INDEX, type Sources, syntheticDirectory, TERM } from "./synthetic.ts";
 
 const OPTIONS = { logger: silentLogger, defer: setImmediate };
 
 function read(dataDir: string): Promise<EtcdMember> {
   const options = { ...OPTIONS, disk: readOnlyDisk(), openDatabase: BoltFile.open };
-  return withSurvey(placesOf(dataDir, `${dataDir}/member/wal`), options, async ({ member }) => member);
+  return withSurvey(takeoverPaths(dataDir, `${dataDir}/member/wal`), options, async ({ member }) => member);
 }
 
 async function expectMembers(sources: Sources | string, expected: readonly MemberRecord[]): Promise<void> {
-  const { seat } = await read(typeof sources === "string" ? sources : await madeUp(sources));
+  const { metadata } = await read(typeof sources === "string" ? sources : await syntheticDirectory(sources));
   const idsOf = (isLearner: boolean): bigint[] => expected.filter((one) => one.isLearner === isLearner).map(({ id }) => id);
-  expect(seat.members).toEqual(expected);
-  expect(seat.confState).toMatchObject({ voters: idsOf(false), learners: idsOf(true) });
+  expect(metadata.members).toEqual(expected);
+  expect(metadata.confState).toMatchObject({ voters: idsOf(false), learners: idsOf(true) });
 }
 
 const THREE = [member(1), member(2), member(3)];
@@ -59,19 +59,19 @@ describe.each([{}, { storageVersion: "3.6.0" }, { storageVersion: "3.7.0" }])("w
   });
 
   test("a member that has not reached the entry that adds it is accepted", async () => {
-    const { seat } = await read(await madeUp({ ...version, snapshot: [member(2)], bucket: [member(2)] }));
-    expect(seat).toMatchObject({ members: [member(2)], etcdRules: true });
+    const { metadata } = await read(await syntheticDirectory({ ...version, snapshot: [member(2)], bucket: [member(2)] }));
+    expect(metadata).toMatchObject({ members: [member(2)], etcdRules: true });
   });
 
   test("a member is rejected once its removal is committed", async () => {
     const removal = [["remove", member(OWN)]] as const;
     await expectMembers({ ...version, snapshot: THREE, uncommitted: removal, bucket: THREE }, THREE);
-    const removed = await madeUp({ ...version, snapshot: THREE, applied: removal, bucket: THREE.slice(1), removed: [OWN] });
+    const removed = await syntheticDirectory({ ...version, snapshot: THREE, applied: removal, bucket: THREE.slice(1), removed: [OWN] });
     await expect(read(removed)).rejects.toThrow("this member was removed");
   });
 
   test("the record in the log stands in for a snapshot file that is damaged or missing", async () => {
-    const dataDir = await madeUp({ ...version, snapshot: THREE, bucket: THREE });
+    const dataDir = await syntheticDirectory({ ...version, snapshot: THREE, bucket: THREE });
     const snap = join(dataDir, "member/snap");
     const path = join(snap, readdirSync(snap).find((name) => name.endsWith(".snap")) ?? "");
     writeFileSync(path, "damaged");
@@ -82,13 +82,13 @@ describe.each([{}, { storageVersion: "3.6.0" }, { storageVersion: "3.7.0" }])("w
 });
 
 test("a snapshot from the leader that etcd has not renamed yet counts once the log has committed to it", async () => {
-  const dataDir = await madeUp({ snapshot: THREE, bucket: THREE });
+  const dataDir = await syntheticDirectory({ snapshot: THREE, bucket: THREE });
   const snap = join(dataDir, "member/snap");
   const received = (index: number): string => join(snap, `${index.toString(16).padStart(16, "0")}.snap.db`);
   renameSync(join(snap, "db"), received(SNAPSHOT_INDEX));
   writeFileSync(join(snap, "db"), await databaseOf({ bucket: [member(OWN)] }, SNAPSHOT_INDEX - 5));
   writeFileSync(received(SNAPSHOT_INDEX + 5), await databaseOf({ bucket: [member(9)] }, SNAPSHOT_INDEX + 5));
-  expect((await read(dataDir)).seat).toMatchObject({ position: { index: SNAPSHOT_INDEX }, members: THREE });
+  expect((await read(dataDir)).metadata).toMatchObject({ position: { index: SNAPSHOT_INDEX }, members: THREE });
 });
 
 test("the members in a snapshot from an etcd leader are those of its message", async () => {
@@ -132,7 +132,7 @@ describe("a bucket of members that is out of date", () => {
     ["3.7.0", "an extra member", "[1, 2, 3, 9]"],
     ["3.7.0", "a missed promotion", "[1, 2, 3 (learner)]"],
   ] as const)("is rejected for etcd %s with %s", async (storageVersion, kind, listed) => {
-    const dataDir = await madeUp({ storageVersion, snapshot: THREE, bucket: stale[kind] });
+    const dataDir = await syntheticDirectory({ storageVersion, snapshot: THREE, bucket: stale[kind] });
     await expect(read(dataDir)).rejects.toThrow(`the log has [1, 2, 3], the database has ${listed}`);
   });
 });

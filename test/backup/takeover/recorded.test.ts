@@ -36,8 +36,8 @@ test("etcd's files are kept as they were, where its own commands find them, also
   expect(await everythingOf(server.url)).toEqual(seen);
   const kept = join(dataDir, "member/etcd-1");
   for (const { path, begin } of recorded(version).files) {
-    const place = path.startsWith("member/wal/") ? join(walDir, "etcd-1", path.slice("member/wal/".length)) : join(kept, path);
-    expect(readFileSync(place).subarray(0, begin.length).equals(begin), place).toBe(true);
+    const location = path.startsWith("member/wal/") ? join(walDir, "etcd-1", path.slice("member/wal/".length)) : join(kept, path);
+    expect(readFileSync(location).subarray(0, begin.length).equals(begin), location).toBe(true);
   }
   expect(readFileSync(join(kept, "README"), "utf8")).toContain(`etcd --data-dir ${kept} --wal-dir ${walDir}/etcd-1`);
   await server.close();
@@ -45,7 +45,7 @@ test("etcd's files are kept as they were, where its own commands find them, also
   expect((await everythingOf((await start(dataDir, { walDir })).url)).revision).toBe(seen.revision);
 });
 
-test("who wants to connect while that goes on is refused, and can ask another member", async () => {
+test("a client that connects during the takeover gets ECONNREFUSED, and can try another member", async () => {
   const { dataDir } = etcdData(VERSIONS[0] as string);
   const port = await freePorts(1);
   const knocks: Promise<unknown>[] = [];

@@ -66,7 +66,7 @@ export function stateOf(directory: string): Readonly<Record<string, string>> {
 
 const LARGE_BYTES = 1_000_000;
 
-/** Writes the database anew with other records in it. */
+/** Writes the database again with other records in it. */
 export async function alterDatabase(path: string, alter: (bucket: string, pairs: Map<string, string>) => void): Promise<void> {
   writeFileSync(path, await altered(readFileSync(path), alter));
 }

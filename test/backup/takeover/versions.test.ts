@@ -19,13 +19,13 @@ beforeAll(() => {
   if (etcdOf("3.7") !== undefined) prepareBuild();
 }, TEST_MS);
 
-/** All members tell it. */
+/** All members report it. */
 async function untilVersion(cluster: ProcessCluster, version: string): Promise<void> {
   await eventually(`the cluster has version ${version}`, async () => {
-    const told = cluster.running.map(
+    const reported = cluster.running.map(
       async ({ spec }) => (await fetch(`${spec.clientUrl}/version`)).json() as Promise<{ etcdcluster: string }>,
     );
-    return (await Promise.all(told)).every(({ etcdcluster }) => etcdcluster === `${version}.0`);
+    return (await Promise.all(reported)).every(({ etcdcluster }) => etcdcluster === `${version}.0`);
   });
 }
 
@@ -47,7 +47,7 @@ test.for(ETCD_VERSIONS.filter((version) => version !== "3.7"))(
     await cluster.startAll();
     const { list, first } = cluster;
     for (const member of list) {
-      // With one etcd left its way back must stay open.
+      // With one etcd left rollback must stay possible.
       if (member !== first)
         expect(control(first, "downgrade", "enable", "3.7")).toMatch(/Error: etcdserver: invalid downgrade target version/);
       await replace(cluster, member, HOLDFAST);

@@ -1,4 +1,4 @@
-/** Data of etcd that cannot be taken over: refused with the reason and what to do, and left exactly as it was. */
+/** Data of etcd that cannot be taken over: rejected with the reason and what to do, and left exactly as it was. */
 import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
@@ -6,8 +6,8 @@ import { systemFileLocks } from "../../../src/backend/index.ts";
 import { systemDisk } from "../../../src/base/system/disk.ts";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
 import { failureOf } from "../../client/support.ts";
-import { madeUp, member, OWN } from "./made-up.ts";
 import { alterDatabase, etcdData, stateOf, VERSIONS } from "./support.ts";
+import { member, OWN, syntheticDirectory } from "./synthetic.ts";
 
 const SEGMENT = "member/wal/0000000000000000-0000000000000000.wal";
 const DATABASE = "member/snap/db";
@@ -16,8 +16,8 @@ beforeAll(() => {
   expect(VERSIONS.length).toBeGreaterThan(0);
 });
 
-/** Starts on recorded data after it was changed, and gives the refusal. */
-async function refusalOf(change: (dataDir: string) => unknown, more: Partial<Parameters<typeof startEtcd>[0]> = {}): Promise<string> {
+/** Starts on recorded data after it was changed, and gives the rejection. */
+async function rejectionOf(change: (dataDir: string) => unknown, more: Partial<Parameters<typeof startEtcd>[0]> = {}): Promise<string> {
   const { dataDir } = etcdData(VERSIONS[0] as string);
   await change(dataDir);
   const before = stateOf(dataDir);
@@ -38,17 +38,17 @@ test("of an etcd that still runs", async () => {
     onTestFinished(() => closeSync(file));
     expect(systemFileLocks()?.tryLock(file, "exclusive")).toBe(true);
   };
-  expect(await refusalOf(locked)).toContain("an etcd runs on it. Stop that, and start again");
+  expect(await rejectionOf(locked)).toContain("an etcd runs on it. Stop that, and start again");
 });
 
-test("of a member that was removed: names the way that there is", async () => {
-  const removed = await madeUp({
+test("of a member that was removed: advises joining as a new member", async () => {
+  const removed = await syntheticDirectory({
     snapshot: [member(1), member(2)],
     applied: [["remove", member(OWN)]],
     bucket: [member(2)],
     removed: [OWN],
   });
-  const message = await refusalOf((dataDir) => {
+  const message = await rejectionOf((dataDir) => {
     rmSync(dataDir, { recursive: true });
     renameSync(removed, dataDir);
   });
@@ -62,8 +62,8 @@ test("of a later etcd, and of one before 3.5", async () => {
     alterDatabase(join(dataDir, DATABASE), (bucket, pairs) => {
       if (bucket === "meta") change(pairs);
     });
-  expect(await refusalOf(meta((pairs) => pairs.set("storageVersion", "3.8.0")))).toContain("it is of version 3.8.0, later than 3.7.0");
-  expect(await refusalOf(meta((pairs) => pairs.delete("term")))).toContain("Upgrade all members to etcd 3.5 first");
+  expect(await rejectionOf(meta((pairs) => pairs.set("storageVersion", "3.8.0")))).toContain("it is of version 3.8.0, later than 3.7.0");
+  expect(await rejectionOf(meta((pairs) => pairs.delete("term")))).toContain("Upgrade all members to etcd 3.5 first");
 });
 
 test("that is damaged", async () => {
@@ -73,20 +73,20 @@ test("that is damaged", async () => {
     for (const position of at(bytes)) bytes[position] = (bytes[position] as number) ^ 1;
     writeFileSync(path, bytes);
   };
-  const inLog = await refusalOf(flip(SEGMENT, (text) => [text.indexOf("at the end")]));
+  const inLog = await rejectionOf(flip(SEGMENT, (text) => [text.indexOf("at the end")]));
   expect(inLog).toMatch(/0000000000000000-0000000000000000\.wal is damaged: the record at \d+ has a wrong checksum/);
   expect(inLog).toContain("holdfastutl snapshot restore ");
   // In both of its heads, where they say which page is the root.
-  expect(await refusalOf(flip(DATABASE, () => [32, 4096 + 32]))).toContain("checksum error");
+  expect(await rejectionOf(flip(DATABASE, () => [32, 4096 + 32]))).toContain("checksum error");
   expect(
-    await refusalOf((dataDir) => writeFileSync(join(dataDir, SEGMENT), readFileSync(join(dataDir, SEGMENT)).subarray(0, 200))),
+    await rejectionOf((dataDir) => writeFileSync(join(dataDir, SEGMENT), readFileSync(join(dataDir, SEGMENT)).subarray(0, 200))),
   ).toContain("the log has lost entries");
 });
 
 test("of one of several members: never advises a restore, although --initial-cluster names only this one", async () => {
   const members = [member(1), member(2)];
-  const damaged = await madeUp({ snapshot: members, bucket: members });
-  const message = await refusalOf((dataDir) => {
+  const damaged = await syntheticDirectory({ snapshot: members, bucket: members });
+  const message = await rejectionOf((dataDir) => {
     rmSync(dataDir, { recursive: true });
     renameSync(damaged, dataDir);
     writeFileSync(join(dataDir, SEGMENT), readFileSync(join(dataDir, SEGMENT)).subarray(0, 40));
@@ -97,21 +97,21 @@ test("of one of several members: never advises a restore, although --initial-clu
 });
 
 test("of which a part is missing", async () => {
-  const noLog = await refusalOf((dataDir) => rmSync(join(dataDir, "member/wal"), { recursive: true }));
+  const noLog = await rejectionOf((dataDir) => rmSync(join(dataDir, "member/wal"), { recursive: true }));
   expect(noLog).toContain("pass the same --wal-dir");
-  const noDatabase = await refusalOf((dataDir) => rmSync(join(dataDir, DATABASE)));
+  const noDatabase = await rejectionOf((dataDir) => rmSync(join(dataDir, DATABASE)));
   expect(noDatabase).toContain("restore your latest backup");
 });
 
-test("for which there is no room", async () => {
-  expect(await refusalOf(() => undefined, { disk: { ...systemDisk(), freeBytes: async () => 1_000_000 } })).toMatch(
+test("for which there is no disk space", async () => {
+  expect(await rejectionOf(() => undefined, { disk: { ...systemDisk(), freeBytes: async () => 1_000_000 } })).toMatch(
     /needs about \d+ MB in \S+, and 1 MB are free\. Free some disk space/,
   );
-  // The estimate was right, but somebody else fills the disk meanwhile.
+  // The estimate was right, but another program fills the disk meanwhile.
   const full = Object.assign(new Error("ENOSPC: no space left on device, write"), { code: "ENOSPC", syscall: "write" });
   const disk = systemDisk();
   const link = (): Promise<never> => Promise.reject(full);
-  expect(await refusalOf(() => undefined, { disk: { ...disk, link } })).toContain("the disk is full");
+  expect(await rejectionOf(() => undefined, { disk: { ...disk, link } })).toContain("the disk is full");
 });
 
 test("beside a log directory that holds the log of an etcd, while the data directory is new", async () => {

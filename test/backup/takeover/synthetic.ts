@@ -45,7 +45,7 @@ export interface Sources {
 }
 
 /** Returns the data directory. Its `meta/confState` is always that of another cluster. */
-export async function madeUp(sources: Sources): Promise<string> {
+export async function syntheticDirectory(sources: Sources): Promise<string> {
   const { snapshot: members, applied = [], uncommitted = [], clusterVersion = sources.storageVersion ?? "3.5.0" } = sources;
   const dataDir = join(scratch(), "data");
   const [snap, wal] = [join(dataDir, "member/snap"), join(dataDir, "member/wal")];

@@ -4,7 +4,7 @@
  * file system. They are created as `taking-over.part` and renamed to `taking-over` when complete.
  */
 
-export interface Places {
+export interface TakeoverPaths {
   /** `<data directory>/member`. */
   readonly member: string;
   readonly snap: string;
@@ -18,12 +18,12 @@ export interface Places {
   readonly logWorkPart: string;
 }
 
-export function placesOf(dataDirectory: string, walDirectory: string): Places {
+export function takeoverPaths(dataDirectory: string, walDirectory: string): TakeoverPaths {
   const member = `${dataDirectory}/member`;
   const [work, logWork] = [member, walDirectory].map((directory) => `${directory}/taking-over`) as [string, string];
   return { member, snap: `${member}/snap`, wal: walDirectory, work, workPart: `${work}.part`, logWork, logWorkPart: `${logWork}.part` };
 }
 
-export function hasOwnLogDirectory({ member, wal }: Places): boolean {
+export function hasOwnLogDirectory({ member, wal }: TakeoverPaths): boolean {
   return wal !== `${member}/wal`;
 }

@@ -1,6 +1,6 @@
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 
-/** The kinds of refusal whose advice depends on the member's cluster and settings (advice.ts). */
+/** The kinds of rejection whose advice depends on the member's cluster and settings (advice.ts). */
 export type Remedy = "log-unusable" | "database-unusable" | "members-disagree" | "removed";
 
 /**

@@ -8,13 +8,13 @@ import type { MemberId } from "../../base/ids.ts";
 import { bytesOf, fieldsOf } from "./fields.ts";
 
 /** `id` is the request id, which the proposer waits on. */
-export type OldRequest = { readonly id: bigint } & (
+export type V2Request = { readonly id: bigint } & (
   | { readonly kind: "attributes"; readonly memberId: MemberId; readonly name: string; readonly clientUrls: readonly string[] }
   | { readonly kind: "cluster-version"; readonly version: string }
   /** Changes nothing. With `--enable-v2`, etcd 3.5 proposes one for each request to `/health`. */
   | { readonly kind: "read" }
   /** Of a client of the old API. */
-  | { readonly kind: "old-api"; readonly method: string; readonly path: string }
+  | { readonly kind: "client-write"; readonly method: string; readonly path: string }
 );
 
 const METHODS: ReadonlySet<string> = new Set(["POST", "PUT", "DELETE", "QGET", "SYNC"]);
@@ -24,7 +24,7 @@ const ATTRIBUTES = /^\/0\/members\/([0-9a-f]{1,16})\/attributes$/;
  * Undefined for an entry in the ordinary form: there, field 2 is a message and never one of the
  * five words. @throws ProtoDecodeError
  */
-export function decodeOldRequest(data: Uint8Array): OldRequest | undefined {
+export function decodeV2Request(data: Uint8Array): V2Request | undefined {
   let id = 0n;
   let method = "";
   let path = "";
@@ -44,14 +44,14 @@ export function decodeOldRequest(data: Uint8Array): OldRequest | undefined {
     return { id, kind: "attributes", memberId: BigInt(`0x${member}`) as MemberId, name, clientUrls: clientURLs ?? [] };
   }
   if (method === "PUT" && path === "/0/version") return { id, kind: "cluster-version", version: text };
-  return { id, kind: "old-api", method, path };
+  return { id, kind: "client-write", method, path };
 }
 
 /** True if a client of the v2 API writes a key with this entry. @throws ProtoDecodeError */
-export function isOldWrite(data: Uint8Array): boolean {
+export function isV2Write(data: Uint8Array): boolean {
   // Only the old form begins with field 1, the id. This spares decoding the others.
-  const request = data[0] === 1 * 8 ? decodeOldRequest(data) : undefined;
-  return request?.kind === "old-api" && request.path.startsWith("/1") && (request.method === "PUT" || request.method === "POST");
+  const request = data[0] === 1 * 8 ? decodeV2Request(data) : undefined;
+  return request?.kind === "client-write" && request.path.startsWith("/1") && (request.method === "PUT" || request.method === "POST");
 }
 
 function parse(json: string): unknown {
