@@ -16,7 +16,7 @@ import { type ClusterId, compareIds, type MemberId, NO_MEMBER, type Revision } f
 import type { Logger } from "../base/logger.ts";
 import { BoltFile, type BoltSource } from "../etcd-compat/bolt/reader.ts";
 import { type ConfState, type Entry, encodeConfChange } from "../raft/index.ts";
-import type { ServerConfig, ServerPorts } from "../server/config.ts";
+import type { ServerConfig, ServerDependencies } from "../server/config.ts";
 import { readBack } from "../server/snapshots/check-new-store.ts";
 import { type DatabaseContents, readContents, SMALL_BUCKET_BYTES_MAX } from "../server/snapshots/database-contents.ts";
 import { CLUSTER_KEYS } from "../server/snapshots/etcd-records.ts";
@@ -50,7 +50,7 @@ export interface RestoreOptions
   readonly markCompacted: boolean;
 
   readonly disk: Disk;
-  readonly lockDirectories: ServerPorts["lockDirectories"];
+  readonly lockDirectories: ServerDependencies["lockDirectories"];
   readonly clock: Clock;
   readonly logger: Logger;
   readonly openBackend: (directory: string) => Promise<Backend>;

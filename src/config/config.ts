@@ -12,7 +12,7 @@ import type { Random } from "../base/random.ts";
 import { memoryBytes } from "../base/system/memory.ts";
 import { formatDurationMs } from "../base/text/go-duration.ts";
 import type { PeerTransport } from "../peer/index.ts";
-import type { ServerConfig, ServerPorts } from "../server/index.ts";
+import type { ServerConfig, ServerDependencies } from "../server/index.ts";
 import {
   advertisedUrls,
   bindUrls,
@@ -98,9 +98,9 @@ export interface EtcdConfig extends SettingInputs {
    */
   readonly transport?: PeerTransport | (() => PeerTransport) | undefined;
   /** Default: `setImmediate`. */
-  readonly defer?: ServerPorts["defer"] | undefined;
+  readonly defer?: ServerDependencies["defer"] | undefined;
   /** The password hasher. Default: a worker thread. */
-  readonly passwords?: ServerPorts["passwords"];
+  readonly passwords?: ServerDependencies["passwords"];
   /** @deprecated Has no effect. It is accepted for compatibility with earlier versions. */
   readonly mutants?: ReadonlySet<string> | undefined;
 }

@@ -1,6 +1,6 @@
 /** The public `startEtcd`. The server code is loaded on the first call, not on import. */
 import type { EtcdConfig } from "../config/config.ts";
-import type { EtcdServer, StartOptions } from "./start-etcd.ts";
+import type { EtcdServer, StartOptions } from "./etcd-server.ts";
 
 export { ConfigError } from "../config/config-error.ts";
 

@@ -7,7 +7,7 @@ import { systemFileLocks } from "../backend/index.ts";
 import type { Disk } from "../base/disk.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { findEtcdFiles } from "../etcd-compat/files/index.ts";
-import { BootstrapError, type ServerConfig, type ServerPorts, type Services } from "../server/index.ts";
+import { BootstrapError, type ServerConfig, type ServerDependencies, type Services } from "../server/index.ts";
 import { refusingServices } from "./switching-services.ts";
 
 /** True if there are files of etcd, or an unfinished takeover. */
@@ -26,15 +26,15 @@ export interface TakeoverControl {
  * @throws BootstrapError when it cannot be taken over: nothing was changed then; the signal's
  * reason; the disk's error
  */
-export async function takeOverEtcd(config: ServerConfig, ports: ServerPorts, control: TakeoverControl): Promise<void> {
+export async function takeOverEtcd(config: ServerConfig, deps: ServerDependencies, control: TakeoverControl): Promise<void> {
   // Loaded on demand, because only one start ever needs it.
   const { adviceFor, takeOver, TakeoverRefusedError } = await import("../backup/index.ts");
   try {
-    await takeOver({ ...config, ...ports, ...control, lockLogFile });
+    await takeOver({ ...config, ...deps, ...control, lockLogFile });
   } catch (error) {
     if (!(error instanceof TakeoverRefusedError)) throw error;
     const refusal = `the data of etcd in ${config.dataDirectory} was not taken over: ${error.message}. Nothing was changed`;
-    const advice = adviceFor(error, { ...config, member: config, wallMs: ports.clock.wallMs() });
+    const advice = adviceFor(error, { ...config, member: config, wallMs: deps.clock.wallMs() });
     throw new BootstrapError(advice === undefined ? refusal : `${refusal}. ${advice}`, { cause: error });
   }
 }

@@ -48,7 +48,7 @@ const RECONNECT_MS = 50;
 export interface MemoryNetworkOptions {
   readonly clock: Clock;
   /**
-   * Carries what has no delay (ServerPorts.defer): a timer of the system's clock takes a
+   * Carries what has no delay (ServerDependencies.defer): a timer of the system's clock takes a
    * millisecond at least. Default: a timer of 0 ms, which keeps everything in one order under a
    * simulated clock.
    */

@@ -90,7 +90,7 @@ export interface ServerConfig {
   readonly limits?: Partial<ServerLimits> | undefined;
 }
 
-/** Bounds that no flag sets. Their defaults are in `server.ts` and, for the log, in `wal.ts`. */
+/** Bounds that no flag sets. Their defaults are in `wiring/` and, for the log, in `wal.ts`. */
 export interface ServerLimits {
   readonly walSegmentBytes: number;
   readonly appendBytesMax: number;
@@ -107,7 +107,7 @@ export interface ServerLimits {
 }
 
 /** The member's injected dependencies. */
-export interface ServerPorts {
+export interface ServerDependencies {
   readonly clock: Clock;
   /**
    * Monotonic real time, for measuring stalls when a test can put `clock` forward. Default:

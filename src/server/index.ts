@@ -8,14 +8,14 @@ export {
   type TokenProvider,
 } from "../auth/index.ts";
 export { DataDirectoryLockedError } from "../backend/index.ts";
-export type { ServerConfig, ServerPorts } from "./config.ts";
+export type { ServerConfig, ServerDependencies } from "./config.ts";
 export type { ConsoleMemory } from "./console/console.contract.ts";
 export type { ServerObserver } from "./observer.ts";
 export { Server, type ServerOptions } from "./server.ts";
 export { type FailureReason, ServerFailedError } from "./server-failed.ts";
 export { forwardingServices, type ServiceName, servicesFrom } from "./services/every-method.ts";
 export type { CallContext, HealthService, Services, WatchSession } from "./services/services.contract.ts";
-export { BootstrapError, DataDamagedError } from "./start/bootstrap.ts";
+export { BootstrapError, DataDamagedError } from "./start/bootstrap-error.ts";
 export { holdsMember } from "./start/holds-member.ts";
 export { memberIdOf } from "./start/identity.ts";
 export type { RemoteMembers } from "./start/running-members.ts";

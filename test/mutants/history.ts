@@ -22,10 +22,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
   {
     name: "restore-not-noticed",
     breaks: "a member that was restored alone takes no entries from the running cluster",
-    edits: [
-      ...NO_COMPARISON,
-      { file: "src/server/start/bootstrap.ts", from: "if (isFounder && !config.forceNewCluster)", to: "if (false)" },
-    ],
+    edits: [...NO_COMPARISON, { file: "src/server/start/restart.ts", from: "if (isFounder && !config.forceNewCluster)", to: "if (false)" }],
   },
   {
     name: "started-only-with-client-urls",

@@ -7,7 +7,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: "src/server/start/bootstrap.ts",
-        from: "const lock = await ports.lockDirectories({ data: config.dataDirectory, log: config.walDirectory });",
+        from: "const lock = await deps.lockDirectories({ data: config.dataDirectory, log: config.walDirectory });",
         to: "const lock = NO_LOCK;",
       },
     ],

@@ -15,7 +15,7 @@ import { systemDisk } from "../../src/base/system/disk.ts";
 import { BoltFile } from "../../src/etcd-compat/bolt/index.ts";
 import type { PeerTransport } from "../../src/peer/index.ts";
 import { CompactionRunner } from "../../src/server/background/compactor.ts";
-import type { ServerConfig, ServerPorts } from "../../src/server/config.ts";
+import type { ServerConfig, ServerDependencies } from "../../src/server/config.ts";
 import type { RaftDriver } from "../../src/server/consensus/raft-driver.ts";
 import { ServerStorage } from "../../src/server/consensus/raft-storage.ts";
 import { Snapshots } from "../../src/server/snapshots/snapshots.ts";
@@ -57,7 +57,7 @@ async function open(): Promise<State> {
 function snapshotsOf(state: State): Snapshots {
   return new Snapshots({
     config: { dataDirectory: directory, inMemory: false, heartbeatMs: 100 } as ServerConfig,
-    ports: { clock, disk: systemDisk(), logger: silentLogger, defer: setImmediate } as Partial<ServerPorts> as ServerPorts,
+    ports: { clock, disk: systemDisk(), logger: silentLogger, defer: setImmediate } as Partial<ServerDependencies> as ServerDependencies,
     wal: new MemoryWal(setImmediate),
     clusterId: 1n as ClusterId,
     storage: new ServerStorage(),

@@ -10,7 +10,7 @@ import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import { hexId } from "../../base/ids.ts";
 import { BoltFile, type BoltSource } from "../../etcd-compat/bolt/index.ts";
 import { findEtcdFiles, lastSegmentIn } from "../../etcd-compat/files/index.ts";
-import type { ServerConfig, ServerPorts } from "../../server/config.ts";
+import type { ServerConfig, ServerDependencies } from "../../server/config.ts";
 import { readBack } from "../../server/snapshots/check-new-store.ts";
 import type { DatabaseContents } from "../../server/snapshots/database-contents.ts";
 import { type NewStoreOptions, writeStore } from "../../server/snapshots/new-store.ts";
@@ -27,7 +27,7 @@ export interface TakeoverOptions extends Pick<ServerConfig, "dataDirectory" | "w
   readonly defer: (fn: () => void) => void;
   readonly signal: AbortSignal;
   readonly openBackend: (directory: string) => Promise<Backend>;
-  readonly lockDirectories: ServerPorts["lockDirectories"];
+  readonly lockDirectories: ServerDependencies["lockDirectories"];
   /**
    * Takes the lock that a running etcd holds on its last WAL segment. Undefined if it is held.
    * Creates no file.

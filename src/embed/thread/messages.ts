@@ -1,5 +1,5 @@
 /** Control messages between a program and its member's thread. */
-import type { EtcdStatus } from "../start-etcd.ts";
+import type { EtcdStatus } from "../etcd-server.ts";
 import type { ErrorFacts } from "./errors.ts";
 import type { LogLine } from "./remote-logger.ts";
 

@@ -23,7 +23,7 @@ import { UnappliedLeases } from "./unapplied-leases.ts";
 
 export interface LeaseKeeperOptions {
   readonly clock: Clock;
-  /** See `ServerPorts.realMs`. */
+  /** See `ServerDependencies.realMs`. */
   realMs(): number;
   readonly logger: Logger;
   readonly proposals: Proposals;

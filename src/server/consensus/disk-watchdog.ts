@@ -18,7 +18,7 @@ import type { RaftDriver } from "./raft-driver.ts";
 
 export interface DiskWatchdogOptions {
   readonly clock: Clock;
-  /** See `ServerPorts.realMs`. */
+  /** See `ServerDependencies.realMs`. */
   realMs(): number;
   readonly logger: Logger;
   readonly driver: Pick<RaftDriver, "isLeader" | "commit" | "appendedIndex" | "durableIndex">;

@@ -76,7 +76,7 @@ export class Leadership {
     return () => this.#listeners.delete(listener);
   }
 
-  tellListeners(): void {
+  notifyListeners(): void {
     for (const listener of [...this.#listeners]) listener(this.#leader);
   }
 

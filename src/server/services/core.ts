@@ -1,4 +1,4 @@
-/** The interface through which the services use their member. `server.ts` implements it. */
+/** The interface through which the services use their member. `member-core.ts` implements it. */
 
 import type * as api from "../../api/index.ts";
 import type { MemberChange, MemberRecord } from "../../api/member-change.ts";

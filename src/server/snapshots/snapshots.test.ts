@@ -8,10 +8,10 @@ import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
 import type { PeerTransport, SnapshotSource } from "../../peer/index.ts";
 import type { SnapshotMetadata, SnapshotRequest } from "../../raft/index.ts";
-import type { ServerConfig, ServerPorts } from "../config.ts";
+import type { ServerConfig, ServerDependencies } from "../config.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import { ServerStorage } from "../consensus/raft-storage.ts";
-import { snapshotDirectory } from "../start/bootstrap.ts";
+import { snapshotDirectory } from "../start/directories.ts";
 import { MemoryWal } from "../start/memory-wal.ts";
 import { State, type StateOptions } from "../state/state.ts";
 import { Snapshots } from "./snapshots.ts";
@@ -77,7 +77,7 @@ async function stage(settings: Partial<ServerConfig> = {}) {
         await (await disk.open(`${path}/rows`, { create: true })).close();
         return new MemoryBackend();
       },
-    } as Partial<ServerPorts> as ServerPorts,
+    } as Partial<ServerDependencies> as ServerDependencies,
     wal,
     clusterId: CLUSTER,
     storage,

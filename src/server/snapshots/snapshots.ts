@@ -15,12 +15,12 @@ import { hexId } from "../../base/ids.ts";
 import type { PeerTransport, SnapshotInfo } from "../../peer/index.ts";
 import type { SnapshotMetadata, SnapshotRequest } from "../../raft/index.ts";
 import type { WriteAheadLog } from "../../wal/index.ts";
-import type { ServerConfig, ServerPorts } from "../config.ts";
+import type { ServerConfig, ServerDependencies } from "../config.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
 import type { TimedWork } from "../services/core.ts";
-import { backendDirectory, snapshotDirectory } from "../start/bootstrap.ts";
 import { isDamage } from "../start/bootstrap-error.ts";
+import { backendDirectory, snapshotDirectory } from "../start/directories.ts";
 import { putFirstLink } from "../state/backend-writer.ts";
 import { decodeConfState, State, type StateOptions } from "../state/state.ts";
 import { beginBackup, sendBackup } from "./backup.ts";
@@ -36,7 +36,7 @@ import { decideSwap, finishSwap, removeSpools } from "./swap.ts";
 
 export interface SnapshotsOptions {
   readonly config: ServerConfig;
-  readonly ports: ServerPorts;
+  readonly ports: ServerDependencies;
   readonly wal: WriteAheadLog;
   readonly clusterId: ClusterId;
   readonly storage: ServerStorage;

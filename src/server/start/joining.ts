@@ -16,7 +16,7 @@ import { raftRequest } from "../consensus/raft-request.ts";
 import { FOUNDING_TERM } from "../history/history.ts";
 import type { ApplyLoop } from "../state/apply-loop.ts";
 import type { State } from "../state/state.ts";
-import type { Booted } from "./bootstrap.ts";
+import type { Booted } from "./booted.ts";
 
 const PUBLISH_RETRY_MS = 500;
 const ADVANCE_POLL_MS = 50;

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
 import { DirectoryLostError } from "../../backend/index.ts";
-import type { ServerPorts } from "../config.ts";
-import { lockGuardedPorts } from "./lock-guarded-io.ts";
+import type { ServerDependencies } from "../config.ts";
+import { lockGuarded } from "./lock-guarded-io.ts";
 
 /** A file whose lock was lost right after it was confirmed, at the time 0. */
 async function withLostLock(graceMs: number) {
@@ -11,8 +11,8 @@ async function withLostLock(graceMs: number) {
   const confirm = (): void => {
     if (isLost) throw new DirectoryLostError("data", "it was deleted");
   };
-  const ports = { disk: new ModelDisk(), clock: { monotonicMs: () => time.ms } } as unknown as ServerPorts;
-  const { disk } = lockGuardedPorts(ports, { confirm, graceMs, close: async () => undefined });
+  const deps = { disk: new ModelDisk(), clock: { monotonicMs: () => time.ms } } as unknown as ServerDependencies;
+  const { disk } = lockGuarded(deps, { confirm, graceMs, close: async () => undefined });
   await disk.makeDirectory("data");
   const file = await disk.open("data/log", { create: true });
   isLost = true;

@@ -7,17 +7,17 @@
 import type { Backend, DirectoryLock } from "../../backend/index.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
-import type { ServerPorts } from "../config.ts";
+import type { ServerDependencies } from "../config.ts";
 
-export function lockGuardedPorts(ports: ServerPorts, lock: DirectoryLock): ServerPorts {
-  const hold = recentlyConfirmed(lock, ports.clock);
+export function lockGuarded(deps: ServerDependencies, lock: DirectoryLock): ServerDependencies {
+  const hold = recentlyConfirmed(lock, deps.clock);
   return {
-    ...ports,
-    disk: heldDisk(ports.disk, hold),
+    ...deps,
+    disk: heldDisk(deps.disk, hold),
     openBackend: async (directory) => {
       // Opening creates the store if it is missing.
       hold.confirm();
-      return heldBackend(await ports.openBackend(directory), hold);
+      return heldBackend(await deps.openBackend(directory), hold);
     },
   };
 }

@@ -2,7 +2,7 @@
 import { ProtoDecodeError } from "../../api/index.ts";
 import type { Backend } from "../../backend/index.ts";
 import { InvariantError } from "../../base/assert.ts";
-import type { ServerPorts } from "../config.ts";
+import type { ServerDependencies } from "../config.ts";
 import { BackendBrokenError, State, type StateOptions } from "../state/state.ts";
 import { rejectIfMarked } from "../store-damage.ts";
 
@@ -11,7 +11,7 @@ import { rejectIfMarked } from "../store-damage.ts";
  * not what was written
  */
 export async function openStore(
-  { disk, openBackend }: Pick<ServerPorts, "disk" | "openBackend">,
+  { disk, openBackend }: Pick<ServerDependencies, "disk" | "openBackend">,
   snap: string,
   options: Omit<StateOptions, "backend">,
 ): Promise<{ backend: Backend; state: State }> {

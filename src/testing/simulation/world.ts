@@ -180,7 +180,7 @@ export class World {
     const disk = seat.disk.for(incarnation);
     return {
       config: this.#configOf(seat),
-      ports: {
+      deps: {
         clock: incarnation.clock,
         random: this.random,
         disk,
@@ -214,7 +214,7 @@ export class World {
         if (incarnation.dead) throw new DataDirectoryLockedError("the simulated one", undefined);
         return seat.lock.take(other);
       };
-      Server.start({ ...options, ports: { ...options.ports, lockDirectories } }).then(
+      Server.start({ ...options, deps: { ...options.deps, lockDirectories } }).then(
         () => {
           this.failure ??= new Error(`a second process was let in on the data of ${seat.name}`);
         },

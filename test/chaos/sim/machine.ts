@@ -8,7 +8,7 @@ import type { Logger } from "../../../src/base/logger.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, seededRandom } from "../../../src/base/random.ts";
 import type { PeerTransport } from "../../../src/peer/index.ts";
-import type { ServerConfig, ServerPorts } from "../../../src/server/config.ts";
+import type { ServerConfig, ServerDependencies } from "../../../src/server/config.ts";
 import type { ServerObserver } from "../../../src/server/observer.ts";
 import { Server } from "../../../src/server/server.ts";
 import type { RemoteMembers } from "../../../src/server/start/running-members.ts";
@@ -88,7 +88,7 @@ export interface LifePorts {
   readonly observer: ServerObserver;
   readonly logger: Logger;
   /** Runs in the process before the member starts, and may set the machine's cluster flags. */
-  readonly place: ((life: Life, ports: Pick<ServerPorts, "disk" | "clock" | "logger">) => Promise<void>) | undefined;
+  readonly place: ((life: Life, ports: Pick<ServerDependencies, "disk" | "clock" | "logger">) => Promise<void>) | undefined;
   onIdentity(life: Life, identity: { memberId: MemberId; clusterId: ClusterId }): void;
 }
 
@@ -204,7 +204,7 @@ export class Machine {
       return delay(what, bytes);
     };
     const disk = diskOf(this.disk, life);
-    const serverPorts: ServerPorts = {
+    const serverPorts: ServerDependencies = {
       clock,
       random: life.random,
       disk,
@@ -221,7 +221,7 @@ export class Machine {
     life.transport = transport;
     const server = await Server.start({
       config: this.#config(settings),
-      ports: serverPorts,
+      deps: serverPorts,
       transport,
       askMembers: (url, { timeoutMs }) => ports.askMembers(this, url, timeoutMs),
       observer: ports.observer,
@@ -242,7 +242,7 @@ export class Machine {
     try {
       await Server.start({
         config: this.#config(settings),
-        ports: {
+        deps: {
           clock,
           random: life.random,
           disk: readingOnly(this.disk),

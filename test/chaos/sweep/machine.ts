@@ -119,7 +119,7 @@ export async function bootMember(options: BootOptions): Promise<Server> {
   const random = seededRandom(boots);
   return Server.start({
     config: configOf(name, names, options.snapshotCount ?? SNAPSHOT_COUNT),
-    ports: {
+    deps: {
       clock: loop.clock,
       random,
       disk,

@@ -229,7 +229,7 @@ export class TypeTexts {
     return [`${name}${optional}`, shown];
   }
 
-  /** `ServerPorts["defer"]` is what that member is, without the rest. */
+  /** `ServerDependencies["defer"]` is what that member is, without the rest. */
   #memberType(node: Node & { readonly objectType: Node; readonly indexType: Node }): string | undefined {
     const name = /^"(\w+)"$/.exec(node.indexType.getText())?.[1];
     if (name === undefined || !isTypeReferenceNode(node.objectType)) return undefined;

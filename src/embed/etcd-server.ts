@@ -1,0 +1,97 @@
+/** The public types of an embedded member. */
+
+import type { EtcdClient } from "../client/index.ts";
+import type { ServerMetrics } from "../metrics/index.ts";
+import type { Server, ServerFailedError, Services } from "../server/index.ts";
+
+/**
+ * The state of a member. Apart from "ready", "closing" and "closed":
+ * - "starting": it has not served yet.
+ * - "waiting": it cannot serve because the disk is full, file descriptors ran out, or it is
+ *   restarting to repair damaged data. It recovers automatically.
+ * - "failed": it stopped permanently (see `failed`) and has not been closed yet.
+ */
+export type EtcdStatus = "starting" | "ready" | "waiting" | "failed" | "closing" | "closed";
+
+/** A running member. */
+export interface EtcdServer {
+  readonly name: string;
+  /** The member ID in lower-case hex, as etcd prints it. */
+  readonly id: string;
+  readonly clusterId: string;
+  /**
+   * Resolves when the member has joined the cluster, has a leader and serves requests. Rejects if
+   * it stops first, or after {@link StartOptions.readyTimeoutMs}.
+   */
+  readonly ready: Promise<void>;
+  /**
+   * Resolves with the reason if the member stops permanently by itself: a disk failure, an
+   * invariant violation or its removal from the cluster. Otherwise it stays pending. A full disk or
+   * a lack of file descriptors is not fatal: the member rejects requests until the resource is
+   * available, then resumes.
+   */
+  readonly failed: Promise<ServerFailedError>;
+  /** The leader's ID in hex. Undefined if no leader is known. */
+  readonly leader: string | undefined;
+  readonly isLeader: boolean;
+  /** The member's current state. */
+  readonly status: EtcdStatus;
+  /**
+   * An in-process client with the interface of `holdfast/client`. It uses no sockets and is closed
+   * with the member.
+   */
+  readonly client: EtcdClient;
+  /**
+   * Yields the hex ID of the current leader and then of each new one, until the member is closed:
+   * `for await (const leader of server.leaderChanged)`.
+   */
+  readonly leaderChanged: AsyncIterable<string>;
+  /** Calls `listener` with the hex ID of each new leader. Returns an unsubscribe function. */
+  onLeaderChanged(listener: (leader: string) => void): () => void;
+  /**
+   * The v3 services, called in process without sockets or encoding. The object stays the same
+   * across in-process restarts.
+   */
+  readonly services: Services;
+  /** The client URLs, with the ports that were actually bound. */
+  readonly clientUrls: readonly string[];
+  readonly peerUrls: readonly string[];
+  readonly metrics: ServerMetrics;
+  /** The current server instance, for tests and tools. Not covered by semantic versioning. */
+  readonly server: Server;
+  /**
+   * Transfers leadership, shuts down gracefully and releases all resources. Idempotent, and allowed
+   * in any state.
+   */
+  close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+export interface StartOptions {
+  /**
+   * Aborting it cancels the start, releases everything and rejects with its reason. It has no
+   * effect afterwards.
+   */
+  readonly signal?: AbortSignal | undefined;
+  /**
+   * How long to wait for a data directory that another member has locked, in this or another
+   * process. Default 0: fail immediately.
+   */
+  readonly lockTimeoutMs?: number | undefined;
+  /**
+   * The timeout for `ready`, counted from the start. It then rejects with `reason` "not-ready" and
+   * says what the member is waiting for. The member keeps running, so close it if you give up.
+   * Default 0: no timeout, and the reason is logged.
+   */
+  readonly readyTimeoutMs?: number | undefined;
+  /**
+   * Makes new files readable only by the process's user, as etcd does. This sets the process-wide
+   * umask, so use it only in a process dedicated to the member.
+   */
+  readonly privateFiles?: boolean | undefined;
+  /**
+   * Gets a line of text about once a second while the start takes over a data directory of etcd.
+   * Not with `thread`.
+   */
+  readonly onStatus?: ((status: string) => void) | undefined;
+}

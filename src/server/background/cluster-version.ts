@@ -1,0 +1,38 @@
+/** The first leader of a cluster proposes the cluster version. */
+
+import * as api from "../../api/index.ts";
+import { CLUSTER_VERSION } from "../../api/versions.ts";
+import { raftRequest } from "../consensus/raft-request.ts";
+import type { Member } from "../member.ts";
+import { firstVersion } from "./first-version.ts";
+
+export class ClusterVersionDecider {
+  readonly #member: Member;
+  #deciding: Promise<void> | undefined;
+
+  constructor(member: Member) {
+    this.#member = member;
+  }
+
+  /** The last attempt, if there was one. Never rejects. */
+  get deciding(): Promise<void> | undefined {
+    return this.#deciding;
+  }
+
+  /** Called when this member has applied the first entry of the term that it leads. */
+  decideIfUnset(): void {
+    const { state, deps } = this.#member;
+    if (state.clusterVersion !== undefined) return;
+    this.#deciding = this.#decide().catch((error: unknown) => {
+      // The next leader decides it.
+      deps.logger.debug({ error: String(error) }, "failed to set cluster version");
+    });
+  }
+
+  async #decide(): Promise<void> {
+    const member = this.#member;
+    const ver = member.peers.amongEtcd ? await firstVersion(member.peers.reportedVersions()) : CLUSTER_VERSION;
+    if (member.state.clusterVersion !== undefined) return;
+    await member.consensus.proposals.submit(raftRequest("cluster-version-set", api.ClusterVersionSetRequest.create({ ver })), {});
+  }
+}

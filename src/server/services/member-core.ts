@@ -1,0 +1,119 @@
+/** Implements `ServiceCore` over the components of a member. */
+
+import * as api from "../../api/index.ts";
+import { rpcError } from "../../api/rpc-errors.ts";
+import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import { NO_MEMBER } from "../../base/ids.ts";
+import { isLearner, type Member } from "../member.ts";
+import { HealingError } from "../start/healer.ts";
+import type { State } from "../state/state.ts";
+import { damageIn } from "../store-damage.ts";
+import type { Access } from "./access.ts";
+import { CallDeadline } from "./call-deadline.ts";
+import type { ServiceCore } from "./core.ts";
+import type { Reads } from "./reads.ts";
+import type { CallContext } from "./services.contract.ts";
+import type { Writes } from "./writes.ts";
+
+export function createCore(member: Member, { reads, writes, access }: { reads: Reads; writes: Writes; access: Access }): ServiceCore {
+  const { transport, observer } = member;
+  const { driver, leadership, watchdog } = member.consensus;
+  // V8 keeps an object literal with getters as a hash table, in which every call would look up
+  // all that it uses.
+  class Getters {
+    get state() {
+      return member.state;
+    }
+    get byEtcdRules() {
+      return member.peers.amongEtcd;
+    }
+    get term() {
+      return driver.term;
+    }
+    get tenure() {
+      return leadership.tenure;
+    }
+    get diskProblem() {
+      return watchdog.problem;
+    }
+    get leader() {
+      return leadership.leader;
+    }
+    get isLeader() {
+      return driver.isLeader;
+    }
+    get isLearner() {
+      return isLearner(member);
+    }
+    get outage() {
+      return member.quarantine.outage;
+    }
+    get commitIndex() {
+      return driver.commit;
+    }
+  }
+  const fixed: Omit<ServiceCore, keyof Getters> = {
+    config: member.config,
+    clock: member.deps.clock,
+    logger: member.deps.logger,
+    clusterId: member.clusterId,
+    memberId: member.memberId,
+    ids: member.ids,
+    hub: member.watches.hub,
+    leases: member.background.leases,
+    compaction: member.background.compaction,
+    access,
+    requestTimeoutMs: member.requestTimeoutMs,
+    raftStatus: () => driver.status(),
+    admit: (context, options) => admit(member, context, options?.learnerMay ?? false, options?.healingMay ?? false),
+    linearizable: (signal) => reads.linearizable(signal),
+    propose: (request, context) => writes.propose(request, context),
+    proposeMemberChange: (change, context) => writes.proposeMemberChange(change, context),
+    askPeer: (to, kind, body, options) =>
+      transport.request(to, kind, body, transport.takesEnding === true ? options : { signal: options.signal, token: options.token }),
+    activeSince: (id) => (id === member.memberId ? 0 : transport.activeSince(id)),
+    transferLeader: (to, { signal }) => leadership.transfer(to, { signal }),
+    deadline: (context) => new CallDeadline(member.deps.clock, member.requestTimeoutMs, endingOf(context), context.token),
+    caughtUp: (signal) => reads.caughtUp(signal),
+    reading: (signal, read) => readState(member, signal, read),
+    header: (revision) => ({ clusterId: member.clusterId, memberId: member.memberId, revision, raftTerm: driver.term }),
+    raiseNoSpace: () => writes.raiseNoSpace(),
+    yieldNow: () => new Promise<void>((resolve) => member.deps.defer(resolve)),
+    onRead: (kind, ok, milliseconds) => observer.onRead?.(kind, ok, milliseconds),
+    onTimed: (work, milliseconds) => observer.onTimed?.(work, milliseconds),
+    onPromotion: (refusal) => observer.onPromotion?.(refusal),
+  };
+  return Object.setPrototypeOf(fixed, Getters.prototype) as typeof fixed & Getters;
+}
+
+/** A read that finds damage stops the member. Its client may retry at another one. */
+export function readState<Result>(member: Member, signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result> {
+  return member.requests.reads.reading(signal, read).catch((error: unknown) => {
+    if (damageIn(error) === undefined) throw error;
+    member.shutdown.onError(error);
+    throw member.shutdown.stopped;
+  });
+}
+
+/** The read behind the health endpoints. */
+export async function probeRead(member: Member, options: { serializable: boolean; signal?: AbortSignal }): Promise<void> {
+  admit(member, {}, true, false);
+  if (!options.serializable) {
+    const { problem } = member.consensus.watchdog;
+    if (problem !== undefined) throw new EtcdError("slow-disk", GrpcCode.Unavailable, problem);
+    const barrier = member.requests.reads.linearizable(options.signal);
+    if (barrier !== undefined) await barrier;
+  }
+  const started = member.deps.clock.monotonicMs();
+  const request = api.RangeRequest.create({ key: new Uint8Array(1), limit: 1, keysOnly: true });
+  if (member.state.store.rangeNow(request) === undefined) await readState(member, options.signal, ({ store }) => store.range(request));
+  member.observer.onRead?.("Range", true, member.deps.clock.monotonicMs() - started);
+}
+
+function admit(member: Member, context: CallContext, learnerMay: boolean, healingMay: boolean): void {
+  if (member.shutdown.stopped !== undefined) throw member.shutdown.stopped;
+  if (member.quarantine.healer !== undefined && !healingMay) throw new HealingError();
+  if (!learnerMay && isLearner(member)) throw rpcError("not-supported-for-learner");
+  if (context.requireLeader === true && member.consensus.leadership.leader === NO_MEMBER) throw rpcError("no-leader");
+}

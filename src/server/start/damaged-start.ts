@@ -1,0 +1,129 @@
+/** Starts a member whose data is damaged, so that the other members can heal it. */
+
+import type { Backend } from "../../backend/index.ts";
+import { hexId } from "../../base/ids.ts";
+import { Wal, type WriteAheadLog } from "../../wal/index.ts";
+import type { ServerConfig } from "../config.ts";
+import { ServerStorage } from "../consensus/raft-storage.ts";
+import type { State } from "../state/state.ts";
+import type { BootstrapOptions, MemberData } from "./booted.ts";
+import { DataDamagedError, isDamage } from "./bootstrap-error.ts";
+import { placesOf } from "./directories.ts";
+import { identityOfDamaged, nextAttempt, othersOf, salvageCommand, setAside, settledHistory, whyNotHealable } from "./heal.ts";
+import { type HealMarker, writeHealMarker } from "./heal-marker.ts";
+import type { Identity } from "./identity-file.ts";
+import { configuredMembers, peersOf } from "./initial-cluster.ts";
+import { appendToWal, createWal, openExisting, openFresh, writeIdentity } from "./open-data.ts";
+import { restoreLog } from "./restore-log.ts";
+
+/**
+ * Handles the loss of acknowledged data. In a larger cluster, the other members heal this one. A
+ * single-node cluster fails to start.
+ */
+export async function startDamaged(options: BootstrapOptions, known: Identity | undefined, damage: Error): Promise<MemberData> {
+  const { config, deps } = options;
+  const { disk, logger } = deps;
+  if (config.forceNewCluster) {
+    throw new DataDamagedError(`${damage.message}. ${forceNeedsWhole(config)}`, {
+      cause: damage,
+    });
+  }
+  const owner = await Wal.readMetadata(disk, config.walDirectory);
+  const places = placesOf(config);
+  const identity = identityOfDamaged(owner, known, configuredMembers(config), places, damage);
+  const obstacle = whyNotHealable(identity, places);
+  if (obstacle !== undefined) throw new DataDamagedError(`${damage.message}. ${obstacle}`, { cause: damage });
+  const marker: HealMarker = { identity, reason: damage.message, attempt: await nextAttempt(disk, places), phase: "set-aside" };
+  logger.error(
+    { reason: damage.message, "local-member-id": hexId(identity.memberId) },
+    "the data of this member is damaged; the other members will heal it, and until then it neither votes nor serves",
+  );
+  await writeHealMarker(disk, places.member, marker);
+  return startEmpty(options, marker);
+}
+
+function forceNeedsWhole(config: ServerConfig): string {
+  const command = salvageCommand(placesOf(config));
+  return `--force-new-cluster needs a member whose data is undamaged: choose another one, or restore a backup or what this makes of the data: ${command}`;
+}
+
+/**
+ * Starts from scratch with the same IDs, an empty WAL and an empty store. Can be repeated after a
+ * crash.
+ */
+async function startEmpty(options: BootstrapOptions, marker: HealMarker): Promise<MemberData> {
+  const { config, deps } = options;
+  const places = placesOf(config);
+  const aside = await setAside(deps.disk, places, marker.attempt);
+  deps.logger.warn({ places: aside }, "set the damaged data aside; nothing deletes it");
+  const { backend, state } = await openFresh(options);
+  let wal: WriteAheadLog | undefined;
+  try {
+    wal = await createWal(options, marker.identity);
+    await writeHealMarker(deps.disk, places.member, { ...marker, phase: "healing" });
+    return await bootedToHeal(options, { wal, storage: new ServerStorage(), backend, state }, marker);
+  } catch (error) {
+    await wal?.close();
+    await state.close();
+    throw error;
+  }
+}
+
+/** Resumes healing that began before the restart. */
+export async function resumeHealing(
+  options: BootstrapOptions,
+  marker: HealMarker | "unreadable",
+  known: Identity | undefined,
+): Promise<MemberData> {
+  const { config } = options;
+  if (config.forceNewCluster) {
+    throw new DataDamagedError(`this member's data was damaged and it was being healed, so it is incomplete. ${forceNeedsWhole(config)}`);
+  }
+  // Without a readable marker, the files may be either the damaged ones or the new ones.
+  if (marker === "unreadable")
+    return startDamaged(options, known, new DataDamagedError("the note that this member is being healed is damaged"));
+  if (marker.phase === "set-aside") return startEmpty(options, marker);
+  try {
+    const { wal, contents, backend, state } = await openExisting(options);
+    try {
+      const restored = restoreLog(contents, state, config);
+      if (restored.marker !== undefined) await appendToWal(wal, { entries: [], snapshot: restored.marker, mustSync: true });
+      return await bootedToHeal(options, { wal, storage: restored.storage, backend, state }, marker);
+    } catch (error) {
+      await wal.close();
+      await state.close();
+      throw error;
+    }
+  } catch (error) {
+    if (isDamage(error) || (await Wal.exists(options.deps.disk, config.walDirectory)) === false) {
+      return startDamaged(options, marker.identity, error as Error);
+    }
+    throw error;
+  }
+}
+
+async function bootedToHeal(
+  options: BootstrapOptions,
+  parts: { wal: WriteAheadLog; storage: ServerStorage; backend: Backend; state: State },
+  marker: HealMarker,
+): Promise<MemberData> {
+  const { memberId, clusterId } = marker.identity;
+  const members = parts.state.membership.list();
+  const listed = members.some((member) => member.id === memberId);
+  const history = settledHistory(marker.identity);
+  return {
+    ...parts,
+    memberId,
+    clusterId,
+    peers: peersOf(listed ? members : othersOf(marker.identity), memberId),
+    fresh: false,
+    identity: await writeIdentity(
+      options,
+      { memberId, clusterId, members: listed ? members : marker.identity.members, history },
+      undefined,
+    ),
+    history,
+    healing: marker.reason,
+    soleMemberFrom: 0,
+  };
+}

@@ -1,0 +1,198 @@
+/** Starts a member that has no data: it creates a cluster or joins a running one. */
+
+import { encodeMemberChange, type MemberRecord } from "../../api/member-change.ts";
+import type { Backend } from "../../backend/index.ts";
+import { assert } from "../../base/assert.ts";
+import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import { type Entry, encodeConfChange, type HardState } from "../../raft/index.ts";
+import type { WalContents, WriteAheadLog } from "../../wal/index.ts";
+import { ServerStorage } from "../consensus/raft-storage.ts";
+import { FOUNDED_EMPTY } from "../history/new-history.ts";
+import type { State } from "../state/state.ts";
+import { advertisedUrlsMismatch } from "./advertised-urls.ts";
+import type { BootstrapOptions, MemberData } from "./booted.ts";
+import { BootstrapError } from "./bootstrap-error.ts";
+import { isHealable } from "./heal.ts";
+import { clusterIdOf } from "./identity.ts";
+import type { Identity } from "./identity-file.ts";
+import { configuredMembers, matchMembers, ownEntry, peersOf } from "./initial-cluster.ts";
+import { appendToWal, createWal, openFresh, writeIdentity } from "./open-data.ts";
+import { type AskMembers, hasFormed, hasStarted, newestMembers, type RemoteMembers } from "./running-members.ts";
+import { alreadyBootstrapped } from "./start-checks.ts";
+
+/** Timeouts for querying running members when creating and when joining a cluster, as in etcd. */
+const PROBE_MS = 1000;
+const JOIN_MS = 10_000;
+
+/** Creates a new cluster or joins a running one, when there is no WAL yet. */
+export async function firstStart(options: BootstrapOptions): Promise<MemberData> {
+  const { config, discoverCluster } = options;
+  const initialCluster = discoverCluster === undefined ? config.initialCluster : await discoverCluster();
+  const complete = { ...options, config: { ...config, initialCluster } };
+  return config.initialClusterState === "existing" ? joinExisting(complete) : createNew(complete);
+}
+
+async function createNew(options: BootstrapOptions): Promise<MemberData> {
+  const { config, deps } = options;
+  const members = configuredMembers(config);
+  const own = ownEntry(config, members);
+  const mismatch = await advertisedUrlsMismatch(config, { clock: deps.clock, resolveHost: deps.resolveHost });
+  if (mismatch !== undefined) throw new BootstrapError(mismatch);
+  const clusterId = clusterIdOf(members.map((member) => member.id));
+  const others = members.filter((member) => member.id !== own.id).flatMap((member) => member.peerUrls);
+  const remote = await runningCluster(options, others);
+  if (remote?.members.some((member) => member.id === own.id && hasStarted(member, remote))) return rejoinEmpty(options, own.id, remote);
+  if (remote !== undefined && remote.clusterId !== clusterId) {
+    throw new BootstrapError(
+      `cluster ID mismatch: the members that run at ${others.join(",")} are of cluster ${hexId(remote.clusterId)}, and this configuration makes ` +
+        `cluster ${hexId(clusterId)}: check --initial-cluster and --initial-cluster-token, or add this member with "member add" and ` +
+        "start it with --initial-cluster-state existing",
+    );
+  }
+  const metadata = { memberId: own.id, clusterId };
+  const { backend, state } = await openFresh(options);
+  let wal: WriteAheadLog | undefined;
+  try {
+    wal = await createWal(options, metadata);
+    const storage = await beginLog(wal, members);
+    deps.logger.info({ "cluster-id": hexId(clusterId), "local-member-id": hexId(own.id) }, "starting local member");
+    const history = FOUNDED_EMPTY;
+    const identity = await writeIdentity(options, { ...metadata, members, history }, undefined);
+    const peers = peersOf(members, own.id);
+    return { ...metadata, wal, storage, state, backend, peers, fresh: true, identity, history, healing: undefined, soleMemberFrom: 0 };
+  } catch (error) {
+    await wal?.close();
+    await backend.close();
+    throw error;
+  }
+}
+
+/** Completes a first start that crashed after it had created the WAL. */
+export async function finishFounding(
+  options: BootstrapOptions,
+  opened: { wal: WriteAheadLog; contents: WalContents; backend: Backend; state: State },
+): Promise<MemberData> {
+  const members = configuredMembers(options.config);
+  const own = ownEntry(options.config, members);
+  const { memberId, clusterId } = opened.contents.metadata;
+  if (own.id !== memberId || clusterIdOf(members.map((member) => member.id)) !== clusterId) {
+    throw new BootstrapError("the data directory was begun with another initial cluster or token; remove it and start again");
+  }
+  const { wal, backend, state } = opened;
+  return {
+    memberId,
+    clusterId,
+    wal,
+    storage: await beginLog(wal, members),
+    state,
+    backend,
+    peers: peersOf(members, own.id),
+    fresh: true,
+    identity: await writeIdentity(options, { memberId, clusterId, members, history: FOUNDED_EMPTY }, undefined),
+    history: FOUNDED_EMPTY,
+    healing: undefined,
+    soleMemberFrom: 0,
+  };
+}
+
+/**
+ * The log of a new cluster begins with its members, one configuration change each, committed from
+ * the start: equal on all of them.
+ */
+async function beginLog(wal: WriteAheadLog, members: readonly MemberRecord[]): Promise<ServerStorage> {
+  const sorted = [...members].sort((a, b) => (a.id < b.id ? -1 : 1));
+  const entries: Entry[] = sorted.map((member, at) => ({
+    term: 1,
+    index: at + 1,
+    type: "conf-change",
+    data: encodeConfChange({
+      steps: [{ kind: "add-voter", memberId: member.id }],
+      context: encodeMemberChange({ action: "add", member: { ...member, name: "" }, requestId: 0n }),
+    }),
+  }));
+  const hardState: HardState = { term: 1, vote: NO_MEMBER, commit: entries.length };
+  await appendToWal(wal, { hardState, entries, mustSync: true });
+  const storage = new ServerStorage();
+  storage.append(entries);
+  storage.setHardState(hardState);
+  return storage;
+}
+
+async function joinExisting(options: BootstrapOptions): Promise<MemberData> {
+  const { config, deps } = options;
+  const members = configuredMembers(config);
+  const own = ownEntry(config, members);
+  const others = members.filter((member) => member.id !== own.id).flatMap((member) => member.peerUrls);
+  const remote = await newestMembers(others, {
+    clock: deps.clock,
+    timeoutMs: JOIN_MS,
+    ask: options.askMembers,
+    isEnough: (answer) => answer.members.some((member) => member.peerUrls.some((url) => own.peerUrls.includes(url))),
+  });
+  if (remote === undefined) {
+    throw new BootstrapError("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
+  }
+  const known = matchMembers(members, remote);
+  const self = known.find((member) => member.name === config.name);
+  assert(self !== undefined, "the local member was matched");
+  if (remote.members.some((member) => member.id === self.id && hasStarted(member, remote))) return rejoinEmpty(options, self.id, remote);
+  const metadata = { memberId: self.id, clusterId: remote.clusterId };
+  const { backend, state } = await openFresh(options);
+  try {
+    const wal = await createWal(options, metadata);
+    deps.logger.info({ "cluster-id": hexId(remote.clusterId), "local-member-id": hexId(self.id) }, "starting local member");
+    const identity = await writeIdentity(options, { ...metadata, members: known }, undefined);
+    const peers = peersOf(known, self.id);
+    const storage = new ServerStorage();
+    return {
+      ...metadata,
+      wal,
+      storage,
+      state,
+      backend,
+      peers,
+      fresh: true,
+      identity,
+      history: undefined,
+      healing: undefined,
+      soleMemberFrom: 0,
+    };
+  } catch (error) {
+    await backend.close();
+    throw error;
+  }
+}
+
+/** The cluster that already runs at the other configured members, if there is one. */
+export function runningCluster(options: BootstrapOptions, otherUrls: readonly string[]): Promise<RemoteMembers | undefined> {
+  // A member that never had a quorum may be the misconfigured one, and must not keep the others
+  // from starting.
+  const ask: AskMembers = async (url, limits) => {
+    const answer = await options.askMembers(url, limits);
+    return answer !== undefined && hasFormed(answer) ? answer : undefined;
+  };
+  return newestMembers(otherUrls, { clock: options.deps.clock, timeoutMs: PROBE_MS, ask });
+}
+
+/**
+ * The cluster knows this member as started, but it has no data
+ * (docs/internals/failure-catalogue.md: BM11). That is normal for a member in memory, which heals.
+ * An empty directory is more often the wrong one.
+ */
+async function rejoinEmpty(options: BootstrapOptions, memberId: MemberId, { clusterId, members }: RemoteMembers): Promise<MemberData> {
+  const identity: Identity = { memberId, clusterId, members };
+  if (!options.config.inMemory || !isHealable(identity)) throw alreadyBootstrapped(memberId);
+  return {
+    memberId,
+    clusterId,
+    ...(await openFresh(options)),
+    wal: await createWal(options, identity),
+    storage: new ServerStorage(),
+    peers: peersOf(members, memberId),
+    fresh: false,
+    identity: undefined,
+    history: undefined,
+    healing: "the member keeps its data in memory and was restarted",
+    soleMemberFrom: 0,
+  };
+}

@@ -1,0 +1,67 @@
+/** Derives the members and their IDs from `--initial-cluster`. */
+
+import type { MemberRecord } from "../../api/member-change.ts";
+import { hexId, type MemberId } from "../../base/ids.ts";
+import type { PeerAddress } from "../../peer/index.ts";
+import type { ServerConfig } from "../config.ts";
+import { inOneSpelling } from "./advertised-urls.ts";
+import { BootstrapError } from "./bootstrap-error.ts";
+import { memberIdOf } from "./identity.ts";
+import type { RemoteMembers } from "./running-members.ts";
+
+/** Members of `initial-cluster` with the ids they get in a new cluster. */
+export function initialMembers(config: ServerConfig): MemberRecord[] {
+  return config.initialCluster.map(({ name, urls }) => ({
+    id: memberIdOf(urls, config.initialClusterToken),
+    name,
+    peerUrls: [...urls].sort(),
+    clientUrls: [],
+    isLearner: false,
+  }));
+}
+
+/** {@link initialMembers}, checked. */
+export function configuredMembers(config: ServerConfig): MemberRecord[] {
+  const members = initialMembers(config);
+  const seen = new Set<string>();
+  for (const url of members.flatMap((member) => member.peerUrls)) {
+    if (seen.has(url)) throw new BootstrapError(`initial cluster ${initialClusterText(config)} has duplicate url`);
+    seen.add(url);
+  }
+  return members;
+}
+
+function initialClusterText(config: ServerConfig): string {
+  return config.initialCluster.flatMap(({ name, urls }) => urls.map((url) => `${name}=${url}`)).join(",");
+}
+
+export function ownEntry(config: ServerConfig, members: readonly MemberRecord[]): MemberRecord {
+  const own = members.find((member) => member.name === config.name);
+  if (own === undefined) throw new BootstrapError(`couldn't find local name "${config.name}" in the initial cluster configuration`);
+  return own;
+}
+
+/**
+ * The configured members take over the ids of the running ones with the same URLs; the lists must
+ * be equally long.
+ */
+export function matchMembers(configured: readonly MemberRecord[], remote: RemoteMembers): MemberRecord[] {
+  const describe = (): string => {
+    const list = remote.members.map((member) => `${hexId(member.id)}=${member.peerUrls.join(",")}`).join(" ");
+    return `error validating peerURLs {ClusterID:${hexId(remote.clusterId)} Members:[${list}] RemovedMemberIDs:[]}`;
+  };
+  if (configured.length !== remote.members.length) throw new BootstrapError(`${describe()}: member count is unequal`);
+  return remote.members.map((member) => {
+    const urls = [...member.peerUrls].sort();
+    const wanted = urls.map(inOneSpelling).sort().join();
+    const match = configured.find((one) => one.peerUrls.map(inOneSpelling).sort().join() === wanted);
+    if (match === undefined) {
+      throw new BootstrapError(`${describe()}: PeerURLs: no match found for existing member (${hexId(member.id)}, [${urls.join(" ")}])`);
+    }
+    return { ...member, name: match.name };
+  });
+}
+
+export function peersOf(members: readonly MemberRecord[], own: MemberId): PeerAddress[] {
+  return members.filter((member) => member.id !== own).map((member) => ({ id: member.id, urls: member.peerUrls }));
+}

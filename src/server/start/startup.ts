@@ -1,0 +1,103 @@
+/** Starts the components of a booted member in order, and reports when it is ready. */
+
+import { rpcError } from "../../api/rpc-errors.ts";
+import { EtcdError } from "../../base/errors.ts";
+import type { Member } from "../member.ts";
+import { peerHandlersOf } from "../wiring/peer-port.ts";
+import { awaited } from "./awaited.ts";
+import { REPLAY_MS } from "./joining.ts";
+
+export class Startup {
+  readonly #member: Member;
+  /** See `Server.ready`. */
+  readonly ready: Promise<void>;
+  #settle: { resolve: () => void; reject: (error: EtcdError) => void } = { resolve: () => undefined, reject: () => undefined };
+  #checking = false;
+
+  constructor(member: Member) {
+    this.#member = member;
+    this.ready = new Promise((resolve, reject) => {
+      this.#settle = { resolve, reject };
+    });
+    // Avoid an unhandled rejection if no caller awaits `ready`.
+    this.ready.catch(() => undefined);
+  }
+
+  /** True during the initial corruption check. */
+  get checkingCorruption(): boolean {
+    return this.#checking;
+  }
+
+  /** See `Server.awaited`. */
+  get awaited(): string | undefined {
+    const member = this.#member;
+    if (member.joining.published) return undefined;
+    return awaited({
+      memberId: member.memberId,
+      leader: member.consensus.leadership.leader,
+      healing: member.quarantine.healer !== undefined,
+      members: member.state.membership.list(),
+      peers: member.booted.peers,
+      initialCluster: member.config.initialCluster,
+      transport: member.transport,
+    });
+  }
+
+  async run(): Promise<void> {
+    const member = this.#member;
+    await member.snapshots.start();
+    const { soleMemberFrom } = member.booted;
+    if (soleMemberFrom > 0) {
+      // The other members may still be running. Start the transport only after their removal is
+      // applied.
+      member.consensus.driver.start();
+      await member.applyLoop.waitFor(soleMemberFrom, REPLAY_MS, undefined);
+    }
+    const { healing } = member.booted;
+    const healer = healing === undefined ? undefined : member.quarantine.resume(healing);
+    member.observer.onMembers?.([member.memberId, ...member.booted.peers.map((peer) => peer.id)]);
+    member.transport.setPeers(member.booted.peers);
+    await member.transport.start(peerHandlersOf(member));
+    await this.#checkBeforeServing();
+    if (soleMemberFrom === 0) member.consensus.driver.start();
+    member.background.corruption.start();
+    member.background.leases.start();
+    member.background.autoCompactor.start();
+    member.background.scrubber.start();
+    member.background.compaction.kick();
+    member.background.index.resume();
+    if (healer === undefined) this.join();
+    else healer.start();
+  }
+
+  /** @throws InconsistentDataError */
+  async #checkBeforeServing(): Promise<void> {
+    const member = this.#member;
+    const { fresh, peers, soleMemberFrom } = member.booted;
+    if (!member.config.initialCorruptCheck || fresh || peers.length === 0 || soleMemberFrom > 0 || member.quarantine.healer !== undefined)
+      return;
+    this.#checking = true;
+    await member.background.corruption.checkBeforeServing();
+    this.#checking = false;
+  }
+
+  /** Publishes the member through the log, and then resolves `ready`. */
+  join(): void {
+    const member = this.#member;
+    member.joining.join().then(
+      async () => {
+        // Decide the cluster version before the first client is served, unless that requires
+        // querying the peers.
+        if (!member.peers.amongEtcd) await member.clusterVersion.deciding;
+        // A member that entered quarantine meanwhile comes here again when it is healed.
+        if (member.quarantine.healer === undefined) this.#settle.resolve();
+      },
+      (error: unknown) => this.#settle.reject(EtcdError.is(error) ? error : rpcError("server-stopped", { cause: error })),
+    );
+  }
+
+  /** Rejects `ready` unless it has resolved. */
+  abort(error: EtcdError): void {
+    this.#settle.reject(error);
+  }
+}

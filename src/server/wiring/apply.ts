@@ -1,0 +1,95 @@
+/** Builds the state machine and the apply loop, and passes the effects of applied entries on. */
+
+import { hexId, type LeaseId, type LogIndex, type Revision, type Term } from "../../base/ids.ts";
+import { minimumTtlSeconds } from "../../lease/index.ts";
+import type { MvccEvent } from "../../mvcc/index.ts";
+import type { ConfChange, ConfState } from "../../raft/index.ts";
+import type { Member } from "../member.ts";
+import { quotaBytes } from "../services/kv.ts";
+import { alarmName } from "../services/maintenance.ts";
+import { ApplyLoop } from "../state/apply-loop.ts";
+import { type ApplySinks, StateMachine } from "../state/state-machine.ts";
+
+export function createApplyLoop(member: Member): ApplyLoop {
+  const { config, deps, observer, electionTicks } = member;
+  const { clock, logger } = deps;
+  const stateMachine = new StateMachine({
+    sinks: sinksOf(member),
+    nowMs: () => clock.monotonicMs(),
+    leaseNowMs: () => member.background.leases.nowMs(),
+    quotaBytes: quotaBytes(config.quotaBackendBytes),
+    leaseTtlMin: minimumTtlSeconds(electionTicks, config.heartbeatMs),
+    ...(observer.onEntry === undefined ? {} : { onEntry: (entry, state) => observer.onEntry?.(entry, state) }),
+    ...(observer.onApplied === undefined
+      ? {}
+      : {
+          onApplied: (kind, ok, applyMs, requestMs) => observer.onApplied?.(kind, ok, applyMs, requestMs),
+          onOperations: (counts) => observer.onOperations?.(counts),
+          onLeaseGranted: (ttlSeconds) => observer.onLeaseGranted?.(ttlSeconds),
+        }),
+  });
+  return new ApplyLoop({
+    stateMachine,
+    state: () => member.state,
+    clock,
+    defer: deps.defer,
+    logger,
+    warningMs: config.warningApplyMs,
+    onApplied: (index) => onApplied(member, index),
+    settled: () => member.watches.hub.settled,
+    onSlow: () => observer.onSlowApply?.(),
+    onFatal: (error) => member.shutdown.onError(error),
+  });
+}
+
+function onApplied(member: Member, index: LogIndex): void {
+  member.consensus.driver.applied(index);
+  member.consensus.guard.onApplied(index);
+  member.joining.onApplied();
+  member.consensus.barrier.onApplied();
+  member.snapshots.onApplied(index);
+  member.background.index.consider();
+}
+
+function sinksOf(member: Member): ApplySinks {
+  const { driver, proposals } = member.consensus;
+  const { leases, compaction } = member.background;
+  const { hub } = member.watches;
+  const { logger } = member.deps;
+  return {
+    takeWaiter: (id) => proposals.take(id),
+    isAwaited: (id) => proposals.has(id),
+    onEvents: (revision: Revision, events: readonly MvccEvent[]) => hub.notify(revision, events),
+    onManyEvents: (revision, events) => hub.notifyMany(revision, events),
+    onConfChange: (change: ConfChange | undefined): ConfState => driver.applyConfChange(change),
+    onMembersChanged: (change) => member.peers.onMembersChanged(change),
+    onTermStart: (term) => onTermStart(member, term),
+    onCompacted: () => compaction.kick(),
+    onLeaseRevoked: (id: LeaseId) => leases.onRevoked(id),
+    onAlarmsChanged: (change) => {
+      for (const one of change.alarms) member.observer.onAlarm?.({ action: change.action, alarm: alarmName(one.alarm) });
+    },
+    onClusterVersion: (version) => logger.info({ "cluster-version": version }, "set cluster version"),
+    onQuotaExceeded: () => member.requests.writes.raiseNoSpace(),
+    onLogin: (grant) => member.requests.tokens.remember(grant),
+    onTokensVoid: (username) => (username === undefined ? member.requests.tokens.forgetAll() : member.requests.tokens.forgetUser(username)),
+    onMemberAttributes: (id, request) => {
+      if (id !== member.memberId || member.joining.published) return;
+      logger.info({ "local-member-id": hexId(id) }, "published local member to cluster through raft");
+      member.joining.onAttributes(request);
+    },
+  };
+}
+
+/**
+ * Called when a term's empty entry is applied. If this member leads that term, it takes over
+ * lease expiry.
+ */
+function onTermStart(member: Member, term: Term): void {
+  member.consensus.proposals.proposeLostAgain(term, member.peers.amongEtcd || member.transport.takesLateProposals?.());
+  // ReadIndex requests could not be confirmed before this point.
+  member.consensus.barrier.retryNow();
+  if (!member.consensus.driver.isLeader || member.consensus.driver.term !== term) return;
+  member.background.leases.promote();
+  member.clusterVersion.decideIfUnset();
+}

@@ -1,0 +1,121 @@
+/** Builds the tasks that run without a request: lease expiry, compaction and integrity checks. */
+
+import * as api from "../../api/index.ts";
+import { AutoCompactor, CompactionRunner } from "../background/compactor.ts";
+import { CorruptionChecker } from "../background/corruption-checker.ts";
+import { IndexSaver } from "../background/index-saver.ts";
+import { LeaseKeeper } from "../background/lease-keeper.ts";
+import { Scrubber } from "../background/scrubber.ts";
+import { raftRequest } from "../consensus/raft-request.ts";
+import type { Member } from "../member.ts";
+import { hashKvHere } from "../services/maintenance.ts";
+import { indexPlace } from "../start/directories.ts";
+
+export interface Background {
+  readonly leases: LeaseKeeper;
+  readonly index: IndexSaver;
+  readonly scrubber: Scrubber;
+  readonly compaction: CompactionRunner;
+  readonly autoCompactor: AutoCompactor;
+  readonly corruption: CorruptionChecker;
+}
+
+export function createBackground(member: Member): Background {
+  const { config, deps, observer } = member;
+  const { clock, logger } = deps;
+  const { driver, proposals } = member.consensus;
+  const leases = createLeaseKeeper(member);
+  const index = new IndexSaver({
+    clock,
+    logger,
+    place: indexPlace(config, deps),
+    keysMin: config.limits?.savedIndexKeysMin,
+    state: () => member.state,
+    onFatal: (error) => member.shutdown.onError(error),
+  });
+  const scrubber = new Scrubber({
+    clock,
+    logger,
+    state: () => member.state,
+    onDamage: (error) => member.shutdown.onError(error),
+    onRead: (bytes) => observer.onScrubbed?.(bytes),
+    onPassed: () => observer.onScrubPassed?.(),
+  });
+  const compaction = new CompactionRunner({
+    clock,
+    logger,
+    state: () => member.state,
+    batchRevisions: config.compactionBatchLimit,
+    sleepMs: config.compactionSleepMs,
+    onFatal: (error) => member.shutdown.onError(error),
+    onFinished: () => index.consider(),
+    onRemoved: (rows) => observer.onCompacted?.(rows),
+    onTimed: (work, milliseconds) => observer.onTimed?.(work, milliseconds),
+  });
+  const autoCompactor = new AutoCompactor({
+    clock,
+    logger,
+    mode: config.autoCompactionMode,
+    retention: config.autoCompactionRetention,
+    isLeader: () => driver.isLeader,
+    revision: () => member.state.store.revision,
+    compact: (request) => proposals.submit(raftRequest("compaction", request), {}),
+  });
+  return { leases, index, scrubber, compaction, autoCompactor, corruption: createCorruptionChecker(member) };
+}
+
+function createLeaseKeeper(member: Member): LeaseKeeper {
+  const { config, deps, observer, requestTimeoutMs } = member;
+  const { clock, logger } = deps;
+  const { driver, proposals, barrier, leadership } = member.consensus;
+  return new LeaseKeeper({
+    clock,
+    realMs: deps.realMs ?? (() => clock.monotonicMs()),
+    logger,
+    proposals,
+    lessor: () => member.state.lessor,
+    isLeader: () => driver.isLeader,
+    term: () => driver.term,
+    tenure: () => leadership.tenure,
+    appliedIndex: () => member.state.appliedIndex,
+    waitApplied: (index, signal) => member.applyLoop.waitFor(index, requestTimeoutMs, signal),
+    leadsAlone: () => member.requests.reads.leadsAlone,
+    confirmLeadership: (signal) => barrier.confirm(signal),
+    authority: () => {
+      const { auth } = member.state;
+      return auth.enabled && member.peers.amongEtcd ? { username: "root", authRevision: auth.revision } : { username: "", authRevision: 0 };
+    },
+    heartbeatMs: config.heartbeatMs,
+    electionMs: config.electionMs,
+    requestTimeoutMs,
+    checkpoint: config.leaseCheckpoint,
+    onExpired: (count) => observer.onLeaseExpired?.(count),
+    onRenewed: () => observer.onLeaseRenewed?.(),
+    onPaused: (milliseconds) => observer.onLeasesPaused?.(milliseconds),
+  });
+}
+
+function createCorruptionChecker(member: Member): CorruptionChecker {
+  const { config, booted, requestTimeoutMs } = member;
+  const { clock, logger } = member.deps;
+  const { driver, barrier } = member.consensus;
+  return new CorruptionChecker({
+    clock,
+    logger,
+    memberId: booted.memberId,
+    periodicMs: config.corruptCheckMs,
+    compactionsMs: config.compactHashCheckMs,
+    requestTimeoutMs,
+    isLeader: () => driver.isLeader,
+    peers: () => member.peers.ids(),
+    hashAt: async (revision) => {
+      const { result, revision: now } = await hashKvHere(member.requests.core, api.HashKVRequest.create({ revision }), undefined);
+      return { ...result, revision: now };
+    },
+    hasKeys: () => member.state.store.keyCount > 0,
+    compactionHashes: () => member.state.store.compactionHashes,
+    caughtUp: (signal) => barrier.wait(signal),
+    ask: (to, body, signal) => member.transport.request(to, "hash-kv", body, { signal }),
+    raiseAlarm: (id) => member.requests.writes.raiseCorrupt(id),
+  });
+}

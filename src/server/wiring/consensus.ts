@@ -1,0 +1,185 @@
+/** Builds Raft, its driver, and the components that propose, read and track leadership through it. */
+
+import { hexId, NO_MEMBER, type Term } from "../../base/ids.ts";
+import { RawNode, type SoftState } from "../../raft/index.ts";
+import { DiskWatchdog } from "../consensus/disk-watchdog.ts";
+import { Leadership } from "../consensus/leadership.ts";
+import { OwnRemoval } from "../consensus/own-removal.ts";
+import { Proposals } from "../consensus/proposals.ts";
+import { RaftDriver } from "../consensus/raft-driver.ts";
+import { ReadBarrier } from "../consensus/read-barrier.ts";
+import { HistoryGuard } from "../history/history-guard.ts";
+import type { Member } from "../member.ts";
+import { ServerFailedError } from "../server-failed.ts";
+
+const APPEND_BYTES_MAX = 1024 * 1024;
+const INFLIGHT_MESSAGES_MAX = 512;
+const INFLIGHT_BYTES_MAX = 16 * 1024 * 1024;
+const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024;
+const COMMITTED_BYTES_MAX = 4 * 1024 * 1024;
+const PENDING_PROPOSALS_MAX = 100_000;
+const PENDING_READS_MAX = 100_000;
+
+export interface Consensus {
+  readonly driver: RaftDriver;
+  readonly guard: HistoryGuard;
+  readonly leadership: Leadership;
+  readonly watchdog: DiskWatchdog;
+  readonly ownRemoval: OwnRemoval;
+  readonly proposals: Proposals;
+  readonly barrier: ReadBarrier;
+}
+
+export function createConsensus(member: Member): Consensus {
+  const { config, deps, booted, transport, observer, requestTimeoutMs, electionTicks } = member;
+  const { clock, logger } = deps;
+  const realMs = deps.realMs ?? (() => clock.monotonicMs());
+  const raft = createRaft(member);
+  const driver = createDriver(member, raft);
+  const guard = new HistoryGuard({
+    clock,
+    random: deps.random,
+    logger,
+    memberId: booted.memberId,
+    raft,
+    history: booted.history,
+    save: (history) => booted.identity?.setHistory(history),
+    rememberFork: (finding) => booted.identity?.setFork(finding),
+    isLeader: () => driver.isLeader,
+    state: () => member.state,
+    onStateLost: (reason) => member.quarantine.enter(reason),
+    onFatal: (error) => member.shutdown.fail(error),
+  });
+  const leadership = new Leadership({
+    clock,
+    logger,
+    memberId: booted.memberId,
+    driver,
+    transport,
+    heartbeatMs: config.heartbeatMs,
+    electionMs: config.electionMs,
+    requestTimeoutMs,
+    voters: () => member.state.membership.voters(),
+    stopped: () => member.shutdown.stopped,
+  });
+  const watchdog = new DiskWatchdog({
+    clock,
+    realMs,
+    logger,
+    driver,
+    leadership,
+    transport,
+    heartbeatMs: config.heartbeatMs,
+    electionTicks,
+    voterCount: () => member.state.confState.voters.length,
+    appliedIndex: () => member.state.appliedIndex,
+    appliesLongRequest: () => member.applyLoop.appliesLongRequest,
+    onSlowDisk: (slow) => observer.onSlowDisk?.(slow),
+    onTransfer: () => observer.onSlowDiskTransfer?.(),
+  });
+  const ownRemoval = new OwnRemoval({
+    clock,
+    timers: member.timers,
+    logger,
+    electionMs: config.electionMs,
+    leave: () => member.shutdown.fail(new ServerFailedError("removed", "the member has been permanently removed from the cluster")),
+  });
+  const proposals = new Proposals({
+    clock,
+    ids: member.ids,
+    requestTimeoutMs,
+    requestBytesMax: config.maxRequestBytes,
+    pendingMax: PENDING_PROPOSALS_MAX,
+    propose: (data, proposal) => driver.propose(data, proposal),
+    term: () => driver.proposalTerm,
+    isLeader: () => driver.isLeader,
+    byEtcdRules: () => member.peers.amongEtcd,
+    applyLag: () => driver.commit - member.state.appliedIndex,
+    isRemoved: () => member.state.membership.isRemoved(member.memberId),
+    timeoutError: (startedMs) => leadership.timeoutError(startedMs),
+    onFailed: () => observer.onProposalFailed?.(),
+  });
+  const barrier = new ReadBarrier({
+    clock,
+    ids: member.ids,
+    requestTimeoutMs,
+    waitersMax: PENDING_READS_MAX,
+    requestReadIndex: (context) => driver.readIndex(context),
+    appliedIndex: () => member.state.appliedIndex,
+    onSlow: () => observer.onSlowRead?.(),
+    onFailed: () => observer.onReadFailed?.(),
+  });
+  return { driver, guard, leadership, watchdog, ownRemoval, proposals, barrier };
+}
+
+function createRaft({ config, deps, booted, electionTicks }: Member): RawNode {
+  const limits = config.limits ?? {};
+  return new RawNode(
+    {
+      id: booted.memberId,
+      electionTimeoutTicks: electionTicks,
+      heartbeatTicks: 1,
+      preVote: config.preVote,
+      checkQuorum: true,
+      appendBytesMax: limits.appendBytesMax ?? APPEND_BYTES_MAX,
+      inflightMessagesMax: limits.inflightMessagesMax ?? INFLIGHT_MESSAGES_MAX,
+      inflightBytesMax: limits.inflightBytesMax ?? INFLIGHT_BYTES_MAX,
+      uncommittedBytesMax: limits.uncommittedBytesMax ?? UNCOMMITTED_BYTES_MAX,
+      committedBytesMax: limits.committedBytesMax ?? COMMITTED_BYTES_MAX,
+      applied: booted.state.appliedIndex,
+      quarantined: booted.healing !== undefined,
+    },
+    booted.storage,
+    deps.random,
+  );
+}
+
+function createDriver(member: Member, raft: RawNode): RaftDriver {
+  const { config, deps, booted, transport, electionTicks } = member;
+  return new RaftDriver({
+    raft,
+    storage: booted.storage,
+    wal: booted.wal,
+    transport,
+    clock: deps.clock,
+    defer: deps.defer,
+    heartbeatMs: config.heartbeatMs,
+    electionTicks,
+    hooks: {
+      onAppend: (entries) => member.background.leases.onAppend(entries),
+      onCommitted: (entries) => member.applyLoop.push(entries),
+      onSoftState: (state, term) => onSoftState(member, state, term),
+      onReadStates: (states) => member.consensus.barrier.onReadStates(states),
+      decideSnapshot: (snapshot) => member.snapshots.decide(snapshot.metadata.index),
+      installSnapshot: (snapshot) => member.installer.install(snapshot.metadata.index),
+      sendSnapshot: (message) => member.snapshots.send(message),
+      onFatal: (error) => member.shutdown.onError(error),
+      onLateHeartbeat: () => member.observer.onLateHeartbeat?.(),
+      onTick: () => {
+        // An idle member must also notice a lost lock, because a single-node cluster serves reads
+        // locally.
+        booted.lock.confirm();
+        member.background.leases.tick();
+        member.consensus.guard.tick();
+        member.consensus.watchdog.tick();
+        member.peers.tick();
+      },
+    },
+  });
+}
+
+function onSoftState(member: Member, state: SoftState, term: Term): void {
+  const { leadership, barrier, proposals } = member.consensus;
+  const before = leadership.leader;
+  const changed = leadership.follow(state.leader);
+  if (changed) {
+    if (state.leader !== NO_MEMBER) member.observer.onLeaderChange?.(state.leader);
+    if (before !== NO_MEMBER) barrier.onLeaderChanged();
+    member.deps.logger.info({ leader: hexId(state.leader), term }, state.leader === NO_MEMBER ? "lost leader" : "elected leader");
+  }
+  if (state.role !== "leader") member.background.leases.demote();
+  if (changed && state.leader !== NO_MEMBER) {
+    proposals.retryWaiting();
+    leadership.notifyListeners();
+  }
+}

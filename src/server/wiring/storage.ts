@@ -1,0 +1,58 @@
+/** Configures the store and the snapshots of a member. */
+
+import type { ServerConfig, ServerDependencies } from "../config.ts";
+import type { Member } from "../member.ts";
+import type { ServerObserver } from "../observer.ts";
+import { readState } from "../services/member-core.ts";
+import { Snapshots } from "../snapshots/snapshots.ts";
+import type { StateOptions } from "../state/state.ts";
+
+/** Interval between progress log lines while a large store is opened. */
+const PROGRESS_MS = 1000;
+
+/** `onFailed` is called when a write to the store fails. */
+export function stateOptionsOf(
+  config: ServerConfig,
+  deps: ServerDependencies,
+  observer: ServerObserver | undefined,
+  onFailed: (error: Error) => void,
+): Omit<StateOptions, "backend"> {
+  let loggedMs = deps.clock.monotonicMs();
+  return {
+    valueCacheBytes: config.valueCacheBytes,
+    rangeCacheBytes: config.rangeCacheBytes,
+    onIndexRefused: (reason) => deps.logger.info({ reason }, "cannot use the saved key index; reading all rows"),
+    learnersMax: config.maxLearners,
+    pendingBytesMax: config.limits?.pendingBytesMax,
+    yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),
+    nowMs: () => deps.clock.monotonicMs(),
+    timer: (ms, fn) => deps.clock.timer(ms, fn),
+    onProgress: (rows) => {
+      const now = deps.clock.monotonicMs();
+      if (now - loggedMs < PROGRESS_MS) return;
+      loggedMs = now;
+      deps.logger.info({ rows }, "restoring the key index");
+    },
+    onBackendFailed: onFailed,
+    ...(observer?.onBackendCommit === undefined ? {} : { onCommitMs: (ms: number) => observer?.onBackendCommit?.(ms) }),
+  };
+}
+
+export function createSnapshots(member: Member): Snapshots {
+  const { config, deps, booted, transport } = member;
+  const snapshots = new Snapshots({
+    config,
+    ports: deps,
+    wal: booted.wal,
+    clusterId: booted.clusterId,
+    state: () => member.state,
+    reading: (signal, read) => readState(member, signal, read),
+    transport,
+    storage: booted.storage,
+    driver: () => member.consensus.driver,
+    onFatal: (error) => member.shutdown.onError(error),
+    onTimed: (work, milliseconds) => member.observer.onTimed?.(work, milliseconds),
+  });
+  booted.storage.setSnapshotSource((from) => snapshots.offer(from));
+  return snapshots;
+}

@@ -1,0 +1,37 @@
+/** Builds the watch hub and the task that lets lagging watchers catch up. */
+
+import { MESSAGE_OVERHEAD_BYTES } from "../../base/net/message-limits.ts";
+import { WatchHub } from "../../watch/index.ts";
+import { WatchCatchUp } from "../background/watch-catch-up.ts";
+import type { Member } from "../member.ts";
+
+const WATCH_STREAM_BYTES_MAX = 16 * 1024 * 1024;
+const WATCHERS_PER_STREAM_MAX = 1_000_000;
+const CATCH_UP_REVISIONS_MAX = 1000;
+
+export interface Watches {
+  readonly hub: WatchHub;
+  readonly catchUp: WatchCatchUp;
+}
+
+export function createWatches(member: Member): Watches {
+  const { config, deps } = member;
+  const limits = config.limits ?? {};
+  const hub: WatchHub = new WatchHub({
+    source: member.state.store,
+    streamBytesMax: limits.watchStreamBytesMax ?? WATCH_STREAM_BYTES_MAX,
+    fragmentBytes: config.maxRequestBytes + MESSAGE_OVERHEAD_BYTES,
+    catchUpRevisionsMax: limits.catchUpRevisionsMax ?? CATCH_UP_REVISIONS_MAX,
+    watchersPerStreamMax: WATCHERS_PER_STREAM_MAX,
+    yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),
+    onLagging: () => deps.defer(() => catchUp.kick()),
+  });
+  const catchUp = new WatchCatchUp({
+    timers: member.timers,
+    hub: () => hub,
+    store: () => member.state.store,
+    mayRun: () => !member.installer.running && member.shutdown.stopped === undefined,
+    onFatal: (error) => member.shutdown.onError(error),
+  });
+  return { hub, catchUp };
+}
