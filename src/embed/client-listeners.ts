@@ -129,10 +129,7 @@ export class ClientListeners {
       logger.info(fields, "distributed tracing setup enabled");
     }
     const { requests } = config;
-    const requestLog =
-      config.injected.logger === undefined
-        ? undefined
-        : new RequestLog({ ...requests, logger, clock });
+    const requestLog = config.injected.logger === undefined ? undefined : new RequestLog({ ...requests, logger, clock });
     this.#http = await buildHttpApp({
       ...httpBasics(this.#context),
       requestLog,

@@ -115,8 +115,7 @@ export class PeerTransports {
   #localAddress(advertised: readonly string[]): string | undefined {
     const { logger } = this.#context;
     const address = localAddressOf(advertised);
-    if (address === undefined)
-      logger.warn({}, "unable to set a member local address due to lack of suitable local addresses");
+    if (address === undefined) logger.warn({}, "unable to set a member local address due to lack of suitable local addresses");
     else logger.info({ LocalAddr: address }, "setting member local address from AdvertisePeerURLs");
     return address;
   }

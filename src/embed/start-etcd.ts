@@ -226,8 +226,7 @@ class EmbeddedMember implements EtcdServer {
     this.#context.config = withBoundPorts(this.#context.config, { peer: this.#transports.urls, client: this.#clientUrls });
     this.#logSettings();
     const { inMemory, dataDirectory } = this.#context.config.server;
-    if (!inMemory)
-      await warnOfOpenDirectories([dataDirectory, join(dataDirectory, "member"), join(dataDirectory, "member/snap")], logger);
+    if (!inMemory) await warnOfOpenDirectories([dataDirectory, join(dataDirectory, "member"), join(dataDirectory, "member/snap")], logger);
     // Only after binding, so that the umask does not affect the permissions of socket files.
     if (options.privateFiles === true) makeFilesPrivate();
     await this.#supervisor.start();
@@ -287,10 +286,7 @@ class EmbeddedMember implements EtcdServer {
     const { clock, logger, disk } = this.#context;
     const { server: config } = this.#context.config;
     // Deleted files look like damage. A restart without them would found a new, empty cluster.
-    if (
-      this.#supervisor.outage instanceof RestartingError &&
-      !(await holdsMember(config, { disk, logger }))
-    ) {
+    if (this.#supervisor.outage instanceof RestartingError && !(await holdsMember(config, { disk, logger }))) {
       throw new DirectoryLostError(config.dataDirectory, "the member's data was removed while it was running");
     }
     const transport = await this.#transports.take();
@@ -305,8 +301,7 @@ class EmbeddedMember implements EtcdServer {
         onIdentity: ({ memberId }) => {
           if (this.#memberId !== undefined) return;
           // Log this only now, so that a start that fails earlier does not warn about tokens.
-          if (this.#context.config.authTokens.kind === "simple")
-            logger.warn({}, "simple token is not cryptographically signed");
+          if (this.#context.config.authTokens.kind === "simple") logger.warn({}, "simple token is not cryptographically signed");
           this.#memberId = memberId;
           this.#transports.observe(memberId);
         },
@@ -325,8 +320,7 @@ class EmbeddedMember implements EtcdServer {
     const { clock, logger, signal } = this.#context;
     const { discovery, server: config } = this.#context.config;
     if (discovery === undefined) return undefined;
-    return () =>
-      discoverCluster({ discovery, config, clock, logger, signal });
+    return () => discoverCluster({ discovery, config, clock, logger, signal });
   }
 
   #currentServices(): Services {
