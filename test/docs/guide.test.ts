@@ -151,7 +151,8 @@ describe("the guide", () => {
     const read = [
       ...PACKAGE_TYPES,
       ...filesIn("docs/guides").filter((path) => path.endsWith(".md")),
-      ...filesIn("test/guide"),
+      "test/docs/run-snippets.ts",
+      "test/docs/snippets.ts",
       "test/docs/guide.test.ts",
     ];
     await checkedOnce("guide", read, async () => {

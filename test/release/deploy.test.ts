@@ -10,7 +10,7 @@ import { ServerMetrics } from "../../src/metrics/index.ts";
 import { ROOT } from "../support/built.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, "deploy", path), "utf8");
-const VERSION: string = JSON.parse(read("../../package.json")).version;
+const VERSION: string = JSON.parse(read("../package.json")).version;
 
 interface Container {
   readonly args: readonly string[];

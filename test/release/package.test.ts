@@ -265,7 +265,7 @@ describe("the packed package", () => {
     );
     const named = new Set(entries.join("\n").match(/\w+/g));
     const options = packed
-      .filter((path) => /^dist\/(client|embed|testing)\/.*\.d\.ts$/.test(path))
+      .filter((path) => /^dist\/(client|config|embed|testing)\/.*\.d\.ts$/.test(path))
       .flatMap((path) => [...textOf(path.replace("dist/", "")).matchAll(/^export interface (\w+)[^{]*\{\n([\s\S]*?)^\}/gm)])
       .filter(
         ([, name = ""]) =>
