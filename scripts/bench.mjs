@@ -1,8 +1,58 @@
-/** `npm run bench [-- options]`: what the built server costs, and with `--against /path/to/etcd` next to a real etcd. `-- --help` lists the options. */
+/**
+ * `npm run bench -- <name> [options]` runs a benchmark. Without a name it lists them. Those that
+ * start a server also measure etcd if given `--against /path/to/etcd`.
+ */
 import { join } from "node:path";
-import { endLike, runNode } from "./lib/child.mjs";
-import { prepare, ROOT, SERVER } from "./lib/setup.mjs";
+import { chooseProgram, runBuilt, typescript } from "./lib/programs.mjs";
+import { ROOT, SERVER } from "./lib/setup.mjs";
 
-prepare();
-const bench = join(ROOT, "test/bench/run/main.ts");
-endLike(await runNode(["--import", "tsx", bench, "--server", SERVER, "--module", join(ROOT, "dist/index.js"), ...process.argv.slice(2)]));
+const server = ["--server", SERVER];
+const library = ["--module", join(ROOT, "dist/index.js")];
+
+const { args, options } = chooseProgram("bench", {
+  load: {
+    about: "throughput, latency and memory under load; --help lists the workloads",
+    args: typescript("test/bench/run/main.ts", ...server, ...library),
+  },
+  large: {
+    about: "large stores and large values",
+    args: typescript("test/bench/large/main.ts", ...server),
+  },
+  start: {
+    about: "startup time of one member, of three, and of an embedded member",
+    args: typescript("test/bench/start/main.ts", ...server, ...library),
+  },
+  embedded: {
+    about: "a member inside the calling program",
+    args: typescript("test/bench/embedded/main.ts", "--module", join(ROOT, "dist")),
+  },
+  "event-loop": {
+    about: "how long large requests block the event loop and delay small ones",
+    args: typescript("test/bench/turns/main.ts", ...server),
+  },
+  streams: {
+    about: "memory use of many gRPC connections and watch streams",
+    args: typescript("test/bench/grpc-streams.ts", ...server),
+  },
+  console: {
+    about: "the console in Chromium, on a member with a million keys",
+    args: typescript("test/bench/console/main.ts", ...server),
+  },
+  codec: {
+    about: "the generated message codecs, compared with protobufjs (ADR 1)",
+    args: typescript("test/bench/codec.bench.ts"),
+  },
+  peer: {
+    about: "the peer transport over loopback (ADR 2)",
+    args: typescript("test/bench/peer.bench.ts"),
+  },
+  http2: {
+    about: "the gRPC transport, compared with node:http2 (ADR 5)",
+    args: typescript("test/bench/grpc.bench.ts"),
+  },
+  backend: {
+    about: "reads and writes of the storage backends",
+    args: typescript("test/bench/backend.bench.ts"),
+  },
+});
+await runBuilt([...args, ...options]);

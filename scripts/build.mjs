@@ -1,4 +1,4 @@
-/** `npm run build`: makes `dist` from `src`. */
+/** `npm run build` builds `dist` from `src`. */
 import { rebuild } from "./lib/setup.mjs";
 
 rebuild();

@@ -1,6 +1,5 @@
-/** `npm run cluster [-- options]`: `holdfast cluster` in the repository, see `src/cli/cluster.ts`. */
-import { endLike, runNode } from "./lib/child.mjs";
-import { prepare, SERVER } from "./lib/setup.mjs";
+/** `npm run cluster [-- options]` runs `holdfast cluster` (`src/cli/cluster.ts`) in a checkout. */
+import { runBuilt } from "./lib/programs.mjs";
+import { SERVER } from "./lib/setup.mjs";
 
-prepare();
-endLike(await runNode([SERVER, "cluster", ...process.argv.slice(2)]));
+await runBuilt([SERVER, "cluster", ...process.argv.slice(2)]);

@@ -1,13 +1,14 @@
 /**
- * `npm run conformance [-- the kit's options]`: the recorded conversations with etcd, played against this server. `-- --three` plays those of one member
- * against a member of a cluster of three. The last line is `N passed, N failed`.
+ * `npm run conformance [-- options]` replays conversations recorded with etcd against holdfast, and
+ * ends with `N passed, N failed`. `--three` replays the single-member cases against one member of a
+ * three-member cluster.
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { endLike, runNode } from "./lib/child.mjs";
 import { prepare, ROOT, SERVER } from "./lib/setup.mjs";
 
-/** Their answers show that a member is alone: it is the whole list of members, and it leads. */
+/** The responses in these cases depend on the cluster having a single member. */
 const ALONE = [
   "auth/administration-needs-root",
   "cluster/member-errors",

@@ -1,6 +1,7 @@
 /**
- * `npm run console:pictures`: takes the pictures of docs/guides/console.md anew, from a cluster of three that has had something to do. It needs Chromium and the ports of
- * cluster.config.json, and takes two minutes: the members note their figures every five seconds.
+ * `npm run gen -- screenshots` retakes the screenshots in docs/guides/console.md, on a three-member
+ * cluster under a scripted load. It needs Chromium and the ports in cluster.config.json. It takes
+ * two minutes, because members sample their metrics every five seconds.
  */
 import { spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -17,11 +18,11 @@ const PAGE = `${ENDPOINT}/console/`;
 const BEGIN = Date.parse("2026-03-16T09:12:00Z");
 const SIZE = { width: 1200, height: 720 };
 const QUALITY = 0.6;
-/** A little longer than a member waits between two readings. */
+/** Slightly longer than a member's sampling interval. */
 const READING_MS = 5200;
 const START_MS = 120_000;
 
-/** Name, place in the page, and what is done there first. */
+/** Each screenshot's name, its route, and the steps to perform first. */
 const PICTURES = [
   ["keys", "#/keys/config/?key=config/checkout/limits"],
   [
@@ -111,7 +112,7 @@ async function take(marks) {
   await browser.close();
 }
 
-/** Runs in the browser, which has what it takes. */
+/** Runs in the browser. */
 async function toWebp({ png, quality, width, height }) {
   const image = new Image();
   image.src = `data:image/png;base64,${png}`;

@@ -1,15 +1,16 @@
-// Makes the table by which the console reads Kubernetes' objects, out of the message definitions that Kubernetes publishes: `npm run console:kubernetes`. Needs Go, to fetch them.
+// `npm run gen -- kubernetes` generates the table with which the console decodes Kubernetes
+// objects, from Kubernetes' protobuf definitions. It needs Go to download them.
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { ROOT } from "./lib/setup.mjs";
 
-/** All of one release. */
+/** The Kubernetes release of all the modules. */
 const VERSION = "v0.37.2";
 const MODULES = ["api", "apimachinery", "apiextensions-apiserver", "kube-aggregator"];
-/** Versions in which API servers have kept objects of each group; those that were only ever switched on for trying are left out. */
+/** The API versions in which objects are stored. Alpha versions are left out. */
 const STORED = /\.(?:v1|v2|v1beta\d)$/;
-/** Never stored: questions to the API server and its answers. */
+/** Requests to the API server and its responses, which are never stored. */
 const NOT_STORED = /^(?:admission|authentication|authorization|apidiscovery|imagepolicy|extensions)\./;
 const SCALARS = { string: "", bytes: "x", bool: "b", int32: "i", int64: "i", uint32: "i", uint64: "i", double: "d", float: "f" };
 
@@ -40,7 +41,10 @@ function readMessages(file) {
   }
 }
 
-/** What Go's types say of their fields, by message and number: the name in JSON ("" where the field's own fields take its place), and whether its zero is written there. */
+/**
+ * From the Go types, by message and field number: the field's JSON name ("" if it is inlined), and
+ * whether JSON includes its zero value.
+ */
 function tagsOf(directory) {
   const tags = new Map();
   for (const file of readdirSync(directory).filter((name) => name.endsWith(".go"))) {

@@ -1,4 +1,7 @@
-/** `npm run mutants [-- options]`: deliberate faults which the simulator must notice; the last line is `N passed, N failed`. */
+/**
+ * `npm run mutants [-- options]` checks that the tests detect deliberate bugs, and ends with `N
+ * passed, N failed`.
+ */
 import { endLike, runNode } from "./lib/child.mjs";
 import { prepareSimulator } from "./lib/setup.mjs";
 

@@ -1,4 +1,4 @@
-/** What npm runs at the end of an installation: from a git URL, whose files have no `dist`, and by `npm ci` in a checkout. */
+/** npm runs this after `npm ci` in a checkout, and after installing from a git URL. */
 import { buildInstalled } from "./lib/setup.mjs";
 
 buildInstalled();

@@ -1,4 +1,7 @@
-/** `npm run release`: makes what operators install, in `release/`, and tests it. The same sources on the same system give the same bytes. */
+/**
+ * `npm run release` builds the release files in `release/` and tests them. The build is
+ * reproducible on the same system.
+ */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

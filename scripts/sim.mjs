@@ -1,4 +1,7 @@
-/** `npm run sim [-- options]`: clusters in simulated time with every fault, checked; `-- --help` names the options. The last line is `N passed, N failed`. */
+/**
+ * `npm run sim [-- options]` simulates clusters under faults, and ends with `N passed, N failed`.
+ * `--help` lists the options.
+ */
 import { endLike, runNode } from "./lib/child.mjs";
 import { prepareSimulator } from "./lib/setup.mjs";
 

@@ -1,6 +1,9 @@
 /**
- * `npm start [-- flags]`: one server, with etcd's flags. Installs and builds first, if need be, and then is the server: a second process would take as long to start as the member.
- * CommonJS, because loading an ES module already uses libuv's threads, of which the server wants more.
+ * `npm start [-- flags]` installs and builds if necessary, and then runs one member with etcd's
+ * flags. The member runs in this process, because spawning another would double the startup time.
+ *
+ * This file is CommonJS because loading an ES module starts libuv's thread pool, whose size must be
+ * set first.
  */
 process.env.UV_THREADPOOL_SIZE ??= "16";
 

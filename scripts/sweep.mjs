@@ -1,10 +1,8 @@
 /**
- * `npm run sweep [-- --operations N] [--seed S] [--quick]`: a crash and several power losses at every change of the disk, and damage to every byte of log and snapshot, on a
- * modelled disk; the last line is `N passed, N failed`. `--files N` damages the files of real members instead.
+ * `npm run sweep [-- options]` injects a crash and power losses at every write to a modelled disk,
+ * and corrupts every byte of the WAL and the snapshot. `--files N` corrupts the files of real
+ * members instead. Ends with `N passed, N failed`.
  */
-import { join } from "node:path";
-import { endLike, runNode } from "./lib/child.mjs";
-import { prepare, ROOT } from "./lib/setup.mjs";
+import { runBuilt, typescript } from "./lib/programs.mjs";
 
-prepare();
-endLike(await runNode(["--import", "tsx", join(ROOT, "test/chaos/sweep/main.ts"), ...process.argv.slice(2)]));
+await runBuilt(typescript("test/chaos/sweep/main.ts", ...process.argv.slice(2)));

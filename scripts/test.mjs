@@ -1,14 +1,17 @@
 /**
- * `npm test [-- vitest's arguments]`: all tests once; the last line is `N passed, N failed`. Installs and builds first, if need be.
- * With HOLDFAST_TESTS=full a few files that failed run once more, alone: most tests here are of real processes, elections and disks, on a machine that may be busy with
- * something else. What passed only then is named, for it may also be a rare fault of the product.
+ * `npm test [-- vitest arguments]` installs and builds if necessary, runs the tests, and ends with
+ * `N passed, N failed`.
+ *
+ * With HOLDFAST_TESTS=full, failed files run once more, alone: many tests use real processes,
+ * elections and disks, and the machine may be busy. Tests that pass only then are listed, because
+ * they may also show a rare bug in the product.
  */
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { runNode } from "./lib/child.mjs";
 import { prepare, ROOT } from "./lib/setup.mjs";
 
-/** With more of them something is wrong that is not rare. */
+/** More failed files than this are not timing noise, and are not run again. */
 const AGAIN_MAX = 5;
 
 prepare();
@@ -33,12 +36,15 @@ if (
   files = files.map((file) => secondTry.get(file.name) ?? file);
 }
 const passed = files.reduce((sum, file) => sum + countOf(file, "passed"), 0);
-// A file that could not be loaded, or whose preparations failed, has no failed test to count.
+// A file that fails to load, or whose setup fails, has no failed test. It counts as one.
 const failed = files.reduce((sum, file) => sum + (isBroken(file) ? Math.max(countOf(file, "failed"), 1) : 0), 0);
 console.log(`${passed} passed, ${failed} failed`);
 process.exitCode = failed === 0 ? 0 : 1;
 
-/** Runs vitest, and gives each file with its tests; a run that was cut short, or that failed outside of any test, is one more broken file. */
+/**
+ * Runs vitest and returns each file with its tests. A run that was interrupted, or that failed
+ * outside any test, adds one failed file.
+ */
 async function run(args) {
   const results = join(ROOT, `.build/tests-${process.pid}.json`);
   const vitest = join(ROOT, "node_modules/vitest/vitest.mjs");
@@ -51,7 +57,7 @@ async function run(args) {
     console.error(`no results: ${error.message}`);
   }
   rmSync(results, { force: true });
-  // Tests that neither ended nor were skipped: their process has died.
+  // A test is still pending if its process died.
   for (const file of found) if (file.tests.some(({ status }) => status === "pending")) file.status = "died";
   if (code !== 0 && !found.some(isBroken)) found.push({ name: join(ROOT, "vitest"), status: "failed", tests: [] });
   return found;

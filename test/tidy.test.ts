@@ -1,13 +1,11 @@
 /** The rules of the house that a machine can hold: who may import whom, what the pure parts may touch, names, marks, and what the package must contain. */
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { MUTANTS } from "./mutants/index.ts";
-import { inFull } from "./support/amounts.ts";
 import { plant } from "./support/faulty-code.ts";
-import { checkedOnce } from "./support/known-good.ts";
 
 const ROOT = fileURLToPath(new URL("..", import.meta.url));
 
@@ -440,56 +438,11 @@ describe("the package", () => {
     expect(targets.map(sourceOf).filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
   });
 
-  it("has the commands that the documents promise", () => {
-    expect(Object.keys(manifest.scripts)).toEqual(
-      expect.arrayContaining([
-        "start",
-        "test",
-        "build",
-        "cluster",
-        "conformance",
-        "lint",
-        "format",
-        "typecheck",
-        "knip",
-        "publint",
-        "prepack",
-      ]),
-    );
-  });
-});
-
-describe("tools", { timeout: 120_000 }, () => {
-  const tool = (script: string, ...args: string[]): { status: number | null; output: string } => {
-    const { status, stdout, stderr } = spawnSync(process.execPath, [join(ROOT, "node_modules", script), ...args], {
-      cwd: ROOT,
-      encoding: "utf8",
-    });
-    return { status, output: stdout + stderr };
-  };
-
-  inFull("find no wrong types", async () => {
-    const read = files.filter((path) => /\.(c?ts|tsx)$|^tsconfig|^package(-lock)?\.json$/.test(path));
-    await checkedOnce("types", read, () => {
-      // Nor are the files that have not changed.
-      const known = ["--incremental", "--tsBuildInfoFile", ".build/types.json"];
-      expect(tool("typescript/bin/tsc", "-p", "tsconfig.json", "--noEmit", ...known)).toEqual({ status: 0, output: "" });
-    });
-  });
-
-  inFull("find no platform in the pure roots", async () => {
-    const read = files.filter((path) => /^(src|types)\/|^tsconfig|^package-lock/.test(path));
-    await checkedOnce("pure-types", read, () => {
-      expect(tool("typescript/bin/tsc", "-p", "tsconfig.pure.json", "--noEmit")).toEqual({ status: 0, output: "" });
-    });
-  });
-
-  inFull("find nothing to format or to mend", async () => {
-    await checkedOnce("lint", files, () => {
-      const { status, output } = tool("@biomejs/biome/bin/biome", "check", "--colors=off", "--max-diagnostics=50", ".");
-      const places = output.split("\n").flatMap((line) => /^(\S+\.\w+(?::\d+:\d+)? \S+)/.exec(line)?.[1] ?? []);
-      expect(places).toEqual([]);
-      expect(status, output).toBe(0);
-    });
+  it("has every npm script that a document or a comment names", () => {
+    const named = files
+      .filter((path) => /\.(md|c?ts|tsx|mjs|cjs)$/.test(path))
+      .flatMap((path) => [...textOf(path).matchAll(/\bnpm run ([a-z][\w:-]*)/g)].map(([, script = ""]) => ({ path, script })));
+    expect(named.length).toBeGreaterThan(50);
+    expect(named.filter(({ script }) => !Object.hasOwn(manifest.scripts, script))).toEqual([]);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * The client as bundlers for browsers find it (the condition `browser` of the package's exports): without what no page can use. That is a third of it: the binary form of the
- * messages, which only gRPC needs, and TLS of its own.
+ * Builds the client for the `browser` export condition. It omits the protobuf codecs and TLS, which
+ * only gRPC needs and which make up a third of the client.
  */
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { join } from "node:path";
 const JSON_ONLY =
   'const jsonOnly = () => { throw new Error("the client for browsers has no binary messages: use holdfast/client for Node"); };\n';
 
-/** `built` holds what the compiler made. */
+/** `built` is the compiler's output directory. */
 export function buildBrowserClient(buildSync, settings, built) {
   const parts = `${built}-browser`;
   try {

@@ -1,8 +1,11 @@
-/** Running another program in the place of this one. */
+/** Runs a child process on behalf of an npm script. */
 import { spawn } from "node:child_process";
 import { ROOT } from "./setup.mjs";
 
-/** Runs Node with these arguments in the repository's root, passes signals on, and gives `{ code, signal }` when it has ended. */
+/**
+ * Runs Node with `args` in the repository's root, and forwards signals to it. Resolves to `{ code,
+ * signal }` when it exits.
+ */
 export function runNode(args, { env = process.env, cwd = ROOT } = {}) {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, args, { cwd, env, stdio: "inherit" });
@@ -17,7 +20,7 @@ export function runNode(args, { env = process.env, cwd = ROOT } = {}) {
   });
 }
 
-/** Ends this process the way the child ended. */
+/** Exits with the child's status or signal. */
 export function endLike({ code, signal }) {
   if (signal !== null) process.kill(process.pid, signal);
   else process.exit(code);

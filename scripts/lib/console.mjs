@@ -1,6 +1,7 @@
 /**
- * Makes the page that every member serves: `src/console` becomes one document with its style in it, one script and what is loaded on demand, each also compressed.
- * Names carry a hash of their content, so that browsers may keep everything but the document for good.
+ * Builds the console from `src/console`: one HTML page with inline styles, one script, and chunks
+ * that load on demand. Each file also gets compressed copies. File names contain a content hash, so
+ * browsers can cache everything except the page forever.
  */
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -8,17 +9,20 @@ import { createRequire } from "node:module";
 import { basename, join } from "node:path";
 import { brotliCompressSync, constants, gzipSync } from "node:zlib";
 
-/** Bytes, gzipped: what the first view loads, and everything together. */
+/** Size limits in gzipped bytes, for the first view and for the whole console. */
 const FIRST_VIEW_MAX = 60_000;
 const EVERYTHING_MAX = 150_000;
 const BROWSERS = ["chrome123", "firefox128", "safari17.5"];
-/** The folder of what browsers may keep. */
+/** The directory of the files that browsers may cache. */
 const ASSETS = "assets";
 
-/** Writes into `target`; throws when the page has grown beyond its budget. `licensesOf` tells the licenses of the packages that files were taken from. */
+/**
+ * Builds into `target`, and throws if the console exceeds its size limits. `licensesOf` returns the
+ * licenses of the bundled packages.
+ */
 export function buildConsole(root, target, licensesOf) {
   const source = join(root, "src/console");
-  // Not imported above: this file is loaded before anything is installed.
+  // Not a static import: this file is loaded before dependencies are installed.
   const { buildSync } = createRequire(import.meta.url)("esbuild");
   const { outputFiles, metafile } = buildSync({
     absWorkingDir: root,
@@ -91,7 +95,7 @@ export function buildConsole(root, target, licensesOf) {
   return { firstView, everything };
 }
 
-/** Writes a file, and beside it what browsers are sent. Gives its size gzipped. */
+/** Writes a file and its compressed copies. Returns its gzipped size. */
 function writePacked(path, contents) {
   const gzip = gzipSync(contents, { level: 9 });
   writeFileSync(path, contents);
@@ -100,7 +104,7 @@ function writePacked(path, contents) {
   return gzip.length;
 }
 
-/** File names of a script and of all that it imports at once. */
+/** The file names of a script and of its static imports. */
 function importedBy(path, outputs, found = new Set()) {
   if (found.has(basename(path))) return found;
   found.add(basename(path));

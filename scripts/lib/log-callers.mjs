@@ -1,11 +1,14 @@
-/** Where each line of the log comes from: messages are constant phrases, so the build can tell, and running costs nothing. */
+/**
+ * Finds the source location of each log message at build time. Messages are constant strings, so
+ * the server needs no stack trace to log its caller.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 const CALL = /(?<!#)\b(?:debug|info|warn|error|fatal)\(/g;
 const NOTICE = /\bmessage:\s*"((?:[^"\\]|\\.)*)"/g;
 
-/** `{ message: "root/file.ts:line" }` of the files below `src`; the first place counts. */
+/** Maps each message to its first location below `src`, such as `raft/log.ts:12`. */
 export function logCallers(root, files) {
   const callers = {};
   for (const file of files) {
@@ -22,11 +25,11 @@ export function logCallers(root, files) {
   return callers;
 }
 
-/** Texts in double quotes among the arguments of a call, without those inside of objects and other calls. */
+/** The double-quoted strings among a call's arguments, except in nested objects and calls. */
 function ownTexts(text, from) {
   const found = [];
   let depth = 0;
-  /** The text before goes on in the next one. */
+  /** Whether the next string continues the previous one. */
   let joined = false;
   for (let at = from; at < text.length && depth >= 0; at += 1) {
     const char = text[at];

@@ -1,6 +1,6 @@
 /**
- * Loaded before a member (`--import`), puts its clock on the wall PICTURE_CLOCK ms ahead: pictures show the same day and hour whenever they are taken. What decides in a
- * member is monotonic, and stays as it is.
+ * Preloaded into a member with `--import`. Moves the wall clock forward by PICTURE_CLOCK ms, so
+ * that screenshots always show the same date and time. The monotonic clock is unchanged.
  */
 const Real = Date;
 const ahead = Number(process.env.PICTURE_CLOCK);

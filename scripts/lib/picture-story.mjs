@@ -1,4 +1,4 @@
-/** Some minutes in the life of a shop's store, for the pictures of the console. */
+/** A few minutes of an online shop's workload, for the console's screenshots. */
 
 const STEPS = 14;
 const CARTS = 24_000;
@@ -7,7 +7,10 @@ const AT_ONCE = 60;
 
 const json = (value) => JSON.stringify(value, null, 2);
 
-/** First gives the number of its steps, then goes on by one at each call, and gives in the end what the pictures refer to. */
+/**
+ * Yields the number of steps, then performs one step per call. Returns the values that the
+ * screenshots refer to.
+ */
 export async function* tell(client) {
   yield STEPS;
   await settings(client);
@@ -87,7 +90,7 @@ async function traffic(client, step) {
   }
 }
 
-/** As lock and election do it: a key below the name, which ends with its lease's id. */
+/** Creates a key as locks and elections do: below the name, and ending in the lease ID. */
 async function claim(client, name, who) {
   const lease = await client.lease({ ttlSeconds: 600 });
   await client.put(`${name}/${BigInt(lease.id).toString(16)}`, who, { lease: lease.id });

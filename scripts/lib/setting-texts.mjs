@@ -1,12 +1,13 @@
 /**
- * What an editor shows of a setting in the config of `startEtcd`. The type is made from the table of settings, and a type that is made has no comments: so the
- * declarations that users get spell it out, with the texts that `--help` has.
+ * Adds each setting's `--help` text to the published type of `startEtcd`'s configuration, so that
+ * editors show it. In the source that type is derived from the settings table, and a derived type
+ * cannot have comments.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 
-/** `built` holds what the compiler made. */
+/** `built` is the compiler's output directory. */
 export function writeSettingTexts(built) {
   const { buildSync } = createRequire(import.meta.url)("esbuild");
   const options = { entryPoints: [join(built, "config/settings.js")], bundle: true, platform: "node", format: "cjs", write: false };

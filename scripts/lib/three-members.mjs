@@ -1,6 +1,7 @@
 /**
- * `node three-members.mjs SERVER FLAGS`: the member that FLAGS describe, and two more that make a cluster of three with it, as one process group. Ports of the
- * two are chosen by the system at the first start and kept beside the data directory. Ends as the first member ends.
+ * `node three-members.mjs SERVER FLAGS` starts the member that FLAGS describe and two more, as one
+ * cluster and one process group. The two get free ports at the first start, which are saved beside
+ * the data directory. Exits with the first member's status.
  */
 import { spawn } from "node:child_process";
 import { openSync, readFileSync, writeFileSync } from "node:fs";
@@ -8,7 +9,7 @@ import { createServer } from "node:net";
 
 const [server, ...flags] = process.argv.slice(2);
 
-/** Takes a flag and its value out of the list. */
+/** Removes a flag and its value from the list. */
 function take(name) {
   const at = flags.indexOf(name);
   return at < 0 ? undefined : flags.splice(at, 2)[1];
@@ -64,7 +65,7 @@ const children = others.map((other) => {
     "--initial-advertise-peer-urls",
     own,
   ];
-  // The two have the first one's settings, but their own places.
+  // The other two use the first member's settings, with their own directories and ports.
   const shared = withoutPlaces(flags);
   const words = [server, "--name", other.name, "--data-dir", `${directory}.${other.name}`, ...urls, ...common, ...shared];
   return spawn(process.execPath, words, { stdio: ["ignore", log, log] });

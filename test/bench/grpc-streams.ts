@@ -1,7 +1,7 @@
 /**
  * What open gRPC streams cost: many connections with several watch streams each, opened, used once, closed, and all of that again.
  *
- *   npm run bench:grpc [-- --against /path/to/etcd] [--connections N] [--streams N] [--rounds N] [--port P]
+ *   npm run bench -- streams [--against /path/to/etcd] [--connections N] [--streams N] [--rounds N] [--port P]
  *
  * Prints resident memory per stream. Fails when the server still counts a watcher or stream after the close, when an event is lost, or when memory after the
  * close grows from round to round. Closes with `N passed, N failed`.
@@ -149,7 +149,7 @@ function mib(bytes: number): string {
 }
 
 if (options.server === undefined) {
-  console.error("npm run bench:grpc");
+  console.error("npm run bench -- streams");
   process.exit(2);
 }
 await measure(holdfastKind(options.server), Number(options.port));

@@ -3,7 +3,7 @@
  * beside the server; it runs in this process, each server in a process of its own.
  * - `stub`: the skin and its transport over services that answer from nothing; `stub-node`: the same over node:http2.
  * - `holdfast`: a whole member. - `etcd`: the real one, if HOLDFAST_ORACLE_ETCD names it.
- * Run: node --import tsx test/bench/grpc.bench.ts [seconds] [server,...] ; with SERVER_ARGS="--cpu-prof --cpu-prof-dir=..." to profile the server.
+ * Run: npm run bench -- http2 [seconds] [server,...] ; with SERVER_ARGS="--cpu-prof --cpu-prof-dir=..." to profile the server.
  */
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -1,6 +1,6 @@
 /**
  * What the peer transport carries between two members of one process over loopback sockets, and what a state snapshot costs from store to
- * store. Both ends share one thread, so a member of its own does better. Run with `npx tsx test/bench/peer.bench.ts`; one line per case.
+ * store. Both ends share one thread, so a member of its own does better. Run with `npm run bench -- peer`; one line per case.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

@@ -53,11 +53,6 @@ describe("the client without Node", () => {
     ).toEqual([]);
   });
 
-  it("has the types of the web", async () => {
-    const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
-    await expect(run(process.execPath, [tsc, "-p", join(ROOT, "tsconfig.client.json"), "--noEmit"])).resolves.toMatchObject({ stdout: "" });
-  }, 90_000);
-
   it("works where neither Buffer nor process is there", async () => {
     await using etcd = await startTestEtcd({ listen: true });
     const program = await programOf("test/client/portable-child.ts");

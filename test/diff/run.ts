@@ -1,7 +1,7 @@
 /**
  * The differential run: the same random requests to this server and to a real etcd, complete answers compared.
  *
- *   npm run diff -- --against /path/to/etcd [--over json|grpc|both] [--requests N] [--seed S] [--keep-going N] [--port P]
+ *   npm run suite -- diff --against /path/to/etcd [--over json|grpc|both] [--requests N] [--seed S] [--keep-going N] [--port P]
  *
  * Over gRPC the requests are the same messages, some of them altered byte by byte, and headers, trailers and encoding are compared too. With `both`, a second
  * server of our own gets the same over JSON, and must answer what the first answers over gRPC.
@@ -42,7 +42,7 @@ const CONTEXT = 4;
 const CATCH_UP_MS = 500;
 
 if (options.against === undefined || !["json", "grpc", "both"].includes(options.over)) {
-  console.error("npm run diff -- --against /path/to/etcd [--over json|grpc|both]");
+  console.error("npm run suite -- diff --against /path/to/etcd [--over json|grpc|both]");
   process.exit(2);
 }
 

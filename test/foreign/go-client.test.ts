@@ -1,6 +1,6 @@
 /**
  * etcd's own Go client against a whole member: the program in go-client/ says PASS for each thing that programs do with etcd. What takes long is left out without
- * HOLDFAST_TESTS=full; `npm run foreign` runs all of it, against a real etcd too.
+ * HOLDFAST_TESTS=full; `npm run suite -- foreign` runs all of it, against a real etcd too.
  */
 import { expect } from "vitest";
 import { testMember } from "../serving/grpc/member.ts";
@@ -15,7 +15,7 @@ inFull(
   async () => {
     const found = goProgram({ download: false });
     if ("missing" in found) {
-      console.log(`the Go client is not tried: ${found.missing} (npm run foreign would fetch them)`);
+      console.log(`the Go client is not tried: ${found.missing} (npm run suite -- foreign would fetch them)`);
       return;
     }
     await using member = await testMember(PORT);

@@ -28,7 +28,7 @@ inFull(
   async () => {
     const found = goProgram({ download: false, name: "go-node" });
     if ("missing" in found) {
-      console.log(`Go and Node do not contend: ${found.missing} (npm run foreign would fetch them)`);
+      console.log(`Go and Node do not contend: ${found.missing} (npm run suite -- foreign would fetch them)`);
       return;
     }
     await using cluster = await startTestCluster({ listen: true });

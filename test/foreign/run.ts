@@ -1,7 +1,7 @@
 /**
  * Clients made by others, against this server and against a real etcd.
  *
- *   npm run foreign [-- --against /path/to/etcd] [--only check|sequences|load|failover] [--callers N] [--numbers N] [--at-once N] [--seconds N] [--port P]
+ *   npm run suite -- foreign [--against /path/to/etcd] [--only check|sequences|load|failover] [--callers N] [--numbers N] [--at-once N] [--seconds N] [--port P]
  *
  * - `check`: everything that etcd's Go client can do, PASS or FAIL for each.
  * - `sequences`: callers draw numbers by STM and by Mutex; with `--against`, both servers in turns, and how their times compare.
@@ -33,7 +33,7 @@ const { values: options } = parseArgs({
 });
 
 if (options.server === undefined) {
-  console.error("npm run foreign");
+  console.error("npm run suite -- foreign");
   process.exit(2);
 }
 const KINDS: readonly ServerKind[] = [holdfastKind(options.server), ...(options.against === undefined ? [] : [etcdKind(options.against)])];

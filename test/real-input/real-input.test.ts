@@ -7,7 +7,7 @@ import { type EtcdServer, startEtcd } from "../../src/index.ts";
 import { checkRealInput, findRealFiles } from "./check.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-/** All of them: `npm run real-input`. */
+/** All of them: `npm run suite -- real-input`. */
 const FILES = 300;
 
 let directory: string;

@@ -1,4 +1,4 @@
-/** A fixed dozen of the generated histories (docs/internals/testing.md). `npm run histories` runs any number. */
+/** A fixed dozen of the generated histories (docs/internals/testing.md). `npm run suite -- histories` runs any number. */
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../../support/etcd-versions.ts";

@@ -1,4 +1,4 @@
-/** `npm run bench:console`: how fast the console is on a member with a million keys, and what those who browse cost everybody else. */
+/** `npm run bench -- console`: how fast the console is on a member with a million keys, and what those who browse cost everybody else. */
 
 import { parseArgs } from "node:util";
 import type { Browser } from "playwright-core";
@@ -107,7 +107,7 @@ async function moving(browser: Browser, url: string, tell: (what: string, value:
 }
 
 if (CHROMIUM === undefined) {
-  console.error("bench:console needs a chromium on the PATH, or named by CHROMIUM");
+  console.error("This benchmark needs a chromium on the PATH, or named by CHROMIUM");
   process.exit(2);
 }
 

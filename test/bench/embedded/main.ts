@@ -1,5 +1,5 @@
 /**
- * `npm run bench:embedded -- --against /path/to/etcd`: what a program gets that has its member inside, next to what a Go program gets from a real etcd over gRPC.
+ * `npm run bench -- embedded --against /path/to/etcd`: what a program gets that has its member inside, next to what a Go program gets from a real etcd over gRPC.
  * Both write durably to the same disk, in turns, and are measured after as much time under the same load, since JavaScript is compiled while it runs; ratios are of medians. `--directory` chooses the disk: one in memory leaves the waiting for disks out.
  */
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** `npm run bench`: see options.ts for what can be chosen. Ends by itself. */
+/** `npm run bench -- load`: see options.ts for what can be chosen. Ends by itself. */
 
 import { etcdBenchmark } from "./etcd-benchmark.ts";
 import { kubernetes } from "./kubernetes.ts";

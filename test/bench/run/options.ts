@@ -45,7 +45,7 @@ export interface BenchOptions {
   readonly nodeFlags: readonly string[];
 }
 
-export const USAGE = `npm run bench -- [options]
+export const USAGE = `npm run bench -- load [options]
   --against PATH      an etcd binary: every measurement is made on it, too, in turns, and ratios are printed
   --only A,B          suites: ${SUITES.join(", ")} (without: ${USUAL.join(", ")})
   --operations A,B    of ${OPERATIONS.join(", ")}

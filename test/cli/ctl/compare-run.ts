@@ -2,7 +2,7 @@
  * One script of all families of commands by several client tools, each against this server and against a real etcd: what a tool says must not depend on whose
  * server it talks to.
  *
- *   npm run compare-ctl -- --against /path/to/etcd [--etcdctl /path/to/etcdctl]... [--port P]
+ *   npm run suite -- compare-ctl --against /path/to/etcd [--etcdctl /path/to/etcdctl]... [--port P]
  *
  * The tools are holdfastctl, the `etcdctl` of the system (Debian's package etcd-client) and those named. What is missing is skipped, and said so. Prints each
  * difference and closes with `N passed, N failed`, counting commands.
@@ -26,7 +26,7 @@ const { values: options } = parseArgs({
 });
 
 if (options.server === undefined) {
-  console.error("npm run compare-ctl -- --against /path/to/etcd");
+  console.error("npm run suite -- compare-ctl --against /path/to/etcd");
   process.exit(2);
 }
 if (options.against === undefined || !existsSync(options.against)) {

@@ -1,5 +1,5 @@
 /**
- * `npm run explore`: searches every scenario with the real Raft core, then with each fault that it
+ * `npm run suite -- explore`: searches every scenario with the real Raft core, then with each fault that it
  * must find.
  */
 import { parseArgs } from "node:util";

@@ -1,4 +1,4 @@
-/** `npm run histories`: ages etcd clusters by seed and checks their takeover. The last line is `N passed, N failed`. */
+/** `npm run suite -- histories`: ages etcd clusters by seed and checks their takeover. The last line is `N passed, N failed`. */
 import { parseArgs } from "node:util";
 import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../../../support/etcd-versions.ts";
 import { holdfastKind } from "../../../support/server-process.ts";
@@ -6,7 +6,7 @@ import { PORTS } from "./cluster.ts";
 import { runHistory } from "./history.ts";
 import { Programs } from "./programs.ts";
 
-const USAGE = `npm run histories -- [options]
+const USAGE = `npm run suite -- histories [options]
   --seed N        the first seed (default 1)
   --count N       how many seeds (default 12)
   --jobs N        how many histories run concurrently (default 2)

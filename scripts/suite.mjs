@@ -1,0 +1,56 @@
+/**
+ * `npm run suite -- <name> [options]` runs a test suite that is too long for `npm test`. Without a
+ * name it lists them. docs/internals/testing.md describes each.
+ */
+import { spawnSync } from "node:child_process";
+import { chooseProgram, runBuilt, typescript } from "./lib/programs.mjs";
+import { prepareModules, ROOT, SERVER } from "./lib/setup.mjs";
+
+const server = ["--server", SERVER];
+
+const { args, options, isolated } = chooseProgram("suite", {
+  explore: {
+    about: "visits every state of small Raft clusters, within bounds",
+    args: typescript("test/raft/explorer/main.ts"),
+  },
+  recipes: {
+    about: "runs locks, elections and queues under simulated faults",
+    args: typescript("test/client/concurrency/main.ts"),
+  },
+  "real-input": {
+    about: "stores the manifests and READMEs of node_modules, and reads them back",
+    args: typescript("test/real-input/main.ts", SERVER, ROOT),
+  },
+  foreign: {
+    about: "runs etcd's Go client and npm's etcd3 against holdfast",
+    args: typescript("test/foreign/run.ts", ...server),
+  },
+  diff: {
+    about: "compares the responses of holdfast and etcd to random requests",
+    args: typescript("test/diff/run.ts"),
+  },
+  "compare-ctl": {
+    about: "compares holdfastctl with etcdctl, on both servers",
+    args: typescript("test/cli/ctl/compare-run.ts", ...server),
+  },
+  histories: {
+    about: "takes over etcd data directories with generated histories",
+    args: typescript("test/backup/takeover/aged/main.ts", ...server),
+  },
+  kubeadm: {
+    about: "follows docs/guides/replacing-etcd.md on a kubeadm cluster; needs root",
+    args: typescript("test/backup/takeover/kubeadm/main.ts"),
+    isolated: true,
+  },
+});
+
+if (isolated) {
+  prepareModules();
+  // The suite gets its own network, and all its processes end with it.
+  const namespaces = ["--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
+  const { status, error } = spawnSync("unshare", [...namespaces, process.execPath, ...args, ...options], { stdio: "inherit" });
+  if (error !== undefined) throw error;
+  process.exitCode = status ?? 1;
+} else {
+  await runBuilt([...args, ...options]);
+}
