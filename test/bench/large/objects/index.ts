@@ -145,7 +145,8 @@ function idsOf(pod: number, write: number): Record<Scope, number> {
 /** About 10 KB. Version 0 is starting, later ones run. Keys are distinct for 14 million pods. */
 export function pod(number: number, version: number): KubernetesObject {
   const ids = idsOf(number, 0);
-  return (PODS[ids.workload % PODS.length]?.[Math.min(version, 1)] as Template).render(ids, version);
+  const stages = PODS[ids.workload % PODS.length] as Template[];
+  return (stages[Math.min(version, 1)] as Template).render(ids, version);
 }
 
 /** About 500 bytes. */
