@@ -57,12 +57,14 @@ interface Import {
   /** A package, a `node:` module, or a path from the repository's root. */
   readonly target: string;
   readonly typesOnly: boolean;
+  /** The target is evaluated before this file: neither `import type` nor `import()`. */
+  readonly eager: boolean;
 }
 
 function importsOf(path: string): Import[] {
   const found: Import[] = [];
-  const add = (raw: string, typesOnly: boolean): void => {
-    found.push({ from: path, target: raw.startsWith(".") ? posix.join(dirname(path), raw) : raw, typesOnly });
+  const add = (raw: string, typesOnly: boolean, eager: boolean): void => {
+    found.push({ from: path, target: raw.startsWith(".") ? posix.join(dirname(path), raw) : raw, typesOnly, eager });
   };
   const text = textOf(path).replace(/\/\*[\s\S]*?\*\/|^\s*\/\/.*$/gm, "");
   for (const [, keyword = "", clause = "", raw = ""] of text.matchAll(/^(import|export)\b([^;"'`=()]*?)\bfrom\s+"([^"]+)"/gm)) {
@@ -73,11 +75,13 @@ function importsOf(path: string): Import[] {
       .filter(Boolean);
     const allTypes =
       names !== undefined && !/^[\s\w*]*,/.test(clause) && names.length > 0 && names.every((name) => name.startsWith("type "));
-    add(raw, /^\s*type\b/.test(clause) || (keyword !== "" && allTypes));
+    // `import { type A }` still loads its module. Only `import type` is erased.
+    const erased = /^\s*type\b/.test(clause);
+    add(raw, erased || (keyword !== "" && allTypes), !erased);
   }
-  for (const [, raw = ""] of text.matchAll(/^import\s+"([^"]+)"/gm)) add(raw, false);
-  for (const [, raw = ""] of text.matchAll(/\bimport\(\s*"([^"]+)"\s*\)/g)) add(raw, false);
-  for (const [, raw = ""] of text.matchAll(/\brequirePackage\(\s*"([^"]+)"\s*\)/g)) add(raw, false);
+  for (const [, raw = ""] of text.matchAll(/^import\s+"([^"]+)"/gm)) add(raw, false, true);
+  for (const [, raw = ""] of text.matchAll(/\bimport\(\s*"([^"]+)"\s*\)/g)) add(raw, false, false);
+  for (const [, raw = ""] of text.matchAll(/\brequirePackage\(\s*"([^"]+)"\s*\)/g)) add(raw, false, false);
   return found;
 }
 
@@ -246,6 +250,20 @@ describe("imports", () => {
     });
     expect(wrong.map(describeImport)).toEqual([]);
     expect(new Set(code.map(rootOf).filter((root) => TABLE[root] === undefined))).toEqual(new Set());
+  });
+
+  it("form no cycle at run time", () => {
+    const cycles: string[] = [];
+    const finished = new Set<string>();
+    const visit = (path: string, importers: readonly string[]): void => {
+      if (importers.includes(path)) cycles.push([...importers.slice(importers.indexOf(path)), path].join(" > "));
+      else if (!finished.has(path)) {
+        for (const { from, target, eager } of imports) if (eager && from === path) visit(target, [...importers, path]);
+        finished.add(path);
+      }
+    };
+    for (const path of code) visit(path, []);
+    expect(cycles).toEqual([]);
   });
 
   it("take packages only where they belong", () => {

@@ -1,5 +1,6 @@
 /** Man pages and completions of the three programs, as JSON on stdout: from the table of settings and from the tools' commands, so that they say what the programs say. */
-import { type Command, localFlags, nameOf, type Tool } from "../../src/cli/cobra/command.ts";
+import type { Command, Tool } from "../../src/cli/cobra/command.ts";
+import { localFlags, nameOf } from "../../src/cli/cobra/command-info.ts";
 import { completionScript } from "../../src/cli/cobra/completion.ts";
 import type { FlagSpec } from "../../src/cli/cobra/flags.ts";
 import { ctlTool } from "../../src/cli/ctl/tool.ts";

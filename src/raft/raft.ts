@@ -271,7 +271,7 @@ export class Raft {
           case "heartbeat-response":
             return this.#handleHeartbeatResponse(message, peer);
           case "read-index-request":
-            this.#addRead(message.from, message.context, this.isConfirmedBy(message.from, message.term));
+            this.#addRead(message.from, message.context, this.#isConfirmedBy(message.from, message.term));
             return "ok";
           case "transfer-leader":
             this.#startTransfer(message.transferee);
@@ -1328,7 +1328,7 @@ export class Raft {
    * the read began, neither member was in a later term. If the two are a quorum, no later leader
    * can have been elected by then (docs/internals/adr/0009-linearizable-reads.md).
    */
-  isConfirmedBy(peer: MemberId, term: Term): boolean {
+  #isConfirmedBy(peer: MemberId, term: Term): boolean {
     return this.role === "leader" && term === this.term && !this.#resigning && this.#ownTermCommitted && this.tracker.isQuorumWith(peer);
   }
 

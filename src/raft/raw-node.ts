@@ -88,8 +88,6 @@ export interface RaftNode {
   readIndex(context: bigint): void;
   /** The applied state may serve a linearizable read now, without {@link readIndex}. */
   readonly readsLocally: boolean;
-  /** Whether a ReadIndex request from `peer` in `term` confirms this leader by itself. */
-  isConfirmedBy(peer: MemberId, term: Term): boolean;
   /**
    * Ignored when `to` is this leader, a learner or unknown. `status().transferee` shows a transfer
    * in progress.
@@ -215,10 +213,6 @@ export class RawNode implements RaftNode {
 
   get readsLocally(): boolean {
     return this.#raft.readsLocally;
-  }
-
-  isConfirmedBy(peer: MemberId, term: Term): boolean {
-    return this.#raft.isConfirmedBy(peer, term);
   }
 
   transferLeader(to: MemberId): void {

@@ -206,15 +206,20 @@ export const PROBES: readonly Probe[] = [
   {
     name: "who passes a question on confirms the leader of its own term, and only where the two are a quorum (BR13)",
     run() {
-      const three = makeHand();
+      const isConfirmed = (hand: Hand, term: number): boolean => {
+        hand.node.step({ type: "read-index-request", from: id(2), to: id(1), term, context: 7n });
+        return only(hand.work(), "read-index-response").length > 0;
+      };
+      const three = makeHand({ term: 2 });
       lead(three);
       const { term } = three.node;
-      expectThat(three.node.isConfirmedBy(id(2), term), "two of three are enough");
-      expectThat(!three.node.isConfirmedBy(id(2), term + 1), "whoever is in a later term may follow somebody else");
+      expectThat(isConfirmed(three, term), "two of three are enough");
+      expectThat(!isConfirmed(three, term - 1), "a request of an earlier term needs a heartbeat round");
+      expectThat(!isConfirmed(three, term + 1), "a member in a later term may follow another leader");
       const five = makeHand({ voters: 5 });
       lead(five, 5);
-      expectThat(!five.node.isConfirmedBy(id(2), five.node.term), "the three others may have elected somebody else");
-      expectThat(!makeHand({ term }).node.isConfirmedBy(id(2), term), "nobody confirms one that does not lead");
+      expectThat(!isConfirmed(five, five.node.term), "the three others may have elected another leader");
+      expectThat(!isConfirmed(makeHand({ term }), term), "a follower confirms no read");
     },
   },
   {

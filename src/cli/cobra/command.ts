@@ -1,6 +1,7 @@
 /**
  * A command tree and its dispatch. Commands match by unique prefix, and flags may appear anywhere.
  */
+import { HELP_FLAG, localFlags, nameOf, pathText } from "./command-info.ts";
 import { FlagError, FlagSet, type FlagSpec } from "./flags.ts";
 import { helpText, usageText } from "./usage.ts";
 
@@ -65,15 +66,6 @@ export interface Output {
 /** A command and those above it, the root first. */
 export type Path<Context> = readonly [Tool<Context>, ...Command<Context>[]];
 
-export function nameOf(command: { readonly use: string }): string {
-  return command.use.split(" ", 1)[0] as string;
-}
-
-export function pathText<Context>(path: readonly Command<Context>[]): string {
-  return path.map(nameOf).join(" ");
-}
-
-const HELP_FLAG = "help";
 const NAMES_MISSING_DISTANCE = 2;
 
 /** Runs one line; returns the status. Errors that are no ExitError are the caller's. */
@@ -126,11 +118,6 @@ export function flagsOf<Context>(path: readonly Command<Context>[]): FlagSpec[] 
   const command = path.at(-1) as Command<Context>;
   const inherited = path.slice(0, -1).flatMap((above) => above.persistentFlags ?? []);
   return [...localFlags(command), ...inherited];
-}
-
-export function localFlags<Context>(command: Command<Context>): FlagSpec[] {
-  const help: FlagSpec = { name: HELP_FLAG, short: "h", kind: "bool", help: `help for ${nameOf(command)}` };
-  return [...(command.flags ?? []), ...(command.persistentFlags ?? []), help];
 }
 
 /** Walks down as far as the words name commands; `rest` are the words without those names. */

@@ -1,5 +1,6 @@
 /** Shell scripts that complete the names of commands and flags. */
-import { type Command, localFlags, nameOf } from "./command.ts";
+import type { Command } from "./command.ts";
+import { localFlags, nameOf } from "./command-info.ts";
 
 const SHELLS = ["bash", "zsh", "fish", "powershell"] as const;
 type Shell = (typeof SHELLS)[number];

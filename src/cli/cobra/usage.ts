@@ -1,5 +1,6 @@
 /** The help and usage texts. */
-import { type Command, localFlags, nameOf, type Path, pathText, type Tool } from "./command.ts";
+import type { Command, Path, Tool } from "./command.ts";
+import { localFlags, nameOf, pathText } from "./command-info.ts";
 import type { FlagSpec } from "./flags.ts";
 
 const NAME_WIDTH_MIN = 11;

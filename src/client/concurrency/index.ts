@@ -8,17 +8,16 @@ export type { DoubleBarrier } from "./double-barrier.ts";
 export {
   type Election,
   type Leader,
-  type LeaderContext,
-  type LeaderOptions,
   type Leadership,
   leaderOf,
   observeLeader,
-  runWhileLeader,
 } from "./election.ts";
 export { BarrierHeldError, LockLostError, StmConflictError, TooManyClientsError } from "./errors.ts";
-export { type HeldLock, type LockContext, type Mutex, withLock } from "./mutex.ts";
+export type { HeldLock, LockContext, Mutex } from "./mutex.ts";
 export { PriorityQueue, Queue, type QueueItem, type QueueOptions } from "./queue.ts";
 export { type Provider, type RegisterOptions, type Registration, ServiceRegistry, type ServiceView } from "./registry.ts";
+export { type LeaderContext, type LeaderOptions, runWhileLeader } from "./run-while-leader.ts";
 export type { RwMutex } from "./rw-mutex.ts";
 export { openSession, type Session, type SessionOptions, type WaitOptions } from "./session.ts";
 export { type Isolation, type StmOptions, type StmResult, stm, type Transaction } from "./stm.ts";
+export { withLock } from "./with-lock.ts";

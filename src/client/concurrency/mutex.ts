@@ -3,12 +3,11 @@
  * programs and with the Lock service.
  */
 import { rpcError } from "../../api/index.ts";
-import type { EtcdClient } from "../client.ts";
-import { type CallOptions, linked } from "../deadline.ts";
+import { linked } from "../deadline.ts";
 import type { Op, TxnBuilder } from "../txn.ts";
 import { type Claim, type ClaimOptions, claim, isSessionKey, tryClaim } from "./claim.ts";
 import { LockLostError } from "./errors.ts";
-import { openSession, type Session, type SessionOptions, type WaitOptions } from "./session.ts";
+import type { Session, WaitOptions } from "./session.ts";
 
 /** The context passed to code that holds a lock. */
 export interface LockContext<V = string, K = string> {
@@ -167,25 +166,5 @@ export class HeldLock<V = string, K = string> {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release();
-  }
-}
-
-/**
- * Runs `fn` while holding the lock `name`, using a new session: see {@link Mutex.run}. If you lock
- * often, open one session and use `session.withLock` to avoid granting a lease each time.
- */
-export async function withLock<V, K, T>(
-  client: EtcdClient<V, K>,
-  name: string,
-  fn: (lock: LockContext<V, K>) => Promise<T> | T,
-  options: WaitOptions & Pick<SessionOptions, "ttlSeconds"> = {},
-): Promise<T> {
-  const { ttlSeconds, ...wait } = options;
-  const opening: CallOptions & SessionOptions = { ...wait, ...(ttlSeconds === undefined ? {} : { ttlSeconds }) };
-  const session = await openSession(client, opening);
-  try {
-    return await session.withLock(name, fn, wait);
-  } finally {
-    await session.end();
   }
 }

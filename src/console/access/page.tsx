@@ -2,19 +2,16 @@
  * The Access page: the current user's permissions, a permission check for any key and, for root,
  * all users and roles.
  */
-import type { VNode } from "preact";
 import { useState } from "preact/hooks";
-import { type ByteText, fromBase64, isRangeOfPrefix } from "../bytes/byte-text.ts";
 import type { AccessAnswer } from "../contract.ts";
-import { addressOf } from "../member/address.ts";
 import { useAnswer } from "../member/polling.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
-import { KeyName } from "../parts/key-name.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 import { PermissionCheck } from "./permission-check.tsx";
+import { Ranges } from "./ranges.tsx";
 import { EnableAuth } from "./user-dialogs.tsx";
 import { UsersAndRoles } from "./users-and-roles.tsx";
 
@@ -64,64 +61,6 @@ function Own({ access }: { readonly access: AccessAnswer }) {
       <h1>{texts.signedInAs(access.user)}</h1>
       {access.isRoot ? <p>{texts.fullAccess}</p> : <Ranges ranges={access.ranges} />}
       {!access.isRoot && access.ranges.length === 0 && <p>{texts.noAccess}</p>}
-    </>
-  );
-}
-
-type Range = AccessAnswer["ranges"][number];
-
-interface RangesProps {
-  readonly ranges: readonly Range[];
-  /** Rendered instead of the role name. */
-  readonly beside?: (range: Range) => VNode;
-}
-
-export function Ranges({ ranges, beside }: RangesProps) {
-  return (
-    <ul class="plain">
-      {ranges.map((range) => {
-        const key = fromBase64(range.key);
-        return (
-          <li key={`${range.role} ${range.type} ${range.key} ${range.rangeEnd}`}>
-            {texts.permissionTypes[range.type]} <RangeName from={key} end={fromBase64(range.rangeEnd)} />{" "}
-            {beside === undefined ? <span class="muted">{texts.throughRole(range.role)}</span> : beside(range)}
-          </li>
-        );
-      })}
-    </ul>
-  );
-}
-
-/** Describes a key range as a single key, a prefix, or a start key with an optional end. */
-function RangeName({ from, end }: { readonly from: ByteText; readonly end: ByteText }) {
-  const name = (
-    <a
-      class="name"
-      href={addressOf(
-        end === "" ? { page: "keys", prefix: "", key: from } : { page: "keys", prefix: isRangeOfPrefix(from, end) ? from : "" },
-      )}
-    >
-      <KeyName bytes={from} />
-    </a>
-  );
-  if (end === "") return <>{name}</>;
-  if (end === "\0" && (from === "\0" || from === "")) return <>{texts.everyKey}</>;
-  if (isRangeOfPrefix(from, end)) {
-    return (
-      <>
-        {texts.allBelow} {name}
-      </>
-    );
-  }
-  return (
-    <>
-      {texts.keysFrom} {name}
-      {end !== "\0" && (
-        <>
-          {" "}
-          {texts.upToKey} <KeyName bytes={end} />
-        </>
-      )}
     </>
   );
 }

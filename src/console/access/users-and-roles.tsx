@@ -7,7 +7,7 @@ import { useFresh } from "../member/polling.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
-import { Ranges } from "./page.tsx";
+import { Ranges } from "./ranges.tsx";
 import { AddRole, DeleteNamed, GrantPermission, RevokePermission } from "./role-dialogs.tsx";
 import { AddUser, ChangePassword, ChooseRoles, DisableAuth } from "./user-dialogs.tsx";
 

@@ -1,0 +1,121 @@
+/** Campaigns in a session of its own, and runs a function while this process leads. */
+
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import type { EtcdClient } from "../client.ts";
+import type { ValueInput } from "../coding.ts";
+import { linked, pause } from "../deadline.ts";
+import { canceledError } from "../errors.ts";
+import type { TxnBuilder } from "../txn.ts";
+import { LockLostError } from "./errors.ts";
+import { revokePreviousInstance } from "./previous-instance.ts";
+import { openSession } from "./session.ts";
+
+export interface LeaderContext<V = string, K = string> {
+  /** See `LockContext.token`. */
+  readonly token: number;
+  /**
+   * Aborted when the leadership may have been lost or the caller's signal is aborted. Stop working
+   * when it fires.
+   */
+  readonly signal: AbortSignal;
+  /** A transaction that runs only while the leadership lasts. */
+  readonly txn: () => TxnBuilder<V, K>;
+  readonly proclaim: (value: ValueInput<V>) => Promise<void>;
+}
+
+export interface LeaderOptions<V> {
+  /** The session's TTL: how long other candidates wait if this process dies. Default 15. */
+  readonly ttlSeconds?: number | undefined;
+  /** The candidate's value. Default: empty. */
+  readonly value?: ValueInput<V> | undefined;
+  /**
+   * An identity that is stable across restarts, such as the member, host or pod name. A candidacy
+   * left over from before a restart then ends immediately instead of after the TTL. It must be
+   * unique among running processes: a later process ends the leadership of an earlier one with the
+   * same identity.
+   */
+  readonly identity?: string | undefined;
+  /** Withdraws the candidacy or, while leading, signals `fn` to stop and resigns. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+const CAMPAIGN_PAUSE_MS = 500;
+/** Shorter than the session default, so that failover does not take a minute. */
+const LEADER_TTL_SECONDS = 15;
+
+/**
+ * Runs `fn` whenever this process is the leader, and campaigns again if the leadership is lost.
+ *
+ * If `fn` returns or throws while still leader, the process resigns and the promise settles with
+ * that result. It rejects with `canceled` if the signal is aborted. `fn` never runs concurrently
+ * with itself: after a loss, its signal is aborted and the next campaign waits for it to finish.
+ */
+export async function runWhileLeader<V, K, T>(
+  client: EtcdClient<V, K>,
+  name: string,
+  fn: (leader: LeaderContext<V, K>) => Promise<T> | T,
+  options: LeaderOptions<V> = {},
+): Promise<T> {
+  const { signal } = options;
+  const throwIfAborted = (): void => {
+    if (signal?.aborted === true) throw canceledError(signal);
+  };
+  for (;;) {
+    throwIfAborted();
+    try {
+      return await lead(client, name, fn, options);
+    } catch (error) {
+      if (error instanceof FnError) throw error.cause;
+      throwIfAborted();
+      if (client.closed || !mayRecover(error)) throw error;
+    }
+    await pause(client.clock, CAMPAIGN_PAUSE_MS, signal);
+  }
+}
+
+/**
+ * Whether the leadership was lost or the cluster was unavailable, so that campaigning again may
+ * work.
+ */
+function mayRecover(error: unknown): boolean {
+  if (!EtcdError.is(error)) return false;
+  if (error.reason === "lock-lost" || error.reason === "lease-lost" || error.reason === "lease-not-found") return true;
+  return error.grpcCode === GrpcCode.Unavailable || error.grpcCode === GrpcCode.DeadlineExceeded;
+}
+
+/** Distinguishes errors thrown by the application's function from errors of the election. */
+class FnError extends Error {}
+
+async function lead<V, K, T>(
+  client: EtcdClient<V, K>,
+  name: string,
+  fn: (leader: LeaderContext<V, K>) => Promise<T> | T,
+  options: LeaderOptions<V>,
+): Promise<T> {
+  const { value = new Uint8Array(0), identity, signal, ttlSeconds = LEADER_TTL_SECONDS } = options;
+  const session = await openSession(client, { signal, ttlSeconds });
+  try {
+    if (identity !== undefined) await revokePreviousInstance(session, name, identity, signal);
+    const leadership = await session.election(name).campaign(value, { signal });
+    const stop = linked(leadership.signal, signal);
+    try {
+      const result = await fn({
+        token: leadership.token,
+        signal: stop.signal,
+        txn: () => leadership.txn(),
+        proclaim: (next) => leadership.proclaim(next),
+      });
+      if (stop.signal.aborted) throw new LockLostError({ key: leadership.key });
+      return result;
+    } catch (error) {
+      // An error after the stop signal is just how `fn` stopped.
+      if (stop.signal.aborted) throw new LockLostError({ key: leadership.key }, { cause: error });
+      throw new FnError("", { cause: error });
+    } finally {
+      stop.done();
+      await leadership.resign();
+    }
+  } finally {
+    await session.end();
+  }
+}
