@@ -148,16 +148,18 @@ class HttpChannel implements Channel {
       if (context.timeoutMs !== undefined) headers["grpc-timeout"] = `${Math.max(1, Math.ceil(context.timeoutMs))}m`;
     }
     const call = { method: "POST", headers, body, signal, cache: "no-store" } as const;
+    // A concurrent call may set `#secure` while this one still uses the global `fetch`.
+    const own = this.#secure?.fetch ?? this.#options.fetch;
     try {
       // Look up the global `fetch` on each call, since the program may replace it.
-      return await (this.#secure?.fetch ?? this.#options.fetch ?? fetch)(this.#base + path, call);
+      return await (own ?? fetch)(this.#base + path, call);
     } catch (error) {
       const failure = this.#broken(error, signal);
-      if (!isCertificateRefused(failure) || this.#secure !== undefined || this.#options.fetch !== undefined || !hasHttps()) throw failure;
+      if (!isCertificateRefused(failure) || own !== undefined || !hasHttps()) throw failure;
     }
     // Node's `fetch` trusts only its bundled CAs and verifies by different rules. Nothing was sent,
     // so retry with our own TLS verification.
-    this.#secure = fetchOver({});
+    this.#secure ??= fetchOver({});
     try {
       return await this.#secure.fetch(this.#base + path, call);
     } catch (error) {

@@ -111,6 +111,13 @@ describe.each([
     expect(await narrow.get("a")).toBeUndefined();
   });
 
+  it("trusts the system's CAs in all of its concurrent first calls", async () => {
+    await using member = await secureMember({ certFile: chain, keyFile: leaf.keyPem });
+    systemTrusts(root.pem);
+    await using client = createClient({ endpoints: [member.url], transport: transport() });
+    expect(await Promise.all(["a", "b", "c"].map((key) => client.get(key)))).toEqual([undefined, undefined, undefined]);
+  });
+
   it("says nothing to a server whose certificate is not good", async () => {
     const heard: string[] = [];
     const server = createTlsServer({ cert: chain, key: leaf.keyPem, ALPNProtocols: ["h2", "http/1.1"] }, (socket) => {
