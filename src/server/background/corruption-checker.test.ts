@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import * as api from "../../api/index.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
-import { CorruptionChecker, type MemberHash } from "./corruption-checker.ts";
+import { CorruptionChecker, type CorruptionCheckerOptions, type MemberHash } from "./corruption-checker.ts";
 
 const OWN: MemberHash = { hash: 1, compactRevision: 3, hashRevision: 9, revision: 9 };
 
@@ -13,7 +13,7 @@ const OWN: MemberHash = { hash: 1, compactRevision: 3, hashRevision: 9, revision
 function stage(...odd: readonly number[]) {
   const alarms: MemberId[] = [];
   const answers = [...odd];
-  const checker = new CorruptionChecker({
+  const options: CorruptionCheckerOptions = {
     clock: { monotonicMs: () => 0, wallMs: () => 0, timer: () => ({ cancel: () => undefined }) },
     logger: silentLogger,
     memberId: 1n as MemberId,
@@ -32,8 +32,8 @@ function stage(...odd: readonly number[]) {
       return Promise.resolve(api.HashKVResponse.encode({ header, hash, compactRevision: 3, hashRevision: 9 }));
     },
     raiseAlarm: (member) => alarms.push(member),
-  });
-  return { checker, alarms };
+  };
+  return { checker: new CorruptionChecker(options), alarms, options };
 }
 
 it("a difference that is gone at the second look is none", async () => {
@@ -50,4 +50,29 @@ it("one that stays raises the alarm for the member that is alone with its hash",
     for (let round = 0; round < 2; round += 1) await checker[compare]();
     expect(new Set(alarms)).toEqual(new Set([3n]));
   }
+});
+
+const PASSED = "initial corruption checking passed; no corruption";
+const NOT_COMPARED = expect.stringContaining("compared no hashes");
+
+it.each<[string, (normal: CorruptionCheckerOptions) => Partial<CorruptionCheckerOptions>, unknown[]]>([
+  ["all peers agree", () => ({}), []],
+  [
+    "one peer agrees and one is down",
+    ({ ask }) => ({ ask: (to, ...rest) => (to === 2n ? ask(to, ...rest) : Promise.reject(new Error("down"))) }),
+    [],
+  ],
+  ["no peer responds", () => ({ ask: () => Promise.reject(new Error("down")) }), [NOT_COMPARED]],
+  [
+    "all peers have another compact revision",
+    () => ({ hashAt: () => Promise.resolve({ ...OWN, hash: 5, compactRevision: 4 }) }),
+    [NOT_COMPARED],
+  ],
+  ["the store has no keys", () => ({ hasKeys: () => false }), []],
+])("the initial check logs etcd's line, and warns if it compared nothing: %s", async (_, change, warnings) => {
+  const lines: string[] = [];
+  const log = (_fields: unknown, message: string): void => void lines.push(message);
+  const { options } = stage(OWN.hash);
+  await new CorruptionChecker({ ...options, ...change(options), logger: { ...silentLogger, info: log, warn: log } }).checkBeforeServing();
+  expect(lines.filter((line) => line.includes("initial corruption check")).slice(1)).toEqual([...warnings, PASSED]);
 });

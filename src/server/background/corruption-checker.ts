@@ -83,18 +83,28 @@ export class CorruptionChecker {
   }
 
   /**
-   * The initial corruption check. Peers that do not respond are skipped. @throws
-   * InconsistentDataError
+   * The initial corruption check. As in etcd, it passes unless a peer reports a different hash,
+   * because the first member of a restarting cluster has no peer to compare with.
+   * @throws InconsistentDataError
    */
   async checkBeforeServing(): Promise<void> {
     const { logger, memberId } = this.#options;
     logger.info({ "local-member-id": hexId(memberId) }, "starting initial corruption check");
-    // Without a key there is nothing to be wrong, and the hash says little: see above.
-    if (!this.#options.hasKeys()) return;
+    // The hash of a store without keys proves nothing: see above.
+    if (this.#options.hasKeys()) await this.#compareWithPeers();
+    logger.info({ "local-member-id": hexId(memberId) }, "initial corruption checking passed; no corruption");
+  }
+
+  async #compareWithPeers(): Promise<void> {
+    const { logger, memberId } = this.#options;
     const own = await this.#options.hashAt(0);
+    let matches = 0;
     let mismatches = 0;
     for (const [peer, hash] of await this.#hashesOfPeers(own.hashRevision)) {
-      if (hash.hash === own.hash) continue;
+      if (hash.hash === own.hash) {
+        matches += 1;
+        continue;
+      }
       const fields = this.#fields(peer, own, hash);
       if (hash.compactRevision === own.compactRevision) {
         mismatches += 1;
@@ -102,7 +112,11 @@ export class CorruptionChecker {
       } else logger.warn(fields, "found different compact revision values from remote peer");
     }
     if (mismatches > 0) throw new InconsistentDataError(memberId);
-    logger.info({ "local-member-id": hexId(memberId) }, "initial corruption checking passed; no corruption");
+    if (matches > 0) return;
+    logger.warn(
+      { "local-member-id": hexId(memberId), "requested-revision": own.hashRevision },
+      'initial corruption check compared no hashes, because no peer returned a comparable one; once the cluster is up, compare the members with "endpoint hashkv --cluster"',
+    );
   }
 
   /** The full check. A mismatch counts only if a second pass confirms it. */
