@@ -220,7 +220,7 @@ describe("the switch", () => {
     const { store, rows } = withRoot();
     store.addUser(add("u"), rows);
     store.addUser(add("np", { options: { noPassword: true } }), rows);
-    expect(["", "x", "u", "root"].map((name) => store.adminRefusal(name)?.reason)).toEqual([
+    expect(["", "x", "u", "root"].map((name) => store.adminError(name)?.reason)).toEqual([
       "user-empty",
       "user-not-found",
       "permission-denied",
@@ -239,7 +239,7 @@ describe("the switch", () => {
 
 describe("rights", () => {
   const reads = (store: AuthStore, name: string, revision: number, key = "a"): string =>
-    refusal(() => store.rightsOf(name, revision).requireRead(latin1Bytes(key), new Uint8Array(0)));
+    refusal(() => store.userPermissions(name, revision).requireRead(latin1Bytes(key), new Uint8Array(0)));
 
   it("fail in etcd's order: nobody, outdated, unknown, not granted", () => {
     const { store, rows } = withRoot();
@@ -269,7 +269,9 @@ describe("rights", () => {
     expect(reads(store, "u", store.revision)).toBe("permission-denied");
     store.grantPermission(grant("r", "a", "b"), rows);
     expect(reads(store, "u", store.revision, "aa")).toBe("none");
-    expect(refusal(() => store.rightsOf("u", store.revision).requireWrite(latin1Bytes("aa"), new Uint8Array(0)))).toBe("permission-denied");
+    expect(refusal(() => store.userPermissions("u", store.revision).requireWrite(latin1Bytes("aa"), new Uint8Array(0)))).toBe(
+      "permission-denied",
+    );
     store.grantPermission(grant("r", "a", "b", api.PermissionType.WRITE), rows);
     expect(reads(store, "u", store.revision, "aa")).toBe("permission-denied");
     store.grantPermission(grant("r", "a", "b", 7), rows);
@@ -304,7 +306,7 @@ describe("rows", () => {
     expect(sorted(authImageRows(again.image()))).toEqual(sorted(authImageRows(store.image())));
     expect(again.enabled).toBe(true);
     expect(again.revision).toBe(store.revision);
-    expect(refusal(() => again.rightsOf("ü", again.revision).requireWrite(latin1Bytes("b"), new Uint8Array(0)))).toBe("none");
+    expect(refusal(() => again.userPermissions("ü", again.revision).requireWrite(latin1Bytes("b"), new Uint8Array(0)))).toBe("none");
     // The rows of an image are the rows that were written, in the form in which etcd keeps users
     // and roles.
     expect(sorted(authImageRows(store.image()))).toEqual(sorted(rows.all()));

@@ -32,7 +32,7 @@ import type { Revision } from "../base/ids.ts";
 import { type AuthImage, FIRST_AUTH_REVISION, readAuthRows, roleRow, roleRowKey, switchRow, userRow, userRowKey } from "./auth-rows.ts";
 import { type KeyInterval, pointInterval } from "./key-intervals.ts";
 import { byBytes, NameList } from "./name-list.ts";
-import { Rights } from "./rights.ts";
+import { Permissions } from "./permissions.ts";
 
 /**
  * The name of the user that must exist to enable authentication, and of the role with all
@@ -65,7 +65,7 @@ interface UserEntry {
    */
   roles: readonly string[];
   /** Computed on first use, and valid for one auth revision. */
-  rights: { readonly revision: Revision; readonly rights: Rights } | undefined;
+  cached: { readonly revision: Revision; readonly permissions: Permissions } | undefined;
 }
 
 interface RoleEntry {
@@ -74,9 +74,9 @@ interface RoleEntry {
   permissions: readonly Permission[];
 }
 
-const ANONYMOUS = Rights.nothing("user-empty");
-const OUTDATED = Rights.nothing("auth-old-revision");
-const UNKNOWN_USER = Rights.nothing("permission-denied");
+const ANONYMOUS = Permissions.nothing("user-empty");
+const OUTDATED = Permissions.nothing("auth-old-revision");
+const UNKNOWN_USER = Permissions.nothing("permission-denied");
 
 /** What etcd shows for the role root, whatever was granted to it. */
 const ROOT_PERMISSION = Permission.create({ permType: PermissionType.READWRITE, rangeEnd: Uint8Array.of(0) });
@@ -99,7 +99,7 @@ export class AuthStore {
       const name = utf8Text(user.name);
       const noPassword = user.options?.noPassword === true;
       store.#userNames.add(name);
-      store.#users.set(name, { name, password: user.password, noPassword, roles: [...user.roles].sort(byBytes), rights: undefined });
+      store.#users.set(name, { name, password: user.password, noPassword, roles: [...user.roles].sort(byBytes), cached: undefined });
     }
     for (const role of image.roles) {
       const name = utf8Text(role.name);
@@ -131,26 +131,27 @@ export class AuthStore {
    * The key permissions of a user who was authenticated at `revision`. This never throws. The
    * checks of the result do, so a request that touches no key needs no identity.
    */
-  rightsOf(username: string, revision: Revision): Rights {
-    if (!this.#enabled) return Rights.everything;
+  userPermissions(username: string, revision: Revision): Permissions {
+    if (!this.#enabled) return Permissions.everything;
     if (revision === 0) return ANONYMOUS;
     if (revision < this.#revision) return OUTDATED;
     const user = this.#users.get(username);
     if (user === undefined) return UNKNOWN_USER;
-    if (user.rights?.revision !== this.#revision) user.rights = { revision: this.#revision, rights: this.#rightsOfRoles(user.roles) };
-    return user.rights.rights;
+    if (user.cached?.revision !== this.#revision)
+      user.cached = { revision: this.#revision, permissions: this.#permissionsOfRoles(user.roles) };
+    return user.cached.permissions;
   }
 
   /**
-   * Like `rightsOf`, for lease calls. Here root is recognized by name alone, so an outdated token
-   * is accepted. (etcd checks for root first, without looking at the revision.)
+   * Like `userPermissions`, for lease calls. Here root is recognized by name alone, so an outdated
+   * token is accepted. (etcd checks for root first, without looking at the revision.)
    */
-  leaseRightsOf(username: string, revision: Revision): Rights {
-    return this.adminRefusal(username) === undefined ? Rights.everything : this.rightsOf(username, revision);
+  leasePermissions(username: string, revision: Revision): Permissions {
+    return this.adminError(username) === undefined ? Permissions.everything : this.userPermissions(username, revision);
   }
 
-  #rightsOfRoles(roles: readonly string[]): Rights {
-    if (roles.includes(ROOT)) return Rights.everything;
+  #permissionsOfRoles(roles: readonly string[]): Permissions {
+    if (roles.includes(ROOT)) return Permissions.everything;
     const read: KeyInterval[] = [];
     const write: KeyInterval[] = [];
     for (const name of roles) {
@@ -162,14 +163,14 @@ export class AuthStore {
         if (permType === PermissionType.WRITE || permType === PermissionType.READWRITE) write.push(interval);
       }
     }
-    return Rights.of(read, write);
+    return Permissions.of(read, write);
   }
 
   /**
    * Why the user is not an administrator: user-empty, user-not-found or permission-denied.
    * Undefined if the user is one, or if authentication is disabled.
    */
-  adminRefusal(username: string): RpcError | undefined {
+  adminError(username: string): RpcError | undefined {
     if (!this.#enabled) return undefined;
     if (username === "") return rpcError("user-empty");
     const user = this.#users.get(username);
@@ -177,9 +178,9 @@ export class AuthStore {
     return user.roles.includes(ROOT) ? undefined : rpcError("permission-denied");
   }
 
-  /** @throws RpcError from {@link adminRefusal} */
+  /** @throws RpcError from {@link adminError} */
   requireAdmin(username: string): void {
-    const refusal = this.adminRefusal(username);
+    const refusal = this.adminError(username);
     if (refusal !== undefined) throw refusal;
   }
 
@@ -236,7 +237,7 @@ export class AuthStore {
     if (this.#users.has(name)) throw rpcError("user-already-exists");
     const noPassword = request.options?.noPassword === true;
     const password = noPassword ? EMPTY_BYTES : hashBytes(request.hashedPassword);
-    this.#putUser({ name, password, noPassword, roles: [], rights: undefined }, batch);
+    this.#putUser({ name, password, noPassword, roles: [], cached: undefined }, batch);
     this.#changed(batch);
   }
 

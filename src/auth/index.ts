@@ -9,6 +9,7 @@ export { noTokens } from "./no-tokens.ts";
 export { inThreadHasher } from "./password-in-thread.ts";
 export { passwordWorker } from "./password-worker.ts";
 export { checkPassword, impossibleHash, newSalt, type PasswordHasher } from "./passwords.ts";
+export { Permissions } from "./permissions.ts";
 export {
   type AttachedKeys,
   checkLeaseRead,
@@ -18,6 +19,5 @@ export {
   requireDeleteRange,
   requireRange,
 } from "./request-permissions.ts";
-export { Rights } from "./rights.ts";
 export { SimpleTokens, type SimpleTokensOptions } from "./simple-tokens.ts";
 export type { TokenGrant, TokenProvider, TokenSecret } from "./tokens.ts";

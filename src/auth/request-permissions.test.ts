@@ -12,6 +12,7 @@ import { EtcdError } from "../base/errors.ts";
 import type { LeaseId } from "../base/ids.ts";
 import { type Random, seededRandom } from "../base/random.ts";
 import { AuthStore } from "./auth-store.ts";
+import type { Permissions } from "./permissions.ts";
 import {
   type AttachedKeys,
   checkLeaseRead,
@@ -21,7 +22,6 @@ import {
   requireDeleteRange,
   requireRange,
 } from "./request-permissions.ts";
-import type { Rights } from "./rights.ts";
 
 const EMPTY = EMPTY_BYTES;
 /** Nothing is stored here. */
@@ -183,7 +183,7 @@ describe("permissions of requests", () => {
       ]);
       const leases: AttachedKeys = { attachedKeys: (id: LeaseId) => (attached.get(id) ?? []) as KeyString[], approvalsOf: () => undefined };
       const naive = new Naive(grants, attached);
-      const rights: Rights = store.rightsOf("u", store.revision);
+      const permissions: Permissions = store.userPermissions("u", store.revision);
       const compare = (what: string, expected: boolean, check: () => void): void => {
         total += 1;
         if (expected) allowed += 1;
@@ -191,16 +191,16 @@ describe("permissions of requests", () => {
       };
       for (let n = 0; n < 20; n++) {
         const [key, rangeEnd] = [make.key(), make.end()];
-        compare("range", naive.allows(false, key, rangeEnd), () => requireRange(rights, { key, rangeEnd }));
+        compare("range", naive.allows(false, key, rangeEnd), () => requireRange(permissions, { key, rangeEnd }));
         const put = make.put();
-        compare("put", naive.put(put), () => atOnce(checkPut(rights, put, leases)));
+        compare("put", naive.put(put), () => atOnce(checkPut(permissions, put, leases)));
         const deletion = make.deletion();
-        compare("delete", naive.deleteRange(deletion), () => requireDeleteRange(rights, deletion));
+        compare("delete", naive.deleteRange(deletion), () => requireDeleteRange(permissions, deletion));
         const txn = make.txn(3);
-        compare("txn", naive.txn(txn), () => atOnce(checkTxn(rights, txn, leases)));
+        compare("txn", naive.txn(txn), () => atOnce(checkTxn(permissions, txn, leases)));
         const lease = BigInt(make.random.below(4)) as LeaseId;
-        compare("lease write", naive.leaseKeys(true, lease), () => atOnce(checkLeaseWrite(rights, lease, leases)));
-        compare("lease read", naive.leaseKeys(false, lease), () => atOnce(checkLeaseRead(rights, lease, leases)));
+        compare("lease write", naive.leaseKeys(true, lease), () => atOnce(checkLeaseWrite(permissions, lease, leases)));
+        compare("lease read", naive.leaseKeys(false, lease), () => atOnce(checkLeaseRead(permissions, lease, leases)));
       }
     }
     // The comparison means something only if both answers are frequent.
@@ -210,7 +210,7 @@ describe("permissions of requests", () => {
 
   it("are not asked for where authentication is off, or of root", () => {
     const store = AuthStore.open([]);
-    const rights = store.rightsOf("", 0);
+    const permissions = store.userPermissions("", 0);
     const untouchable: AttachedKeys = {
       attachedKeys() {
         throw new Error("nothing is looked up");
@@ -218,9 +218,9 @@ describe("permissions of requests", () => {
       approvalsOf: () => undefined,
     };
     const put = api.PutRequest.create({ key: bytesOfKey("k" as KeyString), lease: 1n, prevKv: true });
-    atOnce(checkPut(rights, put, untouchable));
-    atOnce(checkTxn(rights, api.TxnRequest.create({ success: [api.RequestOp.create({ requestPut: put })] }), untouchable));
-    expect(rights.unlimited).toBe(true);
+    atOnce(checkPut(permissions, put, untouchable));
+    atOnce(checkTxn(permissions, api.TxnRequest.create({ success: [api.RequestOp.create({ requestPut: put })] }), untouchable));
+    expect(permissions.unlimited).toBe(true);
   });
 
   it("are not needed for a transaction that touches nothing, not even a name", () => {
@@ -230,10 +230,10 @@ describe("permissions of requests", () => {
     store.enable(batch);
     const leases: AttachedKeys = { attachedKeys: () => [], approvalsOf: () => undefined };
     const inner = api.RequestOp.create({ requestTxn: api.TxnRequest.create() });
-    atOnce(checkTxn(store.rightsOf("", 0), api.TxnRequest.create({ success: [inner] }), leases));
+    atOnce(checkTxn(store.userPermissions("", 0), api.TxnRequest.create({ success: [inner] }), leases));
     const range = api.RequestOp.create({ requestRange: api.RangeRequest.create({ key: latin1Bytes("a") }) });
-    expect(() => atOnce(checkTxn(store.rightsOf("", 0), api.TxnRequest.create({ success: [inner], failure: [range] }), leases))).toThrow(
-      "user name is empty",
-    );
+    expect(() =>
+      atOnce(checkTxn(store.userPermissions("", 0), api.TxnRequest.create({ success: [inner], failure: [range] }), leases)),
+    ).toThrow("user name is empty");
   });
 });

@@ -8,7 +8,7 @@ import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from "../a
 import { STEP_ITEMS, type Steps } from "../base/async/steps.ts";
 import { EMPTY_BYTES, type KeyString } from "../base/bytes/bytes.ts";
 import { type LeaseId, NO_LEASE } from "../base/ids.ts";
-import type { Rights } from "./rights.ts";
+import type { Permissions } from "./permissions.ts";
 
 /** The lease information that the checks need. */
 export interface AttachedKeys {
@@ -23,58 +23,58 @@ export interface AttachedKeys {
 
 /** Matches the lessor's type. */
 interface Approvals {
-  has(rights: Rights): boolean;
-  begin(rights: Rights): { isOver: boolean };
+  has(permissions: Permissions): boolean;
+  begin(permissions: Permissions): { isOver: boolean };
 }
 
-export function requireRange(rights: Rights, request: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }): void {
-  rights.requireRead(request.key, request.rangeEnd);
+export function requireRange(permissions: Permissions, request: { readonly key: Uint8Array; readonly rangeEnd: Uint8Array }): void {
+  permissions.requireRead(request.key, request.rangeEnd);
 }
 
 /**
  * Attaching a key ties it to the lease's other keys, since revoking the lease deletes them all. The
  * caller must therefore be allowed to write all of them.
  */
-export function* checkPut(rights: Rights, request: PutRequest, leases: AttachedKeys): Steps<void> {
-  if (rights.unlimited) return;
-  rights.requireWrite(request.key, EMPTY_BYTES);
-  if (request.lease !== NO_LEASE) yield* checkLeaseWrite(rights, request.lease as LeaseId, leases);
-  if (request.prevKv) rights.requireRead(request.key, EMPTY_BYTES);
+export function* checkPut(permissions: Permissions, request: PutRequest, leases: AttachedKeys): Steps<void> {
+  if (permissions.unlimited) return;
+  permissions.requireWrite(request.key, EMPTY_BYTES);
+  if (request.lease !== NO_LEASE) yield* checkLeaseWrite(permissions, request.lease as LeaseId, leases);
+  if (request.prevKv) permissions.requireRead(request.key, EMPTY_BYTES);
 }
 
-export function requireDeleteRange(rights: Rights, request: DeleteRangeRequest): void {
-  rights.requireWrite(request.key, request.rangeEnd);
-  if (request.prevKv) rights.requireRead(request.key, request.rangeEnd);
+export function requireDeleteRange(permissions: Permissions, request: DeleteRangeRequest): void {
+  permissions.requireWrite(request.key, request.rangeEnd);
+  if (request.prevKv) permissions.requireRead(request.key, request.rangeEnd);
 }
 
-export function* checkTxn(rights: Rights, request: TxnRequest, leases: AttachedKeys): Steps<void> {
-  if (rights.unlimited) return;
-  for (const { key, rangeEnd } of request.compare) rights.requireRead(key, rangeEnd);
-  for (const op of request.success) yield* checkOp(rights, op, leases);
-  for (const op of request.failure) yield* checkOp(rights, op, leases);
+export function* checkTxn(permissions: Permissions, request: TxnRequest, leases: AttachedKeys): Steps<void> {
+  if (permissions.unlimited) return;
+  for (const { key, rangeEnd } of request.compare) permissions.requireRead(key, rangeEnd);
+  for (const op of request.success) yield* checkOp(permissions, op, leases);
+  for (const op of request.failure) yield* checkOp(permissions, op, leases);
 }
 
-function* checkOp(rights: Rights, op: RequestOp, leases: AttachedKeys): Steps<void> {
+function* checkOp(permissions: Permissions, op: RequestOp, leases: AttachedKeys): Steps<void> {
   // Not "else if": an operation should have only one field set, but none may escape the check.
-  if (op.requestRange !== undefined) requireRange(rights, op.requestRange);
-  if (op.requestPut !== undefined) yield* checkPut(rights, op.requestPut, leases);
-  if (op.requestDeleteRange !== undefined) requireDeleteRange(rights, op.requestDeleteRange);
-  if (op.requestTxn !== undefined) yield* checkTxn(rights, op.requestTxn, leases);
+  if (op.requestRange !== undefined) requireRange(permissions, op.requestRange);
+  if (op.requestPut !== undefined) yield* checkPut(permissions, op.requestPut, leases);
+  if (op.requestDeleteRange !== undefined) requireDeleteRange(permissions, op.requestDeleteRange);
+  if (op.requestTxn !== undefined) yield* checkTxn(permissions, op.requestTxn, leases);
 }
 
 /** For revoking and renewing, and for attaching. */
-export function* checkLeaseWrite(rights: Rights, id: LeaseId, leases: AttachedKeys): Steps<void> {
-  if (rights.unlimited) return;
+export function* checkLeaseWrite(permissions: Permissions, id: LeaseId, leases: AttachedKeys): Steps<void> {
+  if (permissions.unlimited) return;
   const approvals = leases.approvalsOf(id);
-  if (approvals?.has(rights) === true) return;
-  const inspection = approvals?.begin(rights);
-  yield* forEachKey(id, leases, (key) => rights.requireWriteKey(key));
+  if (approvals?.has(permissions) === true) return;
+  const inspection = approvals?.begin(permissions);
+  yield* forEachKey(id, leases, (key) => permissions.requireWriteKey(key));
   if (inspection !== undefined) inspection.isOver = true;
 }
 
 /** For showing which keys are attached, or that there are some. */
-export function* checkLeaseRead(rights: Rights, id: LeaseId, leases: AttachedKeys): Steps<void> {
-  if (!rights.unlimited) yield* forEachKey(id, leases, (key) => rights.requireReadKey(key));
+export function* checkLeaseRead(permissions: Permissions, id: LeaseId, leases: AttachedKeys): Steps<void> {
+  if (!permissions.unlimited) yield* forEachKey(id, leases, (key) => permissions.requireReadKey(key));
 }
 
 function* forEachKey(id: LeaseId, leases: AttachedKeys, look: (key: KeyString) => void): Steps<void> {

@@ -19,7 +19,7 @@ export async function openTokens(tokens: AuthTokens, clock: Clock): Promise<Toke
       try {
         return await JwtTokens.create({ method: tokens.method, publicKey, privateKey, ttlMs: tokens.ttlMs, wallMs: () => clock.wallMs() });
       } catch (error) {
-        throw EtcdError.is(error) ? refused(error.message) : error;
+        throw EtcdError.is(error) ? invalidSetting(error.message) : error;
       }
     }
     default:
@@ -32,10 +32,10 @@ async function readKey(path: string | undefined): Promise<Uint8Array | undefined
   try {
     return await readFile(path);
   } catch (error) {
-    throw refused(`auth: invalid auth options: ${error instanceof Error ? error.message : String(error)}`);
+    throw invalidSetting(`auth: invalid auth options: ${error instanceof Error ? error.message : String(error)}`);
   }
 }
 
-function refused(message: string): ConfigError {
+function invalidSetting(message: string): ConfigError {
   return new ConfigError([{ setting: "auth-token", message, stage: "start" }]);
 }

@@ -42,7 +42,9 @@ export class ClientListeners {
     return this.#ports.length > 0 || this.#threads !== undefined;
   }
 
-  /** Returns the client URLs with the ports that were bound. Connections wait until {@link accept}. */
+  /**
+   * Returns the client URLs with the ports that were bound. Connections wait until {@link accept}.
+   */
   async bind(): Promise<readonly string[]> {
     const { listen } = this.#context.config;
     const separate = listen.clientHttp.length > 0;
@@ -50,10 +52,10 @@ export class ClientListeners {
     const { connections } = this.#shareDescriptors();
     if (listen.threads > 0 && listen.client.length > 0) urls.push(...(await this.#startClientThreads()));
     else {
-      for (const place of byAddress(listen.client)) {
-        const port = this.#clientPort(place, connections, { http: !separate, http2: true });
+      for (const group of byAddress(listen.client)) {
+        const port = this.#clientPort(group, connections, { http: !separate, http2: true });
         await port.listen();
-        urls.push(...place.map((url) => boundUrl(url, port.port)));
+        urls.push(...group.map((url) => boundUrl(url, port.port)));
       }
     }
     for (const url of listen.clientHttp) await this.#clientPort([url], connections, { http: true, http2: false }).listen();

@@ -39,10 +39,10 @@ export function addressOf(url: ListenUrl, reusePort: boolean): ClientPortOptions
 
 export function portTls(identity: TlsIdentity | undefined, logger: Logger): ClientPortOptions["tls"] {
   if (identity === undefined) return undefined;
-  return { identity, onRefused: (refusal) => logRefusal(logger, "rejected connection on client endpoint", refusal) };
+  return { identity, onRefused: (rejection) => logRejection(logger, "rejected connection on client endpoint", rejection) };
 }
 
-function logRefusal(logger: Logger, message: string, { remoteAddress, serverName, reason }: TlsRefusal): void {
+function logRejection(logger: Logger, message: string, { remoteAddress, serverName, reason }: TlsRefusal): void {
   logger.warn({ "remote-addr": remoteAddress, "server-name": serverName, error: reason }, message);
 }
 
@@ -53,14 +53,14 @@ export function handOver<Peer>(socket: Socket, peer: Peer, app: { handle(socket:
 
 /** Groups URLs by address, because `http://` and `https://` may share a port. */
 export function byAddress(urls: readonly ListenUrl[]): [ListenUrl, ...ListenUrl[]][] {
-  const places = new Map<string, [ListenUrl, ...ListenUrl[]]>();
+  const groups = new Map<string, [ListenUrl, ...ListenUrl[]]>();
   for (const url of urls) {
-    const place = url.url.replace(/^\w+:/, "");
-    const others = places.get(place);
-    if (others === undefined) places.set(place, [url]);
+    const address = url.url.replace(/^\w+:/, "");
+    const others = groups.get(address);
+    if (others === undefined) groups.set(address, [url]);
     else others.push(url);
   }
-  return [...places.values()];
+  return [...groups.values()];
 }
 
 /** `port`: the one really bound. */

@@ -1,4 +1,6 @@
-/** Supplies a server instance with the system's clock, disk, locks and store, or the injected ones. */
+/**
+ * Supplies a server instance with the system's clock, disk, locks and store, or the injected ones.
+ */
 
 import { LevelBackend, MemoryBackend, systemFileLocks } from "../backend/index.ts";
 import { lockForMember } from "../backend/lock-wait.ts";

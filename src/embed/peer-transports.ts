@@ -62,7 +62,7 @@ export class PeerTransports {
   }
 
   /** Requests the member list from a peer URL. */
-  membersFetcher(transport: PeerTransport): ServerOptions["askMembers"] {
+  membersFetcher(transport: PeerTransport): ServerOptions["fetchMembers"] {
     const { clock, tls, signal: closed } = this.#context;
     return async (url, { timeoutMs, signal }) =>
       transport.fetchMembers === undefined

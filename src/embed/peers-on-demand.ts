@@ -49,8 +49,8 @@ export class PeersOnDemand implements PeerTransport {
     return (await this.#running()).sendSnapshot(...sent);
   }
 
-  async request(...asked: Parameters<PeerTransport["request"]>): Promise<Uint8Array> {
-    return (await this.#running()).request(...asked);
+  async request(...args: Parameters<PeerTransport["request"]>): Promise<Uint8Array> {
+    return (await this.#running()).request(...args);
   }
 
   async fetchVersion(peer: MemberId, options: { signal: AbortSignal }): Promise<string> {
@@ -70,12 +70,12 @@ export class PeersOnDemand implements PeerTransport {
     this.#peers = [];
     await this.#loading?.then(
       (transport) => transport.close(),
-      () => undefined, // Whoever waited for it was told.
+      () => undefined, // The waiting callers got the error.
     );
   }
 
   #running(): Promise<PeerTransport> {
-    if (this.#handlers === undefined) return Promise.reject(new Error("the transport is not started, or closed"));
+    if (this.#handlers === undefined) return Promise.reject(new Error("the peer transport is closed or has not started"));
     return this.#load(this.#handlers);
   }
 

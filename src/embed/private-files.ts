@@ -29,7 +29,7 @@ export async function closeFilesToOthers(directory: string): Promise<void> {
   for (const name of await readdir(directory).catch(() => [])) {
     const path = join(directory, name);
     const mode = await modeOf(path);
-    // A file may go away meanwhile, and somebody else's cannot be changed.
+    // A file may go away meanwhile, and another user's file cannot be changed.
     if (mode !== undefined && (mode & OF_OTHERS) !== 0) await chmod(path, mode & PERMISSIONS & ~OF_OTHERS).catch(() => undefined);
   }
 }

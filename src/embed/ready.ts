@@ -5,7 +5,7 @@ import type { Logger } from "../base/logger.ts";
 export interface ReadyOptions {
   readonly ready: Promise<void>;
   /** Describes what the member waits for. Undefined if that is unknown or it is ready. */
-  awaited(): string | undefined;
+  notReadyReason(): string | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -19,11 +19,11 @@ const REPEAT_AFTER = 30;
  * Wraps `ready`. After a second it logs why the member is not ready, and again whenever the reason
  * changes. After `timeoutMs` it rejects with the reason. 0 means no timeout.
  */
-export function readyWithin(timeoutMs: number, { ready, awaited, clock, logger }: ReadyOptions): Promise<void> {
+export function readyWithin(timeoutMs: number, { ready, notReadyReason, clock, logger }: ReadyOptions): Promise<void> {
   let logged: string | undefined;
   let checks = 0;
   const check = (): void => {
-    const now = awaited();
+    const now = notReadyReason();
     checks += 1;
     if (now !== undefined && (now !== logged || checks >= REPEAT_AFTER)) {
       logger.warn({ "waiting-for": now }, "not ready to serve yet");
@@ -35,7 +35,7 @@ export function readyWithin(timeoutMs: number, { ready, awaited, clock, logger }
   let timer = clock.timer(CHECK_MS, check);
   const within = new Promise<void>((resolve, reject) => {
     const onDeadline = (): void => {
-      const why = awaited();
+      const why = notReadyReason();
       reject(
         new EtcdError("not-ready", GrpcCode.DeadlineExceeded, `not ready after ${timeoutMs} ms${why === undefined ? "" : `: ${why}`}`),
       );

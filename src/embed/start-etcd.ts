@@ -42,7 +42,7 @@ import { PeerTransports } from "./peer-transports.ts";
 import { makeFilesPrivate, warnOfOpenDirectories } from "./private-files.ts";
 import { readyWithin } from "./ready.ts";
 import { Supervisor } from "./supervisor.ts";
-import { refusingServices, switchingServices } from "./switching-services.ts";
+import { rejectingServices, switchingServices } from "./switching-services.ts";
 import { needsTakeover, takeOverEtcd } from "./take-over.ts";
 
 export type { EtcdServer, EtcdStatus, StartOptions } from "./etcd-server.ts";
@@ -117,18 +117,18 @@ class EmbeddedMember implements EtcdServer {
     this.#supervisor = new Supervisor({
       clock: this.#context.clock,
       logger: this.#context.logger,
-      begin: () => this.#startInstance(),
-      onBegun: (instance) => this.#follow(instance),
+      startInstance: () => this.#startInstance(),
+      onStarted: (instance) => this.#follow(instance),
       onOutage: () => {
         this.#setStatus("waiting");
         this.#clientListeners.accept();
       },
-      passes: (error) => {
+      outageOf: (error) => {
         const { failure } = error;
         const isRepairable = damageIn(error) !== undefined && !config.server.inMemory && !this.#transports.spent;
         if (isRepairable) return new RestartingError({ cause: error });
-        const passes = (failure === "space" || failure === "descriptors") && !this.#transports.spent;
-        return passes ? shortageError(failure, { cause: error }) : undefined;
+        const isShortage = (failure === "space" || failure === "descriptors") && !this.#transports.spent;
+        return isShortage ? shortageError(failure, { cause: error }) : undefined;
       },
       // Another process may have taken the port temporarily.
       mayRetry: (error) => shortageIn(error) !== undefined || (error as { code?: unknown }).code === "EADDRINUSE",
@@ -233,7 +233,7 @@ class EmbeddedMember implements EtcdServer {
     this.#metricsListeners.takeoverStatus = undefined;
     this.#ready = readyWithin(this.#readyTimeoutMs, {
       ready: this.#supervisor.ready,
-      awaited: () => this.#supervisor.outage?.message ?? this.#supervisor.instance?.awaited,
+      notReadyReason: () => this.#supervisor.outage?.message ?? this.#supervisor.instance?.notReadyReason,
       clock,
       logger,
     });
@@ -295,7 +295,7 @@ class EmbeddedMember implements EtcdServer {
         config,
         deps: this.#dependencies(),
         transport,
-        askMembers: this.#transports.membersFetcher(transport),
+        fetchMembers: this.#transports.membersFetcher(transport),
         discoverCluster: this.#discovery(),
         observer: metricsObserver(this.metrics, () => this.#memberId, clock),
         onIdentity: ({ memberId }) => {
@@ -326,7 +326,7 @@ class EmbeddedMember implements EtcdServer {
   #currentServices(): Services {
     const { outage, instance } = this.#supervisor;
     if (outage === undefined) return this.server.services;
-    return refusingServices(outage, () =>
+    return rejectingServices(outage, () =>
       instance === undefined ? { server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" } : instance.services.health.versions(),
     );
   }

@@ -16,8 +16,8 @@ import { ConfigError, type EtcdConfig, resolveConfig } from "../config/config.ts
 import { openTls } from "../config/open-tls.ts";
 import { createHttpPeerTransport } from "../peer/index.ts";
 import { holdsMember } from "../server/index.ts";
+import { findOrCreateCluster } from "./joining/find-cluster.ts";
 import { clientTlsOf, OtherMembers } from "./joining/other-members.ts";
-import { findPlace } from "./joining/place.ts";
 import { type EtcdServer, type StartOptions, startEtcd } from "./start-etcd.ts";
 
 /**
@@ -54,7 +54,9 @@ export async function startInCluster(config: EtcdConfig, options: StartOptions, 
   const resolved = resolveConfig(config);
   const { dataDirectory, walDirectory, inMemory } = resolved.server;
   if (inMemory || walDirectory !== `${dataDirectory}/member/wal`)
-    throw new ConfigError([{ setting: "wal-dir", message: "a member that joins by itself keeps everything in its data directory" }]);
+    throw new ConfigError([
+      { setting: "wal-dir", message: "a member that joins automatically must keep all of its data in its data directory" },
+    ]);
   const logger = config.logger ?? silentLogger;
   const clock = config.clock ?? systemClock();
   const random = config.random ?? systemRandom();
@@ -64,9 +66,9 @@ export async function startInCluster(config: EtcdConfig, options: StartOptions, 
   const others = new OtherMembers({ clock, peerTls: tls, clientTls: clientTlsOf(config), credentials: cluster.credentials });
 
   const founding = join(dataDirectory, FOUNDING);
-  let place: Pick<EtcdConfig, "initialCluster" | "initialClusterState" | "initialClusterToken">;
+  let choice: Pick<EtcdConfig, "initialCluster" | "initialClusterState" | "initialClusterToken">;
   if (await holdsMember(resolved.server, { disk, logger })) {
-    place = existsSync(founding) ? interruptedFounding(founding) : { initialClusterState: "existing" };
+    choice = existsSync(founding) ? interruptedFounding(founding) : { initialClusterState: "existing" };
   } else {
     const transport = createHttpPeerTransport({
       listenUrls: resolved.listen.peer.map(({ url }) => url),
@@ -74,12 +76,12 @@ export async function startInCluster(config: EtcdConfig, options: StartOptions, 
       ...{ serverVersion: SERVER_VERSION, clock, random, logger, tls },
     });
     const { founders } = cluster;
-    place = await findPlace({ config: resolved.server, founders, others, transport, clock, random, logger }, signal);
+    choice = await findOrCreateCluster({ config: resolved.server, founders, others, transport, clock, random, logger }, signal);
     await disk.makeDirectory(dataDirectory);
-    if (place.initialClusterToken === undefined) rmSync(founding, { force: true });
-    else writeFileSync(founding, place.initialClusterToken, { flush: true });
+    if (choice.initialClusterToken === undefined) rmSync(founding, { force: true });
+    else writeFileSync(founding, choice.initialClusterToken, { flush: true });
   }
-  const server = await startEtcd({ ...config, ...place }, options);
+  const server = await startEtcd({ ...config, ...choice }, options);
 
   const ending = new AbortController();
   const endpoints = (): string[] =>
@@ -94,7 +96,7 @@ export async function startInCluster(config: EtcdConfig, options: StartOptions, 
     while (server.server.isLearner) {
       try {
         await others.call(endpoints(), (members, call) => members.promoteMember(server.server.memberId, call), ending.signal);
-        logger.info({ "local-member-id": server.id }, "this member has caught up and votes");
+        logger.info({ "local-member-id": server.id }, "this member has caught up and was promoted to a voter");
       } catch (error) {
         logger.debug({ error: String(error) }, "not promoted yet");
       }
@@ -117,7 +119,7 @@ export async function startInCluster(config: EtcdConfig, options: StartOptions, 
       } catch (error) {
         if (String(error).includes("member not found")) return true;
         if (late.aborted) {
-          logger.error({ "local-member-id": server.id, error: String(error) }, "could not leave the cluster; remove this member by hand");
+          logger.error({ "local-member-id": server.id, error: String(error) }, "could not leave the cluster; remove this member manually");
           return false;
         }
         await pause(clock, PROMOTE_PAUSE_MS, late).catch(() => undefined);

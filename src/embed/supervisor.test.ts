@@ -29,22 +29,22 @@ class StubInstance implements Instance<Error> {
 const SPACE = new EtcdError("space", 14, "no space");
 const BROKEN = new EtcdError("broken", 14, "broken");
 
-function stage(begin?: () => Promise<StubInstance>) {
+function stage(startInstance?: () => Promise<StubInstance>) {
   const clock = new StepClock();
   const instances: StubInstance[] = [];
   const outages: EtcdError[] = [];
   const supervisor = new Supervisor<StubInstance, Error>({
     clock,
     logger: silentLogger,
-    begin:
-      begin ??
+    startInstance:
+      startInstance ??
       (() => {
         instances.push(new StubInstance());
         return Promise.resolve(instances.at(-1) as StubInstance);
       }),
-    onBegun: () => undefined,
+    onStarted: () => undefined,
     onOutage: (outage) => outages.push(outage),
-    passes: (failure) => (failure === SPACE ? SPACE : undefined),
+    outageOf: (failure) => (failure === SPACE ? SPACE : undefined),
     mayRetry: (error) => error === SPACE,
     toFailure: (error) => error as Error,
   });

@@ -13,7 +13,7 @@ export interface Instance<Failure extends Error> {
   readonly ready: Promise<void>;
   readonly failed: Promise<Failure>;
   /** What it waits for before it is ready. */
-  readonly awaited?: string | undefined;
+  readonly notReadyReason?: string | undefined;
   close(options?: { transfer?: boolean }): Promise<void>;
 }
 
@@ -21,19 +21,21 @@ export interface SupervisorOptions<I extends Instance<Failure>, Failure extends 
   readonly clock: Clock;
   readonly logger: Logger;
   /** Starts an instance. Releases everything if it rejects. */
-  begin(): Promise<I>;
+  startInstance(): Promise<I>;
   /** An instance has started and receives requests from now on. It may not be ready yet. */
-  onBegun(instance: I): void;
+  onStarted(instance: I): void;
   /** An instance has failed and will be restarted. */
   onOutage(outage: EtcdError): void;
   /**
    * For a recoverable failure, returns the error that clients get until the restart. Undefined
    * means fatal.
    */
-  passes(failure: Failure): EtcdError | undefined;
+  outageOf(failure: Failure): EtcdError | undefined;
   /** Whether to retry a restart that failed with this error. */
   mayRetry(error: unknown): boolean;
-  /** Converts a fatal error of `begin` to a failure like that of {@link Instance.failed}. */
+  /**
+   * Converts a fatal error of `startInstance` to a failure like that of {@link Instance.failed}.
+   */
   toFailure(error: unknown): Failure;
 }
 
@@ -88,7 +90,7 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
 
   /** Starts the first instance. A failure is not retried. */
   async start(): Promise<void> {
-    const instance = await this.#options.begin();
+    const instance = await this.#options.startInstance();
     if (this.#closing === undefined) this.#adopt(instance);
     else await instance.close();
   }
@@ -104,17 +106,19 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
     await Promise.resolve();
     this.#pause?.wake();
     await this.#restarting;
-    const awaited = this.#instance?.awaited;
+    const notReadyReason = this.#instance?.notReadyReason;
     await this.#instance?.close();
-    this.#settleReady.reject(rpcError("server-stopped", awaited === undefined ? {} : { cause: new Error(`it was not ready: ${awaited}`) }));
+    this.#settleReady.reject(
+      rpcError("server-stopped", notReadyReason === undefined ? {} : { cause: new Error(`it was not ready: ${notReadyReason}`) }),
+    );
   }
 
   #adopt(instance: I): void {
-    const { clock, logger, onBegun } = this.#options;
+    const { clock, logger, onStarted } = this.#options;
     this.#instance = instance;
     this.#outage = undefined;
     this.#readySinceMs = undefined;
-    onBegun(instance);
+    onStarted(instance);
     instance.ready.then(
       () => {
         if (instance !== this.#instance || this.#closing !== undefined) return;
@@ -122,7 +126,7 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
         this.#settleReady.resolve();
         if (!this.#outageLogged) return;
         this.#outageLogged = false;
-        logger.info({}, "the member serves again");
+        logger.info({}, "the member has recovered and is serving requests");
       },
       // `failed` says why, and `close` needs no reason.
       nothing,
@@ -133,8 +137,8 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
   }
 
   #ended(failure: Failure): void {
-    const { clock, logger, onOutage, passes } = this.#options;
-    const outage = passes(failure);
+    const { clock, logger, onOutage, outageOf } = this.#options;
+    const outage = outageOf(failure);
     if (outage === undefined) {
       this.#giveUp(failure);
       return;
@@ -150,7 +154,7 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
   }
 
   async #restart(because: string): Promise<void> {
-    const { logger, begin, mayRetry, toFailure } = this.#options;
+    const { logger, startInstance, mayRetry, toFailure } = this.#options;
     try {
       await this.#instance?.close({ transfer: false });
     } catch (error) {
@@ -165,7 +169,7 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
       if (this.#closing !== undefined) return;
       try {
         // If `close` was called meanwhile, it waits for this start and then closes the instance.
-        this.#adopt(await begin());
+        this.#adopt(await startInstance());
         return;
       } catch (error) {
         if (this.#closing !== undefined) return;

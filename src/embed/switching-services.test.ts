@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { stubServices } from "../../test/support/stub-services.ts";
 import { PutRequest, RangeRequest, rpcError, SERVICE_METHODS } from "../api/index.ts";
 import type { Services } from "../server/index.ts";
-import { refusingServices, switchingServices } from "./switching-services.ts";
+import { rejectingServices, switchingServices } from "./switching-services.ts";
 
 const versions = (): { server: string; cluster: string; storage: string } => ({ server: "1", cluster: "2", storage: "3" });
 
@@ -12,7 +12,7 @@ test("what was taken from the services once leads to the present life", async ()
   const services = switchingServices(() => now);
   const { put } = services.kv;
   await put(PutRequest.create({}), {});
-  now = refusingServices(rpcError("server-stopped"), versions);
+  now = rejectingServices(rpcError("server-stopped"), versions);
   await expect(put(PutRequest.create({}), {})).rejects.toThrow("server stopped");
   expect(services.health.outage()).toContain("server stopped");
   now = lives[1] as Services;
@@ -26,7 +26,7 @@ test("what was taken from the services once leads to the present life", async ()
 
 test("every method of every service refuses, each in its way", async () => {
   const error = rpcError("server-stopped");
-  const services = switchingServices(() => refusingServices(error, versions));
+  const services = switchingServices(() => rejectingServices(error, versions));
   let refused = 0;
   for (const [name, methods] of Object.entries(SERVICE_METHODS)) {
     const service = services[name as keyof typeof SERVICE_METHODS] as unknown as Record<

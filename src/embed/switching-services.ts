@@ -6,7 +6,7 @@ import { type MethodKind, methodKind } from "../api/index.ts";
 import type { EtcdError } from "../base/errors.ts";
 import { forwardingServices, type Services, servicesFrom } from "../server/index.ts";
 
-/** `now` returns the current instance's services, or those of {@link refusingServices}. */
+/** `now` returns the current instance's services, or those of {@link rejectingServices}. */
 export function switchingServices(now: () => Services): Services {
   return { ...forwardingServices(now), health: switchingHealth(() => now().health) };
 }
@@ -27,7 +27,7 @@ export function switchingHealth(now: () => Services["health"]): Services["health
  * Services whose calls and streams all fail with `error`. `versions` are those of the last
  * instance.
  */
-export function refusingServices(error: EtcdError, versions: Services["health"]["versions"]): Services {
+export function rejectingServices(error: EtcdError, versions: Services["health"]["versions"]): Services {
   const no = (): Promise<never> => Promise.reject(error);
   // biome-ignore lint/correctness/useYield: a stream without anything in it
   const stream = async function* (): AsyncGenerator<never> {

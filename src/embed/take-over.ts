@@ -8,7 +8,7 @@ import type { Disk } from "../base/disk.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { findEtcdFiles } from "../etcd-compat/files/index.ts";
 import { BootstrapError, type ServerConfig, type ServerDependencies, type Services } from "../server/index.ts";
-import { refusingServices } from "./switching-services.ts";
+import { rejectingServices } from "./switching-services.ts";
 
 /** True if there are files of etcd, or an unfinished takeover. */
 export async function needsTakeover({ dataDirectory, walDirectory: wal, inMemory }: ServerConfig, disk: Disk): Promise<boolean> {
@@ -33,9 +33,9 @@ export async function takeOverEtcd(config: ServerConfig, deps: ServerDependencie
     await takeOver({ ...config, ...deps, ...control, lockLogFile });
   } catch (error) {
     if (!(error instanceof TakeoverRefusedError)) throw error;
-    const refusal = `the data of etcd in ${config.dataDirectory} was not taken over: ${error.message}. Nothing was changed`;
+    const rejection = `the data of etcd in ${config.dataDirectory} was not taken over: ${error.message}. Nothing was changed`;
     const advice = adviceFor(error, { ...config, member: config, wallMs: deps.clock.wallMs() });
-    throw new BootstrapError(advice === undefined ? refusal : `${refusal}. ${advice}`, { cause: error });
+    throw new BootstrapError(advice === undefined ? rejection : `${rejection}. ${advice}`, { cause: error });
   }
 }
 
@@ -52,6 +52,6 @@ async function lockLogFile(path: string): Promise<{ close(): Promise<void> } | u
  */
 export function takeoverHealth(status: string): Services["health"] {
   const error = new EtcdError("taking-over", GrpcCode.Unavailable, status);
-  const { health } = refusingServices(error, () => ({ server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" }));
+  const { health } = rejectingServices(error, () => ({ server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" }));
   return { ...health, probeRead: ({ serializable }) => (serializable ? Promise.resolve() : Promise.reject(error)) };
 }

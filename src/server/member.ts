@@ -2,8 +2,8 @@
  * The components of one server instance, as they see each other.
  *
  * They depend on each other in cycles: Raft feeds the apply loop, which reports back to Raft.
- * `server.ts` builds them in the order of the fields below. While a component is being built, it may
- * read only earlier fields. Its callbacks run later and may read any field.
+ * `server.ts` builds them in the order of the fields below. While a component is being built, it
+ * may read only earlier fields. Its callbacks run later and may read any field.
  */
 
 import type { Timers } from "../base/async/timers.ts";

@@ -31,7 +31,7 @@ export interface ServerObserver {
   onScrubPassed?(): void;
   /** The running member has found its data damaged. */
   onDamage?(): void;
-  onPromotion?(refusal: EtcdError | undefined): void;
+  onPromotion?(rejection: EtcdError | undefined): void;
   onLeaseGranted?(ttlSeconds: number): void;
   onLeaseRenewed?(): void;
   /** Leases did not count down for this long, because this leader was stalled. */

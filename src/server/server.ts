@@ -28,7 +28,7 @@ import type { Booted } from "./start/booted.ts";
 import { bootstrap } from "./start/bootstrap.ts";
 import { indexPlace } from "./start/directories.ts";
 import { Quarantine } from "./start/quarantine.ts";
-import type { AskMembers } from "./start/running-members.ts";
+import type { FetchMembers } from "./start/running-members.ts";
 import { Startup } from "./start/startup.ts";
 import type { State, StateOptions } from "./state/state.ts";
 import { damageIn } from "./store-damage.ts";
@@ -44,7 +44,7 @@ export interface ServerOptions {
   readonly config: ServerConfig;
   readonly deps: ServerDependencies;
   readonly transport: PeerTransport;
-  readonly askMembers: AskMembers;
+  readonly fetchMembers: FetchMembers;
   /** Called only if there is no data yet. Default: the configuration lists the members. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   readonly observer?: ServerObserver | undefined;
@@ -114,7 +114,7 @@ export class Server {
       config,
       deps,
       stateOptions,
-      askMembers: options.askMembers,
+      fetchMembers: options.fetchMembers,
       discoverCluster: options.discoverCluster,
       walHooks: {
         // In a cluster, a hung fsync must leave the event loop free to hand over and to forward
@@ -205,8 +205,8 @@ export class Server {
   }
 
   /** What the member is waiting for before it is ready. Undefined once it is ready. */
-  get awaited(): string | undefined {
-    return this.#member.startup.awaited;
+  get notReadyReason(): string | undefined {
+    return this.#member.startup.notReadyReason;
   }
 
   /** For GET /members on the peer port. */

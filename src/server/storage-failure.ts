@@ -15,7 +15,12 @@ export class OutOfSpaceError extends EtcdError {
 /** The error that clients receive while the process is out of file descriptors. */
 export class OutOfDescriptorsError extends EtcdError {
   constructor(options?: { cause?: unknown }) {
-    super("out-of-descriptors", GrpcCode.Unavailable, "holdfast: the process is out of file descriptors; waiting for some", options);
+    super(
+      "out-of-descriptors",
+      GrpcCode.Unavailable,
+      "holdfast: the process is out of file descriptors; waiting until some are freed",
+      options,
+    );
     this.name = "OutOfDescriptorsError";
   }
 }

@@ -112,7 +112,7 @@ it("a StatefulSet founds, loses volumes, grows to five and shrinks again, and ke
   prepareBuild();
   for (const ordinal of [2, 1]) start(ordinal);
   // Without the first of them nobody can know that there is no cluster yet.
-  await eventually("a founder waits", () => pods.get(1)?.output().includes("no place in a cluster yet"));
+  await eventually("a founder waits", () => pods.get(1)?.output().includes("waiting to create or join a cluster"));
   start(0);
   await untilVoters([0, 1, 2]);
   await put(1, "first");

@@ -13,8 +13,8 @@ class Asked {
   readonly ends: ((answer: object) => void)[] = [];
   revision = 10;
 
-  ask(seen: number, signal = NEVER, key = "what"): Promise<object> {
-    return this.#shared.ask({ key, seen, freshMs: 1000, context: { caller: "", signal } }, this.revision, (context) => {
+  get(seen: number, signal = NEVER, key = "what"): Promise<object> {
+    return this.#shared.get({ key, seen, freshMs: 1000, context: { caller: "", signal } }, this.revision, (context) => {
       this.signals.push(context.signal as AbortSignal);
       return new Promise((resolve) => this.ends.push(resolve));
     });
@@ -23,46 +23,46 @@ class Asked {
 
 test("an answer is made once for all who ask within its time and have seen nothing newer", async () => {
   const asked = new Asked();
-  const first = asked.ask(0);
-  const second = asked.ask(10);
+  const first = asked.get(0);
+  const second = asked.get(10);
   // The store has moved on before the answer was made.
   const answer = { revision: "12" };
   asked.ends[0]?.(answer);
   expect(await first).toBe(answer);
   expect(await second).toBe(answer);
   asked.revision = 20;
-  expect(await asked.ask(12)).toBe(answer);
+  expect(await asked.get(12)).toBe(answer);
   expect(asked.ends).toHaveLength(1);
-  void asked.ask(12, NEVER, "something else");
+  void asked.get(12, NEVER, "something else");
   expect(asked.ends).toHaveLength(2);
-  const newer = asked.ask(13);
+  const newer = asked.get(13);
   expect(asked.ends).toHaveLength(3);
   asked.ends[2]?.({ revision: "20" });
   expect(await newer).toEqual({ revision: "20" });
-  expect(await asked.ask(0)).toEqual({ revision: "20" });
+  expect(await asked.get(0)).toEqual({ revision: "20" });
   asked.clock.nowMs += 1000;
-  void asked.ask(0);
+  void asked.get(0);
   expect(asked.ends).toHaveLength(4);
 });
 
 test("who leaves does not end it for the others; when all have left, nobody works for it any more", async () => {
   const asked = new Asked();
   const leavers = [new AbortController(), new AbortController()];
-  const answers = leavers.map(({ signal }) => refusal(asked.ask(0, signal)));
+  const answers = leavers.map(({ signal }) => refusal(asked.get(0, signal)));
   leavers[0]?.abort();
   expect(await answers[0]).toBe("canceled");
   expect(asked.signals[0]?.aborted).toBe(false);
   leavers[1]?.abort();
   expect(await answers[1]).toBe("canceled");
   expect(asked.signals[0]?.aborted).toBe(true);
-  void asked.ask(0);
+  void asked.get(0);
   expect(asked.ends).toHaveLength(2);
 });
 
 test("a failure is not kept", async () => {
   const shared = new ResponseCache(new StepClock());
   const question = { key: "what", seen: 0, freshMs: 1000, context: { caller: "" } };
-  await expect(shared.ask(question, 1, () => Promise.reject(new Error("failed")))).rejects.toThrow("failed");
+  await expect(shared.get(question, 1, () => Promise.reject(new Error("failed")))).rejects.toThrow("failed");
   await settle();
-  expect(await shared.ask(question, 1, () => Promise.resolve({ revision: "1" }))).toEqual({ revision: "1" });
+  expect(await shared.get(question, 1, () => Promise.resolve({ revision: "1" }))).toEqual({ revision: "1" });
 });

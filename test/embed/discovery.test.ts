@@ -83,7 +83,7 @@ describe("members that find each other by a registry", () => {
     const impatient = start({ ...founder("b", `http://127.0.0.1:${port}`), logger }, controller.signal);
     const reason = new Error("enough");
     await expect
-      .poll(() => warned.filter((message) => message === "failed to ask the discovery service").length, { timeout: 20_000 })
+      .poll(() => warned.filter((message) => message === "failed to query the discovery service").length, { timeout: 20_000 })
       .toBeGreaterThan(1);
     controller.abort(reason);
     await expect(impatient).rejects.toBe(reason);

@@ -35,7 +35,8 @@ test("who is missing, in the log, at the deadline, and when the member is closed
     onTestFinished(() => server.close());
     return server;
   };
-  const why = "there is no majority: 1 of 3 members, 2 are needed; no answer from b (http://b.test:2380), c (http://c.test:2380)";
+  const why =
+    "there is no quorum: 1 of 3 members are connected, 2 are needed; no connection to b (http://b.test:2380), c (http://c.test:2380)";
   const lines: string[] = [];
   const a = await start("a", lines, 1500);
   expect(await failureOf(a.ready)).toMatchObject({ reason: "not-ready", message: `not ready after 1500 ms: ${why}` });
@@ -49,5 +50,5 @@ test("who is missing, in the log, at the deadline, and when the member is closed
 
   const c = await start("c", []);
   await c.close();
-  await expect(c.ready).rejects.toMatchObject({ cause: { message: expect.stringContaining("it was not ready: there is no majority") } });
+  await expect(c.ready).rejects.toMatchObject({ cause: { message: expect.stringContaining("it was not ready: there is no quorum") } });
 });

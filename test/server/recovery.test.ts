@@ -267,7 +267,7 @@ describe("a member refuses to start, with what to do, and changes nothing, when 
     await members.stop(lost);
     await damageLog(members.directory(lost));
     const before = contentsOf(members.directory(lost), OPENED);
-    expect((await refusalOf(members.start(lost))).message).toContain("the others are no majority without this one");
+    expect((await refusalOf(members.start(lost))).message).toContain("the others have no quorum without this one");
     expect(contentsOf(members.directory(lost), OPENED)).toEqual(before);
   });
 });

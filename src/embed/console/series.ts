@@ -6,7 +6,7 @@ import type { SeriesName } from "../../console/contract.ts";
 
 export const READING_MS = 5000;
 /** An hour of samples, plus the preceding one for computing the first rate. */
-const PLACES = 721;
+const SLOTS = 721;
 
 /** The metrics that make up a sample. */
 export interface Instruments {
@@ -45,11 +45,11 @@ export class SeriesRing {
     const { gauges, counters, histograms } = instruments;
     this.#instruments = instruments;
     this.#width = histograms.reduce((sum, { bounds }) => sum + bounds.length + 1, 1 + gauges.length + counters.length);
-    this.#numbers = new Float64Array(PLACES * this.#width);
+    this.#numbers = new Float64Array(SLOTS * this.#width);
   }
 
   add({ gauges, counters, histograms }: Reading, timeMs: number): void {
-    let at = this.#placeOf(this.#count);
+    let at = this.#offsetOf(this.#count);
     for (const numbers of [[timeMs], gauges, counters, ...histograms]) {
       this.#numbers.set(numbers, at);
       at += numbers.length;
@@ -61,7 +61,7 @@ export class SeriesRing {
   after(timeMs: number, names?: readonly unknown[]): SeriesImage {
     const { gauges, counters, histograms } = this.#instruments;
     const readings: number[] = [];
-    for (let n = Math.max(0, this.#count - PLACES + 1); n < this.#count; n += 1) if (this.#at(n, 0) > timeMs) readings.push(n);
+    for (let n = Math.max(0, this.#count - SLOTS + 1); n < this.#count; n += 1) if (this.#at(n, 0) > timeMs) readings.push(n);
     const series: Partial<Record<SeriesName, (number | null)[]>> = {};
     const addSeries = (name: SeriesName, of: (n: number) => number): void => {
       if (names?.includes(name) !== false) series[name] = readings.map((n) => shortened(of(n)));
@@ -82,12 +82,12 @@ export class SeriesRing {
     return { times: readings.map((n) => this.#at(n, 0)), series };
   }
 
-  #placeOf(reading: number): number {
-    return (reading % PLACES) * this.#width;
+  #offsetOf(reading: number): number {
+    return (reading % SLOTS) * this.#width;
   }
 
   #at(reading: number, column: number): number {
-    return this.#numbers[this.#placeOf(reading) + column] as number;
+    return this.#numbers[this.#offsetOf(reading) + column] as number;
   }
 
   /**
@@ -104,8 +104,8 @@ export class SeriesRing {
   #quantile(reading: number, column: number, bounds: ArrayLike<number>, share: number): number {
     if (reading === 0) return Number.NaN;
     const numbers = this.#numbers;
-    const now = this.#placeOf(reading) + column;
-    const before = this.#placeOf(reading - 1) + column;
+    const now = this.#offsetOf(reading) + column;
+    const before = this.#offsetOf(reading - 1) + column;
     const grown = (bucket: number): number => (numbers[now + bucket] as number) - (numbers[before + bucket] as number);
     let total = 0;
     for (let bucket = 0; bucket <= bounds.length; bucket += 1) total += grown(bucket);

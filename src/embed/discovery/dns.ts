@@ -36,17 +36,18 @@ export async function clusterFromDns(
   const problems: string[] = [];
   for (const { service, scheme } of SERVICES) {
     const name = `_${service}${suffix}._tcp.${discovery.domain}`;
-    const asked = await ask(name, scheme, config.name, own);
-    found.push(...asked.found);
-    if (asked.found.length === 0) problems.push(`error querying DNS SRV records for _${service}${suffix} ${asked.problem ?? "no records"}`);
+    const result = await querySrv(name, scheme, config.name, own);
+    found.push(...result.found);
+    if (result.found.length === 0)
+      problems.push(`error querying DNS SRV records for _${service}${suffix} ${result.problem ?? "no records"}`);
     logger.info(
       {
         "service-scheme": scheme,
         "service-name": `${service}${suffix}`,
         "server-name": config.name,
         "discovery-srv": discovery.domain,
-        "found-cluster": asked.found.map((one) => `${one.name}=${one.url}`),
-        ...(asked.problem === undefined ? {} : { error: asked.problem }),
+        "found-cluster": result.found.map((one) => `${one.name}=${one.url}`),
+        ...(result.problem === undefined ? {} : { error: result.problem }),
       },
       `get cluster for ${service} SRV`,
     );
@@ -61,7 +62,7 @@ export async function clusterFromDns(
 }
 
 /** Skips records that do not resolve, and returns the last problem. */
-async function ask(
+async function querySrv(
   query: string,
   scheme: "http" | "https",
   ownName: string,

@@ -45,7 +45,7 @@ export async function joinRegistry(options: DiscoveryOptions & { readonly discov
           throw error;
         }
         const pauseMs = BACKOFF_MS * 2 ** Math.min(failures, BACKOFF_DOUBLINGS_MAX);
-        logger.warn({ ...fields, error: String(error), "retry-in": `${pauseMs / 1000}s` }, "failed to ask the discovery service");
+        logger.warn({ ...fields, error: String(error), "retry-in": `${pauseMs / 1000}s` }, "failed to query the discovery service");
         await pause(clock, pauseMs, signal);
       }
     }
@@ -71,11 +71,11 @@ async function connect(discovery: Registry): Promise<EtcdClient> {
 async function enter(registry: EtcdClient, own: { readonly key: string; readonly value: string }, signal: AbortSignal): Promise<string> {
   const size = await wantedSize(registry, signal);
   const before = await entries(registry, signal);
-  if (place(before.kvs, own.key) < 0 && before.kvs.length >= size) throw new DiscoveryError("full");
+  if (positionOf(before.kvs, own.key) < 0 && before.kvs.length >= size) throw new DiscoveryError("full");
   await registry.put(own.key, own.value, { signal, retry: "always" });
   let { kvs, revision } = await entries(registry, signal);
   // Others may have been quicker since the first look.
-  if (place(kvs, own.key) >= size) throw new DiscoveryError("full");
+  if (positionOf(kvs, own.key) >= size) throw new DiscoveryError("full");
   while (kvs.length < size) {
     await changed(registry, revision + 1, signal);
     ({ kvs, revision } = await entries(registry, signal));
@@ -98,7 +98,7 @@ function entries(registry: EtcdClient, signal: AbortSignal) {
   return registry.range("members/", { prefix: true, sort: { by: "createRevision" }, signal });
 }
 
-function place(kvs: readonly { readonly key: string }[], key: string): number {
+function positionOf(kvs: readonly { readonly key: string }[], key: string): number {
   return kvs.findIndex((kv) => kv.key === key);
 }
 

@@ -11,7 +11,7 @@ import type { EtcdConfig } from "../../config/config.ts";
 import { type FetchedCluster, fetchMembers, fetchVersion } from "../../peer/index.ts";
 import type { TlsIdentity } from "../../tls/index.ts";
 
-const ASK_MS = 2000;
+const REQUEST_TIMEOUT_MS = 2000;
 const CALL_MS = 5000;
 
 export interface OtherMembersOptions {
@@ -34,21 +34,21 @@ export class OtherMembers {
    * responds.
    */
   async find(peerUrls: readonly string[], signal: AbortSignal): Promise<FetchedCluster | undefined> {
-    const answers = await Promise.all(peerUrls.map((url) => unlessUnavailable(fetchMembers(url, this.#asking(signal)))));
-    return answers.reduce((newest, one) => ((one?.appliedIndex ?? -1) > (newest?.appliedIndex ?? -1) ? one : newest), undefined);
+    const responses = await Promise.all(peerUrls.map((url) => unlessUnavailable(fetchMembers(url, this.#fetchOptions(signal)))));
+    return responses.reduce((newest, one) => ((one?.appliedIndex ?? -1) > (newest?.appliedIndex ?? -1) ? one : newest), undefined);
   }
 
   /** The /version response of that peer. Undefined if it does not respond. */
   async version(peerUrl: string, signal: AbortSignal): Promise<Readonly<Record<string, unknown>> | undefined> {
     try {
-      return JSON.parse(await fetchVersion(peerUrl, this.#asking(signal)));
+      return JSON.parse(await fetchVersion(peerUrl, this.#fetchOptions(signal)));
     } catch {
       signal.throwIfAborted();
       return undefined;
     }
   }
 
-  /** Calls one of them after the other until one answers. @throws the call's error */
+  /** Calls each of them in turn until one responds. @throws the call's error */
   async call<Result>(
     clientUrls: readonly string[],
     act: (cluster: ClusterClient, options: { signal: AbortSignal }) => Promise<Result>,
@@ -63,14 +63,14 @@ export class OtherMembers {
     }
   }
 
-  #asking(signal: AbortSignal): Parameters<typeof fetchMembers>[1] {
-    return { clock: this.#options.clock, signal, timeoutMs: ASK_MS, tls: this.#options.peerTls };
+  #fetchOptions(signal: AbortSignal): Parameters<typeof fetchMembers>[1] {
+    return { clock: this.#options.clock, signal, timeoutMs: REQUEST_TIMEOUT_MS, tls: this.#options.peerTls };
   }
 }
 
-async function unlessUnavailable<T>(answer: Promise<T>): Promise<T | undefined> {
+async function unlessUnavailable<T>(response: Promise<T>): Promise<T | undefined> {
   try {
-    return await answer;
+    return await response;
   } catch (error) {
     if (EtcdError.is(error)) return undefined;
     throw error;

@@ -5,10 +5,10 @@ import { concatBytes } from "../../base/bytes/bytes.ts";
 import { nextTurn } from "../../base/system/next-turn.ts";
 import { type Channel, type CallContext as ClientContext, UnavailableError } from "../../client/index.ts";
 import { type CallContext as ServiceContext, type Services, servicesFrom, type WatchSession } from "../../server/index.ts";
-import type { ContextFacts } from "./crossed-call.ts";
 import { type ErrorFacts, errorFrom } from "./errors.ts";
-import { Answer, Ask, CAN_BE_CANCELED } from "./frames.ts";
+import { CAN_BE_CANCELED, RequestKind, ResponseKind } from "./frames.ts";
 import type { Link } from "./link.ts";
+import type { ContextFacts } from "./linked-call.ts";
 
 type AnyType = api.MessageType<object>;
 type AnyMethod = api.MethodDescriptor<object, object>;
@@ -24,7 +24,7 @@ interface OpenStream {
 
 const METHODS = new Map<object, number>(api.ALL_METHODS.map((method, number) => [method, number]));
 /** Approximate bytes decoded per event-loop iteration. */
-const TURN_BYTES = 256 * 1024;
+const SLICE_BYTES = 256 * 1024;
 /** Every request is written here first. */
 const writer = new api.Writer();
 
@@ -33,7 +33,7 @@ export type CallerContext = ClientContext & ServiceContext;
 
 /** A pending unary call, or a pending read of a stream. */
 interface Waiting {
-  /** It was answered. */
+  /** The response has arrived. */
   done: (() => void) | undefined;
   part(body: Uint8Array): void;
   /** `waitedMs` is the time spent in deliberate queueing. */
@@ -42,7 +42,7 @@ interface Waiting {
   reject(error: unknown): void;
 }
 
-class UnaryAnswer implements Waiting {
+class UnaryResponse implements Waiting {
   readonly #type: AnyType;
   readonly #resolve: (response: object) => void;
   readonly reject: (error: unknown) => void;
@@ -72,24 +72,24 @@ class UnaryAnswer implements Waiting {
    * them undecoded.
    */
   range(end: Uint8Array, length: number): void {
-    const [begin, ...pairs] = this.#parts as Uint8Array[];
+    const [begin, ...keyValues] = this.#parts as Uint8Array[];
     const { header } = api.RangeResponse.decode(begin as Uint8Array);
     const { more, count } = api.RangeResponse.decode(end);
-    if (this.context?.takesWire === true) this.#resolve(new api.EncodedRange(header as api.ResponseHeader, pairs, length, more, count));
-    else decodedPairs(pairs).then((kvs) => this.#resolve({ header, kvs, more, count }), this.reject);
+    if (this.context?.takesWire === true) this.#resolve(new api.EncodedRange(header as api.ResponseHeader, keyValues, length, more, count));
+    else decodedKeyValues(keyValues).then((kvs) => this.#resolve({ header, kvs, more, count }), this.reject);
   }
 
   over(): void {
-    this.reject(new Error("a unary call has ended without an answer"));
+    this.reject(new Error("a unary call ended without a response"));
   }
 }
 
 /** Decodes in slices, because a million key-values take a second. */
-async function decodedPairs(pieces: readonly Uint8Array[]): Promise<api.KeyValue[]> {
+async function decodedKeyValues(pieces: readonly Uint8Array[]): Promise<api.KeyValue[]> {
   const kvs: api.KeyValue[] = [];
   let bytes = 0;
   for (const piece of pieces) {
-    if (bytes >= TURN_BYTES) {
+    if (bytes >= SLICE_BYTES) {
       bytes = 0;
       await nextTurn();
     }
@@ -152,11 +152,11 @@ export class ThreadChannel implements Channel {
     context: CallerContext,
   ): Promise<Response> {
     return new Promise<Response>((resolve, reject) => {
-      this.#refuseIfFull();
+      this.#rejectIfFull();
       writer.reset();
       method.request.encodeTo(writer, request);
-      const waiting = new UnaryAnswer(method.response as unknown as AnyType, resolve as (response: object) => void, reject);
-      this.#begin(Ask.unary, waiting, method, context);
+      const waiting = new UnaryResponse(method.response as unknown as AnyType, resolve as (response: object) => void, reject);
+      this.#begin(RequestKind.unary, waiting, method, context);
     });
   }
 
@@ -167,7 +167,7 @@ export class ThreadChannel implements Channel {
   ): AsyncGenerator<Response, void, undefined> {
     writer.reset();
     method.request.encodeTo(writer, request);
-    const stream = this.#open(Ask.openStream, method as unknown as AnyMethod, context);
+    const stream = this.#open(RequestKind.openStream, method as unknown as AnyMethod, context);
     try {
       for (;;) {
         const messages = await stream.next();
@@ -181,12 +181,12 @@ export class ThreadChannel implements Channel {
 
   watch(context: CallerContext): WatchSession {
     writer.reset();
-    const stream = this.#open(Ask.openWatch, api.WatchService.watch as unknown as AnyMethod, context);
+    const stream = this.#open(RequestKind.openWatch, api.WatchService.watch as unknown as AnyMethod, context);
     return {
       send: (request) => {
         writer.reset();
         api.WatchRequest.encodeTo(writer, request);
-        this.#tell(Ask.send, stream.number, writer.view());
+        this.#notify(RequestKind.send, stream.number, writer.view());
       },
       next: stream.next as WatchSession["next"],
       get congested() {
@@ -203,7 +203,7 @@ export class ThreadChannel implements Channel {
 
   /** For the owner of the link. */
   onFrame(kind: number, call: number, body: Uint8Array, extra: string | undefined, ms: number): void {
-    if (kind === Answer.congested) {
+    if (kind === ResponseKind.congested) {
       const stream = this.#streams[call];
       if (stream !== undefined) stream.congested = true;
       return;
@@ -211,15 +211,15 @@ export class ThreadChannel implements Channel {
     const waiting = this.#waiting[call];
     if (waiting === undefined) return;
     try {
-      if (kind === Answer.part) {
+      if (kind === ResponseKind.part) {
         waiting.part(body);
         return;
       }
       this.#release(call);
       waiting.done?.();
-      if (kind === Answer.last) waiting.last(body, ms);
-      else if (kind === Answer.range) (waiting as UnaryAnswer).range(body, ms);
-      else if (kind === Answer.over) waiting.over();
+      if (kind === ResponseKind.last) waiting.last(body, ms);
+      else if (kind === ResponseKind.range) (waiting as UnaryResponse).range(body, ms);
+      else if (kind === ResponseKind.over) waiting.over();
       else waiting.reject(errorFrom(JSON.parse(extra as string) as ErrorFacts));
     } catch (error) {
       waiting.reject(error);
@@ -237,17 +237,17 @@ export class ThreadChannel implements Channel {
     // Calls to a member in this process are left to it.
   }
 
-  #refuseIfFull(): void {
+  #rejectIfFull(): void {
     if (this.#end !== undefined) throw this.#end;
     if (this.#link.congested) throw api.rpcError("too-many-requests");
   }
 
-  #tell(kind: number, target: number, body?: Uint8Array): void {
+  #notify(kind: number, target: number, body?: Uint8Array): void {
     if (this.#end === undefined) this.#link.send(kind, 0, target, body);
   }
 
   /** Sends what is in the writer. */
-  #begin(kind: number, waiting: UnaryAnswer | undefined, method: object, context: CallerContext): number {
+  #begin(kind: number, waiting: UnaryResponse | undefined, method: object, context: CallerContext): number {
     const call = this.#number(waiting);
     const { token, requireLeader, commonName, deadlineMs = 0 } = context;
     const ending = endingOf(context);
@@ -282,13 +282,13 @@ export class ThreadChannel implements Channel {
         new Promise((resolve, reject) => {
           if (this.#end !== undefined) throw this.#end;
           stream.congested = false;
-          this.#link.send(Ask.next, this.#number(new NextMessages(type, resolve, reject)), number, undefined, undefined, bytesMax);
+          this.#link.send(RequestKind.next, this.#number(new NextMessages(type, resolve, reject)), number, undefined, undefined, bytesMax);
         }),
       close: () => {
         if (closed) return;
         closed = true;
         release();
-        this.#tell(Ask.close, number);
+        this.#notify(RequestKind.close, number);
         this.#streams[number] = undefined;
         this.#release(number);
       },
@@ -314,7 +314,7 @@ export class ThreadChannel implements Channel {
    */
   #cancelWith(ending: Ending | undefined, call: number): () => void {
     if (ending === undefined) return nothing;
-    const cancel = (): void => this.#tell(Ask.cancel, call);
+    const cancel = (): void => this.#notify(RequestKind.cancel, call);
     addAbortListener(ending, cancel);
     return () => removeAbortListener(ending, cancel);
   }

@@ -16,14 +16,14 @@ export interface ClientThreadStart {
   readonly config: Omit<ResolvedConfig, "injected">;
   readonly logs: boolean;
   /** URLs of one address each, with the ports to take. */
-  readonly places: readonly (readonly [ListenUrl, ...ListenUrl[]])[];
+  readonly urlGroups: readonly (readonly [ListenUrl, ...ListenUrl[]])[];
   /** True if other threads listen on the same ports. */
   readonly shared: boolean;
 }
 
 /** The state needed for gRPC health checks and the gateway's certificate check. */
 export type MemberState = {
-  readonly [Question in "leader" | "isLearner" | "outage" | "defragmenting"]: ReturnType<HealthService[Question]>;
+  readonly [Name in "leader" | "isLearner" | "outage" | "defragmenting"]: ReturnType<HealthService[Name]>;
 } & { readonly authEnabled: boolean };
 
 export type ToClientThread =

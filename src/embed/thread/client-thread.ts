@@ -47,7 +47,7 @@ export class ClientThread {
     const link = new Link(
       "member",
       memory,
-      () => this.#tell(BELL),
+      () => this.#post(BELL),
       (kind, call, target, body, extra, ms) => {
         if (kind >= Pipe.open) pipes.onFrame(kind, target, body, extra);
         else calls.onFrame(kind, call, target, body, extra, ms);
@@ -70,7 +70,7 @@ export class ClientThread {
       calls.close();
       pipes.close();
       this.#wasCounted();
-      return broke ?? new Error("the thread has ended");
+      return broke ?? new Error("the thread has exited");
     });
     this.listening = new Promise((resolve, reject) => {
       void this.ended.then(reject);
@@ -89,29 +89,29 @@ export class ClientThread {
     this.listening.catch(() => undefined);
   }
 
-  /** Answers clients from now on. */
+  /** Starts serving clients. */
   serve(): void {
-    this.#tell({ to: "serve" });
+    this.#post({ to: "serve" });
   }
 
   setState(state: MemberState): void {
-    this.#tell({ to: "know", state });
+    this.#post({ to: "know", state });
   }
 
   /** Resolves when the thread has reported its metrics. */
   async count(): Promise<void> {
     const counted = new Promise<void>((resolve) => void this.#counted.push(resolve));
-    this.#tell({ to: "count" });
+    this.#post({ to: "count" });
     await settlesWithin(this.#clock, COUNT_MS, counted);
   }
 
   async close(graceMs: number): Promise<void> {
-    this.#tell({ to: "close", graceMs });
+    this.#post({ to: "close", graceMs });
     if (!(await settlesWithin(this.#clock, graceMs + LAST_STEPS_MS, this.ended))) await this.#worker.terminate();
     await this.ended;
   }
 
-  #tell(message: ToClientThread): void {
+  #post(message: ToClientThread): void {
     this.#worker.postMessage(message);
   }
 

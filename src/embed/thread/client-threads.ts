@@ -17,7 +17,7 @@ import { ClientThread } from "./client-thread.ts";
 /** The delay before a thread is replaced, and between attempts. */
 const AGAIN_MS = 200;
 /** How often the member's state is sent to the threads. */
-const TELL_MS = 100;
+const POST_INTERVAL_MS = 100;
 
 export interface ClientThreadsOptions {
   readonly count: number;
@@ -35,15 +35,15 @@ export class ClientThreads {
   readonly #options: ClientThreadsOptions;
   readonly #threads = new Set<ClientThread>();
   readonly #closing = new AbortController();
-  #telling: NodeJS.Timeout | undefined;
+  #stateTimer: NodeJS.Timeout | undefined;
   readonly #stopGathering: () => void;
-  #places: readonly (readonly [ListenUrl, ...ListenUrl[]])[];
+  #urlGroups: readonly (readonly [ListenUrl, ...ListenUrl[]])[];
   #state: MemberState | undefined;
   #serves = false;
 
   constructor(options: ClientThreadsOptions) {
     this.#options = options;
-    this.#places = byAddress(options.config.listen.client);
+    this.#urlGroups = byAddress(options.config.listen.client);
     this.#stopGathering = options.metrics.gatherFrom(async () => {
       await Promise.all([...this.#threads].map((thread) => thread.count()));
     });
@@ -56,24 +56,26 @@ export class ClientThreads {
   async listen(): Promise<readonly string[]> {
     if (this.#options.count > 1 && !this.#options.config.listen.reusePort) await this.#requireFreePorts();
     const ports = await this.#begin("first");
-    const urls = this.#places.flatMap((place, i) => place.map((url) => boundUrl(url, ports[i] as number)));
+    const urls = this.#urlGroups.flatMap((group, i) => group.map((url) => boundUrl(url, ports[i] as number)));
     // The others, and those that replace them, take the same.
-    this.#places = this.#places.map((place, i) => place.map((url) => withPort(url, ports[i] as number)) as [ListenUrl, ...ListenUrl[]]);
+    this.#urlGroups = this.#urlGroups.map(
+      (group, i) => group.map((url) => withPort(url, ports[i] as number)) as [ListenUrl, ...ListenUrl[]],
+    );
     await Promise.all(Array.from({ length: this.#options.count - 1 }, () => this.#begin("other")));
     return urls;
   }
 
-  /** Clients are answered from now on. */
+  /** Starts serving clients. */
   serve(): void {
     this.#serves = true;
-    this.#tellState();
-    this.#telling ??= setInterval(() => this.#tellState(), TELL_MS).unref();
+    this.#postState();
+    this.#stateTimer ??= setInterval(() => this.#postState(), POST_INTERVAL_MS).unref();
     for (const thread of this.#threads) thread.serve();
   }
 
   async close(graceMs: number): Promise<void> {
     this.#closing.abort();
-    clearInterval(this.#telling);
+    clearInterval(this.#stateTimer);
     await Promise.all([...this.#threads].map((thread) => thread.close(graceMs)));
     this.#stopGathering();
   }
@@ -83,7 +85,7 @@ export class ClientThreads {
    * share each other's clients.
    */
   async #requireFreePorts(): Promise<void> {
-    for (const [url] of this.#places) {
+    for (const [url] of this.#urlGroups) {
       if (url.kind !== "tcp") continue;
       const listener = new Listener((socket) => socket.destroy());
       await listener.listen(addressOf(url, false), () => undefined);
@@ -99,7 +101,7 @@ export class ClientThreads {
       ...rest,
       logger,
       config: plain,
-      places: which === "first" ? this.#places : this.#places.filter(([url]) => url.kind === "tcp"),
+      urlGroups: which === "first" ? this.#urlGroups : this.#urlGroups.filter(([url]) => url.kind === "tcp"),
       shared: count > 1,
       logs: injected.logger !== undefined,
       onCounts: (counts) => metrics.addServed(counts),
@@ -133,7 +135,7 @@ export class ClientThreads {
     }
   }
 
-  #tellState(): void {
+  #postState(): void {
     const { health } = this.#options.services;
     const state = {
       leader: health.leader(),

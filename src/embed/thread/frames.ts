@@ -10,7 +10,7 @@ import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
  * From the caller. `target` is the number of the method in the API's table, or that of the stream
  * which is meant.
  */
-export const Ask = { unary: 0, cancel: 1, openStream: 2, openWatch: 3, next: 4, send: 5, close: 6 } as const;
+export const RequestKind = { unary: 0, cancel: 1, openStream: 2, openWatch: 3, next: 4, send: 5, close: 6 } as const;
 /** Added to a kind: a `cancel` may follow. */
 export const CAN_BE_CANCELED = 8;
 /**
@@ -18,7 +18,7 @@ export const CAN_BE_CANCELED = 8;
  * pre-encoded range ends with `range` instead, whose `ms` field holds the number of key-values.
  * `congested` signals backpressure on a watch.
  */
-export const Answer = { last: 0, part: 1, over: 2, failed: 3, congested: 4, range: 5 } as const;
+export const ResponseKind = { last: 0, part: 1, over: 2, failed: 3, congested: 4, range: 5 } as const;
 
 /**
  * `call` is a number chosen by the caller. `extra` carries rare data: a call's context or an error.
@@ -55,7 +55,7 @@ export class FrameQueue {
   add(kind: number, call: number, target: number, body: Uint8Array = EMPTY_BYTES, extra?: string, ms = 0): void {
     const more = extra === undefined ? EMPTY_BYTES : utf8Bytes(extra);
     const length = padded(HEAD_BYTES + more.length + body.length);
-    if (this.#to + length > this.#bytes.length) this.#makeRoom(length);
+    if (this.#to + length > this.#bytes.length) this.#reserve(length);
     const words = this.#words;
     const word = this.#to >>> 2;
     words[word] = kind;
@@ -76,19 +76,19 @@ export class FrameQueue {
     if (this.#from < this.#to) return;
     this.#from = 0;
     this.#to = 0;
-    if (this.#bytes.length > QUEUE_KEPT_MAX) this.#renew(QUEUE_BYTES);
+    if (this.#bytes.length > QUEUE_KEPT_MAX) this.#reallocate(QUEUE_BYTES);
   }
 
-  #makeRoom(need: number): void {
+  #reserve(need: number): void {
     const waiting = this.#bytes.subarray(this.#from, this.#to);
     // Twice what is needed, so that the same bytes are not moved again and again.
-    if (2 * (waiting.length + need) > this.#bytes.length) this.#renew(2 * (waiting.length + need));
+    if (2 * (waiting.length + need) > this.#bytes.length) this.#reallocate(2 * (waiting.length + need));
     this.#bytes.set(waiting);
     this.#from = 0;
     this.#to = waiting.length;
   }
 
-  #renew(length: number): void {
+  #reallocate(length: number): void {
     this.#bytes = new Uint8Array(padded(length));
     this.#words = new Int32Array(this.#bytes.buffer);
   }
@@ -113,7 +113,7 @@ export class FrameReader {
     while (bytes.length - at >= HEAD_BYTES) {
       const length = frameLength(words, at >>> 2);
       if (length > bytes.length - at) break;
-      this.#tell(memory, words, at);
+      this.#deliver(memory, words, at);
       at += length;
     }
     if (at < bytes.length) this.#goOn(new Uint8Array(HEAD_BYTES), bytes, at);
@@ -135,11 +135,11 @@ export class FrameReader {
     }
     this.#cut = undefined;
     this.#cutHas = 0;
-    this.#tell(cut.buffer, words, 0);
+    this.#deliver(cut.buffer, words, 0);
     return from + taken;
   }
 
-  #tell(memory: ArrayBuffer, words: Int32Array, at: number): void {
+  #deliver(memory: ArrayBuffer, words: Int32Array, at: number): void {
     const word = at >>> 2;
     const moreLength = words[word + 3] as number;
     const more = at + HEAD_BYTES;

@@ -3,10 +3,10 @@ import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/index.ts";
 import { nextTurn } from "../../base/system/next-turn.ts";
 import type { CallContext, Services, WatchSession } from "../../server/index.ts";
-import { CancelableCall, type ContextFacts, CrossedCall } from "./crossed-call.ts";
 import { factsOf } from "./errors.ts";
-import { Answer, Ask, CAN_BE_CANCELED } from "./frames.ts";
+import { CAN_BE_CANCELED, RequestKind, ResponseKind } from "./frames.ts";
 import type { Link } from "./link.ts";
+import { CancelableCall, type ContextFacts, CrossedCall } from "./linked-call.ts";
 
 type AnyMethod = api.MethodDescriptor<object, object>;
 type Call = (request: object, context: CallContext) => unknown;
@@ -21,7 +21,7 @@ interface OpenStream {
   close(): void;
 }
 
-/** Every answer is written here first. */
+/** Every response is written here first. */
 const writer = new api.Writer();
 
 export class LinkServer {
@@ -52,29 +52,29 @@ export class LinkServer {
 
   onFrame(kind: number, call: number, target: number, body: Uint8Array, extra: string | undefined, ms: number): void {
     switch (kind & ~CAN_BE_CANCELED) {
-      case Ask.unary:
+      case RequestKind.unary:
         this.#unary(call, target, body, this.#context(kind, call, extra, ms));
         return;
-      case Ask.cancel:
+      case RequestKind.cancel:
         this.#cancelable[target]?.ending.abort(rpcError("canceled"));
         return;
-      case Ask.openStream:
-      case Ask.openWatch:
+      case RequestKind.openStream:
+      case RequestKind.openWatch:
         this.#streams.set(call, this.#open(kind & ~CAN_BE_CANCELED, target, body, this.#context(kind, call, extra, ms)));
         return;
-      case Ask.next:
+      case RequestKind.next:
         void this.#next(call, this.#streams.get(target), ms);
         return;
-      case Ask.send:
-        if (this.#streams.get(target)?.send(body) === true) this.#link.send(Answer.congested, target, 0);
+      case RequestKind.send:
+        if (this.#streams.get(target)?.send(body) === true) this.#link.send(ResponseKind.congested, target, 0);
         return;
-      case Ask.close:
+      case RequestKind.close:
         this.#streams.get(target)?.close();
         this.#streams.delete(target);
         this.#cancelable[target] = undefined;
         return;
       default:
-        throw new Error(`a frame of the unknown kind ${kind}`);
+        throw new Error(`unknown frame kind ${kind}`);
     }
   }
 
@@ -90,9 +90,9 @@ export class LinkServer {
   #unary(call: number, number: number, body: Uint8Array, context: CrossedCall): void {
     const method = api.ALL_METHODS[number] as AnyMethod;
     try {
-      const answer = (this.#calls[number] as Call)(method.request.decode(body), context) as Promise<object>;
-      answer.then(
-        (response) => this.#answer(call, method.response, response, context.waitedMs),
+      const pending = (this.#calls[number] as Call)(method.request.decode(body), context) as Promise<object>;
+      pending.then(
+        (response) => this.#respond(call, method.response, response, context.waitedMs),
         (error: unknown) => this.#fail(call, error),
       );
     } catch (error) {
@@ -100,25 +100,25 @@ export class LinkServer {
     }
   }
 
-  #answer(call: number, type: api.MessageType<object>, response: object, waitedMs: number): void {
-    if (response instanceof api.EncodedRange) void this.#answerInPieces(call, response.pieces, Answer.range, response.length);
+  #respond(call: number, type: api.MessageType<object>, response: object, waitedMs: number): void {
+    if (response instanceof api.EncodedRange) void this.#respondInPieces(call, response.pieces, ResponseKind.range, response.length);
     else if (api.isSlowToEncode(type, response)) {
       api.encodePieces(type, response, nextTurn).then(
-        ({ pieces }) => this.#answerInPieces(call, pieces),
+        ({ pieces }) => this.#respondInPieces(call, pieces),
         (error: unknown) => this.#fail(call, error),
       );
     } else {
       this.#cancelable[call] = undefined;
-      this.#send(Answer.last, call, type, response, waitedMs);
+      this.#send(ResponseKind.last, call, type, response, waitedMs);
     }
   }
 
   /** Applies backpressure if the caller does not read. */
-  async #answerInPieces(call: number, pieces: readonly Uint8Array[], kind: number = Answer.last, length?: number): Promise<void> {
+  async #respondInPieces(call: number, pieces: readonly Uint8Array[], kind: number = ResponseKind.last, length?: number): Promise<void> {
     const last = pieces.length - 1;
     for (let i = 0; i < last; i += 1) {
       if (this.#link.congested) await this.#link.sent();
-      this.#link.send(Answer.part, call, 0, pieces[i]);
+      this.#link.send(ResponseKind.part, call, 0, pieces[i]);
     }
     this.#cancelable[call] = undefined;
     this.#link.send(kind, call, 0, pieces[last], undefined, length);
@@ -128,11 +128,11 @@ export class LinkServer {
     try {
       const messages = await stream?.next(bytesMax);
       if (stream === undefined || messages === undefined) {
-        this.#link.send(Answer.over, call, 0);
+        this.#link.send(ResponseKind.over, call, 0);
         return;
       }
       for (const [i, message] of messages.entries()) {
-        this.#send(i === messages.length - 1 ? Answer.last : Answer.part, call, stream.type, message);
+        this.#send(i === messages.length - 1 ? ResponseKind.last : ResponseKind.part, call, stream.type, message);
       }
     } catch (error) {
       this.#fail(call, error);
@@ -147,13 +147,13 @@ export class LinkServer {
 
   #fail(call: number, error: unknown): void {
     this.#cancelable[call] = undefined;
-    this.#link.send(Answer.failed, call, 0, undefined, JSON.stringify(factsOf(error)));
+    this.#link.send(ResponseKind.failed, call, 0, undefined, JSON.stringify(factsOf(error)));
   }
 
   #open(kind: number, number: number, body: Uint8Array, context: CallContext): OpenStream {
     const method = api.ALL_METHODS[number] as AnyMethod;
     try {
-      if (kind === Ask.openWatch) return watchStream(this.#services.watch.watch(context));
+      if (kind === RequestKind.openWatch) return watchStream(this.#services.watch.watch(context));
       const responses = (this.#calls[number] as Call)(method.request.decode(body), context) as AsyncIterable<object>;
       return serverStream(method.response, responses[Symbol.asyncIterator]());
     } catch (error) {

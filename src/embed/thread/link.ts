@@ -100,7 +100,7 @@ export class Link {
 
   /** The other side has rung. */
   woken(): void {
-    if (!this.#awake) this.#turn();
+    if (!this.#awake) this.#poll();
   }
 
   /** Reads the remaining frames, for example after the other side has exited. */
@@ -119,7 +119,7 @@ export class Link {
     }
   };
 
-  readonly #turn = (): void => {
+  readonly #poll = (): void => {
     this.#awake = false;
     if (this.#queue.length > 0) this.#drain();
     // The caller always reads, so a congested member is woken when there is space.
@@ -154,7 +154,7 @@ export class Link {
 
   #stayAwake(): void {
     this.#awake = true;
-    setImmediate(this.#turn);
+    setImmediate(this.#poll);
   }
 
   #drain(): void {

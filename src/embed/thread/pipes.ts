@@ -5,7 +5,7 @@
 import type { Duplex } from "node:stream";
 import type { Link } from "./link.ts";
 
-/** Kinds of frames, beside those of calls. `target` is the connection; `taken` asks for more. */
+/** Kinds of frames, beside those of calls. `target` is the connection; `taken` requests more. */
 export const Pipe = { open: 16, data: 17, taken: 18, end: 19, drop: 20 } as const;
 
 export class Pipes {
@@ -20,7 +20,7 @@ export class Pipes {
     this.#onOpen = onOpen;
   }
 
-  /** `facts` is what the other side is told of the connection. */
+  /** `facts` describes the connection to the other side. */
   open(stream: Duplex, facts: string): void {
     this.#last += 1;
     this.#link.send(Pipe.open, 0, this.#last, undefined, facts);

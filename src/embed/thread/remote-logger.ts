@@ -8,15 +8,15 @@ export interface LogLine {
   readonly message: string;
 }
 
-export function remoteLogger(tell: (line: LogLine) => void, own: LogFields = {}): Logger {
+export function remoteLogger(post: (line: LogLine) => void, own: LogFields = {}): Logger {
   const line = (level: LogLine["level"]) => (fields: LogFields, message: string) =>
-    tell({ is: "log", level, fields: cloneable({ ...own, ...fields }), message });
+    post({ is: "log", level, fields: cloneable({ ...own, ...fields }), message });
   return {
     debug: line("debug"),
     info: line("info"),
     warn: line("warn"),
     error: line("error"),
-    child: (fields) => remoteLogger(tell, { ...own, ...fields }),
+    child: (fields) => remoteLogger(post, { ...own, ...fields }),
   };
 }
 

@@ -26,15 +26,15 @@ const COUNT_MS = 1000;
 /** `workerData` is a {@link ClientThreadStart}. */
 export function serveClients(): void {
   const port = parentPort as NonNullable<typeof parentPort>;
-  const { memory, config, logs, places, shared } = workerData as ClientThreadStart;
+  const { memory, config, logs, urlGroups, shared } = workerData as ClientThreadStart;
   const clock = systemClock();
-  const logger = logs ? remoteLogger(tell) : silentLogger;
+  const logger = logs ? remoteLogger(post) : silentLogger;
   const metrics = new ServerMetrics({ extensive: config.extensiveMetrics });
   let state: MemberState = { leader: 0n, isLearner: false, outage: undefined, defragmenting: false, authEnabled: false };
   const link = new Link(
     "caller",
     memory,
-    () => tell(BELL),
+    () => post(BELL),
     (kind, call, target, body, extra, ms) => {
       if (kind >= Pipe.open) pipes.onFrame(kind, target, body, extra);
       else channel.onFrame(kind, call, body, extra, ms);
@@ -45,18 +45,18 @@ export function serveClients(): void {
   );
   const channel = new ThreadChannel("member", link);
   const pipes = new Pipes(link, () => {
-    throw new Error("a member opens no connections to its clients");
+    throw new Error("the member tried to open a connection to a client thread");
   });
 
-  function tell(message: FromClientThread): void {
+  function post(message: FromClientThread): void {
     port.postMessage(message);
   }
 
   function count(): void {
-    tell({ is: "counted", counts: metrics.takeServed() });
+    post({ is: "counted", counts: metrics.takeServed() });
   }
 
-  const asked: Pick<HealthService, "leader" | "isLearner" | "outage" | "defragmenting"> = {
+  const memberHealth: Pick<HealthService, "leader" | "isLearner" | "outage" | "defragmenting"> = {
     leader: () => state.leader,
     isLearner: () => state.isLearner,
     outage: () => state.outage,
@@ -68,8 +68,8 @@ export function serveClients(): void {
     const tls = await openTls({ ...config, injected: {} }, logger, "client");
     const tracer = tracing === undefined ? undefined : await createTracer({ ...tracing, clock, random: systemRandom(), logger });
     const calls = {
-      // The other questions about health come over HTTP, and the member answers them.
-      services: { ...linkedServices(channel), health: asked } as Services,
+      // The other health checks arrive over HTTP, and the main thread handles them.
+      services: { ...linkedServices(channel), health: memberHealth } as Services,
       requestLog: logs ? new RequestLog({ ...requests, logger, clock }) : undefined,
       metrics,
       clock,
@@ -77,14 +77,14 @@ export function serveClients(): void {
       maxRequestBytes: server.maxRequestBytes,
       maxTxnOps: server.maxTxnOps,
       tracer,
-      onBug: (error: unknown) => tell({ is: "bug", error: factsOf(error) }),
+      onBug: (error: unknown) => post({ is: "bug", error: factsOf(error) }),
     };
     const access = { cors, hostWhitelist, clientCertAuth: server.clientCertAuth, authEnabled: () => state.authEnabled };
     const http = await buildThreadApp({ ...calls, ...access, enableGateway }, (connection, facts) => pipes.open(connection, facts));
     const grpc = await createGrpcServer({ ...calls, limits });
     const descriptors = new ClientDescriptors({ clock, logger, limit: descriptorLimit(), countOpen: openDescriptors });
-    const ports = places.map((place) =>
-      clientPort(place, {
+    const ports = urlGroups.map((group) =>
+      clientPort(group, {
         clock,
         logger,
         connections: descriptors.connections,
@@ -115,11 +115,11 @@ export function serveClients(): void {
       else if (message.to === "know") state = message.state;
       else void close(message.graceMs);
     });
-    tell({ is: "listening", ports: ports.map((one) => one.port) });
+    post({ is: "listening", ports: ports.map((one) => one.port) });
   }
 
   serve().catch((error: unknown) => {
-    tell({ is: "refused", error: factsOf(error) });
+    post({ is: "refused", error: factsOf(error) });
     port.close();
   });
 }

@@ -20,9 +20,9 @@ export interface ThreadStart {
 }
 
 /** How often the member's status is sent to the program. */
-const TELL_MS = 100;
-/** How long the last answers may take to cross to a program that is busy. */
-const LAST_ANSWERS_MS = 500;
+const POST_INTERVAL_MS = 100;
+/** How long the last responses may take to reach a program that is busy. */
+const LAST_RESPONSES_MS = 500;
 
 /** `workerData` is a {@link ThreadStart}. */
 export function serveProgram(): void {
@@ -33,7 +33,7 @@ export function serveProgram(): void {
   let server: LinkServer | undefined;
   let link: Link | undefined;
 
-  function tell(message: FromThread): void {
+  function post(message: FromThread): void {
     port.postMessage(message);
   }
 
@@ -41,7 +41,7 @@ export function serveProgram(): void {
     aborted.abort();
     server?.close();
     await member?.close();
-    if (link !== undefined) await settlesWithin(systemClock(), LAST_ANSWERS_MS, link.sent());
+    if (link !== undefined) await settlesWithin(systemClock(), LAST_RESPONSES_MS, link.sent());
     port.close();
   }
 
@@ -49,46 +49,46 @@ export function serveProgram(): void {
     if (message === BELL) link?.woken();
     else if (message.to === "metrics") {
       const { call } = message;
-      void member?.metrics.text().then((text) => tell({ is: "metrics", call, text }));
+      void member?.metrics.text().then((text) => post({ is: "metrics", call, text }));
     } else void close();
   });
 
   async function run(): Promise<void> {
-    const running = await startEtcd(logs ? { ...config, logger: remoteLogger(tell) } : config, { signal: aborted.signal, ...limits });
+    const running = await startEtcd(logs ? { ...config, logger: remoteLogger(post) } : config, { signal: aborted.signal, ...limits });
     member = running;
     link = new Link(
       "member",
       memory,
-      () => tell(BELL),
+      () => post(BELL),
       (kind, call, target, body, extra, ms) => calls.onFrame(kind, call, target, body, extra, ms),
     );
     const calls = new LinkServer(running.services, link);
     server = calls;
     const { name, id, clusterId, clientUrls, peerUrls } = running;
-    tell({ is: "started", facts: { name, id, clusterId, clientUrls, peerUrls } });
+    post({ is: "started", facts: { name, id, clusterId, clientUrls, peerUrls } });
     running.ready.then(
-      () => tell({ is: "ready" }),
-      (error: unknown) => tell({ is: "not-ready", error: factsOf(error) }),
+      () => post({ is: "ready" }),
+      (error: unknown) => post({ is: "not-ready", error: factsOf(error) }),
     );
-    void running.failed.then((error) => tell({ is: "failed", error: factsOf(error) }));
+    void running.failed.then((error) => post({ is: "failed", error: factsOf(error) }));
 
-    let told = "";
-    const look = (changed: boolean): void => {
+    let posted = "";
+    const postStatus = (changed: boolean): void => {
       const { leader, isLeader, status } = running;
       const now = `${leader} ${isLeader} ${status}`;
-      if (now === told && !changed) return;
-      told = now;
-      tell({ is: "status", status });
-      tell({ is: "leader", leader, isLeader, changed });
+      if (now === posted && !changed) return;
+      posted = now;
+      post({ is: "status", status });
+      post({ is: "leader", leader, isLeader, changed });
     };
-    running.onLeaderChanged(() => look(true));
-    look(false);
-    const timer = setInterval(() => look(false), TELL_MS);
+    running.onLeaderChanged(() => postStatus(true));
+    postStatus(false);
+    const timer = setInterval(() => postStatus(false), POST_INTERVAL_MS);
     timer.unref();
   }
 
   run().catch((error: unknown) => {
-    tell({ is: "refused", error: factsOf(error) });
+    post({ is: "refused", error: factsOf(error) });
     port.close();
   });
 }

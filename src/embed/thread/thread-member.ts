@@ -64,7 +64,7 @@ class ThreadMember implements EtcdServer {
   readonly #exited: Promise<void>;
   readonly #listeners = new Set<(leader: string) => void>();
   readonly #changes = new LeaderChanges(() => this.leader);
-  readonly #metricsAsked = new Map<number, PromiseWithResolvers<string>>();
+  readonly #metricsRequests = new Map<number, PromiseWithResolvers<string>>();
   #lastMetrics = 0;
   readonly #link: Link;
   readonly #channel: ThreadChannel;
@@ -91,17 +91,17 @@ class ThreadMember implements EtcdServer {
     this.#link = new Link(
       "caller",
       memory,
-      () => this.#tell(BELL),
+      () => this.#post(BELL),
       (kind, call, _, body, extra, ms) => this.#channel.onFrame(kind, call, body, extra, ms),
     );
     this.#channel = new ThreadChannel("member", this.#link);
     worker.on("message", (message: FromThread) => this.#onMessage(message));
     // An uncaught error terminates the thread.
     worker.on("error", (error) =>
-      this.#broke(new ServerFailedError("invariant", `the member's thread broke: ${error.message}`, { cause: error })),
+      this.#broke(new ServerFailedError("invariant", `the member's thread failed: ${error.message}`, { cause: error })),
     );
     this.#exited = new Promise((resolve) => worker.once("exit", () => resolve()));
-    void this.#exited.then(() => this.#broke(new ServerFailedError("invariant", "the member's thread has ended")));
+    void this.#exited.then(() => this.#broke(new ServerFailedError("invariant", "the member's thread has exited")));
     this.services = { ...linkedServices(this.#channel), health: onlyHere("services.health", {}) };
     this.metrics = onlyHere<EtcdServer["metrics"]>("metrics", { text: () => this.#metricsText() } as Partial<EtcdServer["metrics"]>);
   }
@@ -174,12 +174,12 @@ class ThreadMember implements EtcdServer {
     this.#status = "closing";
     this.#client?.close();
     this.#changes.end();
-    this.#tell({ to: "close" });
+    this.#post({ to: "close" });
     await this.#exited;
     this.#status = "closed";
   }
 
-  #tell(message: ToThread): void {
+  #post(message: ToThread): void {
     this.#worker.postMessage(message);
   }
 
@@ -217,8 +217,8 @@ class ThreadMember implements EtcdServer {
         if (message.changed && message.leader !== undefined) this.#leaderChanged(message.leader);
         return;
       case "metrics":
-        this.#metricsAsked.get(message.call)?.resolve(message.text);
-        this.#metricsAsked.delete(message.call);
+        this.#metricsRequests.get(message.call)?.resolve(message.text);
+        this.#metricsRequests.delete(message.call);
         return;
       default:
         message satisfies never;
@@ -233,19 +233,19 @@ class ThreadMember implements EtcdServer {
   #broke(error: ServerFailedError): void {
     this.#link.readLast();
     this.#channel.end(this.#closing === undefined ? error.message : "the member is closed");
-    for (const asked of [this.#settle.started, this.#settle.ready, ...this.#metricsAsked.values()]) asked.reject(error);
+    for (const pending of [this.#settle.started, this.#settle.ready, ...this.#metricsRequests.values()]) pending.reject(error);
     if (this.#closing !== undefined) return;
     this.#status = "failed";
     this.#settle.failed.resolve(error);
   }
 
   #metricsText(): Promise<string> {
-    if (this.#status === "closed" || this.#status === "failed") return Promise.reject(new Error("the member has ended"));
+    if (this.#status === "closed" || this.#status === "failed") return Promise.reject(new Error("the member has stopped"));
     this.#lastMetrics += 1;
-    const asked = withResolvers<string>();
-    this.#metricsAsked.set(this.#lastMetrics, asked);
-    this.#tell({ to: "metrics", call: this.#lastMetrics });
-    return asked.promise;
+    const pending = withResolvers<string>();
+    this.#metricsRequests.set(this.#lastMetrics, pending);
+    this.#post({ to: "metrics", call: this.#lastMetrics });
+    return pending.promise;
   }
 }
 

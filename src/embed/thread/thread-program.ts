@@ -17,7 +17,7 @@ function programOfThread(): URL {
     const root = dirname(createRequire(HERE).resolve("holdfast/package.json"));
     return pathToFileURL(join(root, "dist/embed/thread/worker.js"));
   } catch (cause) {
-    const message = "a thread of its own needs the package holdfast beside the program; a bundler has to be told that it is external";
+    const message = "a worker thread needs the holdfast package installed next to the program; mark it as external in your bundler";
     throw new EtcdError("package-not-found", GrpcCode.FailedPrecondition, message, { cause });
   }
 }

@@ -41,7 +41,7 @@ export class CompactionRunner {
    * that wait.
    */
   #wait: object | undefined;
-  #begunMs = 0;
+  #startedMs = 0;
   #waiters: { resolve: () => void; reject: (error: EtcdError) => void }[] = [];
 
   constructor(options: CompactionRunnerOptions) {
@@ -56,7 +56,7 @@ export class CompactionRunner {
       return;
     }
     this.#running = true;
-    this.#begunMs = this.#options.clock.monotonicMs();
+    this.#startedMs = this.#options.clock.monotonicMs();
     this.#slice();
   }
 
@@ -130,7 +130,7 @@ export class CompactionRunner {
           this.#options.onTimed?.("compaction-slice", now - startMs);
           this.#options.onTimed?.("compaction-pause", pauseMs);
           this.#options.onRemoved?.(rows);
-          if (done) this.#options.onTimed?.("compaction", now - this.#begunMs);
+          if (done) this.#options.onTimed?.("compaction", now - this.#startedMs);
           // A slice that removed nothing may be waiting for rows in the open batch.
           if (rows === 0 && !done) state.writer.seal();
           else state.writer.touch();

@@ -26,7 +26,7 @@ function stage(...odd: readonly number[]) {
     hasKeys: () => true,
     compactionHashes: () => [OWN],
     caughtUp: () => Promise.resolve(),
-    ask: (to) => {
+    requestHash: (to) => {
       const hash = to === 2n ? OWN.hash : ((answers.length > 1 ? answers.shift() : answers[0]) ?? 0);
       const header = { clusterId: 0n, memberId: to, revision: 9, raftTerm: 1 };
       return Promise.resolve(api.HashKVResponse.encode({ header, hash, compactRevision: 3, hashRevision: 9 }));
@@ -59,10 +59,10 @@ it.each<[string, (normal: CorruptionCheckerOptions) => Partial<CorruptionChecker
   ["all peers agree", () => ({}), []],
   [
     "one peer agrees and one is down",
-    ({ ask }) => ({ ask: (to, ...rest) => (to === 2n ? ask(to, ...rest) : Promise.reject(new Error("down"))) }),
+    ({ requestHash }) => ({ requestHash: (to, ...rest) => (to === 2n ? requestHash(to, ...rest) : Promise.reject(new Error("down"))) }),
     [],
   ],
-  ["no peer responds", () => ({ ask: () => Promise.reject(new Error("down")) }), [NOT_COMPARED]],
+  ["no peer responds", () => ({ requestHash: () => Promise.reject(new Error("down")) }), [NOT_COMPARED]],
   [
     "all peers have another compact revision",
     () => ({ hashAt: () => Promise.resolve({ ...OWN, hash: 5, compactRevision: 4 }) }),

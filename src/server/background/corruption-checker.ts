@@ -41,7 +41,7 @@ export interface CorruptionCheckerOptions {
    * Resolves when this member has applied everything that any member had applied before the call.
    */
   caughtUp(signal: AbortSignal): Promise<void>;
-  ask(to: MemberId, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
+  requestHash(to: MemberId, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array>;
   /** `NO_MEMBER` means that there is no majority to decide whose data is right. */
   raiseAlarm(member: MemberId): void;
 }
@@ -78,7 +78,7 @@ export class CorruptionChecker {
   }
 
   stop(): void {
-    this.#stop.abort(new EtcdError("stopped", GrpcCode.Canceled, "the member stops"));
+    this.#stop.abort(new EtcdError("stopped", GrpcCode.Canceled, "the member is stopping"));
     for (const timer of this.#timers) timer.cancel();
   }
 
@@ -131,7 +131,7 @@ export class CorruptionChecker {
   async #findSuspect(): Promise<MemberId | undefined> {
     const before = await this.#options.hashAt(0);
     const peers = await this.#hashesOfPeers(before.hashRevision);
-    // Whatever a peer had applied when it answered is applied here then.
+    // Whatever a peer had applied when it responded is then applied here.
     await this.#withDeadline((signal) => this.#options.caughtUp(signal));
     const after = await this.#options.hashAt(0);
     return this.#suspect(before, after, peers);
@@ -204,9 +204,9 @@ export class CorruptionChecker {
     await Promise.all(
       this.#options.peers().map(async (peer) => {
         try {
-          const answer = api.HashKVResponse.decode(await this.#withDeadline((signal) => this.#options.ask(peer, body, signal)));
-          const { hash, compactRevision, hashRevision } = answer;
-          hashes.set(peer, { hash, compactRevision, hashRevision, revision: answer.header?.revision ?? 0 });
+          const response = api.HashKVResponse.decode(await this.#withDeadline((signal) => this.#options.requestHash(peer, body, signal)));
+          const { hash, compactRevision, hashRevision } = response;
+          hashes.set(peer, { hash, compactRevision, hashRevision, revision: response.header?.revision ?? 0 });
         } catch (error) {
           if (this.#stop.signal.aborted) throw error;
           this.#options.logger.warn(
@@ -226,7 +226,7 @@ export class CorruptionChecker {
     addAbortListener(this.#stop.signal, onStop);
     const { clock, requestTimeoutMs } = this.#options;
     const timer = clock.timer(requestTimeoutMs, () =>
-      controller.abort(new EtcdError("timeout", GrpcCode.DeadlineExceeded, "no answer in time")),
+      controller.abort(new EtcdError("timeout", GrpcCode.DeadlineExceeded, "request timed out")),
     );
     try {
       return await work(controller.signal);

@@ -1,12 +1,14 @@
 import { SERVER_VERSION } from "../../api/versions.ts";
 
 /**
- * The initial cluster version: the lowest major.minor that any member reports. `answers` are the
+ * The initial cluster version: the lowest major.minor that any member reports. `responses` are the
  * responses to GET /version. As in etcd, members that do not respond are ignored.
  */
-export async function firstVersion(answers: readonly Promise<string>[]): Promise<string> {
-  const told = (await Promise.allSettled(answers)).flatMap((answer) => (answer.status === "fulfilled" ? versionIn(answer.value) : []));
-  const [lowest] = [...told, ...minor(SERVER_VERSION)].sort((a, b) => a.order - b.order);
+export async function firstVersion(responses: readonly Promise<string>[]): Promise<string> {
+  const reported = (await Promise.allSettled(responses)).flatMap((response) =>
+    response.status === "fulfilled" ? versionIn(response.value) : [],
+  );
+  const [lowest] = [...reported, ...minor(SERVER_VERSION)].sort((a, b) => a.order - b.order);
   return lowest?.version ?? SERVER_VERSION;
 }
 

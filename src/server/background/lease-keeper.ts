@@ -38,7 +38,7 @@ export interface LeaseKeeperOptions {
    * The user that revokes expired leases when authentication is enabled. etcd members accept only
    * `root`.
    */
-  authority(): Pick<RaftRequest, "username" | "authRevision">;
+  revoker(): Pick<RaftRequest, "username" | "authRevision">;
   /** This member is the whole cluster, so its leadership needs no confirmation. */
   leadsAlone(): boolean;
   /** Resolves when a quorum has confirmed the leader. */
@@ -147,17 +147,17 @@ export class LeaseKeeper {
     const current = this.awaitCurrent(id, signal);
     if (current !== undefined) await current;
     for (;;) {
-      const renewal = options.lessor().renew(id, this.nowMs());
-      switch (renewal.outcome) {
+      const keepAlive = options.lessor().renew(id, this.nowMs());
+      switch (keepAlive.outcome) {
         case "renewed":
-          if (renewal.checkpointed) {
+          if (keepAlive.checkpointed) {
             await this.#waitForLog(signal, (ending) => this.#clearCheckpoint(id, ending));
             // Revoked while the checkpoint was being cleared: the renewal came too late
             // (docs/internals/failure-catalogue.md: BL2).
             if (!options.lessor().exists(id)) return 0;
           }
           options.onRenewed?.();
-          return renewal.ttlSeconds;
+          return keepAlive.ttlSeconds;
         case "unknown":
           return 0;
         case "not-primary":
@@ -167,7 +167,7 @@ export class LeaseKeeper {
           await this.#waitForLog(signal, (ending) => this.#waitForEnd(id, ending));
           break;
         default:
-          renewal satisfies never;
+          keepAlive satisfies never;
       }
     }
   }
@@ -318,7 +318,7 @@ export class LeaseKeeper {
     if (remaining === undefined || remaining > 0) return;
     try {
       const request = raftRequest("lease-revoke", api.LeaseRevokeRequest.create({ id }), { leaderTerm: term });
-      await options.proposals.submit(Object.assign(request, options.authority()), {}, "urgent");
+      await options.proposals.submit(Object.assign(request, options.revoker()), {}, "urgent");
       options.onExpired?.(1);
     } catch (error) {
       if (EtcdError.is(error) && error.reason === "lease-not-found") return;

@@ -47,7 +47,7 @@ export class DiskWatchdog {
   readonly #store: DiskLag;
   /** The applied index that each peer reported last. */
   readonly #peersApplied = new Map<MemberId, LogIndex>();
-  readonly #asking = new Set<MemberId>();
+  readonly #fetching = new Set<MemberId>();
   #tickedMs = Number.NEGATIVE_INFINITY;
   #durableIndex: LogIndex = 0;
   #hungTicks = 0;
@@ -94,14 +94,14 @@ export class DiskWatchdog {
     const applied = peers.map((id) => this.#peersApplied.get(id) ?? 0).sort((a, b) => b - a);
     this.#store.tick({ given: applicable, done, doneByOthers: applied[this.#quorum - 1] ?? 0 });
     if (peers.length === 0) this.#peersApplied.clear();
-    for (const id of peers) void this.#askApplied(id);
+    for (const id of peers) void this.#fetchApplied(id);
   }
 
-  async #askApplied(id: MemberId): Promise<void> {
-    if (this.#asking.has(id)) return;
+  async #fetchApplied(id: MemberId): Promise<void> {
+    if (this.#fetching.has(id)) return;
     const { clock, transport, heartbeatMs, electionTicks } = this.#options;
     const deadline = new CallDeadline(clock, electionTicks * heartbeatMs, undefined);
-    this.#asking.add(id);
+    this.#fetching.add(id);
     try {
       const status = api.StatusResponse.decode(await transport.request(id, "status", EMPTY_BYTES, { signal: deadline.signal }));
       // A member that has recently lagged itself is no evidence of a better disk.
@@ -110,7 +110,7 @@ export class DiskWatchdog {
       // It is down or healing, or it runs etcd, which does not serve this request.
       this.#peersApplied.delete(id);
     } finally {
-      this.#asking.delete(id);
+      this.#fetching.delete(id);
       deadline.done();
     }
   }

@@ -32,7 +32,7 @@ export class OwnRemoval {
   }
 
   /** `isKnown` is true if another member reported the removal or is the leader. */
-  heard(isKnown: boolean): void {
+  onRemoved(isKnown: boolean): void {
     this.#known ||= isKnown;
     if (this.#sinceMs !== undefined) return;
     this.#sinceMs = this.#options.clock.monotonicMs();

@@ -10,11 +10,11 @@ import type { Message } from "../../raft/index.ts";
 import { type HistoryGuard, OtherHistoryError } from "../history/history-guard.ts";
 import { MEMBER_PROMOTE } from "../services/cluster.ts";
 import type { ServiceCore } from "../services/core.ts";
-import { LEASE_TIME_TO_LIVE, renewForPeer } from "../services/lease.ts";
+import { handleAsLeader } from "../services/forward-to-leader.ts";
+import { keepAliveForPeer, LEASE_TIME_TO_LIVE } from "../services/lease.ts";
 import { hashKvHere, statusHere } from "../services/maintenance.ts";
-import { answerAsLeader } from "../services/on-leader.ts";
 import type { Snapshots } from "../snapshots/snapshots.ts";
-import { encodeAdmission, type Healer, HealingError, HealRefusedError } from "../start/healer.ts";
+import { encodeAdmission, type Healer, HealingError, HealRejectedError } from "../start/healer.ts";
 import type { Membership } from "../state/membership.ts";
 import { reportedVersions } from "../state/reported-versions.ts";
 import type { RaftDriver } from "./raft-driver.ts";
@@ -51,10 +51,10 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     if (!guard.admitsPeer(from, stamp)) throw new OtherHistoryError();
     const core = options.core();
     core.admit({}, { learnerMay: true });
-    return kind === "lease-renew" ? renewForPeer(core, body, endingOf(request)) : answer(core, from, kind, body, request);
+    return kind === "lease-renew" ? keepAliveForPeer(core, body, endingOf(request)) : handle(core, from, kind, body, request);
   }
 
-  async function answer(
+  async function handle(
     core: ServiceCore,
     from: MemberId,
     kind: Exclude<PeerRequestKind, "lease-renew">,
@@ -64,12 +64,12 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     switch (kind) {
       case "lease-time-to-live":
         if (!core.isLeader) throw rpcError("not-leader");
-        return answerAsLeader(core, LEASE_TIME_TO_LIVE, body, signal);
+        return handleAsLeader(core, LEASE_TIME_TO_LIVE, body, signal);
       case "member-promote":
         // An etcd member forwards the client's token. A holdfast member has already checked
         // permissions.
         if (from === NO_MEMBER) await core.access.requireRoot({ signal, token });
-        return answerAsLeader(core, MEMBER_PROMOTE, body, signal);
+        return handleAsLeader(core, MEMBER_PROMOTE, body, signal);
       case "hash-kv": {
         const request = api.HashKVRequest.decode(body);
         const { result, revision } = await hashKvHere(core, request, signal);
@@ -92,10 +92,10 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     request.etcdRules = options.byEtcdRules();
     const outcome = driver.resetProgress(from, encodeRaftRequest(request));
     if (outcome === "not-leader") throw rpcError("not-leader");
-    if (typeof outcome === "string") throw new HealRefusedError(outcome);
+    if (typeof outcome === "string") throw new HealRejectedError(outcome);
     core.logger.warn(
       { "member-id": hexId(from), "healed-at-index": outcome.fence },
-      "a member has lost its data; it counts again when it is healed",
+      "a member has lost its data; it does not count toward a quorum until it is healed",
     );
     return encodeAdmission(outcome);
   }
@@ -109,7 +109,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     onMessage: (received, stamp) => {
       const message = options.takesPart() ? guard.admit(received, stamp) : undefined;
       if (message === undefined) return;
-      options.healer()?.heard(message);
+      options.healer()?.onMessage(message);
       driver.step(message.type === "propose" && options.byEtcdRules() ? forAll(message) : message);
       guard.onStepped(message);
     },
@@ -119,7 +119,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
         if (guard.admit(message, stamp) === undefined) throw new OtherHistoryError();
       };
       check();
-      options.healer()?.heard(message);
+      options.healer()?.onMessage(message);
       // Receiving a snapshot is expensive, so reject it early if Raft would ignore it.
       if (!driver.hears(message)) throw new HealingError();
       // This member's history may become known during the transfer.

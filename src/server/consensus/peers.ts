@@ -47,7 +47,7 @@ export class Peers {
     if (change.action !== "remove" || change.member.id !== member.memberId) return;
     const { leader } = member.consensus.driver;
     // Without another leader, this member may know of the removal only from replaying its own log.
-    member.consensus.ownRemoval.heard(leader !== NO_MEMBER && leader !== member.memberId);
+    member.consensus.ownRemoval.onRemoved(leader !== NO_MEMBER && leader !== member.memberId);
   }
 
   /** Requests every peer's version document. */

@@ -28,7 +28,7 @@ export class Proposal {
   readonly proposeOther: (() => ProposeConfChangeOutcome) | undefined;
   readonly startedMs: number;
   /** Settled by the two functions below. */
-  readonly answer: Promise<unknown>;
+  readonly outcome: Promise<unknown>;
   resolve: (result: unknown) => void = nothing;
   reject: (error: unknown) => void = nothing;
   /** The term in which Raft accepted it, or 0 until then. It is appended in that term or never. */
@@ -55,7 +55,7 @@ export class Proposal {
     this.data = data;
     this.proposeOther = proposeOther;
     this.startedMs = startedMs;
-    this.answer = new Promise((resolve, reject) => {
+    this.outcome = new Promise((resolve, reject) => {
       this.resolve = resolve;
       this.reject = reject;
     });
@@ -260,7 +260,7 @@ export class Proposals {
     if (signal !== undefined) this.#endWith(signal, proposal);
     this.#propose(proposal);
     if (this.#sweeper === undefined || (this.#waiting.length > 0 && !this.#retrying)) this.#arm();
-    return proposal.answer as Promise<Result>;
+    return proposal.outcome as Promise<Result>;
   }
 
   #endWith(signal: Ending, proposal: Proposal): void {
@@ -400,7 +400,7 @@ export class Proposals {
     for (;;) {
       const proposal = this.#pending.first;
       if (proposal === undefined || proposal.startedMs > before) break;
-      // Without a leader nothing was tried, and etcd's answer is the expired context itself.
+      // Without a leader nothing was tried, and etcd returns the expired context itself.
       this.#finish(proposal, proposal.tried ? this.#options.timeoutError(proposal.startedMs) : rpcError("deadline-exceeded"));
     }
     // A change that came while another was pending is tried again; others wait for a leader.

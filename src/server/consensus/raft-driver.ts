@@ -71,7 +71,7 @@ export interface RaftDriverOptions {
 }
 
 /** After this many consecutive appends of one entry, writes are assumed to arrive sequentially. */
-const LONE_APPENDS = 8;
+const SEQUENTIAL_APPENDS = 8;
 
 /** Work that is held back until the commit index of a configuration change is durable. */
 interface Held {
@@ -214,7 +214,7 @@ export class RaftDriver {
     }
     // With sequential writes there is nothing to batch, so do not wait for the end of the
     // iteration.
-    this.#schedulePump(this.#smallAppends === LONE_APPENDS ? soon : this.#defer);
+    this.#schedulePump(this.#smallAppends === SEQUENTIAL_APPENDS ? soon : this.#defer);
   }
 
   readIndex(context: bigint): void {
@@ -458,7 +458,7 @@ export class RaftDriver {
 
   #append(append: NonNullable<Ready["append"]>): void {
     const { length } = append.entries;
-    if (length > 0) this.#smallAppends = length > 1 ? 0 : Math.min(LONE_APPENDS, this.#smallAppends + 1);
+    if (length > 0) this.#smallAppends = length > 1 ? 0 : Math.min(SEQUENTIAL_APPENDS, this.#smallAppends + 1);
     this.#appendedIndex = append.ticket.lastIndex;
     if (length > 0) this.#hooks.onAppend?.(append.entries);
     this.#wal.append({ hardState: append.hardState, entries: append.entries, mustSync: append.mustSync }, (error) => {

@@ -148,7 +148,7 @@ export class ReadBarrier {
    * term.
    */
   retryNow(): void {
-    if (this.#round !== undefined) this.#ask(this.#round);
+    if (this.#round !== undefined) this.#requestReadIndex(this.#round);
   }
 
   stop(error: EtcdError): void {
@@ -173,10 +173,10 @@ export class ReadBarrier {
     };
     this.#next = [];
     this.#round = round;
-    this.#ask(round);
+    this.#requestReadIndex(round);
   }
 
-  #ask(round: Round): void {
+  #requestReadIndex(round: Round): void {
     const context = this.#options.ids.next();
     round.contexts.push(context);
     this.#timer?.cancel();
@@ -194,7 +194,7 @@ export class ReadBarrier {
       return;
     }
     this.#options.onSlow?.();
-    this.#ask(round);
+    this.#requestReadIndex(round);
   }
 
   /** Times out readers when the apply loop is stuck. */

@@ -20,7 +20,7 @@ export const about: ConsoleHandler = async (core, request, context) => {
   const { membership, store, alarms, clusterVersion } = member.state;
   const leader = member.leader === NO_MEMBER ? undefined : membership.get(member.leader);
   const own = membership.get(member.memberId);
-  const answer: Omit<AboutAnswer, "readOnly" | "openToPages"> = {
+  const response: Omit<AboutAnswer, "readOnly" | "openToPages"> = {
     revision: String(store.revision),
     version: SERVER_VERSION,
     clusterVersion: clusterVersion ?? "not_decided",
@@ -33,17 +33,17 @@ export const about: ConsoleHandler = async (core, request, context) => {
     limits: { txnOps: member.config.maxTxnOps, requestBytes: member.config.maxRequestBytes },
     now: member.clock.wallMs(),
   };
-  return answer;
+  return response;
 };
 
 async function identityOf({ member }: ConsoleCore, context: CallContext): Promise<AboutAnswer["auth"]> {
   const { access, state } = member;
   if (!access.enabled) return { enabled: false, isRoot: true };
   try {
-    const who = await access.identify(context);
-    if (who === undefined) return { enabled: true, isRoot: false };
+    const caller = await access.identify(context);
+    if (caller === undefined) return { enabled: true, isRoot: false };
     const by = context.token === undefined ? "certificate" : "token";
-    return { enabled: true, user: who.username, by, isRoot: state.auth.adminRefusal(who.username) === undefined };
+    return { enabled: true, user: caller.username, by, isRoot: state.auth.adminError(caller.username) === undefined };
   } catch (error) {
     // The token has expired. The page prompts the user to sign in again.
     if (EtcdError.is(error) && error.reason === "invalid-auth-token") return { enabled: true, isRoot: false };

@@ -3,7 +3,7 @@
  * can query themselves and root can query any user.
  */
 import { PermissionType } from "../../api/index.ts";
-import { type KeyInterval, Rights, ROOT } from "../../auth/index.ts";
+import { type KeyInterval, Permissions, ROOT } from "../../auth/index.ts";
 import { base64Text, bytesOfKey, EMPTY_BYTES, keyStringOf } from "../../base/bytes/bytes.ts";
 import { endOf } from "../../base/bytes/range-end.ts";
 import type { AccessAnswer } from "../../console/contract.ts";
@@ -27,16 +27,16 @@ export const access: ConsoleHandler = async (core, request, context): Promise<Ac
   fields.end();
   const { member } = core;
   member.admit(context, { learnerMay: true });
-  const who = await member.access.requireUser(context);
+  const caller = await member.access.requireUser(context);
   const { auth, store } = member.state;
-  const user = named ?? who?.username;
-  if (auth.enabled && user !== who?.username) auth.requireAdmin(who?.username ?? "");
+  const user = named ?? caller?.username;
+  if (auth.enabled && user !== caller?.username) auth.requireAdmin(caller?.username ?? "");
   const roles = user === undefined ? [] : auth.rolesOf(user);
   const isRoot = user === undefined ? !auth.enabled : roles.includes(ROOT);
   const granted = roles.flatMap((role) =>
     (auth.roleNames().includes(role) ? auth.permissionsOf(role) : []).map((one): Granted => ({ ...one, role })),
   );
-  const answer = {
+  const response = {
     revision: String(store.revision),
     enabled: auth.enabled,
     ...(user === undefined ? {} : { user }),
@@ -47,7 +47,7 @@ export const access: ConsoleHandler = async (core, request, context): Promise<Ac
       return type === undefined ? [] : [{ role, type, key: base64Text(from), rangeEnd: base64Text(end) }];
     }),
   };
-  if (key === undefined) return answer;
+  if (key === undefined) return response;
   const test = (kind: "read" | "write"): { allowed: boolean; role?: string } => {
     const allows = (some: readonly Granted[]): boolean =>
       isAllowed(some, kind, bytesOfKey(key), rangeEnd === undefined ? EMPTY_BYTES : bytesOfKey(rangeEnd));
@@ -55,7 +55,7 @@ export const access: ConsoleHandler = async (core, request, context): Promise<Ac
     const role = roles.find((one) => allows(granted.filter((grant) => grant.role === one)));
     return { allowed: allows(granted), ...(role === undefined ? {} : { role }) };
   };
-  return { ...answer, read: test("read"), write: test("write") };
+  return { ...response, read: test("read"), write: test("write") };
 };
 
 function isAllowed(granted: readonly Granted[], kind: "read" | "write", key: Uint8Array, rangeEnd: Uint8Array): boolean {
@@ -67,7 +67,7 @@ function isAllowed(granted: readonly Granted[], kind: "read" | "write", key: Uin
       return { start, end: end.length === 0 ? (`${start}\0` as KeyInterval["end"]) : endOf(end) };
     });
   try {
-    Rights.of(intervals, []).requireRead(key, rangeEnd);
+    Permissions.of(intervals, []).requireRead(key, rangeEnd);
     return true;
   } catch {
     return false;

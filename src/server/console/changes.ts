@@ -93,15 +93,15 @@ async function sizesBefore(browser: StoreBrowser, budget: CallBudget, all: reado
 export const activity: ConsoleHandler = async (core, request, context) => {
   const fields = new Fields(request);
   const prefix = fields.bytes("prefix") ?? ("" as KeyString);
-  const asked = { upTo: fields.revision("upTo"), after: fields.revision("after") };
+  const requested = { upTo: fields.revision("upTo"), after: fields.revision("after") };
   const bars = fields.number("bars", { least: 1, most: 1000, otherwise: 100 });
   fields.end();
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
   return withReadView(core, context, undefined, async (browser): Promise<ActivityAnswer> => {
-    const upTo = Math.min(asked.upTo ?? browser.revision, browser.revision);
-    const after = Math.max(asked.after ?? 0, browser.compacted, 1);
+    const upTo = Math.min(requested.upTo ?? browser.revision, browser.revision);
+    const after = Math.max(requested.after ?? 0, browser.compacted, 1);
     if (after > upTo) throw wrongRequest('"after" and the compaction revision must not be greater than "upTo"');
     const width = Math.max(1, Math.ceil((upTo - after) / bars));
     const counts = await browser.activity(prefix, to, { after, upTo }, width);

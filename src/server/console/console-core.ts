@@ -1,5 +1,5 @@
 /** Shared by all console calls: access to the member, and the caller's identity and permissions. */
-import type { Identity, Rights } from "../../auth/index.ts";
+import type { Identity, Permissions } from "../../auth/index.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes/bytes.ts";
 import { OPEN_END } from "../../base/bytes/range-end.ts";
 import type { ServiceCore } from "../services/core.ts";
@@ -28,13 +28,13 @@ const EVERYTHING = new Uint8Array(1);
 /** An identified caller and its read permissions. */
 export class Reader {
   readonly #core: ConsoleCore;
-  readonly who: Identity | undefined;
-  readonly rights: Rights;
+  readonly caller: Identity | undefined;
+  readonly permissions: Permissions;
 
-  private constructor(core: ConsoleCore, who: Identity | undefined) {
+  private constructor(core: ConsoleCore, caller: Identity | undefined) {
     this.#core = core;
-    this.who = who;
-    this.rights = core.member.access.rightsOf(who);
+    this.caller = caller;
+    this.permissions = core.member.access.userPermissions(caller);
   }
 
   /** @throws invalid-auth-token, or the reason why this member is not serving */
@@ -48,11 +48,11 @@ export class Reader {
    * @throws user-empty, permission-denied
    */
   require(from: KeyString, to: KeyString): void {
-    this.rights.requireRead(from === "" ? EVERYTHING : bytesOfKey(from), to === OPEN_END ? EVERYTHING : bytesOfKey(to));
+    this.permissions.requireRead(from === "" ? EVERYTHING : bytesOfKey(from), to === OPEN_END ? EVERYTHING : bytesOfKey(to));
   }
 
   requireKey(key: KeyString): void {
-    this.rights.requireRead(bytesOfKey(key), EMPTY_BYTES);
+    this.permissions.requireRead(bytesOfKey(key), EMPTY_BYTES);
   }
 
   /**
@@ -60,6 +60,6 @@ export class Reader {
    * @throws auth-old-revision
    */
   confirm(): void {
-    this.#core.member.access.confirm(this.who);
+    this.#core.member.access.confirm(this.caller);
   }
 }

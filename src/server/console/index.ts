@@ -71,7 +71,7 @@ export function createConsole(parts: ConsoleParts): ConsoleService {
           freshMs: lastsMs ?? FRESH_MS,
           context,
         };
-        return await shared.ask(cacheable, core.member.state.store.revision, (call) => work(handler, request, call));
+        return await shared.get(cacheable, core.member.state.store.revision, (call) => work(handler, request, call));
       } catch (error) {
         throw toClientError(core, name, error);
       }
@@ -86,13 +86,13 @@ export function createConsole(parts: ConsoleParts): ConsoleService {
 async function cacheKeyOf({ member }: ConsoleCore, name: string, request: unknown, context: ConsoleContext): Promise<string | undefined> {
   const { access, outage } = member;
   if (outage !== undefined) return undefined;
-  const asked = JSON.stringify(request);
-  if (!access.enabled) return `${name} ${asked}`;
+  const requested = JSON.stringify(request);
+  if (!access.enabled) return `${name} ${requested}`;
   try {
-    const who = await access.identify(context);
+    const caller = await access.identify(context);
     // The response also shows whether the caller used a token or a certificate.
-    const by = [who?.username, who?.revision, access.revision, context.token === undefined];
-    return who === undefined ? undefined : `${name} ${JSON.stringify(by)} ${asked}`;
+    const by = [caller?.username, caller?.revision, access.revision, context.token === undefined];
+    return caller === undefined ? undefined : `${name} ${JSON.stringify(by)} ${requested}`;
   } catch {
     // The call itself reports the error.
     return undefined;

@@ -21,9 +21,9 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
   fields.end();
   const { member } = core;
   member.admit(context, { learnerMay: true });
-  const who = await member.access.requireUser(context);
+  const caller = await member.access.requireUser(context);
   const { lessor, store } = member.state;
-  await requireAllLeases(member, who, lessor.unorderedIds(), member.state.slicer(endingOf(context)));
+  await requireAllLeases(member, caller, lessor.unorderedIds(), member.state.slicer(endingOf(context)));
   // The extra ID is the start of the next page.
   const lowest = new LowestIds(limit + 1);
   let [rank, count] = [0, 0];
@@ -41,7 +41,7 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
       if (grantedTtl === undefined) return [];
       const [key] = lessor.attachedKeys(id);
       // The key may have been attached after the permission check above.
-      if (key !== undefined) member.access.leaseRightsOf(who).requireRead(bytesOfKey(key), EMPTY_BYTES);
+      if (key !== undefined) member.access.leasePermissions(caller).requireRead(bytesOfKey(key), EMPTY_BYTES);
       const known = {
         ...(left === undefined ? {} : { left }),
         ...(key === undefined ? {} : { key: encoded(key.slice(0, KEY_BYTES) as KeyString) }),
@@ -49,7 +49,7 @@ export const leases: ConsoleHandler = async (core, request, context): Promise<Le
       return [{ id: String(id), grantedTtl, keys: lessor.keyCountOf(id), ...known }];
     }),
   );
-  member.access.confirm(who);
+  member.access.confirm(caller);
   const next = ids[limit];
   return {
     revision: String(store.revision),

@@ -14,7 +14,7 @@ import type { ConsoleCore, ConsoleHandler } from "./console-core.ts";
 import { Fields } from "./request.ts";
 
 /** A member that takes longer is reported without a status. */
-const ANSWER_MS = 1000;
+const RESPONSE_TIMEOUT_MS = 1000;
 
 interface StatusResult {
   readonly status?: api.StatusResponse;
@@ -45,9 +45,9 @@ export function membersCall(): ConsoleHandler {
 async function fetchStatus({ member }: ConsoleCore, id: MemberId, context: ConsoleContext): Promise<StatusResult> {
   if (id === member.memberId) return { status: statusHere(member), tookMs: 0 };
   const startMs = member.clock.monotonicMs();
-  const deadline = new CallDeadline(member.clock, ANSWER_MS, endingOf(context));
+  const deadline = new CallDeadline(member.clock, RESPONSE_TIMEOUT_MS, endingOf(context));
   try {
-    const status = api.StatusResponse.decode(await member.askPeer(id, "status", EMPTY_BYTES, deadline));
+    const status = api.StatusResponse.decode(await member.requestPeer(id, "status", EMPTY_BYTES, deadline));
     return { status, tookMs: member.clock.monotonicMs() - startMs };
   } catch (error) {
     if (!EtcdError.is(error)) throw error;
@@ -62,7 +62,7 @@ function rowOf(
   record: MemberRecord,
   result: StatusResult,
   applied: number | undefined,
-  lastAnswer: number | undefined,
+  lastResponse: number | undefined,
 ): MemberRow {
   const { member } = core;
   return {
@@ -75,7 +75,7 @@ function rowOf(
     isThis: record.id === member.memberId,
     ...(result.status === undefined ? {} : { status: toMemberStatus(result.status, result.tookMs, applied) }),
     ...(result.problem === undefined ? {} : { problem: result.problem }),
-    ...(lastAnswer === undefined ? {} : { lastAnswer }),
+    ...(lastResponse === undefined ? {} : { lastResponse }),
   };
 }
 

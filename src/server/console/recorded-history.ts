@@ -3,15 +3,15 @@ import type { SeriesAnswer, TimesAnswer } from "../../console/contract.ts";
 import type { ConsoleHandler } from "./console-core.ts";
 import { Fields, wrongRequest } from "./request.ts";
 
-const ASKED_MAX = 1000;
+const REQUESTED_MAX = 1000;
 
 export const times: ConsoleHandler = async (core, request, context): Promise<TimesAnswer> => {
   const fields = new Fields(request);
-  const revisions = fields.list("revisions", ASKED_MAX).map((one) => {
+  const revisions = fields.list("revisions", REQUESTED_MAX).map((one) => {
     if (typeof one !== "string" || !/^\d{1,15}$/.test(one)) throw wrongRequest('"revisions" must be revisions in decimal digits');
     return Number(one);
   });
-  const asked = fields.list("times", ASKED_MAX).map((one) => {
+  const requested = fields.list("times", REQUESTED_MAX).map((one) => {
     if (typeof one !== "number") throw wrongRequest('"times" must be numbers of milliseconds');
     return one;
   });
@@ -24,7 +24,7 @@ export const times: ConsoleHandler = async (core, request, context): Promise<Tim
   return {
     revision: String(member.state.store.revision),
     times: revisions.map((revision) => memory?.()?.timeOf(revision) ?? null),
-    revisions: asked.map((time) => {
+    revisions: requested.map((time) => {
       const revision = memory?.()?.revisionAt(time);
       return revision === undefined ? null : String(revision);
     }),
@@ -36,7 +36,7 @@ export const times: ConsoleHandler = async (core, request, context): Promise<Tim
 export const series: ConsoleHandler = async (core, request, context): Promise<SeriesAnswer> => {
   const fields = new Fields(request);
   const after = fields.number("after", { least: 0, most: Number.MAX_SAFE_INTEGER, otherwise: 0 });
-  const names = fields.has("names") ? fields.list("names", ASKED_MAX) : undefined;
+  const names = fields.has("names") ? fields.list("names", REQUESTED_MAX) : undefined;
   fields.end();
   const { member, memory } = core;
   member.admit(context, { learnerMay: true, healingMay: true });

@@ -9,14 +9,14 @@ import type { ConsoleContext } from "./console.contract.ts";
 import type { ConsoleCore } from "./console-core.ts";
 
 /** The maximum number of requests to the leader per response. Further leases get no TTL. */
-const ASKED_MAX = 200;
-const ANSWER_MS = 1000;
+const REQUESTED_MAX = 200;
+const RESPONSE_TIMEOUT_MS = 1000;
 
 /** One instance serves one response. */
 export class RemainingTtls {
   readonly #core: ConsoleCore;
   readonly #context: ConsoleContext;
-  #asked = 0;
+  #requested = 0;
   #unknown = false;
 
   constructor(core: ConsoleCore, context: ConsoleContext) {
@@ -27,9 +27,9 @@ export class RemainingTtls {
   async of(lease: LeaseId): Promise<number | undefined> {
     const { member, services } = this.#core;
     if (member.isLeader) return member.state.lessor.remainingTtl(lease, member.leases.nowMs());
-    this.#asked += 1;
-    if (this.#unknown || this.#asked > ASKED_MAX) return undefined;
-    const deadline = new CallDeadline(member.clock, ANSWER_MS, endingOf(this.#context));
+    this.#requested += 1;
+    if (this.#unknown || this.#requested > REQUESTED_MAX) return undefined;
+    const deadline = new CallDeadline(member.clock, RESPONSE_TIMEOUT_MS, endingOf(this.#context));
     const { token, commonName } = this.#context;
     try {
       const { ttl } = await services.lease.leaseTimeToLive(api.LeaseTimeToLiveRequest.create({ id: lease }), {

@@ -9,14 +9,14 @@ import type { Clock } from "../../base/clock.ts";
 import type { ConsoleContext } from "./console.contract.ts";
 import { RunningCall } from "./console.contract.ts";
 
-const ANSWERS_MAX = 64;
+const RESPONSES_MAX = 64;
 
 interface Shared {
   /**
    * Cleared on eviction. A Map's old backing tables linger, and the responses they reference would
    * survive young-generation collections.
    */
-  answer: Promise<object> | undefined;
+  response: Promise<object> | undefined;
   readonly untilMs: number;
   /** A lower bound on the response's revision. */
   revision: number;
@@ -40,17 +40,17 @@ type Make = (context: ConsoleContext) => Promise<object>;
 
 export class ResponseCache {
   readonly #clock: Clock;
-  readonly #answers = new Map<string, Shared>();
+  readonly #responses = new Map<string, Shared>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
   /** @param revision the store's current revision when `make` starts */
-  async ask(cacheable: CacheableRequest, revision: number, make: Make): Promise<object> {
+  async get(cacheable: CacheableRequest, revision: number, make: Make): Promise<object> {
     const { key, seen, context } = cacheable;
     this.#forgetOld();
-    let shared = this.#answers.get(key);
+    let shared = this.#responses.get(key);
     if (shared === undefined || shared.revision < seen) {
       if (shared !== undefined) this.#drop(key, shared);
       shared = this.#begin(cacheable, revision, make);
@@ -60,10 +60,10 @@ export class ResponseCache {
 
   #begin({ key, freshMs, context }: CacheableRequest, revision: number, make: Make): Shared {
     const ending = new RunningCall(context);
-    const answer = make(ending);
-    const shared: Shared = { answer, untilMs: this.#clock.monotonicMs() + freshMs, revision, ending, waiting: 0 };
-    this.#answers.set(key, shared);
-    answer.then(
+    const response = make(ending);
+    const shared: Shared = { response, untilMs: this.#clock.monotonicMs() + freshMs, revision, ending, waiting: 0 };
+    this.#responses.set(key, shared);
+    response.then(
       (made) => {
         shared.revision = Math.max(revision, revisionOf(made));
       },
@@ -81,7 +81,7 @@ export class ResponseCache {
         leave = () => reject(abortError(signal as Ending));
         addAbortListener(signal, leave);
       });
-      return await Promise.race([shared.answer as Promise<object>, left]);
+      return await Promise.race([shared.response as Promise<object>, left]);
     } finally {
       if (leave !== undefined) removeAbortListener(signal, leave);
       shared.waiting -= 1;
@@ -93,17 +93,18 @@ export class ResponseCache {
   }
 
   #drop(key: string, shared: Shared): void {
-    if (this.#answers.get(key) === shared) this.#answers.delete(key);
-    shared.answer = undefined;
+    if (this.#responses.get(key) === shared) this.#responses.delete(key);
+    shared.response = undefined;
   }
 
   #forgetOld(): void {
     const nowMs = this.#clock.monotonicMs();
-    for (const [key, shared] of this.#answers) if (shared.untilMs <= nowMs || this.#answers.size >= ANSWERS_MAX) this.#drop(key, shared);
+    for (const [key, shared] of this.#responses)
+      if (shared.untilMs <= nowMs || this.#responses.size >= RESPONSES_MAX) this.#drop(key, shared);
   }
 }
 
 /** Every response has a revision. For a historical read, it is the past revision. */
-function revisionOf(answer: object): number {
-  return "revision" in answer ? Number(answer.revision) : 0;
+function revisionOf(response: object): number {
+  return "revision" in response ? Number(response.revision) : 0;
 }

@@ -53,7 +53,7 @@ function follower(entries: readonly Entry[], options: { commit: number; term: nu
   const guard = new HistoryGuard({
     ...{ clock: systemClock(), logger: silentLogger, random, memberId: SELF, raft, history: FOUNDED_EMPTY },
     save: () => undefined,
-    rememberFork: () => undefined,
+    saveFork: () => undefined,
     isLeader: () => false,
     state: () => state,
     onStateLost: () => events.push("heals"),

@@ -11,7 +11,7 @@ import { hexId, type LogIndex, type MemberId, type Term } from "../../base/ids.t
 import type { Logger } from "../../base/logger.ts";
 import type { Message, RawNode } from "../../raft/index.ts";
 import { ServerFailedError } from "../server-failed.ts";
-import { otherHistoryText, RESTORED_BESIDE_RUNNING, strangerAdvice } from "../start/start-checks.ts";
+import { otherHistoryAdvice, otherHistoryText, RESTORED_BESIDE_RUNNING } from "../start/start-checks.ts";
 import type { State } from "../state/state.ts";
 import { assumesSharedRequest, compareHistories, firstConflict, hasCommitted, type Relation } from "./compare.ts";
 import { EMPTY_ORIGIN, type Fingerprint, type History, historyText, isPristine, parseStamp, type Stamp } from "./history.ts";
@@ -30,7 +30,7 @@ export interface HistoryGuardOptions extends Omit<OwnHistoryOptions, "log"> {
    */
   onStateLost(reason: string): void;
   /** Stores the finding, so that the next start is rejected with it. */
-  rememberFork(finding: string): void;
+  saveFork(finding: string): void;
   onFatal(error: ServerFailedError): void;
 }
 
@@ -128,7 +128,9 @@ export class HistoryGuard {
     if (message.term < raft.term || !raft.hears(message)) return message;
     const conflict = firstConflict(raft.log, message, raft.log.committed);
     if (conflict !== undefined) {
-      this.#stop(`the leader ${hexId(message.from)} has another entry at index ${conflict} than the one that this member has committed`);
+      this.#stop(
+        `the leader ${hexId(message.from)} has an entry at index ${conflict} that differs from the one that this member has committed`,
+      );
       return undefined;
     }
     if (raft.quarantined) return message;
@@ -161,13 +163,13 @@ export class HistoryGuard {
         ids.filter((id) => id !== memberId),
       );
     }
-    const strangers: MemberId[] = [];
+    const foreign: MemberId[] = [];
     for (const [id, peer] of this.#peers) {
       if (state().membership.isRemoved(id)) continue;
       // A peer without any data heals or stops by itself.
-      if (this.#relationTo(id, peer) === "other" && !isBlank(peer.stamp?.history)) strangers.push(id);
+      if (this.#relationTo(id, peer) === "other" && !isBlank(peer.stamp?.history)) foreign.push(id);
     }
-    if (strangers.length > 0) this.#onStrangers(strangers);
+    if (foreign.length > 0) this.#onOtherHistories(foreign);
   }
 
   #note(from: MemberId, text: string | undefined): Peer | undefined {
@@ -246,7 +248,7 @@ export class HistoryGuard {
     const finding =
       `this member is the only voter by its own data, but member ${hexId(leader)} leads a larger cluster that includes it, ` +
       "so writes that this member has accepted alone are not in that cluster";
-    this.#options.rememberFork(finding);
+    this.#options.saveFork(finding);
     this.#stop(finding);
   }
 
@@ -261,25 +263,25 @@ export class HistoryGuard {
     else if (now - this.#otherLeader.sinceMs > OTHER_LEADER_MS) this.#stop(RESTORED_BESIDE_RUNNING);
   }
 
-  #onStrangers(strangers: readonly MemberId[]): void {
+  #onOtherHistories(foreign: readonly MemberId[]): void {
     const { clock, logger, state } = this.#options;
     const own = this.#own.current;
     const named = (id: MemberId): string => `${hexId(id)} has ${historyText(this.#peers.get(id)?.stamp?.history)}`;
     const voters = state().membership.voters();
-    const against = voters.filter(({ id }) => strangers.includes(id)).length;
+    const against = voters.filter(({ id }) => foreign.includes(id)).length;
     // In a tie neither side has a quorum, and the side that has served clients stays.
     if (2 * against > voters.length || (against > 0 && 2 * against === voters.length && own?.settled === false)) {
       this.#stop(
-        `${against} of ${voters.length} voters have another history than this member's ${historyText(own)} (${strangers.map(named).join(", ")})`,
+        `${against} of ${voters.length} voters have another history than this member's ${historyText(own)} (${foreign.map(named).join(", ")})`,
       );
       return;
     }
     if (clock.monotonicMs() - this.#reportedMs < REPORT_MS) return;
     this.#reportedMs = clock.monotonicMs();
-    for (const id of strangers) {
+    for (const id of foreign) {
       const fields = { "remote-peer-id": hexId(id), "remote-history": historyText(this.#peers.get(id)?.stamp?.history) };
       logger.error(
-        { ...fields, "local-history": historyText(own), advice: strangerAdvice(id) },
+        { ...fields, "local-history": historyText(own), advice: otherHistoryAdvice(id) },
         "ignoring a member that has another history; it was restored, founded again or rolled back separately",
       );
     }

@@ -28,7 +28,7 @@ export function whyLossIsFinal(
   if (isOnlyVoter(memberId, members)) return `It knows no other voter that could heal it. ${replacementAdvice(memberId)}`;
   if (!isHealable({ memberId, members })) {
     return (
-      "The other voters are no quorum without it, so they cannot heal it. If it was only rolled back, start it again after the leader " +
+      "The other voters have no quorum without it, so they cannot heal it. If it was only rolled back, start it again after the leader " +
       `has stepped down, and it catches up. Otherwise: ${replacementAdvice(memberId)}`
     );
   }

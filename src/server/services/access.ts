@@ -5,7 +5,7 @@
  */
 
 import { rpcError } from "../../api/rpc-errors.ts";
-import type { AuthStore, Identity, Rights, TokenProvider } from "../../auth/index.ts";
+import type { AuthStore, Identity, Permissions, TokenProvider } from "../../auth/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { CallContext } from "./services.contract.ts";
@@ -45,13 +45,13 @@ export class Access {
   }
 
   /** The caller's current permissions on keys. */
-  rightsOf(who: Identity | undefined): Rights {
-    return this.#options.auth().rightsOf(who?.username ?? "", who?.revision ?? 0);
+  userPermissions(caller: Identity | undefined): Permissions {
+    return this.#options.auth().userPermissions(caller?.username ?? "", caller?.revision ?? 0);
   }
 
   /** The same for calls about leases. */
-  leaseRightsOf(who: Identity | undefined): Rights {
-    return this.#options.auth().leaseRightsOf(who?.username ?? "", who?.revision ?? 0);
+  leasePermissions(caller: Identity | undefined): Permissions {
+    return this.#options.auth().leasePermissions(caller?.username ?? "", caller?.revision ?? 0);
   }
 
   get revision(): Revision {
@@ -59,16 +59,17 @@ export class Access {
   }
 
   /** Checks after a read that the auth revision has not changed. @throws auth-old-revision */
-  confirm(who: Identity | undefined): void {
-    if (who !== undefined && who.revision !== 0 && who.revision !== this.#options.auth().revision) throw rpcError("auth-old-revision");
+  confirm(caller: Identity | undefined): void {
+    if (caller !== undefined && caller.revision !== 0 && caller.revision !== this.#options.auth().revision)
+      throw rpcError("auth-old-revision");
   }
 
   /** Requires any authenticated user. @throws user-empty, invalid-auth-token */
   async requireUser(context: CallContext): Promise<Identity | undefined> {
     if (!this.enabled) return undefined;
-    const who = await this.identify(context);
-    if (who === undefined && this.enabled) throw rpcError("user-empty");
-    return who;
+    const caller = await this.identify(context);
+    if (caller === undefined && this.enabled) throw rpcError("user-empty");
+    return caller;
   }
 
   /**
@@ -77,7 +78,7 @@ export class Access {
    */
   async requireRoot(context: CallContext): Promise<void> {
     if (!this.enabled) return;
-    const who = await this.identify(context);
-    this.#options.auth().requireAdmin(who?.username ?? "");
+    const caller = await this.identify(context);
+    this.#options.auth().requireAdmin(caller?.username ?? "");
   }
 }

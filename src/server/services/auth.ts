@@ -14,7 +14,7 @@ import type { AuthService, CallContext } from "./services.contract.ts";
 /** The parts of the member that this service uses. */
 export type AuthCore = Pick<ServiceCore, "access" | "state" | "byEtcdRules" | "admit" | "linearizable" | "propose" | "deadline" | "header">;
 
-export interface AuthPorts {
+export interface AuthDependencies {
   readonly passwords: PasswordHasher;
   readonly tokens: TokenProvider<Ending>;
   readonly random: Random;
@@ -25,8 +25,8 @@ export interface AuthPorts {
  * The Auth service. Every request goes through the log, including reads. A plaintext password is
  * passed only to the hasher: it is never replicated, sent to a peer or logged.
  */
-export function createAuthService(core: AuthCore, ports: AuthPorts): AuthService {
-  const { passwords, tokens, random, bcryptCost } = ports;
+export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthService {
+  const { passwords, tokens, random, bcryptCost } = deps;
 
   /** Replicates, and gives the header's revision beside what applying it gave. */
   function propose<Kind extends AuthRequestKind>(request: RaftRequestOf<Kind>, context: CallContext): Promise<Applied<AuthResults[Kind]>> {
@@ -92,9 +92,9 @@ export function createAuthService(core: AuthCore, ports: AuthPorts): AuthService
    * time. A lagging member catches up and checks again before it rejects the caller.
    */
   async function requireLikelyRoot(context: CallContext): Promise<void> {
-    const who = await core.access.identify(context);
-    const username = who?.username ?? "";
-    if (core.state.auth.adminRefusal(username) === undefined) return;
+    const caller = await core.access.identify(context);
+    const username = caller?.username ?? "";
+    if (core.state.auth.adminError(username) === undefined) return;
     const barrier = core.linearizable(endingOf(context));
     if (barrier !== undefined) await barrier;
     core.state.auth.requireAdmin(username);

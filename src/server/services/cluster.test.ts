@@ -29,7 +29,7 @@ function followerOf(answers: Error[]): ServiceCore {
     linearizable: () => undefined,
     header: () => api.ResponseHeader.create({}),
     state: { membership: { list: () => [{ id: LEARNER, name: "c", peerUrls: [], clientUrls: [], isLearner: false }] } },
-    askPeer: () => Promise.reject(answers.shift()),
+    requestPeer: () => Promise.reject(answers.shift()),
   } as unknown as ServiceCore;
 }
 

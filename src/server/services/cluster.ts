@@ -10,8 +10,8 @@ import { memberIdOf } from "../start/identity.ts";
 import { CallDeadline } from "./call-deadline.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
+import { type LeaderCall, onLeader } from "./forward-to-leader.ts";
 import { checkMemberUrls } from "./member-urls.ts";
-import { type LeaderCall, onLeader } from "./on-leader.ts";
 import { checkAdd, checkPromote, checkRemove } from "./reconfiguration-check.ts";
 import type { CallContext, ClusterService } from "./services.contract.ts";
 
@@ -31,7 +31,7 @@ export type ClusterCore = Pick<
   | "admit"
   | "linearizable"
   | "proposeMemberChange"
-  | "askPeer"
+  | "requestPeer"
   | "caughtUp"
   | "activeSince"
   | "deadline"
@@ -40,7 +40,7 @@ export type ClusterCore = Pick<
 >;
 
 const PROMOTE_SHARE = 0.9;
-/** How long the answer to a promotion waits for the promoted member to know of it. */
+/** How long the response to a promotion waits for the promoted member to know of it. */
 const PROMOTED_THERE_MS = 1000;
 const PROMOTED_THERE_POLL_MS = 10;
 
@@ -138,7 +138,7 @@ export const MEMBER_PROMOTE: LeaderCall<api.MemberPromoteRequest, api.MemberProm
   kind: "member-promote",
   request: api.MemberPromoteRequest,
   response: api.MemberPromoteResponse,
-  async answer(core, request, context) {
+  async handle(core, request, context) {
     if (!core.isLeader) throw rpcError("not-leader");
     try {
       const members = await promote(core, request.id as MemberId, context);
@@ -177,13 +177,13 @@ async function untilPromotedThere(core: ClusterCore, id: MemberId, signal: Abort
   const deadline = new CallDeadline(clock, PROMOTED_THERE_MS, signal);
   try {
     for (;;) {
-      const status = api.StatusResponse.decode(await core.askPeer(id, "status", EMPTY_BYTES, deadline));
+      const status = api.StatusResponse.decode(await core.requestPeer(id, "status", EMPTY_BYTES, deadline));
       if (!status.isLearner) return;
       await pause(clock, PROMOTED_THERE_POLL_MS, deadline.signal);
     }
   } catch (error) {
     // It cannot be reached, which does not undo the promotion.
-    core.logger.debug({ error: String(error) }, "did not see the promotion arrive");
+    core.logger.debug({ error: String(error) }, "the promotion was not applied on this member in time");
   } finally {
     deadline.done();
   }

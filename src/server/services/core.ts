@@ -77,7 +77,7 @@ export interface ServiceCore {
   propose<Result>(request: RaftRequest, context: CallContext): Promise<Result>;
   proposeMemberChange(change: Omit<MemberChange, "requestId">, context: CallContext): Promise<readonly MemberRecord[]>;
   /** Sends a request to another member. Rejects with that member's EtcdError. */
-  askPeer(to: MemberId, kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Promise<Uint8Array>;
+  requestPeer(to: MemberId, kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Promise<Uint8Array>;
   /**
    * Monotonic ms since when that peer has been connected; undefined when it is not. This member
    * itself is always connected.
@@ -106,5 +106,5 @@ export interface ServiceCore {
   /** For metrics. */
   onTimed(work: TimedWork, milliseconds: number): void;
   /** For metrics: a learner was promoted by this leader, or why not. */
-  onPromotion(refusal: EtcdError | undefined): void;
+  onPromotion(rejection: EtcdError | undefined): void;
 }

@@ -18,9 +18,9 @@ import type { CallContext } from "./services.contract.ts";
 
 type DowngradeCore = CurrentStateCore & Pick<ServiceCore, "state" | "propose" | "header">;
 
-export interface DowngradePorts {
+export interface DowngradeDependencies {
   /** Every other member ran holdfast when it was last seen. */
-  areAllOurs(): boolean;
+  allRunHoldfast(): boolean;
   /** Every other member responds now. */
   reachesAll(): Promise<boolean>;
 }
@@ -28,7 +28,7 @@ export interface DowngradePorts {
 /** The caller has checked the client's permissions. */
 export async function changeVersion(
   core: DowngradeCore,
-  ports: DowngradePorts,
+  deps: DowngradeDependencies,
   request: api.DowngradeRequest,
   context: CallContext,
 ): Promise<api.DowngradeResponse> {
@@ -50,7 +50,7 @@ export async function changeVersion(
     if (job.enabled && job.targetVersion === clusterVersion) {
       const before = shiftMinor(clusterVersion, 1);
       // A member that does not respond may be on its way back to etcd.
-      if (compareMinor(before, CLUSTER_VERSION) <= 0 && (await ports.reachesAll()) && ports.areAllOurs()) await setVersion(before);
+      if (compareMinor(before, CLUSTER_VERSION) <= 0 && (await deps.reachesAll()) && deps.allRunHoldfast()) await setVersion(before);
     }
     return response();
   }
@@ -61,8 +61,8 @@ export async function changeVersion(
   const { downgrade: job, clusterVersion: current } = core.state;
 
   // A cluster that was taken over keeps its version until the operator raises it here.
-  if (action === ENABLE && compareMinor(target, current) > 0 && compareMinor(target, CLUSTER_VERSION) <= 0 && ports.areAllOurs()) {
-    if (!(await ports.reachesAll()) || !ports.areAllOurs()) throw rpcError("unhealthy-cluster");
+  if (action === ENABLE && compareMinor(target, current) > 0 && compareMinor(target, CLUSTER_VERSION) <= 0 && deps.allRunHoldfast()) {
+    if (!(await deps.reachesAll()) || !deps.allRunHoldfast()) throw rpcError("unhealthy-cluster");
     if (job.enabled) await setJob(false, "");
     await setVersion(target);
     return response();
@@ -74,7 +74,7 @@ export async function changeVersion(
   }
   if (target !== shiftMinor(current, -1)) throw rpcError("invalid-downgrade-target-version");
   // Without etcd members there is no binary to replace before the next step down.
-  if (job.enabled && !ports.areAllOurs()) throw rpcError("downgrade-in-process");
+  if (job.enabled && !deps.allRunHoldfast()) throw rpcError("downgrade-in-process");
   if (action === ENABLE) {
     await setJob(true, target);
     await setVersion(target);

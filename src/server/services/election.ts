@@ -3,7 +3,7 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { equalBytes } from "../../base/bytes/bytes.ts";
 import type { Revision } from "../../base/ids.ts";
 import {
-  type CoordinationPort,
+  type CoordinationDependencies,
   coordinate,
   coordinationError,
   createdAt,
@@ -14,17 +14,17 @@ import {
   ownerRange,
   ownershipKey,
   ownershipRange,
-  waitForTurn,
+  waitForPredecessors,
   watchResponses,
   withdraw,
-} from "./coordination-port.ts";
+} from "./ownership-keys.ts";
 import type { CallContext, ElectionService } from "./services.contract.ts";
 
 /**
  * The Election service (v3election). The leader is the creator of the oldest key under `name/`, and
  * that key holds the proclaimed value.
  */
-export function createElectionService(port: CoordinationPort): ElectionService {
+export function createElectionService(deps: CoordinationDependencies): ElectionService {
   /** Puts a leader's value if it still leads. */
   async function proclaimAs(
     key: Uint8Array,
@@ -33,7 +33,7 @@ export function createElectionService(port: CoordinationPort): ElectionService {
     value: Uint8Array,
     context: CallContext,
   ): Promise<api.TxnResponse> {
-    const response = await port.kv.txn(
+    const response = await deps.kv.txn(
       api.TxnRequest.create({ compare: [createdAt(key, revision)], success: [opPut(key, value, lease)] }),
       context,
     );
@@ -43,9 +43,9 @@ export function createElectionService(port: CoordinationPort): ElectionService {
 
   async function campaign(request: api.CampaignRequest, context: CallContext): Promise<api.CampaignResponse> {
     const { name, value } = request;
-    const lease = await leaseFor(port, request.lease, context);
+    const lease = await leaseFor(deps, request.lease, context);
     const key = ownershipKey(name, lease);
-    const entered = await port.kv.txn(
+    const entered = await deps.kv.txn(
       api.TxnRequest.create({
         compare: [createdAt(key, 0)],
         success: [opPut(key, value, lease)],
@@ -53,23 +53,23 @@ export function createElectionService(port: CoordinationPort): ElectionService {
       }),
       context,
     );
-    const present = entered.succeeded ? undefined : entered.responses[0]?.responseRange?.kvs[0];
-    const revision = entered.succeeded ? entered.header?.revision : present?.createRevision;
+    const existing = entered.succeeded ? undefined : entered.responses[0]?.responseRange?.kvs[0];
+    const revision = entered.succeeded ? entered.header?.revision : existing?.createRevision;
     if (revision === undefined) throw rpcError("election-not-leader");
-    if (present !== undefined && !equalBytes(present.value, value)) {
+    if (existing !== undefined && !equalBytes(existing.value, value)) {
       try {
         await proclaimAs(key, revision, lease, value, context);
       } catch (error) {
-        await withdraw(port, key, revision, context);
+        await withdraw(deps, key, revision, context);
         throw error;
       }
     }
     try {
-      await waitForTurn(port, name, revision, context);
+      await waitForPredecessors(deps, name, revision, context);
     } catch (error) {
       // Only a caller that is gone gives up the candidacy; after any other error it can campaign
       // again with the same key.
-      if (context.signal?.aborted === true) await withdraw(port, key, revision, context);
+      if (context.signal?.aborted === true) await withdraw(deps, key, revision, context);
       throw error;
     }
     return api.CampaignResponse.create({ header: entered.header, leader: api.LeaderKey.create({ name, key, rev: revision, lease }) });
@@ -78,7 +78,7 @@ export function createElectionService(port: CoordinationPort): ElectionService {
   async function proclaim(request: api.ProclaimRequest, context: CallContext): Promise<api.ProclaimResponse> {
     const { leader } = request;
     if (leader === undefined) throw rpcError("leader-field-required");
-    const lease = await leaseFor(port, leader.lease, context);
+    const lease = await leaseFor(deps, leader.lease, context);
     const { header } = await proclaimAs(leader.key, leader.rev, lease, request.value, context);
     return api.ProclaimResponse.create({ header });
   }
@@ -87,31 +87,32 @@ export function createElectionService(port: CoordinationPort): ElectionService {
     const { leader } = request;
     if (leader === undefined) throw rpcError("leader-field-required");
     // Matches etcd, although no key is attached to this lease.
-    await leaseFor(port, leader.lease, context);
-    const { header } = await deleteCreatedAt(port, leader.key, leader.rev, context);
+    await leaseFor(deps, leader.lease, context);
+    const { header } = await deleteCreatedAt(deps, leader.key, leader.rev, context);
     return api.ResignResponse.create({ header });
   }
 
   async function leader(request: api.LeaderRequest, context: CallContext): Promise<api.LeaderResponse> {
-    const { header, kvs } = await port.kv.range(ownerRange(request.name), context);
+    const { header, kvs } = await deps.kv.range(ownerRange(request.name), context);
     const [kv] = kvs;
     if (kv === undefined) throw rpcError("election-no-leader");
     return api.LeaderResponse.create({ header, kv });
   }
 
   async function* observe(request: api.LeaderRequest, context: CallContext): AsyncGenerator<api.LeaderResponse> {
-    let told: api.KeyValue | undefined;
+    let lastSent: api.KeyValue | undefined;
     try {
       for (;;) {
-        const { header, kvs } = await port.kv.range(ownerRange(request.name), context);
+        const { header, kvs } = await deps.kv.range(ownerRange(request.name), context);
         let current = kvs[0] === undefined ? undefined : api.LeaderResponse.create({ header, kv: kvs[0] });
-        current ??= await firstLeader(port, request.name, header?.revision ?? 0, context);
+        current ??= await firstLeader(deps, request.name, header?.revision ?? 0, context);
         // After a compaction, the leader is either undefined or possibly the one already reported.
         if (current?.kv === undefined) continue;
-        if (told === undefined || told.modRevision !== current.kv.modRevision || !equalBytes(told.key, current.kv.key)) yield current;
-        told = current.kv;
-        for await (const next of proclamations(port, current.kv.key, current.header?.revision ?? 0, context)) {
-          told = next.kv;
+        if (lastSent === undefined || lastSent.modRevision !== current.kv.modRevision || !equalBytes(lastSent.key, current.kv.key))
+          yield current;
+        lastSent = current.kv;
+        for await (const next of proclamations(deps, current.kv.key, current.header?.revision ?? 0, context)) {
+          lastSent = next.kv;
           yield next;
         }
       }
@@ -134,7 +135,7 @@ export function createElectionService(port: CoordinationPort): ElectionService {
  * that very change. Undefined when compacted.
  */
 async function firstLeader(
-  port: CoordinationPort,
+  deps: CoordinationDependencies,
   name: Uint8Array,
   revision: Revision,
   context: CallContext,
@@ -144,7 +145,7 @@ async function firstLeader(
     startRevision: revision + 1,
     filters: [api.FilterType.NODELETE],
   });
-  for await (const response of watchResponses(port, request, context)) {
+  for await (const response of watchResponses(deps, request, context)) {
     if (response === "compacted") break;
     const kv = response.events[0]?.kv;
     if (kv === undefined || response.header === undefined) continue;
@@ -158,13 +159,13 @@ async function firstLeader(
  * compacted.
  */
 async function* proclamations(
-  port: CoordinationPort,
+  deps: CoordinationDependencies,
   key: Uint8Array,
   revision: Revision,
   context: CallContext,
 ): AsyncGenerator<api.LeaderResponse> {
   const request = api.WatchCreateRequest.create({ key, startRevision: revision + 1 });
-  for await (const response of watchResponses(port, request, context)) {
+  for await (const response of watchResponses(deps, request, context)) {
     if (response === "compacted") return;
     for (const event of response.events) {
       if (event.type === api.EventType.DELETE) return;

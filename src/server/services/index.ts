@@ -2,7 +2,7 @@ import { crc32 } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { StateCopy } from "../snapshots/state-copy.ts";
 import type { State } from "../state/state.ts";
-import { type AuthPorts, createAuthService } from "./auth.ts";
+import { type AuthDependencies, createAuthService } from "./auth.ts";
 import { createClusterService } from "./cluster.ts";
 import { createCoordination } from "./coordination.ts";
 import type { ServiceCore } from "./core.ts";
@@ -17,7 +17,7 @@ export interface ServerServices extends Services {
   stop(error: EtcdError): void;
 }
 
-export interface ServicesPorts {
+export interface ServicesDependencies {
   /** In [0, 1). */
   progressJitter(): number;
   readonly backup: (signal: AbortSignal | undefined) => AsyncIterable<{ blob: Uint8Array; remainingBytes: number }>;
@@ -25,16 +25,16 @@ export interface ServicesPorts {
   versions(): { server: string; cluster: string; storage: string };
   onDefragment?(running: boolean): void;
   /** True if every member is known to run holdfast. */
-  areAllOurs(): boolean;
+  allRunHoldfast(): boolean;
   /** Every other member responds now. */
   reachesAll(): Promise<boolean>;
-  readonly auth: AuthPorts;
+  readonly auth: AuthDependencies;
 }
 
 /** All services of one member over its core. */
-export function createServices(core: ServiceCore, ports: ServicesPorts): ServerServices {
+export function createServices(core: ServiceCore, deps: ServicesDependencies): ServerServices {
   const kv = createKvService(core);
-  const watch = createWatchService(core, () => ports.progressJitter());
+  const watch = createWatchService(core, () => deps.progressJitter());
   const lease = createLeaseService(core);
   const coordination = createCoordination({ kv, watch, lease });
   let defragmenting = false;
@@ -44,16 +44,16 @@ export function createServices(core: ServiceCore, ports: ServicesPorts): ServerS
     lease,
     cluster: createClusterService(core),
     maintenance: createMaintenanceService(core, {
-      backup: (signal) => ports.backup(signal),
+      backup: (signal) => deps.backup(signal),
       hashBackend: () => core.reading(undefined, hashBackend),
-      areAllOurs: () => ports.areAllOurs(),
-      reachesAll: () => ports.reachesAll(),
+      allRunHoldfast: () => deps.allRunHoldfast(),
+      reachesAll: () => deps.reachesAll(),
       onDefragment: (running) => {
         defragmenting = running;
-        ports.onDefragment?.(running);
+        deps.onDefragment?.(running);
       },
     }),
-    auth: createAuthService(core, ports.auth),
+    auth: createAuthService(core, deps.auth),
     lock: coordination.lock,
     election: coordination.election,
     health: {
@@ -66,8 +66,8 @@ export function createServices(core: ServiceCore, ports: ServicesPorts): ServerS
       isLearner: () => core.isLearner,
       outage: () => core.outage,
       defragmenting: () => defragmenting && core.config.unhealthyWhileDefragmenting === true,
-      probeRead: (options) => ports.linearizableProbe(options),
-      versions: () => ports.versions(),
+      probeRead: (options) => deps.linearizableProbe(options),
+      versions: () => deps.versions(),
     },
     stop: (error) => watch.stop(error),
   };

@@ -58,9 +58,9 @@ export function createKvService(core: KvCore): KvService {
         if (barrier !== undefined) await barrier;
       }
       const checking = readerOf(request, context);
-      const who = checking === undefined ? undefined : await checking;
+      const caller = checking === undefined ? undefined : await checking;
       response = core.state.store.rangeNow(request, context.takesWire) ?? (await rangeLater(core, request, context, context.takesWire));
-      core.access.confirm(who);
+      core.access.confirm(caller);
     } catch (error) {
       if (response instanceof api.EncodedRange) response.release();
       core.onRead("Range", false, core.clock.monotonicMs() - started);
@@ -80,9 +80,9 @@ export function createKvService(core: KvCore): KvService {
   }
 
   async function checkReader(request: api.RangeRequest, context: CallContext): Promise<Identity | undefined> {
-    const who = await core.access.identify(context);
-    requireRange(core.access.rightsOf(who), request);
-    return who;
+    const caller = await core.access.identify(context);
+    requireRange(core.access.userPermissions(caller), request);
+    return caller;
   }
 
   async function* rangeStream(request: api.RangeRequest, context: CallContext): AsyncGenerator<api.RangeStreamResponse> {
@@ -189,18 +189,20 @@ export function createKvService(core: KvCore): KvService {
     return readTxnHere(request, context, request);
   }
 
-  /** Reads the local state without ReadIndex. The caller needs permissions for all of `asked`. */
-  async function readTxnHere(request: api.TxnRequest, context: CallContext, asked: api.TxnRequest): Promise<api.TxnResponse> {
-    let who: Identity | undefined;
+  /**
+   * Reads the local state without ReadIndex. The caller needs permissions for all of `original`.
+   */
+  async function readTxnHere(request: api.TxnRequest, context: CallContext, original: api.TxnRequest): Promise<api.TxnResponse> {
+    let caller: Identity | undefined;
     if (core.access.enabled) {
-      who = await core.access.identify(context);
+      caller = await core.access.identify(context);
       // Puts look at the keys of their leases, of which there may be many.
-      await inSlices(checkTxn(core.access.rightsOf(who), asked, core.state.lessor), core.state.slicer());
+      await inSlices(checkTxn(core.access.userPermissions(caller), original, core.state.lessor), core.state.slicer());
     }
     const response =
       core.state.store.readOnlyTxnNow(request) ??
       (await core.reading(context.signal, ({ store }) => store.readOnlyTxn(request, signalOption(context))));
-    core.access.confirm(who);
+    core.access.confirm(caller);
     if (context.isEncoded !== true) await inSlices(plainTxn(response), core.state.slicer());
     response.header = core.header(response.header?.revision ?? core.state.store.revision);
     return response;
@@ -252,7 +254,7 @@ function isRange(op: api.RequestOp): boolean {
   return op.requestRange !== undefined;
 }
 
-/** True also for a txn without any op: compares alone are answered locally, as by etcd. */
+/** True also for a txn without operations: as in etcd, comparisons alone are served locally. */
 function isSerializable(request: api.TxnRequest): boolean {
   const serializable = (op: api.RequestOp): boolean => op.requestRange?.serializable === true;
   return request.success.every(serializable) && request.failure.every(serializable);
@@ -276,12 +278,12 @@ async function* streamRange(
   core: KvCore,
   request: api.RangeRequest,
   context: CallContext,
-  who: Identity | undefined,
+  caller: Identity | undefined,
 ): AsyncGenerator<api.RangeStreamResponse> {
   const target = core.config.maxRequestBytes;
   if (request.countOnly) {
     const response = core.state.store.rangeNow(request) ?? (await rangeLater(core, request, context));
-    core.access.confirm(who);
+    core.access.confirm(caller);
     response.header = core.header(response.header?.revision ?? core.state.store.revision);
     yield api.RangeStreamResponse.create({ rangeResponse: response });
     return;
@@ -295,7 +297,7 @@ async function* streamRange(
   for (;;) {
     const limit = Math.min(keysLimit, remaining);
     const chunk = await rangeLater(core, { ...request, key, revision, limit }, context);
-    core.access.confirm(who);
+    core.access.confirm(caller);
     const seen = chunk.header?.revision ?? core.state.store.revision;
     if (headerRevision === 0) headerRevision = seen;
     if (revision <= 0) revision = seen;

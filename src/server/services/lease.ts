@@ -1,6 +1,6 @@
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
-import { checkLeaseRead, checkLeaseWrite, type Identity, type Rights, requireRange } from "../../auth/index.ts";
+import { checkLeaseRead, checkLeaseWrite, type Identity, type Permissions, requireRange } from "../../auth/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import type { Slicer } from "../../base/async/slicer.ts";
 import { inSlices, mapInSteps, STEP_ITEMS, type Steps } from "../../base/async/steps.ts";
@@ -10,8 +10,8 @@ import { type Lessor, minimumTtlSeconds } from "../../lease/index.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
+import { forwardToLeader, type LeaderCall, mayRetryOnNextLeader, onLeader } from "./forward-to-leader.ts";
 import { quotaBytes } from "./kv.ts";
-import { askLeader, type LeaderCall, mayAskNextLeader, onLeader } from "./on-leader.ts";
 import type { CallContext, LeaseService } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
@@ -28,7 +28,7 @@ export type LeaseCore = Pick<
   | "tenure"
   | "admit"
   | "propose"
-  | "askPeer"
+  | "requestPeer"
   | "deadline"
   | "caughtUp"
   | "header"
@@ -70,15 +70,18 @@ export function createLeaseService(core: LeaseCore): LeaseService {
   async function leaseKeepAlive(request: api.LeaseKeepAliveRequest, context: CallContext): Promise<api.LeaseKeepAliveResponse> {
     core.admit(context);
     if (core.access.enabled) {
-      const who = await core.access.requireUser(context);
+      const caller = await core.access.requireUser(context);
       // The lease's keys can be checked only after its grant has been applied here.
       if (!core.state.lessor.exists(request.id as LeaseId)) await core.caughtUp(context.signal);
       const { lessor } = core.state;
-      await inSlices(checkLeaseWrite(core.access.leaseRightsOf(who), request.id as LeaseId, lessor), core.state.slicer(context.signal));
+      await inSlices(
+        checkLeaseWrite(core.access.leasePermissions(caller), request.id as LeaseId, lessor),
+        core.state.slicer(context.signal),
+      );
     }
     // Taken before the renewal: a client may resume watches from it.
     const revision = core.state.store.revision;
-    const ttl = (await renewDirectly(request, context)) ?? (await onLeader(core, LEASE_RENEW, request, context)).ttl;
+    const ttl = (await keepAliveDirectly(request, context)) ?? (await onLeader(core, LEASE_RENEW, request, context)).ttl;
     return api.LeaseKeepAliveResponse.create({ header: core.header(revision), id: request.id, ttl });
   }
 
@@ -86,16 +89,16 @@ export function createLeaseService(core: LeaseCore): LeaseService {
    * The first attempt, without the AbortSignal that `onLeader` needs for its retries. Undefined:
    * retry.
    */
-  async function renewDirectly(request: api.LeaseKeepAliveRequest, context: CallContext): Promise<number | undefined> {
+  async function keepAliveDirectly(request: api.LeaseKeepAliveRequest, context: CallContext): Promise<number | undefined> {
     const { leader } = core;
     if (leader === NO_MEMBER) return undefined;
     // Every wait of the lease keeper has a deadline of its own.
     const deadline = leader === core.memberId ? undefined : core.deadline(context);
     try {
       if (deadline === undefined) return await core.leases.renew(request.id as LeaseId, endingOf(context));
-      return (await askLeader(core, leader, LEASE_RENEW, request, deadline)).ttl;
+      return (await forwardToLeader(core, leader, LEASE_RENEW, request, deadline)).ttl;
     } catch (error) {
-      if (mayAskNextLeader(error) && deadline?.signal.aborted !== true) return undefined;
+      if (mayRetryOnNextLeader(error) && deadline?.signal.aborted !== true) return undefined;
       throw error;
     } finally {
       deadline?.done();
@@ -104,26 +107,26 @@ export function createLeaseService(core: LeaseCore): LeaseService {
 
   async function leaseTimeToLive(request: api.LeaseTimeToLiveRequest, context: CallContext): Promise<api.LeaseTimeToLiveResponse> {
     core.admit(context);
-    const who = await core.access.requireUser(context);
+    const caller = await core.access.requireUser(context);
     const { revision } = core.access;
-    const rights = core.access.leaseRightsOf(who);
+    const permissions = core.access.leasePermissions(caller);
     const id = request.id as LeaseId;
-    if (request.keys) await inSlices(checkLeaseRead(rights, id, core.state.lessor), core.state.slicer(context.signal));
+    if (request.keys) await inSlices(checkLeaseRead(permissions, id, core.state.lessor), core.state.slicer(context.signal));
     const response = await onLeader(core, LEASE_TIME_TO_LIVE, request, context);
     if (core.access.enabled && core.access.revision !== revision) throw rpcError("auth-old-revision");
     // The leader may know of more keys than this member did (docs/internals/failure-catalogue.md:
     // BA7).
-    if (request.keys && !rights.unlimited) await inSlices(checkKeys(rights, response.keys), core.state.slicer(context.signal));
+    if (request.keys && !permissions.unlimited) await inSlices(checkKeys(permissions, response.keys), core.state.slicer(context.signal));
     response.header = core.header(core.state.store.revision);
     return response;
   }
 
   async function leaseLeases(_request: api.LeaseLeasesRequest, context: CallContext): Promise<api.LeaseLeasesResponse> {
     core.admit(context);
-    const who = await core.access.requireUser(context);
+    const caller = await core.access.requireUser(context);
     const slicer = core.state.slicer(context.signal);
     const ids = await inSlices(core.state.lessor.idsInSteps(), slicer);
-    await requireAllLeases(core, who, ids, slicer);
+    await requireAllLeases(core, caller, ids, slicer);
     const leases = await inSlices(
       mapInSteps(ids, (id) => api.LeaseStatus.create({ id })),
       slicer,
@@ -135,36 +138,41 @@ export function createLeaseService(core: LeaseCore): LeaseService {
 }
 
 /** Listing leases reveals their keys, so the caller must be able to read every attached key. */
-export async function requireAllLeases(core: LeaseCore, who: Identity | undefined, ids: Iterable<LeaseId>, slicer: Slicer): Promise<void> {
-  const rights = core.access.leaseRightsOf(who);
-  if (rights.unlimited) return;
+export async function requireAllLeases(
+  core: LeaseCore,
+  caller: Identity | undefined,
+  ids: Iterable<LeaseId>,
+  slicer: Slicer,
+): Promise<void> {
+  const permissions = core.access.leasePermissions(caller);
+  if (permissions.unlimited) return;
   const { revision } = core.access;
-  await inSlices(checkLeases(rights, ids, core.state.lessor), slicer);
+  await inSlices(checkLeases(permissions, ids, core.state.lessor), slicer);
   if (core.access.revision !== revision) throw rpcError("auth-old-revision");
 }
 
-function* checkLeases(rights: Rights, ids: Iterable<LeaseId>, lessor: Lessor): Steps<void> {
-  let looked = 0;
+function* checkLeases(permissions: Permissions, ids: Iterable<LeaseId>, lessor: Lessor): Steps<void> {
+  let visited = 0;
   for (const id of ids) {
-    yield* checkLeaseRead(rights, id, lessor);
-    looked += 1 + lessor.keyCountOf(id);
-    if (looked < STEP_ITEMS) continue;
-    looked = 0;
+    yield* checkLeaseRead(permissions, id, lessor);
+    visited += 1 + lessor.keyCountOf(id);
+    if (visited < STEP_ITEMS) continue;
+    visited = 0;
     yield;
   }
 }
 
-function* checkKeys(rights: Rights, keys: readonly Uint8Array[]): Steps<void> {
-  let looked = 0;
+function* checkKeys(permissions: Permissions, keys: readonly Uint8Array[]): Steps<void> {
+  let visited = 0;
   for (const key of keys) {
-    requireRange(rights, { key, rangeEnd: EMPTY_BYTES });
-    looked += 1;
-    if (looked % STEP_ITEMS === 0) yield;
+    requireRange(permissions, { key, rangeEnd: EMPTY_BYTES });
+    visited += 1;
+    if (visited % STEP_ITEMS === 0) yield;
   }
 }
 
-/** The leader's end of a forwarded keep-alive. Unlike `answerAsLeader`, it needs no AbortSignal. */
-export async function renewForPeer(core: LeaseCore, body: Uint8Array, ending: Ending | undefined): Promise<Uint8Array> {
+/** The leader's end of a forwarded keep-alive. Unlike `handleAsLeader`, it needs no AbortSignal. */
+export async function keepAliveForPeer(core: LeaseCore, body: Uint8Array, ending: Ending | undefined): Promise<Uint8Array> {
   const id = api.LeaseKeepAliveRequest.decode(body).id as LeaseId;
   return api.LeaseKeepAliveResponse.encode({ header: undefined, id, ttl: await core.leases.renew(id, ending) });
 }
@@ -173,7 +181,7 @@ const LEASE_RENEW: LeaderCall<api.LeaseKeepAliveRequest, api.LeaseKeepAliveRespo
   kind: "lease-renew",
   request: api.LeaseKeepAliveRequest,
   response: api.LeaseKeepAliveResponse,
-  async answer(core, request, { signal }) {
+  async handle(core, request, { signal }) {
     const id = request.id as LeaseId;
     return api.LeaseKeepAliveResponse.create({ id, ttl: await core.leases.renew(id, signal) });
   },
@@ -183,7 +191,7 @@ export const LEASE_TIME_TO_LIVE: LeaderCall<api.LeaseTimeToLiveRequest, api.Leas
   kind: "lease-time-to-live",
   request: api.LeaseTimeToLiveRequest,
   response: api.LeaseTimeToLiveResponse,
-  async answer(core, request, { signal }) {
+  async handle(core, request, { signal }) {
     const id = request.id as LeaseId;
     await core.leases.awaitCurrent(id, signal);
     // Any entry can attach or detach a key.

@@ -2,7 +2,7 @@ import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import {
-  type CoordinationPort,
+  type CoordinationDependencies,
   coordinate,
   createdAt,
   leaseFor,
@@ -10,9 +10,9 @@ import {
   opRange,
   ownerRange,
   ownershipKey,
-  waitForTurn,
+  waitForPredecessors,
   withdraw,
-} from "./coordination-port.ts";
+} from "./ownership-keys.ts";
 import type { CallContext, LockService } from "./services.contract.ts";
 
 /**
@@ -20,13 +20,13 @@ import type { CallContext, LockService } from "./services.contract.ts";
  * exclusion holds only inside the store, because a holder is not notified when its lease expires.
  * Use the create revision of the returned key as a fencing token for external writes.
  */
-export function createLockService(port: CoordinationPort): LockService {
+export function createLockService(deps: CoordinationDependencies): LockService {
   async function acquire(request: api.LockRequest, context: CallContext): Promise<api.LockResponse> {
-    const lease = await leaseFor(port, request.lease, context);
+    const lease = await leaseFor(deps, request.lease, context);
     const key = ownershipKey(request.name, lease);
     const owner = opRange(ownerRange(request.name));
     const mine = opRange(api.RangeRequest.create({ key }));
-    const entered = await port.kv.txn(
+    const entered = await deps.kv.txn(
       api.TxnRequest.create({ compare: [createdAt(key, 0)], success: [opPut(key, EMPTY_BYTES, lease), owner], failure: [mine, owner] }),
       context,
     );
@@ -38,10 +38,10 @@ export function createLockService(port: CoordinationPort): LockService {
     if (oldest === undefined || oldest.createRevision === revision) return api.LockResponse.create({ header: entered.header, key });
     let read: api.RangeResponse;
     try {
-      await waitForTurn(port, request.name, revision, context);
-      read = await port.kv.range(api.RangeRequest.create({ key }), context);
+      await waitForPredecessors(deps, request.name, revision, context);
+      read = await deps.kv.range(api.RangeRequest.create({ key }), context);
     } catch (error) {
-      await withdraw(port, key, revision, context);
+      await withdraw(deps, key, revision, context);
       throw error;
     }
     // The lease may have expired, and another caller may have recreated the key. Only the original
@@ -55,7 +55,7 @@ export function createLockService(port: CoordinationPort): LockService {
 
     unlock: (request, context) =>
       coordinate(context, async () => {
-        const { header } = await port.kv.deleteRange(api.DeleteRangeRequest.create({ key: request.key }), context);
+        const { header } = await deps.kv.deleteRange(api.DeleteRangeRequest.create({ key: request.key }), context);
         return api.UnlockResponse.create({ header });
       }),
   };

@@ -11,7 +11,7 @@ import type { ActiveAlarm } from "../state/alarms.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
-import { changeVersion, type DowngradePorts } from "./downgrade.ts";
+import { changeVersion, type DowngradeDependencies } from "./downgrade.ts";
 import { QUOTA_DEFAULT_BYTES } from "./kv.ts";
 import type { CallContext, MaintenanceService } from "./services.contract.ts";
 
@@ -41,7 +41,7 @@ export type MaintenanceCore = Pick<
   | "onTimed"
 >;
 
-export interface MaintenancePorts extends DowngradePorts {
+export interface MaintenanceDependencies extends DowngradeDependencies {
   /** The store as a stream of blobs for a backup; the digest comes last. */
   backup(signal: AbortSignal | undefined): AsyncIterable<{ blob: Uint8Array; remainingBytes: number }>;
   /** Checksum over the whole backend; for tests. */
@@ -50,7 +50,7 @@ export interface MaintenancePorts extends DowngradePorts {
 }
 
 /** The Maintenance service (docs/reference/semantics.md: "HashKV", "Alarms and the quota"). */
-export function createMaintenanceService(core: MaintenanceCore, ports: MaintenancePorts): MaintenanceService {
+export function createMaintenanceService(core: MaintenanceCore, deps: MaintenanceDependencies): MaintenanceService {
   let defragmenting: Promise<void> | undefined;
 
   async function alarm(request: api.AlarmRequest, context: CallContext): Promise<api.AlarmResponse> {
@@ -75,7 +75,7 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
     // One at a time: a second caller shares the run.
     defragmenting ??= (async () => {
       const startMs = core.clock.monotonicMs();
-      ports.onDefragment(true);
+      deps.onDefragment(true);
       try {
         await core.state.defragment();
       } catch (error) {
@@ -84,7 +84,7 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
         // stopping and `admit` throws.
         core.admit({});
       } finally {
-        ports.onDefragment(false);
+        deps.onDefragment(false);
         core.onTimed("defragmentation", core.clock.monotonicMs() - startMs);
         defragmenting = undefined;
       }
@@ -97,7 +97,7 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
     core.admit(context);
     await core.access.requireRoot(context);
     const startMs = core.clock.monotonicMs();
-    const sum = await ports.hashBackend();
+    const sum = await deps.hashBackend();
     core.onTimed("hash", core.clock.monotonicMs() - startMs);
     return api.HashResponse.create({ header: core.header(core.state.store.revision), hash: sum });
   }
@@ -121,7 +121,7 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
     if (core.leader !== NO_MEMBER) await core.linearizable(endingOf(context))?.catch(() => undefined);
     await core.access.requireRoot(context);
     const version = storedVersion(core.state.clusterVersion) ?? "";
-    for await (const { blob, remainingBytes } of ports.backup(context.signal)) {
+    for await (const { blob, remainingBytes } of deps.backup(context.signal)) {
       yield api.SnapshotResponse.create({ blob, remainingBytes, version });
     }
   }
@@ -140,7 +140,7 @@ export function createMaintenanceService(core: MaintenanceCore, ports: Maintenan
   async function downgrade(request: api.DowngradeRequest, context: CallContext): Promise<api.DowngradeResponse> {
     core.admit(context);
     await core.access.requireRoot(context);
-    return changeVersion(core, ports, request, context);
+    return changeVersion(core, deps, request, context);
   }
 
   return { alarm, status, defragment, hash, hashKv, snapshot, moveLeader, downgrade };

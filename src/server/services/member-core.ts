@@ -70,7 +70,7 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     linearizable: (signal) => reads.linearizable(signal),
     propose: (request, context) => writes.propose(request, context),
     proposeMemberChange: (change, context) => writes.proposeMemberChange(change, context),
-    askPeer: (to, kind, body, options) =>
+    requestPeer: (to, kind, body, options) =>
       transport.request(to, kind, body, transport.takesEnding === true ? options : { signal: options.signal, token: options.token }),
     activeSince: (id) => (id === member.memberId ? 0 : transport.activeSince(id)),
     transferLeader: (to, { signal }) => leadership.transfer(to, { signal }),
@@ -82,7 +82,7 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     yieldNow: () => new Promise<void>((resolve) => member.deps.defer(resolve)),
     onRead: (kind, ok, milliseconds) => observer.onRead?.(kind, ok, milliseconds),
     onTimed: (work, milliseconds) => observer.onTimed?.(work, milliseconds),
-    onPromotion: (refusal) => observer.onPromotion?.(refusal),
+    onPromotion: (rejection) => observer.onPromotion?.(rejection),
   };
   return Object.setPrototypeOf(fixed, Getters.prototype) as typeof fixed & Getters;
 }

@@ -19,7 +19,7 @@ import { CallDeadline } from "./call-deadline.ts";
 import type { ServiceCore } from "./core.ts";
 import type { CallContext } from "./services.contract.ts";
 
-export type ReconfigurationCore = Pick<ServiceCore, "config" | "clock" | "memberId" | "state" | "askPeer" | "activeSince">;
+export type ReconfigurationCore = Pick<ServiceCore, "config" | "clock" | "memberId" | "state" | "requestPeer" | "activeSince">;
 
 /** How long a peer must have been connected to count as healthy. */
 const HEALTH_MS = 5000;
@@ -91,7 +91,7 @@ async function probe(core: ReconfigurationCore, id: MemberId, context: CallConte
   if (since === undefined) return "unavailable";
   const deadline = new CallDeadline(core.clock, PROBE_MS, endingOf(context));
   try {
-    await core.askPeer(id, "status", EMPTY_BYTES, deadline);
+    await core.requestPeer(id, "status", EMPTY_BYTES, deadline);
   } catch (error) {
     if (!EtcdError.is(error)) throw error;
     if (error.reason === "healing") return "healing";

@@ -94,36 +94,36 @@ class Session implements WatchSession {
    * Permissions are checked only at creation. A watcher keeps running after its user is deleted.
    */
   #createIfAllowed(request: api.WatchCreateRequest): void {
-    let who: Identity | undefined | Promise<Identity>;
+    let caller: Identity | undefined | Promise<Identity>;
     try {
-      who = this.#core.access.identify(this.#context);
+      caller = this.#core.access.identify(this.#context);
     } catch (error) {
-      this.#refuse(error);
+      this.#reject(error);
       return;
     }
-    if (who instanceof Promise) void this.#createLater(ownCreateRequest(request), who);
-    else this.#createAs(request, who);
+    if (caller instanceof Promise) void this.#createLater(ownCreateRequest(request), caller);
+    else this.#createAs(request, caller);
   }
 
-  #createAs(request: api.WatchCreateRequest, who: Identity | undefined): void {
+  #createAs(request: api.WatchCreateRequest, caller: Identity | undefined): void {
     const key = request.key.length === 0 ? FIRST_KEY : request.key;
     try {
-      requireRange(this.#core.access.rightsOf(who), { key, rangeEnd: request.rangeEnd });
+      requireRange(this.#core.access.userPermissions(caller), { key, rangeEnd: request.rangeEnd });
     } catch (error) {
-      this.#refuse(error);
+      this.#reject(error);
       return;
     }
     this.#stream.create(request);
   }
 
-  async #createLater(request: api.WatchCreateRequest, who: Promise<Identity>): Promise<void> {
+  async #createLater(request: api.WatchCreateRequest, caller: Promise<Identity>): Promise<void> {
     this.#held = [];
     try {
-      const known = await who.catch((error: unknown) => asEtcdError(error));
+      const known = await caller.catch((error: unknown) => asEtcdError(error));
       const held = this.#held;
       this.#held = undefined;
       if (this.#reader.ended) return;
-      if (EtcdError.is(known)) this.#refuse(known);
+      if (EtcdError.is(known)) this.#reject(known);
       else this.#createAs(request, known);
       for (const one of held) this.send(one);
     } catch (error) {
@@ -131,7 +131,7 @@ class Session implements WatchSession {
     }
   }
 
-  #refuse(error: unknown): void {
+  #reject(error: unknown): void {
     const { grpcCode, message } = asEtcdError(error);
     this.#stream.refuse(`rpc error: code = ${codeName(grpcCode)} desc = ${message}`);
   }

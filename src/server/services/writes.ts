@@ -55,7 +55,7 @@ export class Writes {
     if (this.#hasAlarm(api.AlarmType.CORRUPT, member)) return;
     this.#raise(api.AlarmType.CORRUPT, member).catch((error: unknown) => {
       // The next round finds it again.
-      logger.warn({ error: String(error), "member-id": hexId(member) }, "failed to raise the alarm CORRUPT");
+      logger.warn({ error: String(error), "member-id": hexId(member) }, "failed to raise the CORRUPT alarm");
     });
   }
 
@@ -72,11 +72,11 @@ export class Writes {
   }
 
   async #proposeAs<Result>(request: RaftRequest, context: CallContext): Promise<Result> {
-    const who = await this.#options.access.identify(context);
-    if (who !== undefined) {
-      request.username = who.username;
+    const caller = await this.#options.access.identify(context);
+    if (caller !== undefined) {
+      request.username = caller.username;
       // Treat an invalid revision as outdated.
-      request.authRevision = who.revision < 0 ? 1 : who.revision;
+      request.authRevision = caller.revision < 0 ? 1 : caller.revision;
     }
     return this.#options.proposals.submit(request, context, this.#urgencyOf(request));
   }

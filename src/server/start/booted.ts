@@ -9,13 +9,13 @@ import type { ServerStorage } from "../consensus/raft-storage.ts";
 import type { History } from "../history/history.ts";
 import type { State, StateOptions } from "../state/state.ts";
 import type { IdentityFile } from "./identity-file.ts";
-import type { AskMembers } from "./running-members.ts";
+import type { FetchMembers } from "./running-members.ts";
 
 export interface BootstrapOptions {
   readonly config: ServerConfig;
   readonly deps: ServerDependencies;
   readonly stateOptions: Omit<StateOptions, "backend">;
-  readonly askMembers: AskMembers;
+  readonly fetchMembers: FetchMembers;
   /** Finds the members of a new cluster that the configuration does not name. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   readonly walHooks: Partial<Pick<WalOptions, "onSyncMs" | "onWriteMs" | "mayBlock">>;

@@ -46,12 +46,11 @@ async function bootFromDirectory(options: BootstrapOptions): Promise<MemberData>
   const hasLog = await Wal.exists(deps.disk, config.walDirectory);
   if (!hasLog && known === undefined) {
     // The setting may be in a unit file from the first start, when there is nothing to force.
-    if (config.forceNewCluster) deps.logger.warn({}, "--force-new-cluster is set, but there is no data yet: starting as without it");
+    if (config.forceNewCluster) deps.logger.warn({}, "--force-new-cluster is set, but there is no data yet; ignoring it");
     return firstStart(options);
   }
   try {
-    if (!hasLog)
-      throw new DataDamagedError(`the write-ahead log is missing in ${config.walDirectory} (if it is elsewhere, name that with --wal-dir)`);
+    if (!hasLog) throw new DataDamagedError(`the write-ahead log is missing in ${config.walDirectory} (if it is elsewhere, set --wal-dir)`);
     return await restart(options, known);
   } catch (error) {
     if (!isDamage(error)) throw error;

@@ -8,7 +8,7 @@ import { ServerStorage } from "../consensus/raft-storage.ts";
 import type { State } from "../state/state.ts";
 import type { BootstrapOptions, MemberData } from "./booted.ts";
 import { DataDamagedError, isDamage } from "./bootstrap-error.ts";
-import { placesOf } from "./directories.ts";
+import { dataPathsOf } from "./directories.ts";
 import { identityOfDamaged, nextAttempt, othersOf, salvageCommand, setAside, settledHistory, whyNotHealable } from "./heal.ts";
 import { type HealMarker, writeHealMarker } from "./heal-marker.ts";
 import type { Identity } from "./identity-file.ts";
@@ -29,22 +29,22 @@ export async function startDamaged(options: BootstrapOptions, known: Identity | 
     });
   }
   const owner = await Wal.readMetadata(disk, config.walDirectory);
-  const places = placesOf(config);
-  const identity = identityOfDamaged(owner, known, configuredMembers(config), places, damage);
-  const obstacle = whyNotHealable(identity, places);
+  const paths = dataPathsOf(config);
+  const identity = identityOfDamaged(owner, known, configuredMembers(config), paths, damage);
+  const obstacle = whyNotHealable(identity, paths);
   if (obstacle !== undefined) throw new DataDamagedError(`${damage.message}. ${obstacle}`, { cause: damage });
-  const marker: HealMarker = { identity, reason: damage.message, attempt: await nextAttempt(disk, places), phase: "set-aside" };
+  const marker: HealMarker = { identity, reason: damage.message, attempt: await nextAttempt(disk, paths), phase: "set-aside" };
   logger.error(
     { reason: damage.message, "local-member-id": hexId(identity.memberId) },
     "the data of this member is damaged; the other members will heal it, and until then it neither votes nor serves",
   );
-  await writeHealMarker(disk, places.member, marker);
+  await writeHealMarker(disk, paths.member, marker);
   return startEmpty(options, marker);
 }
 
 function forceNeedsWhole(config: ServerConfig): string {
-  const command = salvageCommand(placesOf(config));
-  return `--force-new-cluster needs a member whose data is undamaged: choose another one, or restore a backup or what this makes of the data: ${command}`;
+  const command = salvageCommand(dataPathsOf(config));
+  return `--force-new-cluster needs a member whose data is undamaged: choose another one, restore a backup, or salvage the data and restore the result: ${command}`;
 }
 
 /**
@@ -53,14 +53,14 @@ function forceNeedsWhole(config: ServerConfig): string {
  */
 async function startEmpty(options: BootstrapOptions, marker: HealMarker): Promise<MemberData> {
   const { config, deps } = options;
-  const places = placesOf(config);
-  const aside = await setAside(deps.disk, places, marker.attempt);
-  deps.logger.warn({ places: aside }, "set the damaged data aside; nothing deletes it");
+  const paths = dataPathsOf(config);
+  const aside = await setAside(deps.disk, paths, marker.attempt);
+  deps.logger.warn({ places: aside }, "moved the damaged data aside; it is never deleted automatically");
   const { backend, state } = await openFresh(options);
   let wal: WriteAheadLog | undefined;
   try {
     wal = await createWal(options, marker.identity);
-    await writeHealMarker(deps.disk, places.member, { ...marker, phase: "healing" });
+    await writeHealMarker(deps.disk, paths.member, { ...marker, phase: "healing" });
     return await bootedToHeal(options, { wal, storage: new ServerStorage(), backend, state }, marker);
   } catch (error) {
     await wal?.close();
@@ -80,8 +80,7 @@ export async function resumeHealing(
     throw new DataDamagedError(`this member's data was damaged and it was being healed, so it is incomplete. ${forceNeedsWhole(config)}`);
   }
   // Without a readable marker, the files may be either the damaged ones or the new ones.
-  if (marker === "unreadable")
-    return startDamaged(options, known, new DataDamagedError("the note that this member is being healed is damaged"));
+  if (marker === "unreadable") return startDamaged(options, known, new DataDamagedError("this member's healing marker file is damaged"));
   if (marker.phase === "set-aside") return startEmpty(options, marker);
   try {
     const { wal, contents, backend, state } = await openExisting(options);

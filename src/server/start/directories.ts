@@ -2,7 +2,7 @@
 
 import type { ServerConfig, ServerDependencies } from "../config.ts";
 import type { IndexPlace } from "../state/index-file.ts";
-import type { DataPlaces } from "./heal.ts";
+import type { DataPaths } from "./heal.ts";
 
 export function backendDirectory(config: ServerConfig): string {
   return `${snapshotDirectory(config)}/db`;
@@ -21,6 +21,6 @@ export function memberDirectory(config: ServerConfig): string {
   return `${config.dataDirectory}/member`;
 }
 
-export function placesOf(config: ServerConfig): DataPlaces {
+export function dataPathsOf(config: ServerConfig): DataPaths {
   return { member: memberDirectory(config), snap: snapshotDirectory(config), wal: config.walDirectory };
 }

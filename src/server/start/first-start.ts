@@ -17,7 +17,7 @@ import { clusterIdOf } from "./identity.ts";
 import type { Identity } from "./identity-file.ts";
 import { configuredMembers, matchMembers, ownEntry, peersOf } from "./initial-cluster.ts";
 import { appendToWal, createWal, openFresh, writeIdentity } from "./open-data.ts";
-import { type AskMembers, hasFormed, hasStarted, newestMembers, type RemoteMembers } from "./running-members.ts";
+import { type FetchMembers, hasFormed, hasStarted, newestMembers, type RemoteMembers } from "./running-members.ts";
 import { alreadyBootstrapped } from "./start-checks.ts";
 
 /** Timeouts for querying running members when creating and when joining a cluster, as in etcd. */
@@ -44,7 +44,7 @@ async function createNew(options: BootstrapOptions): Promise<MemberData> {
   if (remote?.members.some((member) => member.id === own.id && hasStarted(member, remote))) return rejoinEmpty(options, own.id, remote);
   if (remote !== undefined && remote.clusterId !== clusterId) {
     throw new BootstrapError(
-      `cluster ID mismatch: the members that run at ${others.join(",")} are of cluster ${hexId(remote.clusterId)}, and this configuration makes ` +
+      `cluster ID mismatch: the members at ${others.join(",")} belong to cluster ${hexId(remote.clusterId)}, but this configuration creates ` +
         `cluster ${hexId(clusterId)}: check --initial-cluster and --initial-cluster-token, or add this member with "member add" and ` +
         "start it with --initial-cluster-state existing",
     );
@@ -76,7 +76,7 @@ export async function finishFounding(
   const own = ownEntry(options.config, members);
   const { memberId, clusterId } = opened.contents.metadata;
   if (own.id !== memberId || clusterIdOf(members.map((member) => member.id)) !== clusterId) {
-    throw new BootstrapError("the data directory was begun with another initial cluster or token; remove it and start again");
+    throw new BootstrapError("the data directory was created with a different initial cluster or token; remove it and start again");
   }
   const { wal, backend, state } = opened;
   return {
@@ -126,15 +126,15 @@ async function joinExisting(options: BootstrapOptions): Promise<MemberData> {
   const remote = await newestMembers(others, {
     clock: deps.clock,
     timeoutMs: JOIN_MS,
-    ask: options.askMembers,
-    isEnough: (answer) => answer.members.some((member) => member.peerUrls.some((url) => own.peerUrls.includes(url))),
+    fetchFrom: options.fetchMembers,
+    isEnough: (response) => response.members.some((member) => member.peerUrls.some((url) => own.peerUrls.includes(url))),
   });
   if (remote === undefined) {
     throw new BootstrapError("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
   }
   const known = matchMembers(members, remote);
   const self = known.find((member) => member.name === config.name);
-  assert(self !== undefined, "the local member was matched");
+  assert(self !== undefined, "the local member is missing from the matched members");
   if (remote.members.some((member) => member.id === self.id && hasStarted(member, remote))) return rejoinEmpty(options, self.id, remote);
   const metadata = { memberId: self.id, clusterId: remote.clusterId };
   const { backend, state } = await openFresh(options);
@@ -167,11 +167,11 @@ async function joinExisting(options: BootstrapOptions): Promise<MemberData> {
 export function runningCluster(options: BootstrapOptions, otherUrls: readonly string[]): Promise<RemoteMembers | undefined> {
   // A member that never had a quorum may be the misconfigured one, and must not keep the others
   // from starting.
-  const ask: AskMembers = async (url, limits) => {
-    const answer = await options.askMembers(url, limits);
-    return answer !== undefined && hasFormed(answer) ? answer : undefined;
+  const fetchFrom: FetchMembers = async (url, limits) => {
+    const response = await options.fetchMembers(url, limits);
+    return response !== undefined && hasFormed(response) ? response : undefined;
   };
-  return newestMembers(otherUrls, { clock: options.deps.clock, timeoutMs: PROBE_MS, ask });
+  return newestMembers(otherUrls, { clock: options.deps.clock, timeoutMs: PROBE_MS, fetchFrom });
 }
 
 /**

@@ -74,7 +74,7 @@ export function soleMemberLog(input: SoleMemberInput): SoleMemberLog | undefined
   const self = scratch.members.find((member) => member.id === memberId);
   if (self === undefined) {
     if (scratch.wasRemoved(memberId))
-      throw new BootstrapError("this member was removed from the cluster: --force-new-cluster needs one that was not");
+      throw new BootstrapError("this member was removed from the cluster: --force-new-cluster needs a current member");
     add(changeOf("add-voter", "add", { id: memberId, name: "", peerUrls: input.peerUrls, clientUrls: [], isLearner: false }));
   } else if (self.isLearner) {
     add(changeOf("add-voter", "promote", self));
@@ -82,7 +82,7 @@ export function soleMemberLog(input: SoleMemberInput): SoleMemberLog | undefined
   const removed = scratch.members.map((member) => member.id).filter((id) => id !== memberId);
   for (const id of removed.sort(compareIds))
     add(changeOf("remove", "remove", { id, name: "", peerUrls: [], clientUrls: [], isLearner: false }));
-  assert(scratch.isSole(memberId) && scratch.members.length === 1, "this member is alone afterwards");
+  assert(scratch.isSole(memberId) && scratch.members.length === 1, "other members remain after --force-new-cluster");
   return { commit, entries: made, removed };
 }
 
@@ -119,11 +119,11 @@ class Scratch {
   applyEntry(entry: Entry): void {
     if (entry.type !== "conf-change") return;
     const change = decodeConfChange(entry.data);
-    assert(!(change instanceof ConfChangeDecodeError), "a configuration change in the log can be read", { index: entry.index });
+    assert(!(change instanceof ConfChangeDecodeError), "a configuration change in the log cannot be decoded", { index: entry.index });
     const after = changeConf(this.confState, change);
     if (change.steps.length > 0) {
       const memberChange = decodeMemberChange(change.context);
-      assert(memberChange !== undefined, "a configuration change carries a member record", { index: entry.index });
+      assert(memberChange !== undefined, "a configuration change has no member record", { index: entry.index });
       if (isProblem(after) || this.#membership.check(memberChange) !== undefined) return;
       this.#membership.apply(memberChange, NOWHERE);
     }

@@ -14,7 +14,7 @@ import { DataDamagedError } from "./bootstrap-error.ts";
 import type { Identity } from "./identity-file.ts";
 
 /** The member's directories. */
-export interface DataPlaces {
+export interface DataPaths {
   /** `<data directory>/member`. */
   readonly member: string;
   /** `<data directory>/member/snap`: store, received snapshots, and what decides between them. */
@@ -32,18 +32,18 @@ export function identityOfDamaged(
   owner: WalMetadata | undefined,
   known: Identity | undefined,
   configured: readonly MemberRecord[],
-  places: DataPlaces,
+  paths: DataPaths,
   damage: Error,
 ): Identity {
   const ids = owner ?? known;
   if (ids === undefined) {
-    const text = `${damage.message}; neither the log nor the file "identity" tells whose data it was. ${replace(places)}`;
+    const text = `${damage.message}; neither the log nor the file "identity" identifies the member. ${replace(paths)}`;
     throw new DataDamagedError(text, { cause: damage });
   }
   if (owner !== undefined && known !== undefined && (owner.memberId !== known.memberId || owner.clusterId !== known.clusterId)) {
     throw new DataDamagedError(
-      `${damage.message}; the log is of member ${hexId(owner.memberId)} in cluster ${hexId(owner.clusterId)}, the file "identity" of member ` +
-        `${hexId(known.memberId)} in cluster ${hexId(known.clusterId)}: the data directory was put together from two`,
+      `${damage.message}; the log belongs to member ${hexId(owner.memberId)} in cluster ${hexId(owner.clusterId)}, the file "identity" to member ` +
+        `${hexId(known.memberId)} in cluster ${hexId(known.clusterId)}: the data directory mixes files of two members`,
       { cause: damage },
     );
   }
@@ -57,16 +57,16 @@ export function settledHistory(identity: Pick<Identity, "history"> | undefined):
 }
 
 /** The command that makes a backup of what can be read, to be pasted into a shell. */
-export function salvageCommand({ member, wal }: DataPlaces): string {
+export function salvageCommand({ member, wal }: DataPaths): string {
   const data = member.slice(0, member.lastIndexOf("/"));
   const apart = wal === `${member}/wal` ? "" : ` --wal-dir ${shellWord(wal)}`;
   return `holdfastutl salvage salvaged.db --data-dir ${shellWord(data)}${apart}`;
 }
 
-function replace(places: DataPlaces): string {
+function replace(paths: DataPaths): string {
   return (
     "If there are other members, remove this one from the cluster and add it again with an empty data directory; " +
-    `if not, restore a backup or what this makes of the data: ${salvageCommand(places)}`
+    `if not, restore a backup, or salvage the data and restore the result: ${salvageCommand(paths)}`
   );
 }
 
@@ -77,27 +77,27 @@ export function isHealable({ memberId, members }: Pick<Identity, "memberId" | "m
 }
 
 /** Why the others cannot heal that member, with what to do instead; undefined when they can. */
-export function whyNotHealable({ memberId, members }: Identity, places: DataPlaces): string | undefined {
+export function whyNotHealable({ memberId, members }: Identity, paths: DataPaths): string | undefined {
   const self = members.find((member) => member.id === memberId);
   const voters = members.filter((member) => !member.isLearner);
-  if (self === undefined) return `It is not known who the other members are. ${replace(places)}`;
+  if (self === undefined) return `The other members are unknown. ${replace(paths)}`;
   if (isHealable({ memberId, members })) return undefined;
   if (voters.length === 1) {
     return (
-      "This is the only voting member, so there is nobody to heal it from. To make a backup of everything that can still be read, which changes nothing here: " +
-      `${salvageCommand(places)}; then restore that into an empty data directory (holdfastutl snapshot restore)`
+      "This is the only voting member, so no other member can heal it. To back up everything that is still readable, without changing this directory: " +
+      `${salvageCommand(paths)}; then restore that into an empty data directory (holdfastutl snapshot restore)`
     );
   }
   // The other member has every committed entry, but it has no quorum alone.
   return (
-    `With ${voters.length} voting members the others are no majority without this one, so they cannot heal it: start another one with --force-new-cluster, ` +
+    `With ${voters.length} voting members the others have no quorum without this one, so they cannot heal it: start another one with --force-new-cluster, ` +
     "then add this one again with an empty data directory"
   );
 }
 
 /** The lowest number whose directories are not taken. */
-export async function nextAttempt(disk: Disk, places: DataPlaces): Promise<number> {
-  const names = new Set([...((await disk.list(places.member)) ?? []), ...((await disk.list(places.wal)) ?? [])]);
+export async function nextAttempt(disk: Disk, paths: DataPaths): Promise<number> {
+  const names = new Set([...((await disk.list(paths.member)) ?? []), ...((await disk.list(paths.wal)) ?? [])]);
   let attempt = 1;
   while (names.has(directoryName(attempt))) attempt += 1;
   return attempt;
@@ -112,20 +112,20 @@ function directoryName(attempt: number): string {
  * resolves; after a crash it can be called again with the same number. Returns where the things are
  * now.
  */
-export async function setAside(disk: Disk, places: DataPlaces, attempt: number): Promise<readonly string[]> {
-  const target = `${places.member}/${directoryName(attempt)}`;
+export async function setAside(disk: Disk, paths: DataPaths, attempt: number): Promise<readonly string[]> {
+  const target = `${paths.member}/${directoryName(attempt)}`;
   await disk.makeDirectory(target);
-  await disk.syncDirectory(places.member);
+  await disk.syncDirectory(paths.member);
   // Renames do not cross file systems, and a log directory of its own may be one.
-  const walTarget = places.wal.startsWith(`${places.member}/`) ? `${target}/wal` : `${places.wal}/${directoryName(attempt)}`;
-  await moveSegments(disk, places.wal, walTarget);
+  const walTarget = paths.wal.startsWith(`${paths.member}/`) ? `${target}/wal` : `${paths.wal}/${directoryName(attempt)}`;
+  await moveSegments(disk, paths.wal, walTarget);
   const snapTarget = `${target}/snap`;
   // If the target exists, the move already happened and the source holds only new files.
-  if (await disk.exists(snapTarget)) await disk.removeTree(places.snap);
-  else if (await disk.exists(places.snap)) await disk.rename(places.snap, snapTarget);
+  if (await disk.exists(snapTarget)) await disk.removeTree(paths.snap);
+  else if (await disk.exists(paths.snap)) await disk.rename(paths.snap, snapTarget);
   await disk.syncDirectory(target);
-  await disk.makeDirectory(places.snap);
-  await disk.syncDirectory(places.member);
+  await disk.makeDirectory(paths.snap);
+  await disk.syncDirectory(paths.member);
   return [walTarget, snapTarget];
 }
 

@@ -31,7 +31,7 @@ export interface HealerOptions {
   /** The members that may be the leader. */
   peers(): readonly MemberId[];
   /** The request `progress-reset`. */
-  ask(to: MemberId, signal: AbortSignal): Promise<Uint8Array>;
+  requestReset(to: MemberId, signal: AbortSignal): Promise<Uint8Array>;
   /** Notes durably that the member is healed. */
   finish(): Promise<void>;
   onHealed(): void;
@@ -51,11 +51,11 @@ export class Healer {
   /** The presumed leader, and when its last message arrived. */
   #hint: { readonly from: MemberId; readonly term: Term; readonly atMs: number } | undefined;
   #admitted: { readonly leader: MemberId; readonly term: Term; readonly fence: LogIndex } | undefined;
-  #asking = false;
+  #requesting = false;
   #nextPeer = 0;
   #notBeforeMs = 0;
   #reportedMs = Number.NEGATIVE_INFINITY;
-  #lastRefusal: string | undefined;
+  #lastError: string | undefined;
 
   constructor(options: HealerOptions) {
     this.#options = options;
@@ -71,7 +71,7 @@ export class Healer {
   }
 
   /** Observes every incoming Raft message to learn the leader. */
-  heard(message: Message): void {
+  onMessage(message: Message): void {
     if (message.type !== "heartbeat" && message.type !== "append-request" && message.type !== "snapshot") return;
     if (this.#hint !== undefined && message.term < this.#hint.term) return;
     this.#hint = { from: message.from, term: message.term, atMs: this.#options.clock.monotonicMs() };
@@ -93,44 +93,44 @@ export class Healer {
       return;
     }
     // The advice is drastic, so it is logged only after an attempt has failed.
-    this.#report(now, this.#lastRefusal === undefined ? {} : { error: this.#lastRefusal, advice: ADVICE });
-    if (!this.#asking && now >= this.#notBeforeMs) this.#ask(now);
+    this.#report(now, this.#lastError === undefined ? {} : { error: this.#lastError, advice: ADVICE });
+    if (!this.#requesting && now >= this.#notBeforeMs) this.#requestReset(now);
   }
 
-  #ask(now: number): void {
+  #requestReset(now: number): void {
     const { driver, electionMs, logger, clock } = this.#options;
-    const to = this.#whom(now);
+    const to = this.#presumedLeader(now);
     if (to === undefined) return;
-    this.#asking = true;
+    this.#requesting = true;
     const timeout = new AbortController();
-    const timer = clock.timer(2 * electionMs, () => timeout.abort(new Error("no answer in time")));
-    this.#options.ask(to, AbortSignal.any([timeout.signal, this.#abort.signal])).then(
+    const timer = clock.timer(2 * electionMs, () => timeout.abort(new Error("request timed out")));
+    this.#options.requestReset(to, AbortSignal.any([timeout.signal, this.#abort.signal])).then(
       (body) => {
         timer.cancel();
-        this.#asking = false;
+        this.#requesting = false;
         if (this.#abort.signal.aborted) return;
         const admission = decodeAdmission(body);
         if (admission === undefined) {
-          this.#lastRefusal = `${hexId(to)}: an answer of another length`;
+          this.#lastError = `${hexId(to)}: the response has an unexpected length`;
           this.#notBeforeMs = clock.monotonicMs() + electionMs / 2;
           return;
         }
         const { term, fence } = admission;
         if (!driver.admit(to, term, fence)) return;
         this.#admitted = { leader: to, term, fence };
-        logger.info({ leader: hexId(to), term, "healed-at-index": fence }, "the leader heals this member");
+        logger.info({ leader: hexId(to), term, "healed-at-index": fence }, "the leader has started healing this member");
       },
       (error: unknown) => {
         timer.cancel();
-        this.#asking = false;
-        this.#lastRefusal = `${hexId(to)}: ${error instanceof Error ? error.message : String(error)}`;
+        this.#requesting = false;
+        this.#lastError = `${hexId(to)}: ${error instanceof Error ? error.message : String(error)}`;
         this.#notBeforeMs = clock.monotonicMs() + electionMs / 2;
       },
     );
   }
 
   /** The recently seen leader, or else each peer round-robin. */
-  #whom(now: number): MemberId | undefined {
+  #presumedLeader(now: number): MemberId | undefined {
     if (this.#hint !== undefined && now - this.#hint.atMs < 2 * this.#options.electionMs) return this.#hint.from;
     const peers = this.#options.peers();
     this.#nextPeer += 1;
@@ -181,9 +181,9 @@ function decodeAdmission(bytes: Uint8Array): { term: Term; fence: LogIndex } | u
 }
 
 /** The leader cannot heal the requesting member now. */
-export class HealRefusedError extends EtcdError {
+export class HealRejectedError extends EtcdError {
   constructor(why: string) {
-    super("heal-refused", GrpcCode.FailedPrecondition, `cannot heal it now: ${why}`);
-    this.name = "HealRefusedError";
+    super("heal-refused", GrpcCode.FailedPrecondition, `cannot heal the member now: ${why}`);
+    this.name = "HealRejectedError";
   }
 }

@@ -46,7 +46,7 @@ export class Joining {
   readonly #options: JoiningOptions;
   #published = false;
   /** IDs of the publish requests proposed since this start. */
-  readonly #asked = new Set<bigint>();
+  readonly #requestIds = new Set<bigint>();
   #onKnown: () => void = () => undefined;
   readonly #known = new Promise<void>((resolve) => {
     this.#onKnown = resolve;
@@ -70,7 +70,7 @@ export class Joining {
    * every attempt may time out first.
    */
   onAttributes(request: bigint): void {
-    if (this.#asked.has(request)) this.#onKnown();
+    if (this.#requestIds.has(request)) this.#onKnown();
   }
 
   onApplied(): void {
@@ -147,12 +147,12 @@ export class Joining {
       this.#throwIfStopped();
       const request = raftRequest("member-attributes-set", api.ClusterMemberAttrSetRequest.create({ memberId, memberAttributes }));
       try {
-        const answer = proposals.submit(request, {});
-        if (request.id !== 0n) this.#asked.add(request.id);
+        const response = proposals.submit(request, {});
+        if (request.id !== 0n) this.#requestIds.add(request.id);
         const again = new Promise<"again">((resolve) => {
           this.#publishAgain = () => resolve("again");
         });
-        if ((await Promise.race([answer, this.#known, again])) !== "again") return;
+        if ((await Promise.race([response, this.#known, again])) !== "again") return;
       } catch (error) {
         this.#throwIfStopped();
         logger.warn({ error: String(error) }, "failed to publish local member to cluster");

@@ -8,7 +8,7 @@ import { finishSwap } from "../snapshots/index.ts";
 import { State } from "../state/state.ts";
 import type { BootstrapOptions } from "./booted.ts";
 import { BootstrapError, isDamage } from "./bootstrap-error.ts";
-import { backendDirectory, memberDirectory, placesOf, snapshotDirectory } from "./directories.ts";
+import { backendDirectory, dataPathsOf, memberDirectory, snapshotDirectory } from "./directories.ts";
 import { salvageCommand } from "./heal.ts";
 import { type Identity, IdentityFile } from "./identity-file.ts";
 import { MemoryWal } from "./memory-wal.ts";
@@ -21,8 +21,8 @@ export async function openFresh(options: BootstrapOptions): Promise<{ backend: B
     const state = await State.open({ ...options.stateOptions, backend });
     if (state.appliedIndex > 0) {
       throw new BootstrapError(
-        `the data directory holds a store but no log: write-ahead log is missing in ${config.walDirectory}. If it is elsewhere, name that with --wal-dir; ` +
-          `if it is lost, make a backup of the store and restore that: ${salvageCommand(placesOf(config))}`,
+        `the data directory holds a store but no log: write-ahead log is missing in ${config.walDirectory}. If it is elsewhere, set --wal-dir; ` +
+          `if it is lost, make a backup of the store and restore that: ${salvageCommand(dataPathsOf(config))}`,
       );
     }
     return { backend, state };
@@ -55,7 +55,7 @@ export async function openExisting(options: BootstrapOptions): Promise<Opened> {
     // store and the old log belong together.
     const swap = await finishSwap(deps.disk, snapshotDirectory(config), { isWanted: (index) => contents.snapshot.index >= index });
     if (swap.type !== "none") {
-      deps.logger.info({ "snapshot-index": swap.index, outcome: swap.type }, "settled the interrupted installation of a snapshot");
+      deps.logger.info({ "snapshot-index": swap.index, outcome: swap.type }, "recovered from an interrupted snapshot installation");
     }
     let opened: { backend: Backend; state: State };
     try {

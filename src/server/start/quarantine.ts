@@ -37,7 +37,9 @@ export class Quarantine {
     return this.#healer;
   }
 
-  /** Called when the running member finds that it has lost data. Stops it if it cannot be healed. */
+  /**
+   * Called when the running member finds that it has lost data. Stops it if it cannot be healed.
+   */
   enter(reason: string): void {
     const member = this.#member;
     if (member.shutdown.stopped !== undefined) return;
@@ -70,7 +72,7 @@ export class Quarantine {
       electionMs: member.config.electionMs,
       driver: member.consensus.driver,
       peers: () => [...new Set([...member.booted.peers.map((peer) => peer.id), ...member.peers.ids()])],
-      ask: (to, signal) => member.transport.request(to, "progress-reset", EMPTY_BYTES, { signal }),
+      requestReset: (to, signal) => member.transport.request(to, "progress-reset", EMPTY_BYTES, { signal }),
       finish: () => finishHealing(member.config, member.deps),
       onHealed: () => {
         this.#healer = undefined;

@@ -132,7 +132,7 @@ async function forceNewCluster(
     commit: hardState.commit,
   });
   if (log === undefined) {
-    deps.logger.info({}, "--force-new-cluster has nothing to do: this member is alone already");
+    deps.logger.info({}, "--force-new-cluster has nothing to do: this is already the only member");
     return 0;
   }
   const last = log.entries[log.entries.length - 1];

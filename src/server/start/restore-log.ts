@@ -34,7 +34,7 @@ export function restoreLog(
     // acknowledged entries, possibly more than the store shows.
     if (!config.unsafeNoFsync && !config.forceNewCluster) {
       throw new DataDamagedError(
-        `the log ends at index ${storage.lastIndex()}, but the store has entry ${appliedIndex} of term ${appliedTerm}, which is not in it: the log has lost entries that were on disk`,
+        `the log ends at index ${storage.lastIndex()}, but the store has entry ${appliedIndex} of term ${appliedTerm}, which the log lacks: the log has lost entries that were on disk`,
       );
     }
     // The operator's flags allow this. Applied entries were committed, so the log continues after

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Clock } from "../../base/clock.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
-import { type AskMembers, newestMembers, type RemoteMembers } from "./running-members.ts";
+import { type FetchMembers, newestMembers, type RemoteMembers } from "./running-members.ts";
 
 const listAt = (appliedIndex: number, ...ids: number[]): RemoteMembers => ({
   clusterId: 1n as ClusterId,
@@ -13,15 +13,15 @@ const listAt = (appliedIndex: number, ...ids: number[]): RemoteMembers => ({
  * Each URL answers what stands there; those that have nothing never answer, until they are told to
  * stop.
  */
-function asking(answers: Record<string, RemoteMembers | undefined>): { ask: AskMembers; given: string[]; stopped: string[] } {
+function asking(answers: Record<string, RemoteMembers | undefined>): { fetchFrom: FetchMembers; given: string[]; stopped: string[] } {
   const given: string[] = [];
   const stopped: string[] = [];
-  const ask: AskMembers = (url, { signal }) => {
+  const fetchFrom: FetchMembers = (url, { signal }) => {
     given.push(url);
     if (url in answers) return Promise.resolve(answers[url]);
     return new Promise(() => signal.addEventListener("abort", () => stopped.push(url)));
   };
-  return { ask, given, stopped };
+  return { fetchFrom, given, stopped };
 }
 
 /** Its timers fire when `fire` is called. */
@@ -42,35 +42,35 @@ const knowsFour = ({ members }: RemoteMembers): boolean => members.some(({ id })
 
 test("the newest list counts, also when an older one names who asks: it may mean an earlier life", async () => {
   const { clock, timers } = heldClock();
-  const { ask } = asking({ old: listAt(5, 1, 2, 4), newest: listAt(9, 1, 2, 3), nobody: undefined, older: listAt(4, 4) });
-  const answer = await newestMembers(["old", "newest", "nobody", "older"], { clock, timeoutMs: 1, ask, isEnough: knowsFour });
-  expect(answer?.appliedIndex).toBe(9);
+  const { fetchFrom } = asking({ old: listAt(5, 1, 2, 4), newest: listAt(9, 1, 2, 3), nobody: undefined, older: listAt(4, 4) });
+  const response = await newestMembers(["old", "newest", "nobody", "older"], { clock, timeoutMs: 1, fetchFrom, isEnough: knowsFour });
+  expect(response?.appliedIndex).toBe(9);
   expect(timers.size).toBe(0);
 });
 
 test("who has not answered is waited for while the newest list lacks who asks, and a little afterwards", async () => {
   const { clock, timers, fire } = heldClock();
-  let tell: (answer: RemoteMembers) => void = () => undefined;
+  let tell: (response: RemoteMembers) => void = () => undefined;
   const late = new Promise<RemoteMembers>((resolve) => {
     tell = resolve;
   });
-  const { ask: others, stopped } = asking({ old: listAt(5, 1, 2) });
-  const ask: AskMembers = (url, options) => (url === "late" ? late : others(url, options));
-  const answer = newestMembers(["old", "silent", "late"], { clock, timeoutMs: 1, ask, isEnough: knowsFour });
+  const { fetchFrom: others, stopped } = asking({ old: listAt(5, 1, 2) });
+  const fetchFrom: FetchMembers = (url, options) => (url === "late" ? late : others(url, options));
+  const response = newestMembers(["old", "silent", "late"], { clock, timeoutMs: 1, fetchFrom, isEnough: knowsFour });
   await new Promise((resolve) => setImmediate(resolve));
   expect(timers.size).toBe(0);
   tell(listAt(6, 1, 2, 4));
   await new Promise((resolve) => setImmediate(resolve));
   expect(timers.size).toBe(1);
   fire();
-  expect((await answer)?.appliedIndex).toBe(6);
+  expect((await response)?.appliedIndex).toBe(6);
   expect(stopped).toEqual(["silent"]);
 });
 
 test("nobody to ask, nobody who answers", async () => {
   const { clock } = heldClock();
-  const { ask, given } = asking({ a: undefined, b: undefined });
-  expect(await newestMembers([], { clock, timeoutMs: 1, ask })).toBeUndefined();
-  expect(await newestMembers(["a", "b"], { clock, timeoutMs: 1, ask })).toBeUndefined();
+  const { fetchFrom, given } = asking({ a: undefined, b: undefined });
+  expect(await newestMembers([], { clock, timeoutMs: 1, fetchFrom })).toBeUndefined();
+  expect(await newestMembers(["a", "b"], { clock, timeoutMs: 1, fetchFrom })).toBeUndefined();
   expect(given).toEqual(["a", "b"]);
 });

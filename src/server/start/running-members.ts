@@ -33,7 +33,7 @@ export function hasFormed(remote: RemoteMembers): boolean {
  * Queries the member at `url`. Undefined without a usable response in time. The signal aborts a
  * request that is no longer needed.
  */
-export type AskMembers = (
+export type FetchMembers = (
   url: string,
   options: { readonly timeoutMs: number; readonly signal: AbortSignal },
 ) => Promise<RemoteMembers | undefined>;
@@ -42,12 +42,12 @@ export interface NewestMembersOptions {
   readonly clock: Clock;
   /** For all of them together. */
   readonly timeoutMs: number;
-  readonly ask: AskMembers;
+  readonly fetchFrom: FetchMembers;
   /**
    * Once a response satisfies this, the remaining members get only a short time. Default: wait for
    * all.
    */
-  isEnough?(answer: RemoteMembers): boolean;
+  isEnough?(response: RemoteMembers): boolean;
 }
 
 /** That short time, so that a machine that is down does not delay startup. */
@@ -56,7 +56,7 @@ const OTHERS_MS = 1000;
 /** Undefined if no member responds. */
 export function newestMembers(urls: readonly string[], options: NewestMembersOptions): Promise<RemoteMembers | undefined> {
   if (urls.length === 0) return Promise.resolve(undefined);
-  const { clock, timeoutMs, ask, isEnough } = options;
+  const { clock, timeoutMs, fetchFrom, isEnough } = options;
   const rest = new AbortController();
   return new Promise<RemoteMembers | undefined>((resolve, reject) => {
     let newest: RemoteMembers | undefined;
@@ -66,12 +66,12 @@ export function newestMembers(urls: readonly string[], options: NewestMembersOpt
       timer?.cancel();
       resolve(newest);
     };
-    const take = (answer: RemoteMembers | undefined): void => {
+    const take = (response: RemoteMembers | undefined): void => {
       open -= 1;
-      if (answer !== undefined && (newest === undefined || answer.appliedIndex > newest.appliedIndex)) newest = answer;
+      if (response !== undefined && (newest === undefined || response.appliedIndex > newest.appliedIndex)) newest = response;
       if (open === 0) end();
       else if (newest !== undefined && isEnough?.(newest) === true) timer ??= clock.timer(OTHERS_MS, end);
     };
-    for (const url of urls) ask(url, { timeoutMs, signal: rest.signal }).then(take, reject);
+    for (const url of urls) fetchFrom(url, { timeoutMs, signal: rest.signal }).then(take, reject);
   }).finally(() => rest.abort());
 }

@@ -47,7 +47,7 @@ export function rejectGrownInitialCluster(
   throw new BootstrapError(
     `--initial-cluster names ${configured.length} members, but the data directory belongs to a cluster of ${members.length}. ` +
       `Editing --initial-cluster does not add members: ${added.map(({ name }) => name).join(", ")} would found a second, empty cluster. ` +
-      "Start this member with its former --initial-cluster, or with --initial-cluster-state existing. Then add each new member with " +
+      "Start this member with its previous --initial-cluster, or with --initial-cluster-state existing. Then add each new member with " +
       '"member add" and start it with an empty data directory and --initial-cluster-state existing',
   );
 }
@@ -62,7 +62,7 @@ export function replacementAdvice(memberId: MemberId): string {
 }
 
 /** The member of another history may be the only one with the right data. */
-export function strangerAdvice(memberId: MemberId): string {
+export function otherHistoryAdvice(memberId: MemberId): string {
   return (
     "Check which side has the right data. If that member has, stop this cluster and start that member with --force-new-cluster. " +
     `If this cluster has: ${replacementAdvice(memberId)}`

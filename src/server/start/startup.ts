@@ -4,8 +4,8 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { Member } from "../member.ts";
 import { peerHandlersOf } from "../wiring/peer-port.ts";
-import { awaited } from "./awaited.ts";
 import { REPLAY_MS } from "./joining.ts";
+import { notReadyReason } from "./not-ready-reason.ts";
 
 export class Startup {
   readonly #member: Member;
@@ -28,11 +28,11 @@ export class Startup {
     return this.#checking;
   }
 
-  /** See `Server.awaited`. */
-  get awaited(): string | undefined {
+  /** See `Server.notReadyReason`. */
+  get notReadyReason(): string | undefined {
     const member = this.#member;
     if (member.joining.published) return undefined;
-    return awaited({
+    return notReadyReason({
       memberId: member.memberId,
       leader: member.consensus.leadership.leader,
       healing: member.quarantine.healer !== undefined,

@@ -44,7 +44,7 @@ export class Membership {
         this.#removed.add(id);
         openRow(key, value, `the row of the removed member ${hexId(id)}`);
       } else {
-        assert(key[1] === ACTIVE, "a member row is active or removed", { kind: key[1] });
+        assert(key[1] === ACTIVE, "a member row is neither active nor removed", { kind: key[1] });
         this.#members.set(id, decodeMember(openRow(key, value, `the row of member ${hexId(id)}`)));
       }
     }
@@ -87,7 +87,7 @@ export class Membership {
     return this.list().filter((member) => !member.isLearner);
   }
 
-  /** Why the change must be refused at this point of the log, or undefined. */
+  /** Why the change must be rejected at this point of the log, or undefined. */
   check(change: MemberChange): EtcdError | undefined {
     const { id } = change.member;
     const known = this.#members.get(id);
@@ -124,11 +124,11 @@ export class Membership {
         this.#put({ ...change.member, clientUrls: [...change.member.clientUrls] }, batch);
         return;
       case "promote":
-        assert(known !== undefined, "a promoted member is known");
+        assert(known !== undefined, "the promoted member is unknown");
         this.#put({ ...known, isLearner: false }, batch);
         return;
       case "update":
-        assert(known !== undefined, "an updated member is known");
+        assert(known !== undefined, "the updated member is unknown");
         this.#put({ ...known, peerUrls: change.member.peerUrls }, batch);
         return;
       case "remove":

@@ -57,7 +57,7 @@ export interface ApplySinks extends AuthSinks {
   /** The same for many. Nothing else is applied before the promise has resolved. */
   onManyEvents(revision: Revision, events: ManyEvents): Promise<void>;
   /**
-   * Hands a committed configuration change to raft; undefined when the state machine refused it.
+   * Hands a committed configuration change to raft; undefined when the state machine rejected it.
    */
   onConfChange(change: ConfChange | undefined): ConfState;
   onMembersChanged(change: MemberChange): void;
@@ -98,7 +98,7 @@ export interface StateMachineOptions {
    */
   readonly leaseTtlMin?: number | undefined;
   /**
-   * For metrics: how long applying took, and, if it was asked for here, the whole request.
+   * For metrics: how long applying took, and, if it was proposed here, the whole request.
    * Milliseconds.
    */
   readonly onApplied?: (kind: RaftRequest["kind"], ok: boolean, applyMs: number, requestMs: number | undefined) => void;
@@ -141,13 +141,13 @@ export class StateMachine {
    * {@link executeLong}.
    */
   fitting(state: State, requests: readonly (RaftRequest | undefined)[]): number {
-    let left = TURN_WEIGHT;
+    let left = ITERATION_WEIGHT;
     for (let i = 0; i < requests.length; i++) {
       const request = requests[i];
       if (request === undefined) continue;
       left -= weightOf(state, request);
       // A large value cannot be cut: it is executed alone.
-      if (left < 0) return i === 0 && request.kind === "put" && uncheckedKeys(state, request) <= TURN_WEIGHT ? 1 : i;
+      if (left < 0) return i === 0 && request.kind === "put" && uncheckedKeys(state, request) <= ITERATION_WEIGHT ? 1 : i;
     }
     return requests.length;
   }
@@ -177,7 +177,7 @@ export class StateMachine {
    * the signal's reason.
    */
   async executeLong(state: State, entry: Entry, request: RaftRequest, signal: AbortSignal, onApplied: () => void): Promise<void> {
-    assert(entry.index === state.appliedIndex + 1, "entries are applied in order, each once");
+    assert(entry.index === state.appliedIndex + 1, "the entry's index does not follow the applied index");
     const started = this.#options.nowMs();
     const isAnswered = this.#options.sinks.isAwaited(request.id);
     const applied = (): Waiter | undefined => {
@@ -235,8 +235,8 @@ export class StateMachine {
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i] as Entry;
       const request = requests[i];
-      assert(entry.index === state.appliedIndex + 1, "entries are applied in order, each once");
-      if (i > 0 && request !== undefined && canGrow(request) && weightOf(state, request) > TURN_WEIGHT) return i;
+      assert(entry.index === state.appliedIndex + 1, "the entry's index does not follow the applied index");
+      if (i > 0 && request !== undefined && canGrow(request) && weightOf(state, request) > ITERATION_WEIGHT) return i;
       if (request !== undefined) this.#request(state, entry, request);
       else if (entry.type === "conf-change") this.#confChange(state, entry);
       else this.#options.sinks.onTermStart(entry.term);
@@ -316,8 +316,8 @@ export class StateMachine {
       }
       case "lease-grant": {
         const id = request.body.id as LeaseId;
-        const asked = request.etcdRules ? Math.max(request.body.ttl, this.#options.leaseTtlMin ?? 1) : request.body.ttl;
-        const ttl = state.lessor.grant(id, asked, (this.#options.leaseNowMs ?? this.#options.nowMs)());
+        const requested = request.etcdRules ? Math.max(request.body.ttl, this.#options.leaseTtlMin ?? 1) : request.body.ttl;
+        const ttl = state.lessor.grant(id, requested, (this.#options.leaseNowMs ?? this.#options.nowMs)());
         batch.put(leaseRowKey(id), encodeLeaseRow({ id, ttlSeconds: ttl, remainingTtlSeconds: 0 }));
         this.#options.onLeaseGranted?.(ttl);
         this.#checkQuota(state);
@@ -367,7 +367,7 @@ export class StateMachine {
   }
 
   /**
-   * A corrupt cluster refuses everything that changes the store; a full one everything that makes
+   * A corrupt cluster rejects everything that changes the store; a full one everything that makes
    * it grow (docs/reference/semantics.md, "Alarms and the quota").
    */
   #checkAlarms(state: State, request: RaftRequest): void {
@@ -420,7 +420,7 @@ export class StateMachine {
         return { response: alarms, revision };
       }
       default:
-        // The reference crashes here; the service refuses such a request before it is replicated.
+        // etcd crashes here. The service rejects such a request before it is replicated.
         throw rpcError("unknown-method");
     }
   }
@@ -429,7 +429,7 @@ export class StateMachine {
     const { sinks } = this.#options;
     const change = decodeConfChange(entry.data);
     if (change instanceof ConfChangeDecodeError) {
-      throw new InvariantError("a committed configuration change can be read", { index: entry.index, error: change.message });
+      throw new InvariantError("a committed configuration change cannot be decoded", { index: entry.index, error: change.message });
     }
     if (change.steps.length === 0) {
       // Leaving a joint configuration: nothing for the membership.
@@ -437,10 +437,10 @@ export class StateMachine {
       return;
     }
     const memberChange = decodeMemberChange(change.context);
-    assert(memberChange !== undefined, "a committed configuration change carries a member record", { index: entry.index });
+    assert(memberChange !== undefined, "a committed configuration change has no member record", { index: entry.index });
     const waiter = memberChange.requestId === 0n ? undefined : sinks.takeWaiter(memberChange.requestId);
     const problem = confChangeProblem(state.confState, change);
-    const refusal = state.membership.check(memberChange) ?? (problem === undefined ? undefined : new RefusedConfChangeError(problem));
+    const refusal = state.membership.check(memberChange) ?? (problem === undefined ? undefined : new RejectedConfChangeError(problem));
     if (refusal !== undefined) {
       state.setConfState(sinks.onConfChange(undefined));
       waiter?.reject(refusal);
@@ -454,15 +454,15 @@ export class StateMachine {
 }
 
 /** Raft's configuration does not allow the change now, although the membership would. */
-export class RefusedConfChangeError extends EtcdError {
+export class RejectedConfChangeError extends EtcdError {
   constructor(problem: string) {
-    super("conf-change-refused", GrpcCode.FailedPrecondition, `etcdserver: configuration change refused: ${problem}`);
-    this.name = "RefusedConfChangeError";
+    super("conf-change-refused", GrpcCode.FailedPrecondition, `etcdserver: configuration change rejected: ${problem}`);
+    this.name = "RejectedConfChangeError";
   }
 }
 
 /** The work that fits into one event-loop iteration (about 8 ms), in changed keys. */
-const TURN_WEIGHT = 2000;
+const ITERATION_WEIGHT = 2000;
 /** Copying and summing so many bytes takes as long as changing a key. */
 const BYTES_PER_KEY = 4096;
 
@@ -471,9 +471,9 @@ function weightOf(state: State, request: RaftRequest): number {
     case "put":
       return 1 + request.body.value.length / BYTES_PER_KEY + uncheckedKeys(state, request);
     case "delete-range":
-      return state.store.weightOf(request.body, TURN_WEIGHT);
+      return state.store.weightOf(request.body, ITERATION_WEIGHT);
     case "txn":
-      return state.store.weightOf(request.body, TURN_WEIGHT) + uncheckedKeys(state, request);
+      return state.store.weightOf(request.body, ITERATION_WEIGHT) + uncheckedKeys(state, request);
     case "lease-revoke":
       return 1 + state.lessor.keyCountOf(request.body.id as LeaseId) + uncheckedKeys(state, request);
     default:
@@ -485,10 +485,11 @@ function weightOf(state: State, request: RaftRequest): number {
 function uncheckedKeys({ auth, lessor }: State, request: RaftRequest): number {
   if (!auth.enabled) return 0;
   const { username, authRevision } = request;
-  const rights = request.kind === "lease-revoke" ? auth.leaseRightsOf(username, authRevision) : auth.rightsOf(username, authRevision);
-  if (rights.unlimited) return 0;
+  const permissions =
+    request.kind === "lease-revoke" ? auth.leasePermissions(username, authRevision) : auth.userPermissions(username, authRevision);
+  if (permissions.unlimited) return 0;
   let keys = 0;
-  for (const id of leasesIn(request)) if (lessor.approvalsOf(id)?.has(rights) !== true) keys += lessor.keyCountOf(id);
+  for (const id of leasesIn(request)) if (lessor.approvalsOf(id)?.has(permissions) !== true) keys += lessor.keyCountOf(id);
   return keys;
 }
 
@@ -533,7 +534,7 @@ async function prepare(
         options,
       );
     default:
-      throw new InvariantError("only requests that change many keys are long", { kind: request.kind });
+      throw new InvariantError("a request of this kind cannot be applied in slices", { kind: request.kind });
   }
 }
 
@@ -546,13 +547,13 @@ function* checkPermissions(state: State, request: RaftRequest): Steps<void> {
   const { username, authRevision } = request;
   switch (request.kind) {
     case "put":
-      yield* checkPut(auth.rightsOf(username, authRevision), request.body, lessor);
+      yield* checkPut(auth.userPermissions(username, authRevision), request.body, lessor);
       return;
     case "delete-range":
-      requireDeleteRange(auth.rightsOf(username, authRevision), request.body);
+      requireDeleteRange(auth.userPermissions(username, authRevision), request.body);
       return;
     case "txn":
-      yield* checkTxn(auth.rightsOf(username, authRevision), request.body, lessor);
+      yield* checkTxn(auth.userPermissions(username, authRevision), request.body, lessor);
       return;
     case "lease-grant":
       if (isAnonymous(request)) throw rpcError("user-empty");
@@ -561,7 +562,7 @@ function* checkPermissions(state: State, request: RaftRequest): Steps<void> {
       // The leader ends leases by its own authority (docs/internals/failure-catalogue.md: BA10).
       if (request.leaderTerm !== 0 && !request.etcdRules) return;
       if (isAnonymous(request)) throw rpcError("user-empty");
-      yield* checkLeaseWrite(auth.leaseRightsOf(username, authRevision), request.body.id as LeaseId, lessor);
+      yield* checkLeaseWrite(auth.leasePermissions(username, authRevision), request.body.id as LeaseId, lessor);
       return;
   }
 }
@@ -579,18 +580,18 @@ function requestOf(entry: Entry): RaftRequest {
 export function countOperations(request: api.TxnRequest, response: api.TxnResponse): OperationCounts {
   const { responses } = response;
   const counts: OperationCounts = { ranges: 0, puts: 0, deletes: 0, txns: responses.length > 1 ? 1 : 0, putBytes: 0 };
-  const asked = response.succeeded ? request.success : request.failure;
-  for (let i = 0; i < asked.length; i++) {
-    const { requestPut, requestTxn, requestRange, requestDeleteRange } = asked[i] as api.RequestOp;
+  const requested = response.succeeded ? request.success : request.failure;
+  for (let i = 0; i < requested.length; i++) {
+    const { requestPut, requestTxn, requestRange, requestDeleteRange } = requested[i] as api.RequestOp;
     if (requestRange !== undefined) counts.ranges++;
     else if (requestPut !== undefined) {
       counts.puts++;
       counts.putBytes += requestPut.key.length + requestPut.value.length;
     } else if (requestDeleteRange !== undefined) counts.deletes++;
     else if (requestTxn !== undefined) {
-      const answered = responses[i]?.responseTxn;
-      if (answered === undefined) continue;
-      const inner = countOperations(requestTxn, answered);
+      const nested = responses[i]?.responseTxn;
+      if (nested === undefined) continue;
+      const inner = countOperations(requestTxn, nested);
       counts.ranges += inner.ranges;
       counts.puts += inner.puts;
       counts.deletes += inner.deletes;

@@ -81,7 +81,7 @@ function createLeaseKeeper(member: Member): LeaseKeeper {
     waitApplied: (index, signal) => member.applyLoop.waitFor(index, requestTimeoutMs, signal),
     leadsAlone: () => member.requests.reads.leadsAlone,
     confirmLeadership: (signal) => barrier.confirm(signal),
-    authority: () => {
+    revoker: () => {
       const { auth } = member.state;
       return auth.enabled && member.peers.amongEtcd ? { username: "root", authRevision: auth.revision } : { username: "", authRevision: 0 };
     },
@@ -115,7 +115,7 @@ function createCorruptionChecker(member: Member): CorruptionChecker {
     hasKeys: () => member.state.store.keyCount > 0,
     compactionHashes: () => member.state.store.compactionHashes,
     caughtUp: (signal) => barrier.wait(signal),
-    ask: (to, body, signal) => member.transport.request(to, "hash-kv", body, { signal }),
+    requestHash: (to, body, signal) => member.transport.request(to, "hash-kv", body, { signal }),
     raiseAlarm: (id) => member.requests.writes.raiseCorrupt(id),
   });
 }

@@ -1,4 +1,6 @@
-/** Builds Raft, its driver, and the components that propose, read and track leadership through it. */
+/**
+ * Builds Raft, its driver, and the components that propose, read and track leadership through it.
+ */
 
 import { hexId, NO_MEMBER, type Term } from "../../base/ids.ts";
 import { RawNode, type SoftState } from "../../raft/index.ts";
@@ -44,7 +46,7 @@ export function createConsensus(member: Member): Consensus {
     raft,
     history: booted.history,
     save: (history) => booted.identity?.setHistory(history),
-    rememberFork: (finding) => booted.identity?.setFork(finding),
+    saveFork: (finding) => booted.identity?.setFork(finding),
     isLeader: () => driver.isLeader,
     state: () => member.state,
     onStateLost: (reason) => member.quarantine.enter(reason),

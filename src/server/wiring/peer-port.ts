@@ -19,7 +19,7 @@ export function peerHandlersOf(member: Member): PeerHandlers {
     onRemoved: (by) => {
       const { membership, confState } = member.state;
       // A learner that knows of the removal cannot help the voters commit it.
-      member.consensus.ownRemoval.heard(!membership.isRemoved(member.memberId) || confState.voters.includes(by));
+      member.consensus.ownRemoval.onRemoved(!membership.isRemoved(member.memberId) || confState.voters.includes(by));
     },
     takesPart: () => !member.startup.checkingCorruption,
     byEtcdRules: () => member.peers.amongEtcd,

@@ -60,7 +60,7 @@ export function createRequests(member: Member): Requests {
     progressJitter: () => deps.random.below(1000) / 1000,
     backup: (signal) => member.snapshots.backup(signal),
     linearizableProbe: (options) => probeRead(member, options),
-    areAllOurs: () => transport.kindOf === undefined || member.peers.ids().every((id) => transport.kindOf?.(id) === "holdfast"),
+    allRunHoldfast: () => transport.kindOf === undefined || member.peers.ids().every((id) => transport.kindOf?.(id) === "holdfast"),
     reachesAll: async () => (await Promise.allSettled(member.peers.reportedVersions())).every(({ status }) => status === "fulfilled"),
     onDefragment: (running) => member.observer.onDefragment?.(running),
     auth: { passwords, tokens, random: deps.random, bcryptCost: config.bcryptCost },

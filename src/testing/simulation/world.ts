@@ -191,7 +191,7 @@ export class World {
         passwords: inThreadHasher(),
       },
       transport,
-      askMembers: async () => transport.fetchMembers?.(),
+      fetchMembers: async () => transport.fetchMembers?.(),
       onIdentity: ({ memberId }) => {
         seat.memberId = memberId;
       },

@@ -59,7 +59,7 @@ async function runClone(world: World, original: Machine): Promise<void> {
       transport.start = (handlers) => (isOriginalAttached() ? start(handlers) : Promise.reject(new OriginalGoneError()));
       return transport;
     },
-    askMembers: async () => undefined,
+    fetchMembers: async () => undefined,
     observer: {},
     logger: silentLogger,
     place: undefined,

@@ -1,6 +1,6 @@
 /**
  * Starts members as `holdfast join` does. The decision between founding and joining is the real
- * `findPlace`. This file replaces its sockets, and mirrors the few steps that `startInCluster` takes
+ * `findOrCreateCluster`. This file replaces its sockets, and mirrors the few steps that `startInCluster` takes
  * around it with Node's file functions: resuming a founding, and asking for the promotion.
  */
 import * as api from "../../../src/api/index.ts";
@@ -9,7 +9,7 @@ import type { Disk } from "../../../src/base/disk.ts";
 import type { ClusterId } from "../../../src/base/ids.ts";
 import type { Logger } from "../../../src/base/logger.ts";
 import type { ClusterClient } from "../../../src/client/index.ts";
-import { findPlace, type PlaceOptions } from "../../../src/embed/joining/place.ts";
+import { type FindClusterOptions, findOrCreateCluster } from "../../../src/embed/joining/find-cluster.ts";
 import type { PeerHandlers } from "../../../src/peer/index.ts";
 import type { CallContext, Services } from "../../../src/server/services/services.contract.ts";
 import { holdsMember } from "../../../src/server/start/holds-member.ts";
@@ -49,7 +49,7 @@ export class Joiner {
       return;
     }
     machine.memberId = undefined;
-    const place = await findPlace(
+    const place = await findOrCreateCluster(
       {
         ...ports,
         config: { name, initialAdvertisePeerUrls: [url], initialClusterToken: CLUSTER_TOKEN },
@@ -110,11 +110,11 @@ export class Joiner {
     this.#world.scheduler.after(this.#dice.below(REDIAL_MS), redial, life);
   }
 
-  #others(machine: Machine, life: Life): PlaceOptions["others"] {
+  #others(machine: Machine, life: Life): FindClusterOptions["others"] {
     const world = this.#world;
     return {
       find: async (urls) => {
-        const answers = await Promise.all(urls.map((url) => world.askMembers(machine, url, ASK_MS)));
+        const answers = await Promise.all(urls.map((url) => world.fetchMembers(machine, url, ASK_MS)));
         return answers.filter((answer) => answer !== undefined).sort((a, b) => b.appliedIndex - a.appliedIndex)[0];
       },
       version: async (url) => {
@@ -128,7 +128,7 @@ export class Joiner {
     };
   }
 
-  /** The calls that `findPlace` makes. The client's results have the fields of the responses. */
+  /** The calls that `findOrCreateCluster` makes. The client's results have the fields of the responses. */
   #clusterClient(machine: Machine, life: Life, endpoints: readonly string[]): ClusterClient {
     const call = <T>(work: (services: Services, context: CallContext) => Promise<T>): Promise<T> =>
       this.#call(machine, life, endpoints, work);

@@ -84,7 +84,7 @@ export interface MachineOptions {
 
 export interface LifePorts {
   readonly transport: (clock: ProcessClock) => PeerTransport;
-  askMembers(machine: Machine, url: string, timeoutMs: number): Promise<RemoteMembers | undefined>;
+  fetchMembers(machine: Machine, url: string, timeoutMs: number): Promise<RemoteMembers | undefined>;
   readonly observer: ServerObserver;
   readonly logger: Logger;
   /** Runs in the process before the member starts, and may set the machine's cluster flags. */
@@ -223,7 +223,7 @@ export class Machine {
       config: this.#config(settings),
       deps: serverPorts,
       transport,
-      askMembers: (url, { timeoutMs }) => ports.askMembers(this, url, timeoutMs),
+      fetchMembers: (url, { timeoutMs }) => ports.fetchMembers(this, url, timeoutMs),
       observer: ports.observer,
       onIdentity: (identity) => {
         if (!life.dead) ports.onIdentity(life, identity);
@@ -252,7 +252,7 @@ export class Machine {
           defer: (fn) => void scheduler.after(0, fn, life, Phase.deferred),
         },
         transport: network,
-        askMembers: async () => undefined,
+        fetchMembers: async () => undefined,
       });
     } finally {
       life.dead = true;

@@ -243,7 +243,7 @@ export class World implements History {
     this.trace(machine.name, `starts (life ${machine.lives + 1})`);
     const ports: LifePorts = {
       transport: (clock) => this.network.transport({ clock }),
-      askMembers: (from, url, timeoutMs) => this.askMembers(from, url, timeoutMs),
+      fetchMembers: (from, url, timeoutMs) => this.fetchMembers(from, url, timeoutMs),
       place: joiner === undefined ? undefined : (life, own) => joiner.place(machine, life, own),
       observer: {
         onEntry: (entry, state) => {
@@ -473,7 +473,7 @@ export class World implements History {
     }));
   }
 
-  async askMembers(from: Machine, url: string, timeoutMs: number): Promise<RemoteMembers | undefined> {
+  async fetchMembers(from: Machine, url: string, timeoutMs: number): Promise<RemoteMembers | undefined> {
     const life = from.life as Life;
     const wait = (ms: number): Promise<void> =>
       new Promise((resolve) => {

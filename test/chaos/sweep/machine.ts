@@ -134,7 +134,7 @@ export async function bootMember(options: BootOptions): Promise<Server> {
       defer: loop.defer,
     },
     transport: network.transport({ clock: loop.clock }),
-    askMembers: async () => undefined,
+    fetchMembers: async () => undefined,
   });
 }
 

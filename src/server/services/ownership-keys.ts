@@ -10,7 +10,7 @@ import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type Revision } from "../../base/ids.ts";
 import type { CallContext, KvService, LeaseService, WatchService } from "./services.contract.ts";
 
-export interface CoordinationPort {
+export interface CoordinationDependencies {
   readonly kv: Pick<KvService, "range" | "put" | "deleteRange" | "txn">;
   readonly lease: Pick<LeaseService, "leaseGrant">;
   readonly watch: WatchService;
@@ -61,9 +61,9 @@ export function ownershipKey(name: Uint8Array, lease: bigint): Uint8Array {
 }
 
 /** The caller's lease, or a new one. */
-export async function leaseFor(port: CoordinationPort, lease: bigint, context: CallContext): Promise<bigint> {
+export async function leaseFor(deps: CoordinationDependencies, lease: bigint, context: CallContext): Promise<bigint> {
   if (lease !== 0n) return lease;
-  const granted = await port.lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: IMPLICIT_LEASE_TTL_SECONDS }), context);
+  const granted = await deps.lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: IMPLICIT_LEASE_TTL_SECONDS }), context);
   return granted.id;
 }
 
@@ -87,13 +87,13 @@ export function opRange(range: api.RangeRequest): api.RequestOp {
 
 /** Deletes `key` if it is still the one that was created at `revision`. */
 export function deleteCreatedAt(
-  port: CoordinationPort,
+  deps: CoordinationDependencies,
   key: Uint8Array,
   revision: Revision,
   context: CallContext,
 ): Promise<api.TxnResponse> {
   const deletion = api.RequestOp.create({ requestDeleteRange: api.DeleteRangeRequest.create({ key }) });
-  return port.kv.txn(api.TxnRequest.create({ compare: [createdAt(key, revision)], success: [deletion] }), context);
+  return deps.kv.txn(api.TxnRequest.create({ compare: [createdAt(key, revision)], success: [deletion] }), context);
 }
 
 /**
@@ -101,9 +101,9 @@ export function deleteCreatedAt(
  * may be aborted, so only the services' own timeouts apply. If the delete fails, the lease removes
  * the key.
  */
-export async function withdraw(port: CoordinationPort, key: Uint8Array, revision: Revision, context: CallContext): Promise<void> {
+export async function withdraw(deps: CoordinationDependencies, key: Uint8Array, revision: Revision, context: CallContext): Promise<void> {
   try {
-    await deleteCreatedAt(port, key, revision, { token: context.token, commonName: context.commonName });
+    await deleteCreatedAt(deps, key, revision, { token: context.token, commonName: context.commonName });
   } catch (error) {
     if (!EtcdError.is(error)) throw error;
   }
@@ -113,7 +113,12 @@ export async function withdraw(port: CoordinationPort, key: Uint8Array, revision
  * Waits until no key under the name is older than the one created at `revision`. Each waiter
  * watches only its predecessor, so a release wakes one waiter.
  */
-export async function waitForTurn(port: CoordinationPort, name: Uint8Array, revision: Revision, context: CallContext): Promise<void> {
+export async function waitForPredecessors(
+  deps: CoordinationDependencies,
+  name: Uint8Array,
+  revision: Revision,
+  context: CallContext,
+): Promise<void> {
   const older = api.RangeRequest.create({
     ...ownershipRange(name),
     sortTarget: api.SortTarget.CREATE,
@@ -122,10 +127,10 @@ export async function waitForTurn(port: CoordinationPort, name: Uint8Array, revi
     maxCreateRevision: revision - 1,
   });
   for (;;) {
-    const { kvs, header } = await port.kv.range(older, context);
+    const { kvs, header } = await deps.kv.range(older, context);
     const [last] = kvs;
     if (last === undefined) return;
-    await waitForDelete(port, last.key, header?.revision ?? 0, context);
+    await waitForDelete(deps, last.key, header?.revision ?? 0, context);
   }
 }
 
@@ -133,9 +138,9 @@ export async function waitForTurn(port: CoordinationPort, name: Uint8Array, revi
  * Returns when `key`, which existed at `revision`, may have been deleted. The caller must check
  * again.
  */
-async function waitForDelete(port: CoordinationPort, key: Uint8Array, revision: Revision, context: CallContext): Promise<void> {
+async function waitForDelete(deps: CoordinationDependencies, key: Uint8Array, revision: Revision, context: CallContext): Promise<void> {
   const request = api.WatchCreateRequest.create({ key, startRevision: revision + 1, filters: [api.FilterType.NOPUT] });
-  for await (const response of watchResponses(port, request, context)) if (response === "compacted" || response.events.length > 0) return;
+  for await (const response of watchResponses(deps, request, context)) if (response === "compacted" || response.events.length > 0) return;
 }
 
 /**
@@ -144,11 +149,11 @@ async function waitForDelete(port: CoordinationPort, key: Uint8Array, revision: 
  * @throws lost-watcher if the stream ends unexpectedly
  */
 export async function* watchResponses(
-  port: CoordinationPort,
+  deps: CoordinationDependencies,
   request: api.WatchCreateRequest,
   context: CallContext,
 ): AsyncGenerator<api.WatchResponse | "compacted"> {
-  const session = port.watch.watch(context);
+  const session = deps.watch.watch(context);
   try {
     session.send(api.WatchRequest.create({ createRequest: request }));
     for (;;) {
@@ -159,7 +164,7 @@ export async function* watchResponses(
           yield "compacted";
           return;
         }
-        if (response.canceled) throw new WatchRefusedError(response.cancelReason);
+        if (response.canceled) throw new WatchRejectedError(response.cancelReason);
         if (response.events.length > 0) yield response;
       }
     }
@@ -168,12 +173,12 @@ export async function* watchResponses(
   }
 }
 
-const REFUSAL_PREFIX = /^rpc error: code = [A-Za-z]+ desc = /;
+const REJECTION_PREFIX = /^rpc error: code = [A-Za-z]+ desc = /;
 
-/** The watch service refused a watcher; the text is the reason it gave. */
-class WatchRefusedError extends EtcdError {
+/** The watch service rejected a watcher; the text is the reason it gave. */
+class WatchRejectedError extends EtcdError {
   constructor(cancelReason: string) {
-    super("watch-refused", GrpcCode.Unknown, cancelReason.replace(REFUSAL_PREFIX, ""));
-    this.name = "WatchRefusedError";
+    super("watch-refused", GrpcCode.Unknown, cancelReason.replace(REJECTION_PREFIX, ""));
+    this.name = "WatchRejectedError";
   }
 }

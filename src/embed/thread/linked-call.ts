@@ -7,7 +7,7 @@ export type ContextFacts = Pick<CallContext, "token" | "requireLeader" | "common
 
 const NO_FACTS: ContextFacts = {};
 
-/** Its answer is encoded, and it cannot be cancelled. */
+/** Its response is encoded, and it cannot be cancelled. */
 export class CrossedCall implements CallContext {
   readonly token: string | undefined;
   readonly requireLeader: boolean | undefined;

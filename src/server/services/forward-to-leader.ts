@@ -10,15 +10,15 @@ import type { ServiceCore } from "./core.ts";
 import { LeaderBound } from "./leader-bound.ts";
 import type { CallContext } from "./services.contract.ts";
 
-/** Describes such a request for both sides. `answer` runs on the leader. */
+/** Describes such a request for both sides. `handle` runs on the leader. */
 export interface LeaderCall<Request extends object, Response extends object, Core> {
   readonly kind: PeerRequestKind;
   readonly request: MessageType<Request>;
   readonly response: MessageType<Response>;
-  answer(core: Core, request: Request, context: CallContext & { readonly signal: AbortSignal }): Promise<Response>;
+  handle(core: Core, request: Request, context: CallContext & { readonly signal: AbortSignal }): Promise<Response>;
 }
 
-export type LeaderCore = Pick<ServiceCore, "clock" | "memberId" | "leader" | "tenure" | "admit" | "askPeer" | "deadline">;
+export type LeaderCore = Pick<ServiceCore, "clock" | "memberId" | "leader" | "tenure" | "admit" | "requestPeer" | "deadline">;
 
 const RETRY_MS = 50;
 
@@ -41,12 +41,12 @@ export async function onLeader<Request extends object, Response extends object, 
     for (;;) {
       const { leader } = core;
       try {
-        if (leader === core.memberId) return await call.answer(core, request, { ...context, signal });
-        if (leader !== NO_MEMBER) return await askLeader(core, leader, call, request, deadline);
+        if (leader === core.memberId) return await call.handle(core, request, { ...context, signal });
+        if (leader !== NO_MEMBER) return await forwardToLeader(core, leader, call, request, deadline);
       } catch (error) {
         const done = mayBeDone && EtcdError.is(error) ? doneBefore?.(error) : undefined;
         if (done !== undefined) return await done;
-        if (!mayAskNextLeader(error) || signal.aborted) throw error;
+        if (!mayRetryOnNextLeader(error) || signal.aborted) throw error;
         mayBeDone ||= error.reason === "peer-unavailable" || error.reason === "leader-changed";
       }
       await pause(core.clock, RETRY_MS, signal, () =>
@@ -61,7 +61,7 @@ export async function onLeader<Request extends object, Response extends object, 
 }
 
 /** One attempt. Rejects with "leader-changed" as soon as this member no longer follows `leader`. */
-export async function askLeader<Request extends object, Response extends object, Core extends LeaderCore>(
+export async function forwardToLeader<Request extends object, Response extends object, Core extends LeaderCore>(
   core: Core,
   leader: MemberId,
   call: LeaderCall<Request, Response, Core>,
@@ -70,20 +70,20 @@ export async function askLeader<Request extends object, Response extends object,
 ): Promise<Response> {
   const bound = new LeaderBound(endingOf(deadline), core.tenure, deadline.token);
   try {
-    return call.response.decode(await core.askPeer(leader, call.kind, call.request.encode(request), bound));
+    return call.response.decode(await core.requestPeer(leader, call.kind, call.request.encode(request), bound));
   } finally {
     bound.done();
   }
 }
 
 /** Serves a request that another member forwarded. */
-export async function answerAsLeader<Request extends object, Response extends object, Core>(
+export async function handleAsLeader<Request extends object, Response extends object, Core>(
   core: Core,
   call: LeaderCall<Request, Response, Core>,
   body: Uint8Array,
   signal: AbortSignal,
 ): Promise<Uint8Array> {
-  return call.response.encode(await call.answer(core, call.request.decode(body), { signal }));
+  return call.response.encode(await call.handle(core, call.request.decode(body), { signal }));
 }
 
 /** The server's own request timeout ended the call, not the caller. */
@@ -105,6 +105,6 @@ const REASONS: ReadonlySet<string> = new Set([
 ]);
 
 /** True if the request may be retried with the next leader. */
-export function mayAskNextLeader(error: unknown): error is EtcdError {
+export function mayRetryOnNextLeader(error: unknown): error is EtcdError {
   return EtcdError.is(error) && REASONS.has(error.reason);
 }

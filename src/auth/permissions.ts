@@ -8,7 +8,7 @@ import { type KeyInterval, KeyIntervals } from "./key-intervals.ts";
  * everything, or nothing with a reason. A failed check throws that reason. As everywhere in the
  * API, an empty `rangeEnd` means the single key, and a zero byte means all keys from `key` on.
  */
-export class Rights {
+export class Permissions {
   /** True when no check can fail, so the request need not be traversed. */
   readonly unlimited: boolean;
   readonly #refusal: RpcErrorReason;
@@ -23,15 +23,15 @@ export class Rights {
   }
 
   /** Authentication is off, or the caller has the role root. */
-  static readonly everything: Rights = new Rights(true, "permission-denied", new KeyIntervals([]), new KeyIntervals([]));
+  static readonly everything: Permissions = new Permissions(true, "permission-denied", new KeyIntervals([]), new KeyIntervals([]));
 
   /** Every check fails with `refusal`. */
-  static nothing(refusal: RpcErrorReason): Rights {
-    return new Rights(false, refusal, new KeyIntervals([]), new KeyIntervals([]));
+  static nothing(refusal: RpcErrorReason): Permissions {
+    return new Permissions(false, refusal, new KeyIntervals([]), new KeyIntervals([]));
   }
 
-  static of(read: readonly KeyInterval[], write: readonly KeyInterval[]): Rights {
-    return new Rights(false, "permission-denied", new KeyIntervals(read), new KeyIntervals(write));
+  static of(read: readonly KeyInterval[], write: readonly KeyInterval[]): Permissions {
+    return new Permissions(false, "permission-denied", new KeyIntervals(read), new KeyIntervals(write));
   }
 
   requireRead(key: Uint8Array, rangeEnd: Uint8Array): void {

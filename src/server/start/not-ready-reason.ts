@@ -2,7 +2,7 @@ import type { MemberRecord } from "../../api/member-change.ts";
 import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { PeerAddress, PeerTransport } from "../../peer/index.ts";
 
-export interface AwaitedFacts {
+export interface ReadinessFacts {
   readonly memberId: MemberId;
   readonly leader: MemberId;
   /** This member lost data, and is not healed yet. */
@@ -17,23 +17,24 @@ export interface AwaitedFacts {
 }
 
 /** Describes, for the operator, why a member is not ready yet. */
-export function awaited({ memberId, leader, healing, members, peers, initialCluster, transport }: AwaitedFacts): string {
-  const everybody: Pick<MemberRecord, "id" | "name" | "peerUrls" | "isLearner">[] =
+export function notReadyReason({ memberId, leader, healing, members, peers, initialCluster, transport }: ReadinessFacts): string {
+  const known: Pick<MemberRecord, "id" | "name" | "peerUrls" | "isLearner">[] =
     members.length > 0
       ? [...members]
       : [{ id: memberId, urls: [] }, ...peers].map(({ id, urls }) => ({ id, name: "", peerUrls: urls, isLearner: false }));
-  const answers = ({ id }: { id: MemberId }): boolean => id === memberId || transport.activeSince(id) !== undefined;
-  const silent = everybody.filter((member) => !answers(member));
+  const isConnected = ({ id }: { id: MemberId }): boolean => id === memberId || transport.activeSince(id) !== undefined;
+  const silent = known.filter((member) => !isConnected(member));
   const names = silent.map(({ id, name, peerUrls }) => {
     const initial = initialCluster.find(({ urls }) => urls.some((url) => peerUrls.includes(url)));
     return `${name || initial?.name || hexId(id)} (${peerUrls.join(", ")})`;
   });
-  const missing = names.length === 0 ? "" : `; no answer from ${names.join(", ")}`;
+  const missing = names.length === 0 ? "" : `; no connection to ${names.join(", ")}`;
   if (healing) return `this member lost part of its data and is being healed by the others${missing}`;
-  if (leader !== NO_MEMBER) return `the leader, ${hexId(leader)}, has not taken note of this member yet${missing}`;
-  const voters = everybody.filter(({ isLearner }) => !isLearner);
-  const present = voters.filter(answers).length;
+  if (leader !== NO_MEMBER) return `the leader, ${hexId(leader)}, has not published this member's name and client URLs yet${missing}`;
+  const voters = known.filter(({ isLearner }) => !isLearner);
+  const connected = voters.filter(isConnected).length;
   const majority = Math.floor(voters.length / 2) + 1;
-  if (present < majority) return `there is no majority: ${present} of ${voters.length} members, ${majority} are needed${missing}`;
+  if (connected < majority)
+    return `there is no quorum: ${connected} of ${voters.length} members are connected, ${majority} are needed${missing}`;
   return `there is no leader yet${missing}`;
 }

@@ -1,8 +1,8 @@
 /**
- * Finds the place of a member without data. The first founder begins a cluster of one when all
- * other founders report that they have no data either and no member of an existing cluster dials
- * it. Every other member is added to the running cluster, always under a new id: the former member
- * with these URLs had voted and acknowledged entries, and its successor knows nothing of that.
+ * Decides whether a member without data creates a cluster or joins one. The first founder creates a
+ * single-node cluster when all other founders report that they have no data either, and no member
+ * of an existing cluster dials it. Every other member is added to the running cluster under a new
+ * ID: the previous member with these URLs had voted and acknowledged entries that this one lacks.
  */
 import { SERVER_VERSION } from "../../api/versions.ts";
 import { pause } from "../../base/async/waiting.ts";
@@ -25,7 +25,7 @@ const LISTEN_MS = 1500;
 const CALLER_MS = 5000;
 const CALLERS_MAX = 32;
 
-export interface Place {
+export interface ClusterChoice {
   readonly initialCluster: string;
   readonly initialClusterState: "new" | "existing";
   /**
@@ -34,12 +34,12 @@ export interface Place {
   readonly initialClusterToken?: string;
 }
 
-export interface PlaceOptions {
+export interface FindClusterOptions {
   readonly config: Pick<ServerConfig, "name" | "initialAdvertisePeerUrls" | "initialClusterToken">;
   /** Peer URLs. The first one creates the cluster. */
   readonly founders: readonly string[];
   readonly others: Pick<OtherMembers, "find" | "version" | "call">;
-  /** Not started yet. It answers on the peer port until the place is found, and is closed then. */
+  /** Not started yet. It serves the peer port until the decision is made, and is closed then. */
   readonly transport: Pick<PeerTransport, "start" | "close">;
   readonly clock: Clock;
   readonly random: Random;
@@ -50,32 +50,33 @@ export interface PlaceOptions {
  * Decides whether to create or join a cluster. Waits without a time limit and logs the reason.
  * Rejects with the signal's reason.
  */
-export async function findPlace(options: PlaceOptions, signal: AbortSignal): Promise<Place> {
+export async function findOrCreateCluster(options: FindClusterOptions, signal: AbortSignal): Promise<ClusterChoice> {
   const { config, founders, transport, clock, random, logger } = options;
   const own = config.initialAdvertisePeerUrls;
   const rest = founders.filter((url) => !own.includes(url));
-  const begins = founders[0] !== undefined && own.includes(founders[0]);
+  const isFirstFounder = founders[0] !== undefined && own.includes(founders[0]);
   const callers = new Callers(clock);
-  let said: string | undefined;
+  let logged: string | undefined;
   try {
     await transport.start(waitingHandlers(options, callers));
     const foundFromMs = clock.monotonicMs() + LISTEN_MS;
     for (;;) {
       const cluster = await options.others.find([...new Set([...rest, ...callers.urls()])], signal);
-      let why = said;
+      let why = logged;
       if (cluster !== undefined) {
         try {
-          return await takeSeat(options, cluster, signal);
+          return await joinAsLearner(options, cluster, signal);
         } catch (error) {
           signal.throwIfAborted();
-          why = `the cluster gives no seat yet: ${error instanceof Error ? error.message : String(error)}`;
+          why = `cannot be added to the cluster yet: ${error instanceof Error ? error.message : String(error)}`;
         }
       } else {
         const silent = [...(await notWaiting(options, rest, signal)), ...callers.urls()];
-        if (silent.length > 0) why = `neither in a cluster nor known to be without data: ${silent.join(", ")}`;
-        else if (!begins) why = `${founders[0]} is to begin`;
+        if (silent.length > 0)
+          why = `these members are not in a cluster and have not confirmed that they have no data: ${silent.join(", ")}`;
+        else if (!isFirstFounder) why = `the first founder, ${founders[0]}, has not created the cluster yet`;
         else if (clock.monotonicMs() >= foundFromMs) {
-          logger.info({ founders }, "no founder has data: beginning a new cluster");
+          logger.info({ founders }, "no founder has data; creating a new cluster");
           return {
             initialCluster: textOf([{ name: config.name, peerUrls: own }]),
             initialClusterState: "new",
@@ -83,8 +84,8 @@ export async function findPlace(options: PlaceOptions, signal: AbortSignal): Pro
           };
         }
       }
-      if (why !== said) logger.warn({ reason: why }, "no data here, and no place in a cluster yet; waiting");
-      said = why;
+      if (why !== logged) logger.warn({ reason: why }, "this member has no data; waiting to create or join a cluster");
+      logged = why;
       await pause(clock, PAUSE_MS, signal);
     }
   } finally {
@@ -98,7 +99,7 @@ export async function findPlace(options: PlaceOptions, signal: AbortSignal): Pro
  */
 class Callers {
   readonly #clock: Clock;
-  readonly #heardMs = new Map<string, number>();
+  readonly #lastSeenMs = new Map<string, number>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -106,25 +107,25 @@ class Callers {
 
   add(urls: readonly string[]): void {
     for (const url of urls) {
-      if (this.#heardMs.has(url) || this.urls().length < CALLERS_MAX) this.#heardMs.set(url, this.#clock.monotonicMs());
+      if (this.#lastSeenMs.has(url) || this.urls().length < CALLERS_MAX) this.#lastSeenMs.set(url, this.#clock.monotonicMs());
     }
   }
 
   urls(): string[] {
     const now = this.#clock.monotonicMs();
-    for (const [url, atMs] of this.#heardMs) if (now - atMs > CALLER_MS) this.#heardMs.delete(url);
-    return [...this.#heardMs.keys()];
+    for (const [url, atMs] of this.#lastSeenMs) if (now - atMs > CALLER_MS) this.#lastSeenMs.delete(url);
+    return [...this.#lastSeenMs.keys()];
   }
 }
 
-function waitingHandlers({ config }: PlaceOptions, callers: Callers): PeerHandlers {
-  const refuse = (): Promise<never> => Promise.reject(new EtcdError("no-data", GrpcCode.Unavailable, "this member has no data yet"));
+function waitingHandlers({ config }: FindClusterOptions, callers: Callers): PeerHandlers {
+  const reject = (): Promise<never> => Promise.reject(new EtcdError("no-data", GrpcCode.Unavailable, "this member has no data yet"));
   const nothing = (): void => undefined;
   return {
     clusterId: 0n as PeerHandlers["clusterId"],
     memberId: memberIdOf(config.initialAdvertisePeerUrls, config.initialClusterToken),
     ...{ onMessage: nothing, onUnreachable: nothing, onEnded: nothing, onRemoved: nothing },
-    ...{ onSnapshot: refuse, snapshotBytesHeld: refuse, onRequest: refuse },
+    ...{ onSnapshot: reject, snapshotBytesHeld: reject, onRequest: reject },
     onOtherCluster: (peerUrls) => callers.add(peerUrls),
     isRemoved: () => false,
     membersJson: () => "[]",
@@ -137,15 +138,19 @@ function waitingHandlers({ config }: PlaceOptions, callers: Callers): PeerHandle
   };
 }
 
-async function takeSeat({ config, others, logger }: PlaceOptions, found: FetchedCluster, signal: AbortSignal): Promise<Place> {
+async function joinAsLearner(
+  { config, others, logger }: FindClusterOptions,
+  found: FetchedCluster,
+  signal: AbortSignal,
+): Promise<ClusterChoice> {
   const own = config.initialAdvertisePeerUrls;
   const isOwn = ({ peerUrls }: { readonly peerUrls: readonly string[] }): boolean => peerUrls.some((url) => own.includes(url));
   const endpoints = found.members.filter((member) => !isOwn(member)).flatMap(({ clientUrls }) => clientUrls);
-  if (endpoints.length === 0) throw new EtcdError("no-client-urls", GrpcCode.Unavailable, "no member has told where it serves clients");
-  const seat = async (cluster: ClusterClient, call: { signal: AbortSignal }): Promise<Place> => {
-    for (const former of (await cluster.members(call)).filter((member) => isOwn({ peerUrls: member.peerUrls }))) {
-      logger.warn({ "member-id": former.id.toString(16) }, "removing the member that had this one's URLs, and lost its data");
-      await cluster.removeMember(former.id, call);
+  if (endpoints.length === 0) throw new EtcdError("no-client-urls", GrpcCode.Unavailable, "no member has published its client URLs");
+  const addSelf = async (cluster: ClusterClient, call: { signal: AbortSignal }): Promise<ClusterChoice> => {
+    for (const previous of (await cluster.members(call)).filter((member) => isOwn({ peerUrls: member.peerUrls }))) {
+      logger.warn({ "member-id": previous.id.toString(16) }, "removing the previous member with these peer URLs, because its data is lost");
+      await cluster.removeMember(previous.id, call);
     }
     const added = await cluster.addMember({ peerUrls: own, isLearner: true }, call);
     const members = added.members.map(({ id, name, peerUrls }) => ({
@@ -154,11 +159,11 @@ async function takeSeat({ config, others, logger }: PlaceOptions, found: Fetched
     }));
     return { initialCluster: textOf(members), initialClusterState: "existing" };
   };
-  return others.call(endpoints, seat, signal);
+  return others.call(endpoints, addSelf, signal);
 }
 
 /** The founders that have not confirmed, for the same cluster token, that they have no data. */
-async function notWaiting({ config, others }: PlaceOptions, urls: readonly string[], signal: AbortSignal): Promise<string[]> {
+async function notWaiting({ config, others }: FindClusterOptions, urls: readonly string[], signal: AbortSignal): Promise<string[]> {
   const versions = await Promise.all(urls.map((url) => others.version(url, signal)));
   return urls.filter((_, at) => versions[at]?.waitingFor !== config.initialClusterToken);
 }
