@@ -18,9 +18,9 @@ export interface LessorInterface {
   // -- replicated state: changed by the applier only, equal on every member --
   /**
    * Throws lease-ttl-too-large before lease-exists. Returns the granted TTL (raised to the
-   * minimum). `nowMs` monotonic.
+   * minimum). `nowMs` monotonic. Keys that already name the id are attached, unless `etcdRules`.
    */
-  grant(id: LeaseId, ttlSeconds: number, nowMs: number): number;
+  grant(id: LeaseId, ttlSeconds: number, nowMs: number, etcdRules?: boolean): number;
   exists(id: LeaseId): boolean;
   /** Keys attached, ascending; throws lease-not-found. */
   keysOf(id: LeaseId): readonly KeyString[];

@@ -349,8 +349,21 @@ describe("restore", () => {
     expect(to.remainingTtl(id(1), 0)).toBe(10);
   });
 
+  it.each([false, true])("attaches the keys of a missing lease when it is granted, unless etcd's rules apply: %s", (etcdRules) => {
+    const leases = lessor();
+    leases.restore(
+      [],
+      ["a", "b", "deleted"].map((name) => [key(name), id(1)]),
+    );
+    leases.attach(key("deleted"), NO_LEASE);
+    expect([leases.exists(id(1)), leases.size, leases.keyCountOf(id(1)), leases.leaseOf(key("a"))]).toEqual([false, 0, 0, 1n]);
+    leases.grant(id(1), 10, 0, etcdRules);
+    leases.attach(key("b"), id(1));
+    expect(leases.keysOf(id(1))).toEqual(etcdRules ? ["b"] : ["a", "b"]);
+  });
+
   it("I19: refuses attachments to leases that are not there, and a lease stored twice", () => {
-    expect(() => lessor().restore([], [[key("a"), id(1)]])).toThrow("a lease that does not exist");
+    expect(() => lessor().attach(key("a"), id(1))).toThrow("a lease that does not exist");
     const row = { id: id(1), ttlSeconds: 5, remainingTtlSeconds: 0 };
     expect(() => lessor().restore([row, row], [])).toThrow("zero or a duplicate");
   });

@@ -9,6 +9,7 @@
  * - After a leader change, expiries are spread to an exact bound of 750 in any second.
  * - A keep-alive that races an uncommitted checkpoint also requests a clearing checkpoint (promise
  *   L2).
+ * - A grant attaches the keys that already name its id (see `#missing`).
  */
 import { LeaseExistsError, LeaseNotFoundError, rpcError } from "../api/index.ts";
 import { assert, verify } from "../base/assert.ts";
@@ -52,9 +53,19 @@ export class Lessor implements LessorInterface {
   readonly #minTtlSeconds: number;
   readonly #leases = new LargeMap<LeaseId, Lease>(hashOfId);
   /**
-   * Invariant (I19): key k is here with lease l exactly when l.keys holds k and l is in #leases.
+   * Invariant (I19): key k is here with lease l exactly when l.keys holds k and l is in #leases or
+   * in #missing.
    */
   readonly #leaseOf = new LargeMap<KeyString, Lease>(hashOfText);
+  /**
+   * Placeholders for the leases that stored keys name but that do not exist. Data from etcd can
+   * have such keys. As in etcd, they never expire and clients cannot see or revoke the lease.
+   *
+   * If a client grants the id again, `restore` attaches those keys at the next start. So the grant
+   * attaches them too: otherwise a revocation would delete them only on members that have
+   * restarted. etcd has that flaw, and members must copy it while etcd members apply the same log.
+   */
+  readonly #missing = new LargeMap<LeaseId, Lease>(hashOfId);
   /** Set during `detachGone`. Keys for which it is true already count as detached. */
   #isGone: ((key: KeyString) => boolean) | undefined;
   #detaching: Promise<void> | undefined;
@@ -73,7 +84,7 @@ export class Lessor implements LessorInterface {
 
   // -- replicated state --
 
-  grant(id: LeaseId, ttlSeconds: number, nowMs: number): number {
+  grant(id: LeaseId, ttlSeconds: number, nowMs: number, etcdRules = false): number {
     if (ttlSeconds > LEASE_TTL_SECONDS_MAX) throw rpcError("lease-ttl-too-large");
     // 0 means "no lease", and the proposer replaces it with a generated id. It is rejected rather
     // than asserted because it comes from the log.
@@ -83,6 +94,7 @@ export class Lessor implements LessorInterface {
     assert(Number.isInteger(granted), "lease TTL is not an integer", { ttlSeconds });
     const lease = new Lease(id, granted, 0);
     this.#leases.set(id, lease);
+    if (!etcdRules) this.#attachKeysOfMissing(id);
     const clocks = this.#clocks;
     if (clocks !== undefined) {
       const now = this.#advance(nowMs);
@@ -92,6 +104,13 @@ export class Lessor implements LessorInterface {
       scheduleCheckpoint(clocks, slot, now);
     }
     return granted;
+  }
+
+  #attachKeysOfMissing(id: LeaseId): void {
+    const keys = this.#missing.get(id)?.keys;
+    if (keys === undefined) return;
+    for (const key of typeof keys === "string" ? [keys] : keys.allKeys()) this.attach(key, id);
+    this.#missing.delete(id);
   }
 
   exists(id: LeaseId): boolean {
@@ -161,7 +180,7 @@ export class Lessor implements LessorInterface {
 
   /**
    * Attaching to a lease that does not exist is a bug of the caller: the applier checks `exists`
-   * before it writes anything.
+   * before it writes anything. Only a put with `ignore_lease` can keep a key's missing lease.
    */
   attach(key: KeyString, id: LeaseId): void {
     if (id === NO_LEASE && this.#leaseOf.size === 0) return;
@@ -172,9 +191,9 @@ export class Lessor implements LessorInterface {
       this.#leaseOf.delete(key);
       return;
     }
-    if (before !== undefined && before.id === id) return;
-    const lease = this.#leases.get(id);
+    const lease = this.#leases.get(id) ?? (before?.id === id ? before : undefined);
     assert(lease !== undefined, "key was attached to a lease that does not exist", { id });
+    if (lease === before) return;
     if (before !== undefined) removeKey(before, key);
     addKey(lease, key);
     lease.approvals?.added(key);
@@ -236,8 +255,8 @@ export class Lessor implements LessorInterface {
 
   /**
    * Replaces all state with the stored rows, at start and after a snapshot is installed. The lessor
-   * is not primary afterwards. `attachments` are the stored keys that have a lease. More can follow
-   * through `attach`, so that a large store can be read in slices.
+   * is not primary afterwards. `attachments` are the stored keys that name a lease, which may be
+   * missing.
    */
   restore(rows: Iterable<LeaseRow>, attachments: Iterable<readonly [KeyString, LeaseId]>): void {
     atOnce(this.restoreInSteps(rows, attachments));
@@ -248,6 +267,7 @@ export class Lessor implements LessorInterface {
     this.demote();
     this.#leases.clear();
     this.#leaseOf.clear();
+    this.#missing.clear();
     for (const row of stored) {
       assert(row.id !== NO_LEASE && !this.#leases.has(row.id), "stored lease id is zero or a duplicate", { id: row.id });
       this.#leases.set(row.id, new Lease(row.id, row.ttlSeconds, row.remainingTtlSeconds));
@@ -255,10 +275,18 @@ export class Lessor implements LessorInterface {
     }
     let attached = 0;
     for (const [key, id] of attachments) {
-      this.attach(key, id);
+      if (id === NO_LEASE || this.#leases.has(id)) this.attach(key, id);
+      else this.#attachToMissing(key, id);
       attached += 1;
       if (attached % STEP_ITEMS === 0) yield;
     }
+  }
+
+  #attachToMissing(key: KeyString, id: LeaseId): void {
+    const placeholder = this.#missing.get(id) ?? new Lease(id, 0, 0);
+    this.#missing.set(id, placeholder);
+    addKey(placeholder, key);
+    this.#leaseOf.set(key, placeholder);
   }
 
   // -- the leader's clock --

@@ -317,7 +317,7 @@ export class StateMachine {
       case "lease-grant": {
         const id = request.body.id as LeaseId;
         const requested = request.etcdRules ? Math.max(request.body.ttl, this.#options.leaseTtlMin ?? 1) : request.body.ttl;
-        const ttl = state.lessor.grant(id, requested, (this.#options.leaseNowMs ?? this.#options.nowMs)());
+        const ttl = state.lessor.grant(id, requested, (this.#options.leaseNowMs ?? this.#options.nowMs)(), request.etcdRules);
         batch.put(leaseRowKey(id), encodeLeaseRow({ id, ttlSeconds: ttl, remainingTtlSeconds: 0 }));
         this.#options.onLeaseGranted?.(ttl);
         this.#checkQuota(state);
