@@ -13,6 +13,7 @@ const OWN: MemberHash = { hash: 1, compactRevision: 3, hashRevision: 9, revision
 function stage(...odd: readonly number[]) {
   const alarms: MemberId[] = [];
   const answers = [...odd];
+  const requests = { open: 0, openMax: 0 };
   const options: CorruptionCheckerOptions = {
     clock: { monotonicMs: () => 0, wallMs: () => 0, timer: () => ({ cancel: () => undefined }) },
     logger: silentLogger,
@@ -26,15 +27,25 @@ function stage(...odd: readonly number[]) {
     hasKeys: () => true,
     compactionHashes: () => [OWN],
     caughtUp: () => Promise.resolve(),
-    requestHash: (to) => {
+    requestHash: async (to) => {
+      requests.open += 1;
+      requests.openMax = Math.max(requests.openMax, requests.open);
+      await new Promise(setImmediate);
+      requests.open -= 1;
       const hash = to === 2n ? OWN.hash : ((answers.length > 1 ? answers.shift() : answers[0]) ?? 0);
       const header = { clusterId: 0n, memberId: to, revision: 9, raftTerm: 1 };
-      return Promise.resolve(api.HashKVResponse.encode({ header, hash, compactRevision: 3, hashRevision: 9 }));
+      return api.HashKVResponse.encode({ header, hash, compactRevision: 3, hashRevision: 9 });
     },
     raiseAlarm: (member) => alarms.push(member),
   };
-  return { checker: new CorruptionChecker(options), alarms, options };
+  return { checker: new CorruptionChecker(options), alarms, options, requests };
 }
+
+it("requests the hash of one peer at a time", async () => {
+  const { checker, requests } = stage(OWN.hash);
+  await checker.checkBeforeServing();
+  expect(requests.openMax).toBe(1);
+});
 
 it("a difference that is gone at the second look is none", async () => {
   for (const compare of ["compareAll", "compareCompactions"] as const) {

@@ -201,21 +201,20 @@ export class CorruptionChecker {
   async #hashesOfPeers(revision: Revision): Promise<ReadonlyMap<MemberId, MemberHash>> {
     const body = api.HashKVRequest.encode(api.HashKVRequest.create({ revision }));
     const hashes = new Map<MemberId, MemberHash>();
-    await Promise.all(
-      this.#options.peers().map(async (peer) => {
-        try {
-          const response = api.HashKVResponse.decode(await this.#withDeadline((signal) => this.#options.requestHash(peer, body, signal)));
-          const { hash, compactRevision, hashRevision } = response;
-          hashes.set(peer, { hash, compactRevision, hashRevision, revision: response.header?.revision ?? 0 });
-        } catch (error) {
-          if (this.#stop.signal.aborted) throw error;
-          this.#options.logger.warn(
-            { "remote-peer-id": hexId(peer), "requested-revision": revision, error: String(error) },
-            "failed to get the hash of a peer",
-          );
-        }
-      }),
-    );
+    // One at a time, as in etcd: an etcd member applies no write while it hashes its database.
+    for (const peer of this.#options.peers()) {
+      try {
+        const response = api.HashKVResponse.decode(await this.#withDeadline((signal) => this.#options.requestHash(peer, body, signal)));
+        const { hash, compactRevision, hashRevision } = response;
+        hashes.set(peer, { hash, compactRevision, hashRevision, revision: response.header?.revision ?? 0 });
+      } catch (error) {
+        if (this.#stop.signal.aborted) throw error;
+        this.#options.logger.warn(
+          { "remote-peer-id": hexId(peer), "requested-revision": revision, error: String(error) },
+          "failed to get the hash of a peer",
+        );
+      }
+    }
     return hashes;
   }
 
