@@ -7,6 +7,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
+import { startEtcd } from "../../src/embed/start-etcd.ts";
 import { unpackFiles } from "../released/packed-files.ts";
 import { sampleOf } from "../released/samples.ts";
 import { ROOT } from "../support/built.ts";
@@ -53,6 +54,16 @@ it("is installed, serves, goes on from older data, and asks before it removes an
   enable();
   install("--reinstall");
   expect(isEnabled()).toBe(false);
+  // The same if it has run once, and has an empty store.
+  const emptyData = join(root, "var/lib/holdfast/default");
+  const unused = await startEtcd({ dataDir: emptyData, listenClientUrls: [], listenPeerUrls: [] });
+  await unused.ready;
+  await unused.close();
+  inside("chown", "-R", "holdfast:holdfast", "/var/lib/holdfast");
+  enable();
+  install("--reinstall");
+  expect(isEnabled()).toBe(false);
+  rmSync(emptyData, { recursive: true });
   enable();
 
   // Data of the released commit lie where the service keeps its own, and the package is installed over them.
