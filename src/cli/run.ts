@@ -63,6 +63,8 @@ export interface ProcessIo {
   end(ending: Ending): void;
 }
 
+type SettingsIo = Pick<ProcessIo, "environment" | "versionText" | "stdout" | "readFile">;
+
 /** Why a server ended by itself. */
 export type Failure = Error & {
   /** "removed" when the member was removed from the cluster, which is no error of its own. */
@@ -139,9 +141,9 @@ export async function runCli(words: readonly string[], io: ProcessIo, parts: Run
  * Builds the configuration from flags, variables or a file. Returns an exit if there is nothing to
  * run.
  */
-function readSettings(
+export function readSettings(
   words: readonly string[],
-  io: ProcessIo,
+  io: SettingsIo,
   early: ProcessLogger,
 ): { config: EtcdConfig; problems: readonly ConfigProblem[] } | { status: number } {
   const line = parseCommandLine(words);
@@ -159,7 +161,7 @@ function readSettings(
   return file === "" ? fromFlags(line, io, early) : fromFile(file, io, early);
 }
 
-function fromFile(path: string, io: ProcessIo, early: ProcessLogger): { config: EtcdConfig; problems: readonly ConfigProblem[] } {
+function fromFile(path: string, io: SettingsIo, early: ProcessLogger): { config: EtcdConfig; problems: readonly ConfigProblem[] } {
   let text: string;
   try {
     text = io.readFile(path);
@@ -179,7 +181,7 @@ function fromFile(path: string, io: ProcessIo, early: ProcessLogger): { config: 
 
 function fromFlags(
   line: ReturnType<typeof parseCommandLine>,
-  io: ProcessIo,
+  io: SettingsIo,
   early: ProcessLogger,
 ): { config: EtcdConfig; problems: readonly ConfigProblem[] } | { status: number } {
   const version = io.environment.ETCD_VERSION;

@@ -60,7 +60,9 @@ export function configured(sources: ConfigurationSources): ClusterMetadata {
       isLearner: member.isLearner,
     }));
     const withUrls = published.map((member) =>
-      member.peerUrls.length > 0 ? member : { ...member, peerUrls: storedOf(member.id)?.peerUrls ?? [] },
+      member.peerUrls.length > 0
+        ? member
+        : { ...member, peerUrls: (storedOf(member.id) ?? sources.snapshot?.members.find(({ id }) => id === member.id))?.peerUrls ?? [] },
     );
     return withMembers({ ...stored, removed: [...(stored.removed ?? []), ...logged.removedIds()] }, withUrls);
   }
@@ -89,7 +91,10 @@ function membershipInLog({ stored, snapshot, log }: ConfigurationSources): Membe
   const membership = new Membership({ learnersMax: Number.POSITIVE_INFINITY });
   const apply = (change: MemberChange): void => membership.apply(change, createBatch());
   const { voters, learners } = base.confState;
-  const records = [...(snapshot?.members ?? []), ...stored.members];
+  // Only the snapshot file has the peer URLs and the removed ids as of the base. Without it, the
+  // replay ignores URLs, and the database shows which additions etcd accepted.
+  const isBaseKnown = base.index === 0 || (snapshot?.index === base.index && snapshot.members.length > 0);
+  const records = isBaseKnown ? [...(snapshot?.members ?? []), ...stored.members] : [];
   for (const id of snapshot?.removed ?? []) apply({ action: "remove", member: unnamed(id), requestId: 0n });
   const removed = new Set(membership.removedIds());
   for (const id of [...voters, ...learners]) {
@@ -97,12 +102,18 @@ function membershipInLog({ stored, snapshot, log }: ConfigurationSources): Membe
     apply({ action: "add", member: { ...record, isLearner: learners.includes(id) }, requestId: 0n });
   }
   const everStored = new Set([...stored.members.map(({ id }) => id), ...(stored.removed ?? []), ...removed]);
-  for (const entry of log.appliedChanges) {
-    const change = entry.index > base.index ? memberChangeOf(fromEtcd(entry)) : undefined;
+  const changes = log.appliedChanges.filter(({ index }) => index > base.index).flatMap((entry) => memberChangeOf(fromEtcd(entry)) ?? []);
+  const listedOrRemovedLater = new Set(
+    [...stored.members, ...changes.filter(({ action }) => action === "remove").map(({ member }) => member)].map(({ id }) => id),
+  );
+  for (const logged of changes) {
+    const change = isBaseKnown ? logged : { ...logged, member: { ...logged.member, peerUrls: [] } };
     // The log also holds the changes that etcd rejected when it applied them.
-    if (change === undefined || membership.check(change) !== undefined) continue;
+    if (membership.check(change) !== undefined) continue;
+    const { id, isLearner } = change.member;
     // No file records `--max-learners`, so only the database shows whether etcd accepted a learner.
-    if (change.action === "add" && change.member.isLearner && !everStored.has(change.member.id)) continue;
+    if (change.action === "add" && isLearner && !everStored.has(id)) continue;
+    if (change.action === "add" && !isBaseKnown && !listedOrRemovedLater.has(id)) continue;
     apply(change);
   }
   return membership;

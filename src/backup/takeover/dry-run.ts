@@ -7,14 +7,15 @@ import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
 import type { ClusterId, MemberId, Revision } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
-import { BoltBusyError, LiveBoltFile } from "../../etcd-compat/bolt/index.ts";
+import { BoltBusyError, type BoltSource, LiveBoltFile } from "../../etcd-compat/bolt/index.ts";
 import { findEtcdFiles } from "../../etcd-compat/files/index.ts";
 import { SMALL_BUCKET_BYTES_MAX } from "../../server/snapshots/database-contents.ts";
 import { METADATA_BUCKETS } from "../../server/snapshots/etcd-metadata.ts";
+import { hasEmptyDatabase } from "./empty-database.ts";
 import { rejectIncomplete } from "./etcd-member.ts";
 import { type TakeoverPaths, takeoverPaths } from "./paths.ts";
 import { TakeoverRefusedError } from "./rejection.ts";
-import { type SpaceNeed, withSurvey } from "./survey.ts";
+import { type SpaceNeed, survey, withEtcdMember } from "./survey.ts";
 
 export interface DryRunOptions {
   readonly dataDirectory: string;
@@ -46,8 +47,11 @@ const ATTEMPTS = 3;
 const CHECKS_PER_TAKEOVER = 10;
 const START_MS = 1000;
 
-/** @throws TakeoverRefusedError as the takeover would; the disk's error */
-export async function dryRun(options: DryRunOptions): Promise<DryRun> {
+/**
+ * Undefined if etcd has left only an empty database.
+ * @throws TakeoverRefusedError as the takeover would; the disk's error
+ */
+export async function dryRun(options: DryRunOptions): Promise<DryRun | undefined> {
   const paths = takeoverPaths(options.dataDirectory, options.walDirectory);
   // Without permission this throws, whereas a file that cannot be opened counts as absent below.
   const isOurs = await options.disk.exists(`${paths.snap}/db/CURRENT`).catch((error: NodeJS.ErrnoException) => {
@@ -59,6 +63,7 @@ export async function dryRun(options: DryRunOptions): Promise<DryRun> {
   if (!found.database && !found.log) {
     throw new TakeoverRefusedError("it holds no data of etcd that this user can read. Pass etcd's --data-dir, the parent of `member`");
   }
+  if (await hasEmptyDatabase(options.disk, paths)) return undefined;
   await rejectIncomplete(options.disk, paths, found);
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -73,20 +78,16 @@ export async function dryRun(options: DryRunOptions): Promise<DryRun> {
 
 function tryOnce(paths: TakeoverPaths, { disk, clock, defer }: DryRunOptions): Promise<DryRun> {
   const beganMs = clock.monotonicMs();
-  let logReadMs = beganMs;
-  return withSurvey(
-    paths,
-    {
-      ...{ disk, defer, logger: silentLogger },
-      openDatabase: (source) => LiveBoltFile.open(source, METADATA_BUCKETS, SMALL_BUCKET_BYTES_MAX),
-      onMember: () => {
-        logReadMs = clock.monotonicMs();
-      },
-    },
-    async ({ member: { log, metadata, version }, contents: { revision, rows, rowBytes }, space }) => ({
+  const openDatabase = (source: BoltSource): Promise<LiveBoltFile> => LiveBoltFile.open(source, METADATA_BUCKETS, SMALL_BUCKET_BYTES_MAX);
+  const options = { disk, defer, logger: silentLogger, openDatabase };
+  return withEtcdMember(paths, options, async (member) => {
+    const logReadMs = clock.monotonicMs();
+    const { contents, space } = await survey(paths, member, options);
+    const { log, metadata, version } = member;
+    return {
       ...{ memberId: log.memberId, clusterId: log.clusterId, members: metadata.members, clusterVersion: version },
-      ...{ revision, rows, rowBytes, space },
+      ...{ revision: contents.revision, rows: contents.rows, rowBytes: contents.rowBytes, space },
       estimatedMs: START_MS + (logReadMs - beganMs) + (clock.monotonicMs() - logReadMs) * CHECKS_PER_TAKEOVER,
-    }),
-  );
+    };
+  });
 }

@@ -7,13 +7,14 @@ import type { Disk } from "../../base/disk.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
 import type { BoltBuckets } from "../../etcd-compat/bolt/reader.ts";
-import { type EtcdEntry, type EtcdLog, readEtcdLog, readSnapshotFile, segmentsIn } from "../../etcd-compat/files/index.ts";
+import { type EtcdEntry, type EtcdLog, isV2Write, readEtcdLog, readSnapshotFile, segmentsIn } from "../../etcd-compat/files/index.ts";
 import { EntryUntranslatableError, fromEtcd } from "../../etcd-compat/raft/index.ts";
 import type { Entry, HardState } from "../../raft/index.ts";
 import { decodeRaftRequest } from "../../server/consensus/raft-request.ts";
 import { readClusterMetadata } from "../../server/snapshots/etcd-metadata.ts";
 import type { ClusterMetadata } from "../../server/snapshots/new-store.ts";
 import { configured, memberChangeOf } from "./configuration.ts";
+import { configuredDespite, describeGap } from "./log-behind.ts";
 import type { TakeoverPaths } from "./paths.ts";
 import type { OnProgress } from "./progress.ts";
 import { TakeoverRefusedError } from "./rejection.ts";
@@ -28,6 +29,8 @@ export interface EtcdMember {
   readonly entries: readonly Entry[];
   /** The cluster version, such as `3.5.0`. Empty if it is not decided yet. */
   readonly version: string;
+  /** The database has applied entries that the log lacks (log-behind.ts). */
+  readonly isLogBehind: boolean;
 }
 
 export interface ReadOptions {
@@ -41,14 +44,6 @@ export interface ReadOptions {
 const V2_KEYS =
   "it holds keys of the v2 API, which holdfast and etcd 3.6 do not serve. Start etcd 3.5 with --enable-v2 --snapshot-count 1, " +
   "delete them with `ETCDCTL_API=2 etcdctl rm --recursive KEY`, write two keys with the v3 API, stop etcd, and start again";
-
-/**
- * From 3.6 on, an etcd follower applies committed entries while it writes them to its log, so a
- * crash can leave the database ahead. That looks the same as a log that lost acknowledged entries.
- */
-const IF_KILLED =
-  ". A crash of etcd can cause this without any damage. In that case start etcd again, let it catch up, stop it gracefully, " +
-  "and start holdfast. Otherwise the log is damaged";
 
 /** @throws TakeoverRefusedError; errors of damage; the disk's error; the signal's reason */
 export async function readEtcdMember(paths: TakeoverPaths, options: ReadOptions): Promise<EtcdMember> {
@@ -66,24 +61,14 @@ export async function readEtcdMember(paths: TakeoverPaths, options: ReadOptions)
     signal,
     onProgress: (share) => onProgress?.("reading etcd's log", share),
   });
-  if (snapshot?.hasV2Keys === true || log.lastV2Write > since) throw new TakeoverRefusedError(V2_KEYS);
-  const ifKilled = stored.members.length > 1 ? IF_KILLED : "";
-  if (index > log.lastIndex) {
-    throw new TakeoverRefusedError(
-      `its log ends at entry ${log.lastIndex}, but its database has applied entry ${index}: the log has lost entries${ifKilled}`,
-      {
-        remedy: "log-unusable",
-      },
-    );
-  }
-  if (index > 0 && log.termAfter !== undefined && log.termAfter !== stored.position.term) {
-    throw new TakeoverRefusedError(
-      `its database and its log are of different histories: entry ${index} has term ${stored.position.term} in one, ${log.termAfter} in the other${ifKilled}`,
-      { remedy: "log-unusable" },
-    );
-  }
-  const entries = log.entries.map(translated);
-  const metadata = configured({ stored, storageVersion, snapshot, log });
+  const gap = describeGap(stored.position, log);
+  // Entries after a gap are of an old leader, which the applied entries have overruled.
+  const unapplied = gap === undefined ? log.entries : [];
+  const hasV2Write = unapplied.some(({ type, data }) => type === "normal" && isV2Write(data));
+  if (snapshot?.hasV2Keys === true || log.lastV2Write > since || hasV2Write) throw new TakeoverRefusedError(V2_KEYS);
+  const entries = unapplied.map(translated);
+  const sources = { stored, storageVersion, snapshot, log };
+  const metadata = gap === undefined ? configured(sources) : configuredDespite(gap, sources);
   const etcdRules = hasOthers(metadata, entries, log);
   const { hardState } = log;
   return {
@@ -94,6 +79,7 @@ export async function readEtcdMember(paths: TakeoverPaths, options: ReadOptions)
     // The commit index gets no fsync of its own, but applied entries were committed.
     hardState: { ...hardState, term: Math.max(hardState.term, metadata.position.term), commit: Math.max(hardState.commit, index) },
     version,
+    isLogBehind: gap !== undefined,
   };
 }
 
@@ -142,8 +128,7 @@ function translated(entry: EtcdEntry): Entry {
     if (ours.type === "normal" && ours.data.length > 0) decodeRaftRequest(ours.data);
     return ours;
   } catch (error) {
-    if (error instanceof EntryUntranslatableError)
-      throw new TakeoverRefusedError(entry.type === "normal" ? V2_KEYS : error.message, { cause: error });
+    if (error instanceof EntryUntranslatableError) throw new TakeoverRefusedError(error.message, { cause: error });
     if (!EtcdError.is(error)) throw error;
     throw new TakeoverRefusedError(`entry ${entry.index} of its log holds a request that is not known here (${error.message})`, {
       cause: error,

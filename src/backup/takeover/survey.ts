@@ -1,10 +1,10 @@
 /**
- * The read-only half of a takeover: reads and checks all of etcd's files. A dry run is this alone.
+ * The read-only half of a takeover: reads and checks etcd's files. A dry run is this alone.
  */
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { type BoltBuckets, type BoltSource, sourceOf } from "../../etcd-compat/bolt/index.ts";
-import { type DatabaseContents, type ReadingOptions, readContents } from "../../server/snapshots/database-contents.ts";
+import { type DatabaseContents, type ReadingOptions, type RowTotals, readContents } from "../../server/snapshots/database-contents.ts";
 import { readClusterMetadata } from "../../server/snapshots/etcd-metadata.ts";
 import { shortageIn } from "../../server/storage-failure.ts";
 import { type EtcdMember, readEtcdMember } from "./etcd-member.ts";
@@ -16,8 +16,6 @@ export interface SurveyOptions extends ReadingOptions {
   readonly disk: Disk;
   readonly openDatabase: (source: BoltSource) => Promise<BoltBuckets>;
   readonly onProgress?: OnProgress;
-  /** Called before the long part, the check of the database. */
-  readonly onMember?: (member: EtcdMember) => void;
 }
 
 /** The disk space that a takeover needs in one directory, beside etcd's files. */
@@ -29,7 +27,6 @@ export interface SpaceNeed {
 }
 
 export interface Survey {
-  readonly member: EtcdMember;
   readonly contents: DatabaseContents;
   readonly space: readonly SpaceNeed[];
 }
@@ -46,8 +43,8 @@ const MAKE_SPACE = "Free some disk space, or copy the data directory to a larger
  * etcd's database stays open while `use` runs. @throws TakeoverRefusedError; the signal's reason;
  * the disk's error
  */
-export async function withSurvey<T>(paths: TakeoverPaths, options: SurveyOptions, use: (survey: Survey) => Promise<T>): Promise<T> {
-  const { disk, onProgress } = options;
+export async function withEtcdMember<T>(paths: TakeoverPaths, options: SurveyOptions, use: (member: EtcdMember) => Promise<T>): Promise<T> {
+  const { disk } = options;
   const files: DiskFile[] = [];
   let memberCount: number | undefined;
   const open = async (path: string): Promise<BoltBuckets> => {
@@ -58,11 +55,7 @@ export async function withSurvey<T>(paths: TakeoverPaths, options: SurveyOptions
     return database;
   };
   try {
-    const member = await readEtcdMember(paths, { ...options, open });
-    options.onMember?.(member);
-    const onBytes = (bytes: number): void => onProgress?.("checking etcd's database", bytes / member.database.sizeBytes);
-    const contents = await readContents(member.database, { ...options, onBytes });
-    return await use({ member, contents, space: await spaceFor(disk, paths, member, contents) });
+    return await use(await readEtcdMember(paths, { ...options, open }));
   } catch (error) {
     const rejection = rejectionOf(error);
     if (rejection instanceof TakeoverRefusedError) rejection.memberCount = memberCount;
@@ -72,12 +65,41 @@ export async function withSurvey<T>(paths: TakeoverPaths, options: SurveyOptions
   }
 }
 
-/** @throws TakeoverRefusedError if a disk has less space than the takeover needs */
+/**
+ * Checks and measures every record of the database.
+ * @throws TakeoverRefusedError if a disk has less space than the takeover needs; as `readContents`
+ */
+export async function survey(paths: TakeoverPaths, member: EtcdMember, options: SurveyOptions): Promise<Survey> {
+  const onBytes = (bytes: number): void => options.onProgress?.("checking etcd's database", bytes / member.database.sizeBytes);
+  const contents = await readContents(member.database, { ...options, onBytes });
+  const space = await spaceFor(options.disk, paths, member, contents);
+  const short = space.find(isShort);
+  if (short !== undefined) {
+    const { directory, neededBytes, freeBytes = 0 } = short;
+    throw new TakeoverRefusedError(
+      `the takeover needs about ${megabytes(neededBytes)} in ${directory}, and ${megabytes(freeBytes)} are free. ${MAKE_SPACE}`,
+    );
+  }
+  return { contents, space };
+}
+
+/**
+ * True if the disks have enough space whatever the database holds, so that no survey is needed. A
+ * record takes more space in etcd's file than its value and `ROW_OVERHEAD_BYTES`.
+ */
+export async function hasAmpleSpace(disk: Disk, paths: TakeoverPaths, member: EtcdMember): Promise<boolean> {
+  return !(await spaceFor(disk, paths, member, { rows: 0, rowBytes: member.database.sizeBytes })).some(isShort);
+}
+
+function isShort({ neededBytes, freeBytes }: SpaceNeed): boolean {
+  return freeBytes !== undefined && freeBytes < neededBytes;
+}
+
 async function spaceFor(
   disk: Disk,
   paths: TakeoverPaths,
   { entries }: EtcdMember,
-  { rows, rowBytes }: DatabaseContents,
+  { rows, rowBytes }: Pick<RowTotals, "rows" | "rowBytes">,
 ): Promise<SpaceNeed[]> {
   const storeBytes = Math.ceil((rowBytes + rows * ROW_OVERHEAD_BYTES) * STORE_FACTOR);
   const logBytes = entries.reduce((sum, { data }) => sum + data.length, LOG_BYTES);
@@ -85,15 +107,7 @@ async function spaceFor(
   const needs = new Map([[paths.member, storeBytes + logBytes]]);
   if (hasOwnLogDirectory(paths)) needs.set(paths.wal, logBytes);
   const space: SpaceNeed[] = [];
-  for (const [directory, neededBytes] of needs) {
-    const freeBytes = await disk.freeBytes?.(directory);
-    if (freeBytes !== undefined && freeBytes < neededBytes) {
-      throw new TakeoverRefusedError(
-        `the takeover needs about ${megabytes(neededBytes)} in ${directory}, and ${megabytes(freeBytes)} are free. ${MAKE_SPACE}`,
-      );
-    }
-    space.push({ directory, neededBytes, freeBytes });
-  }
+  for (const [directory, neededBytes] of needs) space.push({ directory, neededBytes, freeBytes: await disk.freeBytes?.(directory) });
   return space;
 }
 

@@ -12,15 +12,16 @@ import { BoltFile, type BoltSource } from "../../etcd-compat/bolt/index.ts";
 import { findEtcdFiles, lastSegmentIn } from "../../etcd-compat/files/index.ts";
 import type { ServerConfig, ServerDependencies } from "../../server/config.ts";
 import { readBack } from "../../server/snapshots/check-new-store.ts";
-import type { DatabaseContents } from "../../server/snapshots/database-contents.ts";
-import { type NewStoreOptions, writeStore } from "../../server/snapshots/new-store.ts";
+import { readSmallBuckets, type SmallBuckets } from "../../server/snapshots/database-contents.ts";
+import { writeStore } from "../../server/snapshots/new-store.ts";
 import { Wal } from "../../wal/index.ts";
+import { hasEmptyDatabase } from "./empty-database.ts";
 import { type EtcdMember, rejectIncomplete } from "./etcd-member.ts";
 import { commit, complete, finish, isCommitted, type KeptFiles, logOf, removeAttempt, storeOf } from "./exchange.ts";
 import { type TakeoverPaths, takeoverPaths } from "./paths.ts";
 import { type OnProgress, type ProgressOptions, reportProgress } from "./progress.ts";
 import { TakeoverRefusedError } from "./rejection.ts";
-import { withSurvey } from "./survey.ts";
+import { hasAmpleSpace, survey, withEtcdMember } from "./survey.ts";
 
 export interface TakeoverOptions extends Pick<ServerConfig, "dataDirectory" | "walDirectory" | "limits">, ProgressOptions {
   readonly disk: Disk;
@@ -55,6 +56,10 @@ export async function takeOver(options: TakeoverOptions): Promise<void> {
   }
   const found = await findEtcdFiles(disk, paths);
   if (!found.database && !found.log) return;
+  if (await hasEmptyDatabase(disk, paths)) {
+    logger.warn({ "data-dir": dataDirectory }, "etcd left only an empty database; removing it and starting as a new member");
+    return disk.remove(`${paths.snap}/db`);
+  }
   await rejectIncomplete(disk, paths, found);
   const etcdLock = await options.lockLogFile(`${paths.wal}/${await lastSegmentIn(disk, paths.wal)}`);
   if (etcdLock === undefined) throw new TakeoverRefusedError("an etcd runs on it. Stop that, and start again");
@@ -69,7 +74,7 @@ async function exchange(options: TakeoverOptions, paths: TakeoverPaths): Promise
   const { disk, logger, dataDirectory, walDirectory, signal } = options;
   const head = await headOf(disk, paths);
   const onProgress = reportProgress(options);
-  const onMember = ({ log, metadata, entries, version, database }: EtcdMember): void => {
+  const logStart = ({ log, metadata, entries, version, database, isLogBehind }: EtcdMember): void => {
     const facts = {
       "cluster-id": hexId(log.clusterId),
       "local-member-id": hexId(log.memberId),
@@ -80,10 +85,21 @@ async function exchange(options: TakeoverOptions, paths: TakeoverPaths): Promise
       "entries-behind-it": entries.length,
     };
     logger.info({ "data-dir": dataDirectory, ...facts }, "taking over the data of etcd");
+    if (isLogBehind)
+      logger.warn(
+        { "last-log-index": log.lastIndex },
+        "etcd stopped before it logged the entries that it had applied; continuing from its database",
+      );
   };
-  const surveying = { ...options, onProgress, onMember, openDatabase: (source: BoltSource) => BoltFile.open(source) };
+  const surveying = { ...options, onProgress, openDatabase: (source: BoltSource) => BoltFile.open(source) };
   // After the commit point an error is no rejection any more: the next start finishes the takeover.
-  const failure = await withSurvey(paths, surveying, async ({ member, contents }): Promise<{ error: unknown } | undefined> => {
+  const failure = await withEtcdMember(paths, surveying, async (member): Promise<{ error: unknown } | undefined> => {
+    logStart(member);
+    onProgress("checking etcd's database", 0);
+    // Writing the store checks every record too, so a survey is only needed to measure the data.
+    const contents = (await hasAmpleSpace(disk, paths, member))
+      ? await readSmallBuckets(member.database, options)
+      : (await survey(paths, member, surveying)).contents;
     try {
       const tail = await tailOf(disk, paths, member);
       await prepare({ ...options, onProgress }, paths, member, contents);
@@ -124,19 +140,22 @@ async function prepare(
   options: TakeoverOptions & { readonly onProgress: OnProgress },
   paths: TakeoverPaths,
   member: EtcdMember,
-  contents: DatabaseContents,
+  small: SmallBuckets,
 ): Promise<void> {
   const { disk, signal, onProgress } = options;
   const { metadata, database } = member;
   await removeAttempt(disk, paths);
   await makeDurableDirectories(disk, [paths.workPart, paths.logWorkPart]);
-  const store = (step: Parameters<OnProgress>[0]): NewStoreOptions => ({
-    ...options,
-    directory: storeOf(paths),
-    onRows: (rows) => onProgress(step, rows / contents.rows),
+  const store = { ...options, directory: storeOf(paths) };
+  const totals = await writeStore(database, small, metadata, {
+    ...store,
+    onRows: (_, rowBytes = 0) => onProgress("writing the store", rowBytes / database.sizeBytes),
   });
-  await writeStore(database, contents, metadata, store("writing the store"));
-  await readBack(contents, metadata, { ...store("verifying the store"), skipIndex: true });
+  await readBack({ ...small, ...totals }, metadata, {
+    ...store,
+    onRows: (rows) => onProgress("verifying the store", rows / totals.rows),
+    skipIndex: true,
+  });
   signal.throwIfAborted();
   await syncFiles(disk, storeOf(paths));
   await writeLog(options, paths, member);

@@ -7,10 +7,10 @@ import { adviceFor, type DryRun, dryRun, TakeoverRefusedError } from "../index.t
 export { type DryRun, megabytes } from "../index.ts";
 
 /**
- * Returns the reason and the advice as text if the takeover would be rejected. @throws the system's
- * error
+ * Returns the reason and the advice as text if the takeover would be rejected, and undefined if
+ * there is nothing to take over. @throws the system's error
  */
-export async function dryRunTakeover(dataDir: string, walDir: string | undefined): Promise<DryRun | string> {
+export async function dryRunTakeover(dataDir: string, walDir: string | undefined): Promise<DryRun | string | undefined> {
   const dataDirectory = resolve(dataDir);
   const directories = { dataDirectory, walDirectory: resolve(walDir ?? `${dataDirectory}/member/wal`) };
   const clock = systemClock();

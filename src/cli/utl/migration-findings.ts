@@ -94,7 +94,7 @@ function inOrder(members: readonly SeenMember[]): readonly SeenMember[] {
 
 const NOT_CHECKED =
   "note: this check cannot see the members' files, free disk space or flags. " +
-  "Run `holdfastutl check-migration --data-dir DIR` on each member's host before you stop it.";
+  "Run `holdfastutl check-migration --data-dir DIR -- FLAGS` on each member's host before you stop it.";
 
 export function findingLines(findings: readonly Finding[]): string {
   const steps = findings.filter(({ kind }) => kind === "do");

@@ -274,8 +274,15 @@ function parseBranch(page: Uint8Array, where: string, from: Uint8Array | undefin
 function checkOrder(keys: readonly Uint8Array[], before: Uint8Array | undefined, where: string): Uint8Array | undefined {
   let last = before;
   for (const key of keys) {
-    if (last !== undefined && compareBytes(last, key) >= 0) throw new BoltCorruptError(`${where}: keys are not in order`);
+    if (last !== undefined && !isLess(last, key)) throw new BoltCorruptError(`${where}: keys are not in order`);
     last = key;
   }
   return last;
+}
+
+/** Revision keys are so short that this loop is faster than a call of the native comparison. */
+function isLess(a: Uint8Array, b: Uint8Array): boolean {
+  const length = Math.min(a.length, b.length);
+  for (let i = 0; i < length; i += 1) if (a[i] !== b[i]) return (a[i] as number) < (b[i] as number);
+  return a.length < b.length;
 }

@@ -5,7 +5,7 @@ import { sortSegments } from "../../wal/segment.ts";
 import { LENGTH_BYTES, RecordType } from "./log-record.ts";
 
 export interface FoundFiles {
-  /** `db` in the directory `snap` is a database of bbolt. */
+  /** `db` in the directory `snap` is a bbolt database, or an empty file that was to become one. */
   readonly database: boolean;
   /** The newest file of the log is of etcd. */
   readonly log: boolean;
@@ -22,7 +22,7 @@ const LOG = { at: LENGTH_BYTES, bytes: [0x08, RecordType.crc] };
 export async function findEtcdFiles(disk: Disk, { snap, wal }: { readonly snap: string; readonly wal: string }): Promise<FoundFiles> {
   const last = await lastSegmentIn(disk, wal);
   return {
-    database: await beginsWith(disk, `${snap}/db`, DATABASE),
+    database: await beginsWith(disk, `${snap}/db`, { ...DATABASE, orEmpty: true }),
     log: last !== undefined && !(await isOwnSegment(disk, `${wal}/${last}`)) && (await beginsWith(disk, `${wal}/${last}`, LOG)),
   };
 }
@@ -45,7 +45,7 @@ export function isOwnSegment(disk: Disk, path: string): Promise<boolean> {
 async function beginsWith(
   disk: Disk,
   path: string,
-  { at, bytes }: { readonly at: number; readonly bytes: readonly number[] | Uint8Array },
+  { at, bytes, orEmpty = false }: { readonly at: number; readonly orEmpty?: boolean; readonly bytes: readonly number[] | Uint8Array },
 ): Promise<boolean> {
   let file: Awaited<ReturnType<Disk["open"]>>;
   try {
@@ -56,6 +56,7 @@ async function beginsWith(
   }
   try {
     const head = await file.read(at, bytes.length);
+    if (orEmpty && (await file.sizeBytes()) === 0) return true;
     return head.length === bytes.length && bytes.every((byte, index) => head[index] === byte);
   } finally {
     await file.close();

@@ -6,4 +6,4 @@ export type { LogOwner } from "./log-record.ts";
 export { encodeFirstSegment, FIRST_SEGMENT } from "./log-writer.ts";
 export { decodeConfChange, type EtcdEntry, encodeConfChange } from "./raft-messages.ts";
 export { type EtcdSnapshot, encodeOldStore, encodeSnapshotFile, readSnapshotFile, snapshotFileName } from "./snapshot-file.ts";
-export { decodeV2Request, type V2Request } from "./v2-request.ts";
+export { decodeV2Request, isV2Write, type V2Request } from "./v2-request.ts";

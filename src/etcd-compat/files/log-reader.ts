@@ -31,8 +31,11 @@ export interface EtcdLog extends LogOwner {
   readonly firstIndex: LogIndex;
   /** The last index that was ever in the log, or that a snapshot replaced it up to. */
   readonly lastIndex: LogIndex;
-  /** Where the next record would go. */
-  readonly end: { readonly segment: string; readonly offset: number };
+  /**
+   * Where the next record would go. `isPreallocated` is true if the file has unused space after the
+   * last record, as the file that etcd is writing to has.
+   */
+  readonly end: { readonly segment: string; readonly offset: number; readonly isPreallocated: boolean };
 }
 
 export interface EtcdLogOptions {
@@ -64,7 +67,7 @@ export async function readEtcdLog({ disk, directory, after, since = after, signa
     try {
       const read = await readSegment(file, { path: `${directory}/${name}`, crc, isLast, signal }, (record) => log.add(record, name));
       crc = read.crc;
-      if (isLast) return log.finish({ segment: name, offset: read.end });
+      if (isLast) return log.finish({ segment: name, offset: read.end, isPreallocated: read.isPreallocated });
     } finally {
       await file.close();
     }
@@ -101,29 +104,32 @@ async function readSegment(
   file: SegmentReader,
   { path, crc: before, isLast, signal }: SegmentPlace,
   onRecord: (record: LogRecord) => void,
-): Promise<{ readonly crc: number; readonly end: number }> {
+): Promise<{ readonly crc: number; readonly end: number; readonly isPreallocated: boolean }> {
   let crc = before;
+  let isPreallocated = false;
   let at = 0;
   for (;;) {
     signal?.throwIfAborted();
-    const field = await file.read(at, LENGTH_BYTES);
+    const field = buffered(file, at, LENGTH_BYTES) ?? (await file.read(at, LENGTH_BYTES));
     if (field.length === 0) break;
     if (field.length < LENGTH_BYTES) {
       if (isLast) break;
       throw new EtcdFileDamagedError(path, `it ends in the middle of a record at ${at}`);
     }
     const { length, padding } = decodeLength(field);
-    if (length === 0) break;
+    isPreallocated = length === 0;
+    if (isPreallocated) break;
     const from = at + LENGTH_BYTES;
     // A length that leads out of the file is what a torn write leaves.
     if (length + padding > file.sizeBytes - from) {
       if (isLast) break;
       throw new EtcdFileDamagedError(path, `the record at ${at} is longer than the file`);
     }
-    const bytes = await file.read(from, length + padding);
+    const bytes = buffered(file, from, length + padding) ?? (await file.read(from, length + padding));
     const record = checkedRecord(bytes.subarray(0, length), crc);
     if (typeof record === "string") {
-      if (isLast && isTorn(bytes, from)) break;
+      isPreallocated = isLast && isTorn(bytes, from);
+      if (isPreallocated) break;
       throw new EtcdFileDamagedError(path, `the record at ${at} ${record}`);
     }
     if (at === 0 && record.type !== RecordType.crc) throw new EtcdFileDamagedError(path, "it does not begin as a log does");
@@ -132,7 +138,13 @@ async function readSegment(
     at = from + length + padding;
   }
   if (crc === undefined) throw new EtcdFileDamagedError(path, "it is empty");
-  return { crc, end: at };
+  return { crc, end: at, isPreallocated };
+}
+
+/** The bytes, if the file has read them already. An `await` costs more than a small record. */
+function buffered(file: SegmentReader, position: number, length: number): Uint8Array | undefined {
+  const from = file.find(position, length);
+  return from < 0 ? undefined : file.window.subarray(from, from + length);
 }
 
 /**

@@ -5,11 +5,12 @@
  * CRC-32C over the data of all records so far.
  */
 import { ProtoDecodeError } from "../../api/wire/decode-error.ts";
+import { Reader } from "../../api/wire/reader.ts";
 import { Writer } from "../../api/wire/writer.ts";
 import { concatBytes, EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { crc32c } from "../../base/bytes/crc32c.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
-import { bytesOf, counterOf, fieldsOf, idOf } from "./fields.ts";
+import { fieldsOf, idOf } from "./fields.ts";
 
 export const LENGTH_BYTES = 8;
 
@@ -35,10 +36,16 @@ export function decodeRecord(bytes: Uint8Array): LogRecord {
   let type = 0;
   let crc = 0;
   let data: Uint8Array = EMPTY_BYTES;
-  for (const { number, value } of fieldsOf(bytes)) {
-    if (number === 1) type = counterOf(value);
-    else if (number === 2) crc = counterOf(value);
-    else if (number === 3) data = bytesOf(value);
+  const reader = new Reader(bytes);
+  const end = bytes.length;
+  while (reader.pos < end) {
+    const tag = reader.tag(end);
+    if (tag === 1 * 8) type = reader.counterUnsigned(end);
+    else if (tag === 2 * 8) crc = reader.counterUnsigned(end);
+    else if (tag === 3 * 8 + 2) data = reader.view(end);
+    // A known field with another wire type is damage.
+    else if (tag >>> 3 <= 3) throw new ProtoDecodeError("invalid-wire-format");
+    else reader.skip(tag, end);
   }
   if (crc > 0xffffffff) throw new ProtoDecodeError("invalid-wire-format");
   return { type, crc, data };

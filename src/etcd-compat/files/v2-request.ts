@@ -13,7 +13,7 @@ export type V2Request = { readonly id: bigint } & (
   | { readonly kind: "cluster-version"; readonly version: string }
   /** Changes nothing. With `--enable-v2`, etcd 3.5 proposes one for each request to `/health`. */
   | { readonly kind: "read" }
-  /** Of a client of the old API. */
+  /** Changes only the v2 store: a client's write, or the expiry of v2 keys. */
   | { readonly kind: "client-write"; readonly method: string; readonly path: string }
 );
 

@@ -5,12 +5,11 @@
 import { AlarmMember } from "../../api/index.ts";
 import type { AuthImage } from "../../auth/index.ts";
 import { equalBytes, utf8Text } from "../../base/bytes/bytes.ts";
-import { hashOfId, hashOfText, LargeMap } from "../../base/collections/large-map.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import { hexId, type LeaseId, NO_LEASE, type Revision } from "../../base/ids.ts";
+import type { Revision } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { BoltBuckets, BoltLeaf } from "../../etcd-compat/bolt/reader.ts";
-import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "../../lease/index.ts";
+import type { LeaseRow } from "../../lease/index.ts";
 import { EtcdRows, NO_BUMP, parseRevisionKey } from "../../mvcc/index.ts";
 import { BUCKETS, type BucketName, decodeLease, META_KEYS, type Pair, readAuthBuckets } from "./etcd-records.ts";
 
@@ -25,21 +24,27 @@ export class BackupRefusedError extends EtcdError {
   }
 }
 
-/** The small parts of a database, and the totals used to verify a store built from it. */
-export interface DatabaseContents {
+/** Everything in a database except its revision records and its cluster metadata. */
+export interface SmallBuckets {
   readonly leases: readonly LeaseRow[];
   readonly alarms: readonly AlarmMember[];
   readonly auth: AuthImage;
-  readonly revision: Revision;
   /** -1 for never. */
   readonly compactAsked: Revision;
   readonly compactFinished: Revision;
+}
+
+/** The totals of the revision records, which a store built from them must match. */
+export interface RowTotals {
+  readonly revision: Revision;
   /** The revision that the last restore with `--bump-revision` skipped to, or `NO_BUMP`. */
   readonly bump: Revision;
   /** The number of revision records. `rowBytes` is their total size. */
   readonly rows: number;
   readonly rowBytes: number;
 }
+
+export interface DatabaseContents extends SmallBuckets, RowTotals {}
 
 export interface ReadingOptions {
   readonly logger: Logger;
@@ -83,7 +88,57 @@ export async function* slicesOf(
  * signal's reason
  */
 export async function readContents(file: BoltBuckets, options: ReadingOptions): Promise<DatabaseContents> {
-  const { logger, onBytes } = options;
+  const small = await readSmallBuckets(file, options);
+  const counter = new RowCounter(small.compactAsked);
+  const etcdRows = new EtcdRows();
+  for await (const { keys, values } of slicesOf(file, "key", options)) {
+    for (let i = 0; i < keys.length; i += 1) {
+      const key = keys[i] as Uint8Array;
+      const value = values[i] as Uint8Array;
+      if (counter.takeBump(key, value)) continue;
+      etcdRows.checkEtcd(key, value);
+      counter.add(etcdRows.main, value.length);
+    }
+    options.onBytes?.(counter.rowBytes);
+  }
+  return { ...small, ...counter };
+}
+
+/** Adds up the revision records of a database, which it must get in order. */
+export class RowCounter implements RowTotals {
+  revision: Revision;
+  bump = NO_BUMP;
+  rows = 0;
+  rowBytes = 0;
+  readonly #compacted: Revision;
+
+  constructor(compacted: Revision) {
+    this.#compacted = compacted;
+    this.revision = Math.max(1, compacted);
+  }
+
+  /** True if the record marks a bumped revision instead of a change. @throws BackupRefusedError */
+  takeBump(key: Uint8Array, value: Uint8Array): boolean {
+    if (!isBumpRecord(value)) return false;
+    const main = parseRevisionKey(key)?.main;
+    if (main === undefined || main > this.#compacted) throw new BackupRefusedError(`the record of revision ${main} has no key`);
+    this.bump = main;
+    return true;
+  }
+
+  add(main: Revision, bytes: number): void {
+    this.revision = Math.max(this.revision, main);
+    this.rows += 1;
+    this.rowBytes += bytes;
+  }
+}
+
+/**
+ * A key may name a lease that is not among `leases`. The lessor treats it as etcd does.
+ * @throws as `readContents`
+ */
+export async function readSmallBuckets(file: BoltBuckets, options: ReadingOptions): Promise<SmallBuckets> {
+  const { logger } = options;
   if (!file.bucketNames.includes("key") || !file.bucketNames.includes("meta"))
     throw new BackupRefusedError("the file is a database, but not etcd's");
   const unknown = file.bucketNames.filter((name) => !(BUCKETS as readonly string[]).includes(name));
@@ -95,61 +150,11 @@ export async function readContents(file: BoltBuckets, options: ReadingOptions): 
 
   const auth = await authOf(file);
   const alarms = (await file.pairs("alarm", SMALL_BUCKET_BYTES_MAX)).map(([key]) => AlarmMember.decode(key.slice()));
-  const leases = new LargeMap<LeaseId, LeaseRow>(hashOfId);
+  const leases: LeaseRow[] = [];
   for await (const { keys, values } of slicesOf(file, "lease", options)) {
-    for (let i = 0; i < keys.length; i += 1) {
-      const row = decodeLease(keys[i] as Uint8Array, values[i] as Uint8Array);
-      leases.set(row.id, row);
-    }
+    for (let i = 0; i < keys.length; i += 1) leases.push(decodeLease(keys[i] as Uint8Array, values[i] as Uint8Array));
   }
-
-  const etcdRows = new EtcdRows();
-  /**
-   * Live keys whose lease does not exist. Other keys are not kept, because there may be any number
-   * of them.
-   */
-  const orphans = new LargeMap<string, LeaseId>(hashOfText);
-  let newest = 1;
-  let bump = NO_BUMP;
-  let rows = 0;
-  let rowBytes = 0;
-  for await (const { keys, values } of slicesOf(file, "key", options)) {
-    for (let i = 0; i < keys.length; i += 1) {
-      const value = values[i] as Uint8Array;
-      if (isBumpRecord(value)) {
-        const main = parseRevisionKey(keys[i] as Uint8Array)?.main;
-        if (main === undefined || main > asked) throw new BackupRefusedError(`the record of revision ${main} has no key`);
-        bump = main;
-        continue;
-      }
-      etcdRows.checkEtcd(keys[i] as Uint8Array, value);
-      const { lease } = etcdRows;
-      if (lease !== NO_LEASE && !leases.has(lease)) orphans.set(etcdRows.keyString(value), lease);
-      else if (orphans.size > 0) orphans.delete(etcdRows.keyString(value));
-      newest = etcdRows.main;
-      rows += 1;
-      rowBytes += value.length;
-    }
-    onBytes?.(rowBytes);
-  }
-  for (const lease of orphans.values()) {
-    if (leases.has(lease)) continue;
-    // In etcd such a key simply stays. Here a key's lease must exist, so it gets one that never
-    // ends.
-    logger.warn({ "lease-id": hexId(lease) }, "keys are attached to a lease that does not exist; it is created with the longest TTL");
-    leases.set(lease, { id: lease, ttlSeconds: LEASE_TTL_SECONDS_MAX, remainingTtlSeconds: 0 });
-  }
-  return {
-    leases: leases.allValues(),
-    alarms,
-    auth,
-    revision: Math.max(newest, asked),
-    compactAsked: asked,
-    compactFinished: finished,
-    bump,
-    rows,
-    rowBytes,
-  };
+  return { leases, alarms, auth, compactAsked: asked, compactFinished: finished };
 }
 
 /** etcd's restore writes a record without any content at the bumped revision. */

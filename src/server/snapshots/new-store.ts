@@ -16,7 +16,7 @@ import { sealRow } from "../state/checked-row.ts";
 import { Membership } from "../state/membership.ts";
 import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY } from "../state/meta-rows.ts";
 import { type DowngradeInfo, ETCD_RULES_ROW, encodeConfState } from "../state/state.ts";
-import { BackupRefusedError, type DatabaseContents, isBumpRecord, slicesOf } from "./database-contents.ts";
+import { BackupRefusedError, RowCounter, type RowTotals, type SmallBuckets, slicesOf } from "./database-contents.ts";
 
 /** A store's cluster metadata, as opposed to client data. */
 export interface ClusterMetadata {
@@ -38,15 +38,18 @@ export interface NewStoreOptions {
   readonly clock: Clock;
   readonly defer: (fn: () => void) => void;
   readonly signal?: AbortSignal | undefined;
-  /** How many changes of keys have been written, or read back. */
-  readonly onRows?: (rows: number) => void;
+  /** How many changes of keys have been written, or read back, and the bytes written. */
+  readonly onRows?: (rows: number, rowBytes?: number) => void;
 }
 
 type FillOptions = Pick<NewStoreOptions, "defer" | "signal" | "onRows">;
 
+/** The totals are absent if the revision records have not been read before. */
+type KnownContents = SmallBuckets & Partial<RowTotals>;
+
 interface StoreSource {
   readonly file: BoltBuckets;
-  readonly contents: DatabaseContents;
+  readonly contents: KnownContents;
   readonly metadata: ClusterMetadata;
 }
 
@@ -55,36 +58,39 @@ const BATCH_ROWS = 4096;
 
 /**
  * `contents` must have been read from `file`. On return the data is durable, but the directory
- * entries are not.
- * @throws the backend's error, the signal's reason
+ * entries are not. Each revision record is validated while it is copied.
+ * @throws as `readContents`, the backend's error, the signal's reason
  */
 export async function writeStore(
   file: BoltBuckets,
-  contents: DatabaseContents,
+  contents: KnownContents,
   metadata: ClusterMetadata,
   options: NewStoreOptions,
-): Promise<void> {
+): Promise<RowTotals> {
   const backend = await options.openBackend(options.directory);
   try {
-    await fillStore(backend, { file, contents, metadata }, options);
+    const totals = await fillStore(backend, { file, contents, metadata }, options);
     await backend.checkpoint();
+    return totals;
   } finally {
     await backend.close();
   }
 }
 
 /** Like `writeStore`, for an open, empty store, and without an fsync. */
-export async function fillStore(backend: Backend, source: StoreSource, options: FillOptions): Promise<void> {
+export async function fillStore(backend: Backend, source: StoreSource, options: FillOptions): Promise<RowTotals> {
+  const counter = new RowCounter(source.contents.compactAsked);
   // The next batch is made while the backend writes this one.
   let writing = Promise.resolve();
   try {
-    for await (const batch of batchesOf(source, options)) {
+    for await (const batch of batchesOf(source, counter, options)) {
       await writing;
       writing = backend.write(batch);
       // The next wait reports a failure.
       writing.catch(() => undefined);
     }
     await writing;
+    return { ...counter };
   } finally {
     // The caller may close the backend.
     await Promise.allSettled([writing]);
@@ -93,25 +99,27 @@ export async function fillStore(backend: Backend, source: StoreSource, options: 
 
 async function* batchesOf(
   { file, contents, metadata }: StoreSource,
+  counter: RowCounter,
   { defer, signal, onRows }: FillOptions,
 ): AsyncGenerator<BackendBatch, void, undefined> {
   let batch = createBatch();
   const etcdRows = new EtcdRows();
-  let rows = 0;
   for await (const { keys, values } of slicesOf(file, "key", { defer, signal })) {
     for (let i = 0; i < keys.length; i += 1) {
+      const key = keys[i] as Uint8Array;
       const value = values[i] as Uint8Array;
-      if (isBumpRecord(value)) continue;
-      batch.put(...etcdRows.fromEtcd(keys[i] as Uint8Array, value));
-      rows += 1;
+      if (counter.takeBump(key, value)) continue;
+      const row = etcdRows.fromEtcd(key, value);
+      batch.put(row[0], row[1]);
+      counter.add(etcdRows.main, value.length);
     }
     if (batch.bytes >= BATCH_BYTES || batch.operations.length >= BATCH_ROWS) {
       yield batch;
       batch = createBatch();
-      onRows?.(rows);
+      onRows?.(counter.rows, counter.rowBytes);
     }
   }
-  if (rows !== contents.rows) throw new BackupRefusedError("the file changed while it was read");
+  if (counter.rows !== (contents.rows ?? counter.rows)) throw new BackupRefusedError("the file changed while it was read");
 
   for (const lease of contents.leases) {
     batch.put(leaseRowKey(lease.id), encodeLeaseRow(lease));
@@ -128,7 +136,8 @@ async function* batchesOf(
   const { askedKey, finishedKey, encode } = compactionMarks;
   if (contents.compactAsked >= 0) batch.put(askedKey, encode(contents.compactAsked));
   if (contents.compactFinished >= 0) batch.put(finishedKey, encode(contents.compactFinished));
-  if (contents.bump !== NO_BUMP) batch.put(bumpMark.key, bumpMark.encode(contents.bump));
+  const bump = contents.bump ?? counter.bump;
+  if (bump !== NO_BUMP) batch.put(bumpMark.key, bumpMark.encode(bump));
   batch.put(CONF_STATE_KEY, encodeConfState(metadata.confState));
   const text = (key: Uint8Array, value: string): void => batch.put(key, sealRow(key, utf8Bytes(value)));
   if (metadata.clusterVersion !== undefined) text(CLUSTER_VERSION_KEY, metadata.clusterVersion);

@@ -1,5 +1,5 @@
 /** A takeover arrives at the members that etcd would have, or rejects the directory. */
-import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, renameSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { describe, expect, test } from "vitest";
@@ -7,23 +7,34 @@ import type { MemberRecord } from "../../../src/api/member-change.ts";
 import { MemoryBackend } from "../../../src/backend/index.ts";
 import type { EtcdMember } from "../../../src/backup/takeover/etcd-member.ts";
 import { takeoverPaths } from "../../../src/backup/takeover/paths.ts";
-import { withSurvey } from "../../../src/backup/takeover/survey.ts";
+import { withEtcdMember } from "../../../src/backup/takeover/survey.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { readOnlyDisk, systemDisk } from "../../../src/base/system/disk.ts";
 import { BoltFile } from "../../../src/etcd-compat/bolt/index.ts";
+import { encodeSnapshotFile, FIRST_SEGMENT, snapshotFileName } from "../../../src/etcd-compat/files/index.ts";
 import { takeEtcdState } from "../../../src/server/snapshots/etcd-state.ts";
 import type { IncomingStore } from "../../../src/server/snapshots/incoming-store.ts";
 import { openState } from "../../../src/server/state/open-state.ts";
 import { EMPTY_CONF_STATE } from "../../../src/server/state/state.ts";
 import { scratch } from "./support.ts";
-import { databaseOf, learner, member, OWN, SNAPSHOT_INDEX, type Sources, syntheticDirectory, TERM } from "./synthetic.ts";
+import {
+  databaseOf,
+  learner,
+  member,
+  OWN,
+  PREALLOCATED_BYTES,
+  SNAPSHOT_INDEX,
+  type Sources,
+  syntheticDirectory,
+  TERM,
+} from "./synthetic.ts";
 
 const OPTIONS = { logger: silentLogger, defer: setImmediate };
 
 function read(dataDir: string): Promise<EtcdMember> {
   const options = { ...OPTIONS, disk: readOnlyDisk(), openDatabase: BoltFile.open };
-  return withSurvey(takeoverPaths(dataDir, `${dataDir}/member/wal`), options, async ({ member }) => member);
+  return withEtcdMember(takeoverPaths(dataDir, `${dataDir}/member/wal`), options, async (member) => member);
 }
 
 async function expectMembers(sources: Sources | string, expected: readonly MemberRecord[]): Promise<void> {
@@ -78,6 +89,63 @@ describe.each([{}, { storageVersion: "3.6.0" }, { storageVersion: "3.7.0" }])("w
     await expectMembers(dataDir, THREE);
     rmSync(path);
     await expectMembers(dataDir, THREE);
+  });
+
+  test("without a snapshot file, the database shows which changes etcd rejected", async () => {
+    const [first, second] = [["http://127.0.0.1:21"], ["http://127.0.0.1:22"]];
+    const applied = [
+      // A peer URL in use, and an id that was removed before the snapshot.
+      ["add", member(6, { peerUrls: member(3).peerUrls })],
+      ["add", member(9)],
+      ["update", member(1, { peerUrls: member(3).peerUrls })],
+      ["remove", member(3)],
+      // Accepted, although member 2 has this URL in the end.
+      ["add", member(4, { peerUrls: first })],
+      ["update", member(4, { peerUrls: second })],
+      ["update", member(2, { peerUrls: first })],
+    ] as const;
+    const bucket = [member(1), member(2, { peerUrls: first }), member(4, { peerUrls: second })];
+    const dataDir = await syntheticDirectory({ ...version, snapshot: THREE, applied, bucket, removed: [3, 9] });
+    const snap = join(dataDir, "member/snap");
+    for (const name of readdirSync(snap)) if (name.endsWith(".snap")) rmSync(join(snap, name));
+    await expectMembers(dataDir, bucket);
+  });
+
+  describe("a database that is ahead of its log", () => {
+    const position = { index: SNAPSHOT_INDEX + 1, term: TERM + 1 };
+    const ahead = { ...version, snapshot: THREE, bucket: THREE, position };
+    const overwritten = [
+      ["add", member(8)],
+      ["add", member(9)],
+    ] as const;
+
+    test.each([[[]], [overwritten]])("replaces the log of a follower (%#)", async (uncommitted) => {
+      const { metadata, entries, hardState } = await read(await syntheticDirectory({ ...ahead, uncommitted }));
+      expect(metadata).toMatchObject({ position, members: THREE });
+      expect(entries).toEqual([]);
+      expect(hardState).toMatchObject({ term: position.term, commit: position.index });
+    });
+
+    test.each<readonly [string, Partial<Sources>, string]>([
+      ["of the only voter", { snapshot: [member(OWN), learner(2)], bucket: [member(OWN), learner(2)] }, "the log has lost entries"],
+      ["against a committed entry", { applied: [["update", member(2)]] }, "different histories"],
+      ["by a membership change", { bucket: [...THREE, member(4)] }, "start etcd again"],
+    ])("is rejected %s", async (_, change, reason) => {
+      await expect(read(await syntheticDirectory({ ...ahead, ...change }))).rejects.toThrow(reason);
+    });
+
+    test("is rejected if the last WAL file was cut, or ends before a snapshot file", async () => {
+      const cut = await syntheticDirectory(ahead);
+      const segment = join(cut, "member/wal", FIRST_SEGMENT);
+      truncateSync(segment, statSync(segment).size - PREALLOCATED_BYTES);
+      await expect(read(cut)).rejects.toThrow("the log has lost entries");
+
+      const short = await syntheticDirectory(ahead);
+      const later = { ...position, confState: { ...EMPTY_CONF_STATE, voters: THREE.map(({ id }) => id) } };
+      const file = encodeSnapshotFile(later, { members: THREE, removed: [], clusterVersion: "3.5.0" });
+      writeFileSync(join(short, "member/snap", snapshotFileName(later)), file);
+      await expect(read(short)).rejects.toThrow("the log has lost entries");
+    });
   });
 });
 

@@ -1,6 +1,6 @@
 /** holdfast started on the data directories of real etcds: everything that clients saw there must be there again. */
 import { once } from "node:events";
-import { mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, test } from "vitest";
@@ -11,9 +11,9 @@ import { utlTool } from "../../../src/cli/utl/tool.ts";
 import { startEtcd } from "../../../src/embed/start-etcd.ts";
 import { recordingIo } from "../../cli/ctl/support.ts";
 import { someOf } from "../../support/amounts.ts";
-import { everythingOf, writeAgain } from "../../support/etcd-contents.ts";
+import { connect as connectClient, everythingOf, writeAgain } from "../../support/etcd-contents.ts";
 import { freePorts } from "../../support/free-ports.ts";
-import { etcdData, recorded, start, stateOf, VERSIONS } from "./support.ts";
+import { alterDatabase, etcdData, recorded, start, stateOf, VERSIONS } from "./support.ts";
 
 test.each(someOf(VERSIONS))("a directory of etcd %s is taken over whole, and is holdfast's from then on", async (version) => {
   const { dataDir, seen } = etcdData(version);
@@ -92,11 +92,37 @@ test("probes find the member alive and not ready during the takeover, and get it
   expect((await probe())[1]).toBe("200 ok\n");
 });
 
+/** The exit status and the output of `check-migration`. */
+async function check(...flags: readonly string[]): Promise<string> {
+  const { io, stdout } = recordingIo();
+  return `${await runTool(utlTool, ["check-migration", ...flags], io, io)} ${stdout()}`;
+}
+
+test("a dry run checks etcd's flags as a start does, or says that it has not", async () => {
+  const { dataDir } = etcdData(VERSIONS[0] as string);
+  expect(await check("--data-dir", dataDir)).toMatch(/^0 .*flags: +not checked/s);
+  expect(await check("--data-dir", dataDir, "--", "--name", "n1", "--experimental-initial-corrupt-check=true")).toMatch(
+    /^0 .*flags: +accepted/s,
+  );
+  expect(await check("--data-dir", dataDir, "--", "--enable-v2")).toMatch(/^1 .*flag provided but not defined: -enable-v2/);
+  expect(await check("--data-dir", dataDir, "--", "--heartbeat-interval=900")).toMatch(/^1 .*--election-timeout/);
+  expect(await check("--data-dir", dataDir, "--", `--config-file=${dataDir}/none`)).toMatch(/^1 .*none/);
+});
+
+test.each(["without records", "of length 0"])("a database %s and without a log starts a new member", async (kind) => {
+  const { dataDir } = etcdData(VERSIONS[0] as string);
+  const database = join(dataDir, "member/snap/db");
+  await alterDatabase(database, (_, pairs) => pairs.clear());
+  if (kind === "of length 0") truncateSync(database);
+  rmSync(join(dataDir, "member/wal"), { recursive: true });
+  const snap = join(dataDir, "member/snap");
+  for (const name of readdirSync(snap)) if (name !== "db") rmSync(join(snap, name));
+  expect(await check("--data-dir", dataDir)).toMatch(/^0 .* starts as a new member/);
+  await using client = connectClient((await start(dataDir)).url);
+  expect((await client.put("first", "")).revision).toBe(2);
+});
+
 test("a dry run reports what the takeover needs, or why it would be rejected, and changes nothing", async () => {
-  const check = async (...flags: readonly string[]): Promise<string> => {
-    const { io, stdout } = recordingIo();
-    return `${await runTool(utlTool, ["check-migration", ...flags], io, io)} ${stdout()}`;
-  };
   const { dataDir, seen } = etcdData(VERSIONS[0] as string);
   const before = stateOf(dataDir);
   const report = await check("--data-dir", dataDir);

@@ -20,6 +20,8 @@ import { altered, recorded, scratch, VERSIONS } from "./support.ts";
 export const OWN = 1;
 export const SNAPSHOT_INDEX = 10;
 export const TERM = 2;
+/** etcd preallocates its WAL files, so zeros follow the last record. */
+export const PREALLOCATED_BYTES = 512;
 
 export function member(id: number, more: Partial<MemberRecord> = {}): MemberRecord {
   return { id: BigInt(id) as MemberId, name: `m${id}`, peerUrls: [`http://127.0.0.1:${id}`], clientUrls: [], isLearner: false, ...more };
@@ -40,6 +42,8 @@ export interface Sources {
   readonly applied?: readonly Change[];
   /** The entries after those, none of them committed. */
   readonly uncommitted?: readonly Change[];
+  /** The index that the database has applied, if not the last of `applied`, and its term. */
+  readonly position?: { readonly index: number; readonly term: number };
   readonly bucket: readonly MemberRecord[];
   readonly removed?: readonly number[];
 }
@@ -60,8 +64,8 @@ export async function syntheticDirectory(sources: Sources): Promise<string> {
     snapshot,
     entries: [...applied, ...uncommitted].map((change, at) => entryOf(change, SNAPSHOT_INDEX + 1 + at)),
   });
-  writeFileSync(join(wal, FIRST_SEGMENT), segment);
-  writeFileSync(join(snap, "db"), await databaseOf({ ...sources, clusterVersion }, commit));
+  writeFileSync(join(wal, FIRST_SEGMENT), Buffer.concat([segment, new Uint8Array(PREALLOCATED_BYTES)]));
+  writeFileSync(join(snap, "db"), await databaseOf({ ...sources, clusterVersion }, sources.position?.index ?? commit));
   return dataDir;
 }
 
@@ -75,7 +79,7 @@ export function databaseOf(sources: Omit<Sources, "snapshot">, index: number): P
     members_removed: removed.map((id) => [id.toString(16), "removed"]),
     meta: [
       ["consistent_index", counter(index)],
-      ["term", counter(TERM)],
+      ["term", counter(sources.position?.term ?? TERM)],
       ["confState", `{"voters":[${OWN}],"auto_leave":false}`],
       ...(storageVersion === undefined ? [] : [["storageVersion", storageVersion] as const]),
     ],
