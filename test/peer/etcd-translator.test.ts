@@ -92,7 +92,6 @@ const change = (context: string): Uint8Array =>
 const DEADLY: readonly (readonly [string, Entry["type"], Uint8Array])[] = [
   ["a request without an id", "normal", put(0)],
   ["a request of no known kind", "normal", put().subarray(0, 5)],
-  ["a request of the old API", "normal", oldRequest("PUT", "/1/key")],
   ["what is no request", "normal", utf8Bytes("anything")],
   ["an empty configuration change", "conf-change", EMPTY_BYTES],
   ["what is no configuration change", "conf-change", Uint8Array.of(9, 9, 9)],
@@ -105,6 +104,17 @@ function oldRequest(method: string, path: string): Uint8Array {
   writer.number(1 * 8, 5);
   return writer.copy();
 }
+
+it("a v2 write is replicated once an etcd leader has logged it, but is dropped as a proposal", () => {
+  const entry = { type: "normal", term: TERM, index: 4, data: oldRequest("PUT", "/1/key") } as const;
+  const appended = translator().fromEtcd(etcdMessage(EtcdType.append, BACK, { term: TERM, index: 3, logTerm: TERM, entries: [entry] }));
+  expect(
+    translator()
+      .toEtcd(appended as Message)
+      ?.entries.map(({ data }) => Uint8Array.from(data)),
+  ).toEqual([Uint8Array.from(entry.data)]);
+  expect(translator().fromEtcd(etcdMessage(EtcdType.propose, BACK, { entries: [entry] }))).toBeUndefined();
+});
 
 describe("what would end an etcd member", () => {
   it.each(DEADLY)("%s does not leave, neither in an append nor as a proposal", (_what, type, data) => {

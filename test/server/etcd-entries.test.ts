@@ -90,7 +90,12 @@ describe("requests", () => {
     expect(hexText(toEtcd(ours).data)).toBe(hexText(attributes));
     const version = fromEtcd(normal(old("/0/version", "3.5.0")));
     expect(decodeRaftRequest(version.data)).toMatchObject({ kind: "cluster-version-set", id: 77n, body: { ver: "3.5.0" } });
-    expect(() => fromEtcd(normal(old("/1/key", "x")))).toThrow("clients have used the API of etcd 2");
+    // A v2 write changes nothing here. etcd members get it from the log, but never as a proposal.
+    const write = normal(old("/1/key", "x"));
+    expect(decodeRaftRequest(fromEtcd(write).data)).toMatchObject({ kind: "alarm", body: { action: api.AlarmAction.GET } });
+    expect(plainOf(toEtcd(fromEtcd(write)))).toEqual(plainOf(write));
+    expect(whyFatalToEtcd(write)).toBeUndefined();
+    expect(whyFatalToEtcd({ ...write, index: 0 })).toContain("v2");
   });
 
   it("that read through the v2 API, as health checks of etcd 3.5 do, change nothing and go back as they were", () => {

@@ -66,13 +66,10 @@ function newForm(old: V2Request, data: Uint8Array): Uint8Array {
   } else if (old.kind === "cluster-version") {
     const body = api.ClusterVersionSetRequest.create({ ver: old.version });
     writer.bytes(VERSION_FIELD * 8 + BYTES, api.ClusterVersionSetRequest.encode(body));
-  } else if (old.kind === "read") {
+  } else {
+    // Reads and writes of the v2 API leave the v3 data unchanged, and holdfast has no v2 store.
     // Listing the alarms changes nothing either, and every release of holdfast can apply it.
     writer.bytes(ALARM_FIELD * 8 + BYTES, api.AlarmRequest.encode(api.AlarmRequest.create({ action: api.AlarmAction.GET })));
-  } else {
-    throw new EntryUntranslatableError(
-      `clients have used the API of etcd 2 on it (${old.method} ${old.path}), whose keys no later etcd serves either`,
-    );
   }
   return writer.copy();
 }

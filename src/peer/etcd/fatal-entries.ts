@@ -24,18 +24,21 @@ const REQUESTS: readonly (readonly [number, number])[] = [
   [1300, 1302],
 ];
 
-/** Why the entry would crash etcd. Undefined if every etcd member can apply or reject it. */
-export function whyFatalToEtcd({ type, data }: EtcdEntry): string | undefined {
+/**
+ * Why the entry would crash etcd. Undefined if every etcd member can apply or reject it. The index
+ * of a proposal is 0.
+ */
+export function whyFatalToEtcd({ type, data, index }: EtcdEntry): string | undefined {
   if (data.length === 0) return type === "normal" ? undefined : "a configuration change without content";
   try {
-    return type === "normal" ? whyNoRequest(data) : whyNoChange(data);
+    return type === "normal" ? whyNoRequest(data, index === 0) : whyNoChange(data);
   } catch (error) {
     if (error instanceof ProtoDecodeError) return "it cannot be read";
     throw error;
   }
 }
 
-function whyNoRequest(data: Uint8Array): string | undefined {
+function whyNoRequest(data: Uint8Array, isProposal: boolean): string | undefined {
   const reader = new Reader(data);
   const end = data.length;
   let hasId = false;
@@ -43,7 +46,7 @@ function whyNoRequest(data: Uint8Array): string | undefined {
   while (reader.pos < end) {
     const tag = reader.tag(end);
     const field = tag >>> 3;
-    if (field === 2) return whyNoV2Request(data);
+    if (field === 2) return whyNoV2Request(data, isProposal);
     if (tag === HEADER * 8 + BYTES) {
       hasId = headerHasId(reader, reader.open(end));
       continue;
@@ -65,10 +68,14 @@ function headerHasId(reader: Reader, end: number): boolean {
   return hasId;
 }
 
-/** etcd 3.5 still writes some requests in the form of etcd 2. */
-function whyNoV2Request(data: Uint8Array): string | undefined {
-  const old = decodeV2Request(data);
-  return old === undefined || old.kind === "client-write" ? "a request of the API of etcd 2" : undefined;
+/**
+ * etcd 3.5 still writes some requests in the form of etcd 2. A v2 write crashes etcd 3.6, so it is
+ * not accepted as a proposal. If an etcd 3.5 leader has logged one, it must be replicated like any
+ * other entry, or no later entry could commit.
+ */
+function whyNoV2Request(data: Uint8Array, isProposal: boolean): string | undefined {
+  const request = decodeV2Request(data);
+  return request === undefined || (isProposal && request.kind === "client-write") ? "a request of the v2 API" : undefined;
 }
 
 function whyNoChange(data: Uint8Array): string | undefined {

@@ -181,7 +181,7 @@ function translate(entry: Entry): EtcdEntry | string {
 }
 
 function proposedByEtcd(entry: EtcdEntry): Propose["entries"] {
-  if (entry.data.length === 0 || whyFatalToEtcd(entry) !== undefined) return [];
+  if (entry.data.length === 0 || whyFatalToEtcd({ ...entry, index: 0 }) !== undefined) return [];
   try {
     const { type, data } = fromEtcd(entry);
     return [{ type, data }];

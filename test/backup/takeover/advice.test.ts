@@ -1,61 +1,15 @@
 /** Follows the advice of each rejected takeover, with real etcd. See test/support/etcd-versions.ts for where etcd comes from. */
 import { execFile } from "node:child_process";
-import { cpSync, readdirSync, renameSync, truncateSync } from "node:fs";
+import { readdirSync, renameSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { prepareBuild, ROOT, SERVER } from "../../support/built.ts";
+import { beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { prepareBuild, ROOT } from "../../support/built.ts";
 import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../../support/etcd-versions.ts";
-import { freePorts } from "../../support/free-ports.ts";
-import { holdfastKind } from "../../support/server-process.ts";
-import { AgedCluster, type Member, PORTS } from "./aged/cluster.ts";
-import { Programs, type Version } from "./aged/programs.ts";
+import type { Member } from "./aged/cluster.ts";
 import * as steps from "./aged/steps.ts";
-import { alterDatabase, scratch } from "./support.ts";
-
-const TEST_MS = 300_000;
-const HOLDFAST = holdfastKind(SERVER);
-const programs = new Programs(ETCD_BINARIES ?? "");
-
-/** A single-node cluster with one key. */
-async function found(version: Version, hasWalDirs = false): Promise<{ cluster: AgedCluster; founder: Member }> {
-  const cluster = new AgedCluster({
-    programs,
-    directory: scratch(),
-    portBase: await freePorts(PORTS),
-    version,
-    snapshotCount: 100_000,
-    hasWalDirs,
-  });
-  onTestFinished(() => cluster.close());
-  cluster.found([0]);
-  await cluster.startAll();
-  await steps.untilVersion(cluster);
-  await cluster.retry("write", (client) => client.put("kept", "yes"));
-  return { cluster, founder: cluster.members[0] as Member };
-}
-
-/** Starts holdfast on the stopped member, and returns why it exits. */
-async function rejectionAt(cluster: AgedCluster, member: Member): Promise<string> {
-  member.kind = HOLDFAST;
-  cluster.start(member);
-  const { process } = member;
-  expect(await process?.ended).toMatchObject({ code: 1 });
-  Object.assign(member, { process: undefined, kind: undefined });
-  return (JSON.parse(process?.output().trim().split("\n").at(-1) ?? "") as { error: string }).error;
-}
-
-/** Starts holdfast on the stopped member, and returns the id of its cluster. */
-async function expectServing(cluster: AgedCluster, member: Member): Promise<bigint | undefined> {
-  member.kind = HOLDFAST;
-  await cluster.startAll();
-  expect(await cluster.retry("read", (client) => client.get("kept"), member)).toMatchObject({ value: "yes" });
-  return clusterIdOf(cluster, member);
-}
-
-async function clusterIdOf(cluster: AgedCluster, member: Member): Promise<bigint | undefined> {
-  return (await cluster.retry("status", (client) => client.maintenance.status(), member)).header?.clusterId;
-}
+import { clusterIdOf, expectServing, found, HOLDFAST, programs, rejectionAt, TEST_MS } from "./real-etcd.ts";
+import { alterDatabase } from "./support.ts";
 
 /** Runs the command of the advice that begins with `start` in a shell, and returns its output. */
 async function follow(advice: string, start: string, fillIn: (command: string) => string = (command) => command): Promise<string> {
@@ -150,7 +104,7 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
     await expectServing(cluster, founder);
   });
 
-  test("is not needed for the health checks of an etcd 3.5 with --enable-v2", async () => {
+  test("is not needed for the health checks and v2 writes of an etcd 3.5 with --enable-v2", async () => {
     const { cluster, founder } = await found("3.5");
     const replaced = await steps.join(cluster, 1);
     await steps.promote(cluster, replaced);
@@ -168,26 +122,14 @@ describe("the advice of a rejected takeover", { timeout: TEST_MS }, () => {
       );
       // With that flag, etcd proposes a v2 read for each health check.
       await cluster.retry("check health", async () => (await fetch(`${cluster.clientUrl(founder)}/health`)).ok);
+      // A holdfast leader drops v2 writes. The TTL makes etcd's leader propose expiries too.
+      if (leader === founder)
+        expect(
+          (await fetch(`${cluster.clientUrl(founder)}/v2/keys/old?value=1&ttl=1`, { method: "PUT", signal: AbortSignal.timeout(60_000) }))
+            .ok,
+        ).toBe(true);
       for (const member of cluster.members) await cluster.retry("write", (client) => client.put("after", ""), member);
     }
-  });
-
-  test("for a follower that was killed before it logged what it applied starts etcd once more", async () => {
-    const { cluster } = await found("3.6");
-    const follower = await steps.join(cluster, 1);
-    const [log, saved] = [join(follower.dataDir, "member/wal"), join(scratch(), "wal")];
-    await cluster.stop([follower], "stop");
-    cpSync(log, saved, { recursive: true });
-    await cluster.retry("write", (client) => client.put("later", ""));
-    await cluster.startAll();
-    await cluster.retry("catch up", async (client) => (await client.get("later", { serializable: true })) !== undefined, follower);
-    await cluster.stop(cluster.members, "stop");
-    cpSync(saved, log, { recursive: true });
-    expect(await rejectionAt(cluster, follower)).toContain("start etcd again, let it catch up");
-    await cluster.startAll();
-    await steps.promote(cluster, follower);
-    await cluster.stop([follower], "stop");
-    await expectServing(cluster, follower);
   });
 
   test("for etcd 3.4 upgrades it to 3.5", async ({ skip }) => {
