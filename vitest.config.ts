@@ -1,31 +1,55 @@
 import { defineConfig } from "vitest/config";
+import { BaseSequencer, type TestSpecification } from "vitest/node";
+
+const IS_FULL = process.env.HOLDFAST_TESTS === "full";
 
 /**
- * What measures its whole process, or changes it for good, has one of its own. All other files run one after the other in a few processes, which share what they import: loading that
- * anew takes longer than most of them. So each closes what it has opened, and puts back what it has changed.
+ * These files measure or permanently change their process, so each gets its own. All other files
+ * share a few processes, because importing the sources again takes longer than most tests. They
+ * must close what they open and undo what they change.
  */
 const ALONE = ["src/backend/level-slice.test.ts", "test/serving/http/profiling.test.ts", "test/server/turn-work.test.ts"];
 
+/** In a full run, these files take minutes each. */
+const SLOWEST = /\/test\/(backup\/takeover\/|peer\/etcd-|console\/page\.)/;
+
+/**
+ * A fresh clone has no recorded durations, so vitest starts the largest files first. A small, slow
+ * file would start last, and run while the other workers are idle.
+ */
+class SlowestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    const rank = ({ project, moduleId }: TestSpecification): number => (project.name === "alone" ? 0 : SLOWEST.test(moduleId) ? 1 : 2);
+    return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
+  }
+}
+
+// The projects do not extend the root: they would inherit `maxWorkers` and ignore `--maxWorkers`.
+const COMMON = {
+  pool: "forks",
+  // Only a test that hangs should time out, even on a busy machine.
+  testTimeout: 90_000,
+  hookTimeout: 90_000,
+  // Caches the transformed sources, except in CI.
+  experimental: { fsModuleCache: !IS_FULL, fsModuleCachePath: ".build/modules" },
+  // test/support/faulty-code.ts bundles these for plain Node.
+  server: { deps: { external: [/\/\.build\/mutants\//] } },
+};
+
 export default defineConfig({
   test: {
-    pool: "forks",
-    // Only what hangs should meet it, on however busy a machine.
-    testTimeout: 90_000,
-    hookTimeout: 90_000,
-    // One more than the two cores that there are at least: many tests wait for elections, leases and disks.
+    ...COMMON,
+    // One more than the minimum of two cores: many tests wait for elections, leases and disks.
     maxWorkers: 3,
-    // What was made of sources that are unchanged. Whoever decides whether a change is good makes it anew.
-    experimental: { fsModuleCache: process.env.HOLDFAST_TESTS !== "full", fsModuleCachePath: ".build/modules" },
-    // Code with deliberate faults is made by test/support/faulty-code.ts, for Node as it is.
-    server: { deps: { external: [/\/\.build\/mutants\//] } },
+    sequence: IS_FULL ? { sequencer: SlowestFirst } : {},
     projects: [
-      { extends: true, test: { name: "alone", include: ALONE } },
+      { test: { ...COMMON, name: "alone", include: ALONE } },
       {
-        extends: true,
         test: {
+          ...COMMON,
           name: "shared",
           isolate: false,
-          // A tenth of their processor time went into collecting what is young.
+          // With the default size, young-generation collections take a tenth of the CPU time.
           execArgv: ["--max-semi-space-size=32"],
           include: ["src/**/*.test.ts", "test/**/*.test.ts"],
           exclude: [...ALONE, "**/node_modules/**"],

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { someOf } from "../support/amounts.ts";
+import { inFull, someOf } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 import { contentsOf } from "../support/directory-contents.ts";
 import { Commands, type Member, READY_MS } from "./command.ts";
@@ -104,7 +104,7 @@ describe("the command", { timeout: 120_000 }, () => {
     }
   });
 
-  it("waits for the process before it, which still uses the data, and says so", async () => {
+  inFull("waits for the process before it, which still uses the data, and says so", async () => {
     const first = run(flags("handed-over", 24_352));
     await ready(first);
     await call(24_352, "/v3/kv/put", { key: "aGVsbG8=", value: "d29ybGQ=" });

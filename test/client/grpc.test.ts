@@ -1,4 +1,5 @@
 /** What only the way over gRPC can do, or get wrong. */
+
 import { readFileSync } from "node:fs";
 import { createSecureServer, type Http2Server } from "node:http2";
 import { type AddressInfo, createServer as createSocketServer } from "node:net";
@@ -8,6 +9,7 @@ import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient, mayHaveHappened } from "../../src/client/index.ts";
 import { frameOf, MessageReader } from "../../src/grpc/framing.ts";
 import { useTestEtcd } from "../../src/testing/index.ts";
+import { inFull } from "../support/amounts.ts";
 import { answer, GrpcStub, type StubHandler } from "../support/grpc-stub.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { failureOf } from "./support.ts";
@@ -193,7 +195,7 @@ describe("gRPC", () => {
     await other.close();
   });
 
-  it("carries large values and refuses what is too large", async () => {
+  inFull("carries large values and refuses what is too large", async () => {
     const client = createClient({ endpoints: etcd().endpoints, transport: grpc() });
     const value = "x".repeat(1_400_000);
     await using watch = client.watch("large");

@@ -1,4 +1,5 @@
 /** A member whose clients are served by threads. They run the package as it is built: a thread cannot be started from sources. */
+
 import type { Worker } from "node:worker_threads";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { LockService } from "../../src/api/index.ts";
@@ -7,6 +8,7 @@ import { grpc } from "../../src/client/grpc/index.ts";
 import { type Credentials, createClient, type EtcdClient } from "../../src/client/index.ts";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
 import { failureOf } from "../client/support.ts";
+import { inFull } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { eventually } from "../support/waiting.ts";
@@ -71,7 +73,7 @@ describe("threads: 1", () => {
     expect(metrics).toContain('{grpc_code="OK",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 22');
   });
 
-  it("has every pair of a long range in JSON, and streams", async () => {
+  inFull("has every pair of a long range in JSON, and streams", async () => {
     await using json = createClient({ endpoints: server.clientUrls });
     const keys = Array.from({ length: 3000 }, (_, i) => `long/${String(i).padStart(4, "0")}`);
     await Promise.all(keys.map((key) => server.client.put(key, key.repeat(100))));

@@ -103,7 +103,7 @@ describe("a second opener that is patient", () => {
 });
 
 describe("a second opener of the log directory is refused, and nothing is lost", () => {
-  test("when both members keep their logs apart", async () => {
+  inFull("when both members keep their logs apart", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a"), { walDir: join(directory, "log") }));
     symlinkSync(join(directory, "log"), join(directory, "link"));
     for (const walDir of ["log", "link"]) {

@@ -6,6 +6,7 @@ import { seededRandom } from "../../src/base/random.ts";
 import { FrameDecoder, FrameKind, numberContent, smallFrame } from "../../src/peer/frame.ts";
 import type { PeerHandlers, SnapshotInfo } from "../../src/peer/index.ts";
 import { decodeError, encodeSnapshotOffer } from "../../src/peer/message-codec.ts";
+import { amount } from "../support/amounts.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { eventually, sleep } from "../support/waiting.ts";
@@ -87,7 +88,7 @@ describe("snapshots between members", () => {
     const [a, b] = [await member(1), await member(2)];
     const between = await proxyTo(b);
     a.transport.setPeers([{ id: b.id, urls: [between.url] }]);
-    for (let round = 0; round < 30; round++) {
+    for (let round = 0; round < amount(30); round++) {
       const kept = store();
       b.handlers = kept;
       // Counted per connection, from the request line on, so cuts fall into the handshake, the offer, chunks, headers and the end.

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { beforeAll, describe, expect, it } from "vitest";
-import { someOf } from "../support/amounts.ts";
+import { IS_FULL } from "../support/amounts.ts";
 import { programOf, ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING } from "../support/oracle-etcd.ts";
@@ -44,7 +44,7 @@ describe("conversations with etcd", () => {
   }
 
   it("go the same way through our proxy", async () => {
-    const cases = someOf([...BOTH, ...OURS]);
+    const cases = IS_FULL ? [...BOTH, ...OURS] : ["txn/branches", "watch/several-on-one-stream"];
     expect(await play("holdfast", "holdfast", cases)).toBe(`${cases.length} passed, 0 failed`);
   });
 

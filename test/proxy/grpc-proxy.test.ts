@@ -1,9 +1,11 @@
 /** The gRPC proxy before members of this process: what is joined, what is kept, and that nobody notices. */
+
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { startTestCluster, useTestEtcd } from "../../src/testing/index.ts";
 import { failureOf } from "../client/support.ts";
+import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { type LoggedLine, recordingLogger } from "../tls/support.ts";
 import { metricOf, proxyTo } from "./support.ts";
@@ -228,7 +230,7 @@ describe("with users", () => {
 });
 
 describe("before a cluster", () => {
-  it("finds members that were not named, and ends streams that want a leader when there is none", async () => {
+  inFull("finds members that were not named, and ends streams that want a leader when there is none", async () => {
     const cluster = await startTestCluster({ listen: true });
     try {
       const [first = "", second = ""] = cluster.names;

@@ -1,4 +1,5 @@
 /** The commands as processes: both proxies of ours and of etcd, before members of both, with certificates on both sides. */
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,6 +9,7 @@ import { utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { type ClientTls, createClient, type EtcdClient } from "../../src/client/index.ts";
 import { failureOf } from "../client/support.ts";
+import { inFull } from "../support/amounts.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { store, TestAuthority } from "../support/certificates.ts";
 import { freePorts } from "../support/free-ports.ts";
@@ -111,7 +113,7 @@ describe("proxies as processes", () => {
     await use(`http://${grpcProxy.address}`, url, proxy === "etcd" ? 2 : 0);
   });
 
-  it("show and demand certificates on both sides", async () => {
+  inFull("show and demand certificates on both sides", async () => {
     const authority = new TestAuthority();
     const { cert, key } = store(directory, "own", authority.issue());
     const ca = join(directory, "ca.crt");

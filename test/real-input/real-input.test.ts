@@ -4,11 +4,12 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
+import { amount } from "../support/amounts.ts";
 import { checkRealInput, findRealFiles } from "./check.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** All of them: `npm run suite -- real-input`. */
-const FILES = 300;
+const FILES = amount(300);
 
 let directory: string;
 

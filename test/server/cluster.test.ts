@@ -50,7 +50,7 @@ test("a member that missed more than the log keeps comes back through a snapshot
   expect(await get(again, "after")).toBe("2");
 });
 
-test("watchers on the returning member see every event once, in order, across the snapshot", async () => {
+inFull("watchers on the returning member see every event once, in order, across the snapshot", async () => {
   cluster = await startCluster(["a", "b", "c"], { snapshotCount: 20, snapshotCatchupEntries: 10 });
   const leader = await cluster.leader();
   const other = [...cluster.members.values()].find((member) => member !== leader) as typeof leader;

@@ -313,7 +313,7 @@ describe("the founder of a cluster that has grown", () => {
 });
 
 describe("lost state", () => {
-  test("a member that was rolled back heals without a restart, and counts again", async () => {
+  inFull("a member that was rolled back heals without a restart, and counts again", async () => {
     await begin();
     const name = await followerOf();
     const rollBack = await takeDiskSnapshot(name);

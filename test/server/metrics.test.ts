@@ -1,4 +1,5 @@
 /** What dashboards read moves with what a member does: the same series that the same work moves on a real etcd 3.7.1. */
+
 import { describe, expect, it, vi } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { MemberId } from "../../src/base/ids.ts";
@@ -7,6 +8,7 @@ import { createClient } from "../../src/client/index.ts";
 import { Proposals } from "../../src/server/consensus/proposals.ts";
 import { recordingLogger } from "../peer/support.ts";
 import { testMember } from "../serving/grpc/member.ts";
+import { inFull } from "../support/amounts.ts";
 import { put, startCluster, text } from "../support/cluster.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
@@ -92,7 +94,7 @@ describe("metrics", () => {
     expect(after.get("etcd_disk_defrag_inflight")).toBe(0);
   });
 
-  it("count proposals of which nobody heard, and slow applies", async () => {
+  inFull("count proposals of which nobody heard, and slow applies", async () => {
     const cluster = await startCluster(["a", "b"], { warningApplyDuration: "1ms" });
     try {
       const leader = await cluster.leader();

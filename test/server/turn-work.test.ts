@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
-import { inFull } from "../support/amounts.ts";
+import { IS_FULL, inFull } from "../support/amounts.ts";
 import { text } from "../support/cluster.ts";
 import { WorkMeter } from "../support/work-meter.ts";
 
@@ -67,6 +67,7 @@ test("ranges", async () => {
   const { kv } = member.services;
   const range = (more: Partial<api.RangeRequest>) => () => kv.range(api.RangeRequest.create({ ...ALL, ...more }), {});
   await expectSlices("everything", range({}));
+  if (!IS_FULL) return;
   await expectSlices("keys only", range({ keysOnly: true }));
   await expectSlices("by value", range({ sortTarget: api.SortTarget.VALUE, sortOrder: api.SortOrder.DESCEND }));
   await expectSlices("the past", range({ revision: (await revision()) - 10 }));

@@ -1,7 +1,7 @@
 /** A few seeds of the simulator, its determinism, and every plan that ever failed (with HOLDFAST_TESTS=full: some of them otherwise). The long hunt is `npm run sim`. */
 import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
-import { IS_FULL, someOf } from "../../support/amounts.ts";
+import { IS_FULL, inFull } from "../../support/amounts.ts";
 import { programOf } from "../../support/built.ts";
 import { makePlan, type PlanOptions } from "./plan.ts";
 import { readRegression, regressionNames } from "./regressions.ts";
@@ -39,7 +39,7 @@ describe("the simulator", () => {
   });
 });
 
-it("a state that finds no room on its way in does nothing else to anybody", { timeout: PATIENCE_MS }, async () => {
+inFull("a state that finds no room on its way in does nothing else to anybody", { timeout: PATIENCE_MS }, async () => {
   const plan = makePlan(5, {
     members: 3,
     durationMs: 20_000,
@@ -101,8 +101,11 @@ describe("a plan that names a fault has it, and the members survive it", () => {
   });
 });
 
+/** Two short plans. Some of the others take several seconds each. */
+const QUICK_REGRESSIONS = ["lock-seed-700187.json", "stopped-seed-22.json"];
+
 describe("plans that failed once", () => {
-  it.each(someOf(regressionNames()))("%s", { timeout: PATIENCE_MS }, async (name) => {
+  it.each(IS_FULL ? regressionNames() : QUICK_REGRESSIONS)("%s", { timeout: PATIENCE_MS }, async (name) => {
     const { plan } = readRegression(name);
     const { violation } = await runPlan(plan);
     expect(violation?.message).toBeUndefined();

@@ -32,7 +32,7 @@ describe("a crash and a power loss at points of a workload", () => {
     }
   });
 
-  test("K5, K11, BW11, BS4, BS5: three members, all down at once, also in the middle of a snapshot's installation", async () => {
+  inFull("K5, K11, BW11, BS4, BS5: three members, all down at once, also in the middle of a snapshot's installation", async () => {
     const report = await sweepCrashPoints({ ...thin, members: 3, every: IS_FULL ? 97 : 211 });
     expect(report.violations).toEqual([]);
     expect(report.checked).toBeGreaterThan(10);

@@ -1,4 +1,5 @@
 /** Backups there and back: failure catalogue C4, BS7, BS8, and hostile files. */
+
 import { existsSync, readFileSync } from "node:fs";
 import { mkdir, readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -10,6 +11,7 @@ import { backupHashKv, backupStatus } from "../../../src/backup/backup-file.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import type { EtcdServer } from "../../../src/embed/start-etcd.ts";
+import { inFull } from "../../support/amounts.ts";
 import { Bench, backupOf, bytesOf, contentOf, fill, sourceOf } from "./support.ts";
 
 interface Golden {
@@ -71,7 +73,7 @@ describe("a backup", () => {
     expect(revoked?.header?.revision).toBe((before as { revision: number }).revision + 2);
   });
 
-  it("of a follower of three members is restored into one, and taken again", async () => {
+  inFull("of a follower of three members is restored into one, and taken again", async () => {
     const members = await bench.start("old", ["a1", "a2", "a3"]);
     const leader = members.find((member) => member.isLeader) ?? members[0];
     if (leader === undefined) throw new Error("no member");
@@ -193,7 +195,7 @@ describe("users and roles", () => {
     expect(perm.map(({ key, rangeEnd }) => [String(Buffer.from(key)), String(Buffer.from(rangeEnd))])).toEqual([["app/", "app0"]]);
   });
 
-  it("are in a backup, which restores and is again the same", async () => {
+  inFull("are in a backup, which restores and is again the same", async () => {
     const [member] = await bench.start("old", ["a1"]);
     if (member === undefined) throw new Error("no member");
     const { auth } = member.services;

@@ -5,7 +5,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect } from "vitest";
 import { inFull } from "../../support/amounts.ts";
 import { freePorts } from "../../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING } from "../../support/oracle-etcd.ts";
@@ -213,7 +213,7 @@ describe("a backup by the tools", () => {
     TEST_MS,
   );
 
-  it(
+  inFull(
     "of etcd becomes a member of holdfast, and the other way round",
     async (context) => {
       if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
@@ -252,7 +252,7 @@ describe("a backup by the tools", () => {
     TEST_MS,
   );
 
-  it("leaves nothing beside what it was asked for", () => {
+  inFull("leaves nothing beside what it was asked for", () => {
     expect(readdirSync(directory).filter((name) => name.endsWith(".part"))).toEqual([]);
   });
 });

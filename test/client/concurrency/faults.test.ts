@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { openSession, Queue, stm } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, op } from "../../../src/client/index.ts";
 import { type FaultRun, FaultRunError, faultRun } from "../../../src/testing/index.ts";
-import { inFull, someOf } from "../../support/amounts.ts";
+import { IS_FULL, inFull } from "../../support/amounts.ts";
 import { sleep } from "../../support/waiting.ts";
 import { BODIES } from "./bodies.ts";
 
@@ -13,7 +13,7 @@ const DURATION_MS = 2500;
 const timeout = 120_000;
 
 describe("recipes under faults keep their promises", { timeout }, () => {
-  it.each(someOf(Object.entries(BODIES)))("%s", async (_, body) => {
+  it.each(Object.entries(BODIES).slice(0, IS_FULL ? undefined : 1))("%s", async (_, body) => {
     const { value } = await faultRun({ seed: 3, durationMs: DURATION_MS, body });
     expect(value).toBeGreaterThan(0);
   });

@@ -1,6 +1,8 @@
 /** What clients must not be able to do: whoever breaks the protocol or its limits is disconnected or refused, and leaves memory, time and everybody else alone. */
+
 import { describe, expect, it } from "vitest";
 import { createHttp2Transport } from "../../../src/serving/grpc/http2/http2-transport.ts";
+import { inFull } from "../../support/amounts.ts";
 import { ManualClock } from "../http/support.ts";
 import { Flag, Frame, grpcFrame, H2Client, hpackInteger, plainBlock, requestBlock, requestFields } from "./h2-client.ts";
 import { eventually, type RawCall, settle, testTransport } from "./support.ts";
@@ -343,7 +345,7 @@ describe("windows", () => {
 });
 
 describe("memory", () => {
-  it("for answers that are not read is bounded: requests wait", async () => {
+  inFull("for answers that are not read is bounded: requests wait", async () => {
     const size = 1_000_000;
     await using server = await testTransport(make, { onEnded: ({ call }) => call.respond(grpcFrame(Buffer.alloc(size)), false) });
     await using client = new H2Client(server.port, { settings: [[4, 0]], autoWindow: false });
