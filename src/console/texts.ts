@@ -177,6 +177,7 @@ export const texts = {
   deleteFolder: "Delete folder",
   deleteCount: (keys: number) => `Delete ${plural(keys, "key")}`,
   leasedAmong: (keys: number) => `, ${count(keys)} of them attached to a lease`,
+  leasedAmongFirst: (keys: number, first: number) => `, ${count(keys)} of the first ${count(first)} attached to a lease`,
   folderChanged: "Not deleted: this folder changed after the dialog opened. The list below is up to date.",
   typeToDelete: (name: string) => `Type ${name} to confirm`,
   bin: "Deleted keys",

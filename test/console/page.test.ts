@@ -312,6 +312,26 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
+  inFull("does not present the leased keys among a folder's first thousand as all of them", async () => {
+    const lease = await client.lease({ ttlSeconds: 3600 });
+    const put = (name: string, leased = false) => client.put(`leased/${name}`, "v", leased ? { lease: lease.id } : {});
+    await Promise.all([put("a", true), put("b", true), put("z", true)]);
+    const open = async (page: ConsolePage): Promise<void> => {
+      await page.button("Delete folder");
+      await page.sees("Unlock editing?");
+      await page.press("Enter");
+    };
+    await use("#/keys/leased/", async (page) => {
+      await open(page);
+      await page.sees("3 keys, 3 of them attached to a lease");
+    });
+    await Promise.all(Array.from({ length: 1000 }, (_, i) => put(`m${i}`)));
+    await use("#/keys/leased/", async (page) => {
+      await open(page);
+      await page.sees("1,003 keys, 2 of the first 1,000 attached to a lease");
+    });
+  });
+
   inFull("shows the whole store as it was, and changes nothing there", async () => {
     await client.put("past/a", "first form");
     const then = await client.revision();

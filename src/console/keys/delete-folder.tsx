@@ -35,6 +35,8 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
       count,
       first: first.keys.slice(0, SHOWN),
       last: last.keys.slice(-SHOWN),
+      // Counting the leased keys of a large folder would mean reading all of it.
+      sampled: first.keys.length,
       leased: first.keys.filter((row) => row.lease !== undefined).length,
     };
   });
@@ -70,7 +72,9 @@ export function DeleteFolder({ prefix, close }: { readonly prefix: ByteText; rea
           <>
             <p>
               <strong>{plural(seen.value.count, "key")}</strong>
-              {seen.value.leased > 0 && texts.leasedAmong(seen.value.leased)}
+              {seen.value.sampled < seen.value.count
+                ? texts.leasedAmongFirst(seen.value.leased, seen.value.sampled)
+                : seen.value.leased > 0 && texts.leasedAmong(seen.value.leased)}
             </p>
             <ul class="sample">
               {[...seen.value.first, ...seen.value.last.filter((row) => !seen.value?.first.some((other) => other.key === row.key))].map(
