@@ -358,12 +358,6 @@ const REQUEST_KINDS: readonly PeerRequestKind[] = [
   "progress-reset",
 ];
 
-export interface WireRequest {
-  readonly sequence: number;
-  readonly kind: PeerRequestKind;
-  readonly body: Uint8Array;
-}
-
 export function encodeRequest(sequence: number, kind: PeerRequestKind, body: Uint8Array, headerBytes = 0): Uint8Array {
   writer.start(SMALL_BYTES_MAX + body.length, headerBytes);
   writer.record(Wire.request);

@@ -5,8 +5,6 @@
 import { DurationError, parseDurationMs } from "../../base/text/go-duration.ts";
 import { parseBoolean } from "../../config/index.ts";
 
-export type FlagKind = "string" | "bool" | "int" | "uint" | "duration" | "strings";
-
 interface FlagBase {
   readonly name: string;
   /** One letter. */

@@ -5,7 +5,7 @@
  */
 import { signal } from "@preact/signals";
 import { type ByteText, fromBase64, rangeEndOf, toBase64 } from "../bytes/byte-text.ts";
-import type { DeletedKey, KeyRow } from "../contract.ts";
+import type { DeletedKey } from "../contract.ts";
 import { about } from "./about.ts";
 import { callV3 } from "./calls.ts";
 
@@ -218,8 +218,4 @@ export async function restore(keys: readonly DeletedKey[], onProgress: (through:
     onProgress(restored + kept);
   }
   return { restored, kept };
-}
-
-export function rowOf({ key, value, createRevision, modRevision, version, lease }: StoredKey): KeyRow {
-  return { key: toBase64(key), createRevision, modRevision, version, size: value.length, ...(lease === "0" ? {} : { lease }) };
 }
