@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { StepClock, settle } from "../../test/support/step-clock.ts";
+import { ManualClock, settle } from "../../test/support/manual-clock.ts";
 import { EtcdError } from "../base/errors.ts";
 import { silentLogger } from "../base/logger.ts";
 import { type Instance, Supervisor } from "./supervisor.ts";
@@ -30,7 +30,7 @@ const SPACE = new EtcdError("space", 14, "no space");
 const BROKEN = new EtcdError("broken", 14, "broken");
 
 function stage(startInstance?: () => Promise<StubInstance>) {
-  const clock = new StepClock();
+  const clock = new ManualClock();
   const instances: StubInstance[] = [];
   const outages: EtcdError[] = [];
   const supervisor = new Supervisor<StubInstance, Error>({

@@ -1,51 +1,11 @@
 import { describe, expect, test } from "vitest";
-import type { Clock } from "../base/clock.ts";
+import { ManualClock } from "../../test/support/manual-clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { ClusterId, MemberId } from "../base/ids.ts";
 import { seededRandom } from "../base/random.ts";
 import type { Message, SnapshotRequest } from "../raft/index.ts";
 import { MemoryNetwork, type Route } from "./memory-transport.ts";
 import type { PeerHandlers, PeerTransport } from "./transport.ts";
-
-/** Time that moves only when told; timers of one instant fire in the order they were set. */
-class ManualClock implements Clock {
-  #now = 0;
-  #sequence = 0;
-  #timers: { at: number; sequence: number; fn: () => void }[] = [];
-
-  monotonicMs(): number {
-    return this.#now;
-  }
-
-  wallMs(): number {
-    return this.#now;
-  }
-
-  timer(ms: number, fn: () => void): { cancel(): void } {
-    const entry = { at: this.#now + ms, sequence: this.#sequence++, fn };
-    this.#timers.push(entry);
-    return {
-      cancel: () => {
-        this.#timers = this.#timers.filter((other) => other !== entry);
-      },
-    };
-  }
-
-  /** Fires everything that is due until then, with the promises in between. */
-  async advance(ms: number): Promise<void> {
-    const end = this.#now + ms;
-    for (;;) {
-      for (let i = 0; i < 20; i++) await Promise.resolve();
-      this.#timers.sort((a, b) => a.at - b.at || a.sequence - b.sequence);
-      const next = this.#timers[0];
-      if (next === undefined || next.at > end) break;
-      this.#timers.shift();
-      this.#now = Math.max(this.#now, next.at);
-      next.fn();
-    }
-    this.#now = end;
-  }
-}
 
 const CLUSTER = 1n as ClusterId;
 const [A, B, C] = [1n as MemberId, 2n as MemberId, 3n as MemberId];
@@ -105,7 +65,7 @@ describe("the network inside a process", () => {
     const append: Message = { type: "append-request", from: A, to: B, term: 1, prevIndex: 0, prevTerm: 0, commit: 0, entries: [entry] };
     a.transport.send([append, heartbeat(A, B, 1), heartbeat(A, B, 2)]);
     expect(b.received).toEqual([]);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(b.received).toHaveLength(3);
     const [first] = b.received;
     expect(first).not.toBe(append);
@@ -132,9 +92,9 @@ describe("the network inside a process", () => {
     const network = new MemoryNetwork({ clock, route });
     const [a, b] = [await join(network, A), await join(network, B)];
     a.transport.send([0, 1, 2].map((round) => heartbeat(A, B, round)));
-    await clock.advance(10);
+    await clock.advanceAsync(10);
     expect(rounds(b)).toEqual([2]);
-    await clock.advance(200);
+    await clock.advanceAsync(200);
     expect(rounds(b)).toEqual([2, 1, 2]);
   });
 
@@ -142,24 +102,24 @@ describe("the network inside a process", () => {
     const clock = new ManualClock();
     const network = new MemoryNetwork({ clock });
     const [a, b, c] = [await join(network, A), await join(network, B), await join(network, C)];
-    await clock.advance(10);
+    await clock.advanceAsync(10);
     expect(a.transport.activeSince(B)).toBe(0);
     network.cut(A, B);
     a.transport.send([heartbeat(A, B, 1), heartbeat(A, B, 2)]);
     b.transport.send([heartbeat(B, A, 3)]);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(rounds(a)).toEqual([3]);
     expect(b.received).toEqual([]);
     expect(a.unreachable).toEqual([B]);
     expect(a.transport.activeSince(B)).toBeUndefined();
     expect(b.transport.activeSince(A)).toBeUndefined();
-    await clock.advance(10);
+    await clock.advanceAsync(10);
     network.heal(A, B);
     expect(a.transport.activeSince(B)).toBe(20);
     network.partition([[A], [B, C]]);
     a.transport.send([heartbeat(A, B, 4), heartbeat(A, C, 4)]);
     b.transport.send([heartbeat(B, C, 5)]);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(rounds(c)).toEqual([5]);
     expect(a.unreachable).toEqual([B, B, C]);
     network.partition([]);
@@ -173,10 +133,10 @@ describe("the network inside a process", () => {
     for (const member of [a, b, c]) member.transport.setPeers([A, B, C].map((id) => ({ id, urls: [] })));
     network.cut(A, B);
     network.cut(B, C);
-    await clock.advance(100);
+    await clock.advanceAsync(100);
     expect([a.ended, b.ended]).toEqual([[], []]);
     await c.transport.close();
-    await clock.advance(100);
+    await clock.advanceAsync(100);
     expect([a.ended, b.ended]).toEqual([[C], []]);
   });
 
@@ -185,12 +145,12 @@ describe("the network inside a process", () => {
     const network = new MemoryNetwork({ clock });
     const [a, b] = [await join(network, A), await join(network, B)];
     await b.transport.close();
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(a.unreachable).toEqual([B]);
     a.transport.send([heartbeat(A, B, 1)]);
     const again = await join(network, B);
     a.transport.send([heartbeat(A, B, 2)]);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(rounds(again)).toEqual([2]);
     expect(b.received).toEqual([]);
   });
@@ -203,7 +163,7 @@ describe("the network inside a process", () => {
     const c = await join(network, C, { clusterId: 2n as ClusterId });
     b.transport.send([heartbeat(B, A, 1)]);
     c.transport.send([heartbeat(C, A, 1), heartbeat(A, B, 1)]);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(a.received).toEqual([]);
     expect(b.received).toEqual([]);
     expect(b.removed).toBe(1);
@@ -214,11 +174,11 @@ describe("the network inside a process", () => {
     const network = new MemoryNetwork({ clock });
     const [a, b] = [await join(network, A), await join(network, B)];
     a.transport.send(Array.from({ length: 5000 }, (_, i) => heartbeat(A, B, i)));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(b.received).toHaveLength(4096);
     expect(a.unreachable).toEqual([B]);
     a.transport.send([heartbeat(A, B, 9999)]);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(rounds(b).at(-1)).toBe(9999);
   });
 
@@ -239,7 +199,7 @@ describe("the network inside a process", () => {
     const never = new AbortController().signal;
     const good = a.transport.request(B, "lease-renew", new Uint8Array([7]), { signal: never });
     const bad = a.transport.request(B, "hash-kv", new Uint8Array(0), { signal: never }).catch((error: unknown) => error);
-    await clock.advance(20);
+    await clock.advanceAsync(20);
     expect([...(await good)]).toEqual([1, 7]);
     const error = await bad;
     expect(EtcdError.is(error) && error.reason).toBe("compacted");
@@ -251,10 +211,10 @@ describe("the network inside a process", () => {
         .catch((reason: unknown) => {
           failed = reason;
         });
-      await clock.advance(1000);
+      await clock.advanceAsync(1000);
       expect(failed).toBeUndefined();
       given.abort(new Error("deadline"));
-      await clock.advance(0);
+      await clock.advanceAsync(0);
       expect(failed).toEqual(new Error("deadline"));
     }
     expect(seen?.aborted).toBe(true);
@@ -298,7 +258,7 @@ describe("the network inside a process", () => {
         () => "sent",
         (error: unknown) => (EtcdError.is(error) ? error.reason : (error as Error).message),
       );
-      await clock.advance(5000);
+      await clock.advanceAsync(5000);
       return sending;
     };
     expect(await run()).toBe("sent");
@@ -342,12 +302,12 @@ describe("the network inside a process", () => {
     };
     const giveUp = new AbortController();
     const sending = a.transport.sendSnapshot(SNAPSHOT, source, giveUp.signal).catch(() => "given up");
-    await clock.advance(20_000);
+    await clock.advanceAsync(20_000);
     expect(ends).toEqual([]);
-    await clock.advance(15_000);
+    await clock.advanceAsync(15_000);
     expect(ends).toEqual(["peer-unavailable"]);
     giveUp.abort();
-    await clock.advance(1000);
+    await clock.advanceAsync(1000);
     expect(await sending).toBe("given up");
   });
 
@@ -363,7 +323,7 @@ describe("the network inside a process", () => {
         const to = (from + 1 + random.below(2)) % 3;
         members[from]?.transport.send([heartbeat(BigInt(from + 1) as MemberId, BigInt(to + 1) as MemberId, i)]);
         if (random.chance({ of: 1, outOf: 10 })) network.partition([[BigInt(1 + random.below(3)) as MemberId], [A, B, C]]);
-        await clock.advance(random.below(10));
+        await clock.advanceAsync(random.below(10));
         log.push(members.map((member) => member.received.length).join());
       }
       return `${log.join(";")}|${members.map((member) => rounds(member).join()).join("|")}`;

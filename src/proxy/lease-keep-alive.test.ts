@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { StepClock, settle } from "../../test/support/step-clock.ts";
+import { ManualClock, settle } from "../../test/support/manual-clock.ts";
 import * as api from "../api/index.ts";
 import { KeepAliveCoalescer } from "./lease-keep-alive.ts";
 import type { Upstream } from "./upstream.ts";
@@ -19,7 +19,7 @@ test("clients that arrive while a keep-alive is in flight share the next one, wh
     deliver([api.LeaseKeepAliveResponse.create({ id: 7n, ttl })]);
     await settle();
   };
-  const keepAlives = new KeepAliveCoalescer({ clock: new StepClock(), duplex: () => ({ call, waitMs: 0 }) } as unknown as Upstream);
+  const keepAlives = new KeepAliveCoalescer({ clock: new ManualClock(), duplex: () => ({ call, waitMs: 0 }) } as unknown as Upstream);
   const responses = Promise.all([1, 2, 3].map(() => keepAlives.renew(7n, undefined)));
   expect(sent).toEqual([7n]);
   await respond(60);

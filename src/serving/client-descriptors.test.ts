@@ -1,13 +1,12 @@
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { describe, expect, it } from "vitest";
-import type { Clock } from "../base/clock.ts";
+import { ManualClock } from "../../test/support/manual-clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { ClientDescriptors } from "./client-descriptors.ts";
 
 /** A process with `others` files open beside the connections of clients. */
 function processWith(limit: number, others: number) {
-  const timers: (() => void)[] = [];
   const warnings: string[] = [];
   const ignore = (): void => undefined;
   const logger: Logger = {
@@ -17,15 +16,7 @@ function processWith(limit: number, others: number) {
     warn: (_, message) => void warnings.push(message),
     child: () => logger,
   };
-  let nowMs = 0;
-  const clock: Clock = {
-    monotonicMs: () => nowMs,
-    wallMs: () => nowMs,
-    timer: (_, fn) => {
-      timers.push(fn);
-      return { cancel: () => void timers.splice(timers.indexOf(fn) >>> 0, 1) };
-    },
-  };
+  const clock = new ManualClock();
   const system = { others, none: false };
   const descriptors: ClientDescriptors = new ClientDescriptors({
     ...{ clock, logger, limit },
@@ -40,7 +31,7 @@ function processWith(limit: number, others: number) {
     async fill(): Promise<number> {
       while (!descriptors.connections.full) {
         // The system's clock goes on, a little.
-        nowMs += 0.01;
+        clock.nowMs += 0.01;
         const socket = new EventEmitter();
         sockets.push(socket);
         descriptors.connections.enter(socket as Socket);
@@ -54,8 +45,7 @@ function processWith(limit: number, others: number) {
       for (const socket of sockets.splice(0, count)) socket.emit("close");
     },
     async later(): Promise<void> {
-      nowMs += 60_000;
-      for (const fn of timers.splice(0)) fn();
+      clock.stall(60_000);
       for (let i = 0; i < 5; i++) await Promise.resolve();
     },
   };

@@ -1,8 +1,8 @@
 import { describe, expect, test, vi } from "vitest";
 import { amount, seeds } from "../../test/support/amounts.ts";
 import { importFaulty } from "../../test/support/faulty-code.ts";
+import { ManualClock } from "../../test/support/manual-clock.ts";
 import { DiskDeadError, ModelDisk } from "../../test/support/model-disk.ts";
-import { StepClock } from "../../test/support/step-clock.ts";
 import { verifying } from "../../test/support/verifying.ts";
 import { type Life, liveWal, recoveredAppends, runSteps, type Step } from "../../test/support/wal-crash.ts";
 import { usedBytes } from "../../test/support/wal-damage.ts";
@@ -17,7 +17,7 @@ vi.setConfig({ testTimeout: 120_000 });
 
 const options = { directory: "data/wal", segmentBytes: 2048 };
 /** By a clock that stands still every disk is quick. */
-const SYNCS = { "in the pool": options, inline: { ...options, clock: new StepClock(), inlineSyncMs: 1 } };
+const SYNCS = { "in the pool": options, inline: { ...options, clock: new ManualClock(), inlineSyncMs: 1 } };
 type Syncs = keyof typeof SYNCS;
 
 verifying();

@@ -1,12 +1,12 @@
 import { expect, onTestFinished, test } from "vitest";
+import { ManualClock, settle } from "../../test/support/manual-clock.ts";
 import { ModelDisk } from "../../test/support/model-disk.ts";
-import { StepClock, settle } from "../../test/support/step-clock.ts";
 import { appended, entry, TEST_METADATA } from "../../test/support/wal-model.ts";
 import { Wal } from "./index.ts";
 
 /** A log on a disk whose syncs take as long as the test says. */
 async function walWithTimedSyncs(inlineSyncMs: number) {
-  const clock = new StepClock();
+  const clock = new ManualClock();
   const disk = new ModelDisk();
   const syncs = { ms: 0.1, inline: 0, failure: undefined as Error | undefined };
   const open = disk.open.bind(disk);

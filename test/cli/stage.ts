@@ -1,39 +1,8 @@
 /** A process to run the command in, without a process. */
-import type { Clock, Timer } from "../../src/base/clock.ts";
+
 import { type Ending, type EndingSignal, type Failure, type ProcessIo, type RunningServer, runCli } from "../../src/cli/run.ts";
 import type { EtcdConfig } from "../../src/config/index.ts";
-
-export class ManualClock implements Clock {
-  #nowMs = 0;
-  readonly #timers = new Set<{ atMs: number; fn: () => void }>();
-
-  monotonicMs(): number {
-    return this.#nowMs;
-  }
-
-  wallMs(): number {
-    return Date.UTC(2026, 0, 2, 3, 4, 5, 123) + this.#nowMs;
-  }
-
-  timer(ms: number, fn: () => void): Timer {
-    const entry = { atMs: this.#nowMs + ms, fn };
-    this.#timers.add(entry);
-    return { cancel: () => void this.#timers.delete(entry) };
-  }
-
-  get pending(): number {
-    return this.#timers.size;
-  }
-
-  advance(ms: number): void {
-    this.#nowMs += ms;
-    for (const entry of [...this.#timers]) {
-      if (entry.atMs > this.#nowMs) continue;
-      this.#timers.delete(entry);
-      entry.fn();
-    }
-  }
-}
+import { ManualClock } from "../support/manual-clock.ts";
 
 function deferred<Value>(): { promise: Promise<Value>; resolve: (value: Value) => void } {
   let resolve: (value: Value) => void = () => undefined;
@@ -98,7 +67,7 @@ export interface StageOptions {
 }
 
 export function perform(words: readonly string[], options: StageOptions = {}): Stage {
-  const clock = new ManualClock();
+  const clock = new ManualClock({ wallMs: Date.UTC(2026, 0, 2, 3, 4, 5, 123) });
   const server = new StubServer();
   const started: EtcdConfig[] = [];
   const files = new Map(Object.entries(options.files ?? {}));

@@ -1,13 +1,13 @@
 /** Many people who look at the same thing cost the member one look. */
 import { expect, test } from "vitest";
 import { ResponseCache } from "../../src/server/console/response-cache.ts";
-import { StepClock, settle } from "../support/step-clock.ts";
+import { ManualClock, settle } from "../support/manual-clock.ts";
 import { refusal } from "./support.ts";
 
 const NEVER = new AbortController().signal;
 
 class Asked {
-  readonly clock = new StepClock();
+  readonly clock = new ManualClock();
   readonly #shared = new ResponseCache(this.clock);
   readonly signals: AbortSignal[] = [];
   readonly ends: ((answer: object) => void)[] = [];
@@ -60,7 +60,7 @@ test("who leaves does not end it for the others; when all have left, nobody work
 });
 
 test("a failure is not kept", async () => {
-  const shared = new ResponseCache(new StepClock());
+  const shared = new ResponseCache(new ManualClock());
   const question = { key: "what", seen: 0, freshMs: 1000, context: { caller: "" } };
   await expect(shared.get(question, 1, () => Promise.reject(new Error("failed")))).rejects.toThrow("failed");
   await settle();

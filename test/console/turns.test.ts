@@ -1,10 +1,10 @@
 /** The console's work waits for everybody else's. */
 import { expect, test } from "vitest";
 import { LowPriorityScheduler } from "../../src/server/console/scheduler.ts";
-import { StepClock, settle } from "../support/step-clock.ts";
+import { ManualClock, settle } from "../support/manual-clock.ts";
 
 test("one piece of work at a time, whoever it is for, and a pause while others have work", async () => {
-  const clock = new StepClock();
+  const clock = new ManualClock();
   const yields: (() => void)[] = [];
   const scheduler = new LowPriorityScheduler({ clock, yieldNow: () => new Promise((resolve) => yields.push(resolve)) });
   const done: string[] = [];

@@ -1,4 +1,5 @@
 /** The TCP gateway: what is passed on, which member gets it, and the command around it. */
+
 import { getServers, setServers } from "node:dns/promises";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
@@ -7,8 +8,9 @@ import { describe, expect, it } from "vitest";
 import { seededRandom } from "../../src/base/random.ts";
 import { runProxy } from "../../src/cli/proxy/tool.ts";
 import { Gateway, type GatewayTarget } from "../../src/proxy/index.ts";
-import { ManualClock, perform } from "../cli/stage.ts";
+import { perform } from "../cli/stage.ts";
 import { startDnsServer } from "../support/dns-server.ts";
+import { ManualClock } from "../support/manual-clock.ts";
 import { eventually } from "../support/waiting.ts";
 import { type LoggedLine, recordingLogger } from "../tls/support.ts";
 

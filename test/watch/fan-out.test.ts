@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { ResponseHeader, type WatchResponse } from "../../src/api/index.ts";
 import { WatchReader } from "../../src/watch/index.ts";
-import { StepClock, settle } from "../support/step-clock.ts";
+import { ManualClock, settle } from "../support/manual-clock.ts";
 import { HubHarness } from "../support/watch-harness.ts";
 
 const WATCHERS = 100;
@@ -10,7 +10,7 @@ const WATCHERS = 100;
 /** A stream with a watcher for each key, which is read as fast as it lets itself be. */
 async function watching(keys: readonly string[]) {
   const hub = new HubHarness();
-  const clock = new StepClock();
+  const clock = new ManualClock();
   const client = hub.open();
   for (const key of keys) client.create({ key });
   const reader = new WatchReader(client.stream, (revision) => ResponseHeader.create({ revision }), clock);

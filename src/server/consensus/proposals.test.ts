@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { ManualClock } from "../../../test/support/manual-clock.ts";
 import { CompactionRequest } from "../../api/index.ts";
-import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { seededRandom } from "../../base/random.ts";
 import type { ProposeConfChangeOutcome, ProposeOutcome } from "../../raft/index.ts";
@@ -11,21 +11,7 @@ import { RequestIdGenerator } from "./request-id.ts";
 const TIMEOUT_MS = 1000;
 
 function stage() {
-  let nowMs = 0;
-  let timers: { readonly dueMs: number; readonly run: () => void }[] = [];
-  const clock = {
-    monotonicMs: () => nowMs,
-    wallMs: () => 0,
-    timer: (ms: number, run: () => void) => {
-      const timer = { dueMs: nowMs + ms, run };
-      timers.push(timer);
-      return {
-        cancel: () => {
-          timers = timers.filter((one) => one !== timer);
-        },
-      };
-    },
-  } as Clock;
+  const clock = new ManualClock();
   const taken: Proposal[] = [];
   const raft = { outcome: "accepted" as ProposeOutcome | "unreachable", term: 1 };
   const proposals = new Proposals({
@@ -55,13 +41,10 @@ function stage() {
     return taken[taken.length - 1] as Proposal;
   };
   const pass = async (ms: number): Promise<void> => {
-    nowMs += ms;
-    const due = timers.filter(({ dueMs }) => dueMs <= nowMs);
-    timers = timers.filter((timer) => !due.includes(timer));
-    for (const { run } of due) run();
+    clock.stall(ms);
     await new Promise((resolve) => setImmediate(resolve));
   };
-  return { proposals, raft, proposed: taken, ends, submit, pass, timers: () => timers.length };
+  return { proposals, raft, proposed: taken, ends, submit, pass, timers: () => clock.pending };
 }
 
 test("each proposal is found by its id once, however many there are", () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { StepClock } from "../../../test/support/step-clock.ts";
+import { ManualClock } from "../../../test/support/manual-clock.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { SendBackoff } from "./send-backoff.ts";
 
@@ -7,7 +7,7 @@ const MEMBER = 1n as MemberId;
 const OTHER = 2n as MemberId;
 
 test("a member that refuses a state is offered the next one at once, then later each time, up to a minute, until one arrives", async () => {
-  const clock = new StepClock();
+  const clock = new ManualClock();
   const pauses = new SendBackoff(clock);
   let reports = 0;
   const report = (): void => {
@@ -29,7 +29,7 @@ test("a member that refuses a state is offered the next one at once, then later 
 });
 
 test("nothing is reported of an attempt that another one followed, or behind the end", () => {
-  const clock = new StepClock();
+  const clock = new ManualClock();
   const pauses = new SendBackoff(clock);
   const ignore = (): void => undefined;
   pauses.refused(MEMBER, ignore);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Clock } from "../../base/clock.ts";
+import { ManualClock } from "../../../test/support/manual-clock.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import { type FetchMembers, newestMembers, type RemoteMembers } from "./running-members.ts";
 
@@ -24,32 +24,18 @@ function asking(answers: Record<string, RemoteMembers | undefined>): { fetchFrom
   return { fetchFrom, given, stopped };
 }
 
-/** Its timers fire when `fire` is called. */
-function heldClock(): { clock: Clock; timers: Set<() => void>; fire(): void } {
-  const timers = new Set<() => void>();
-  const clock: Clock = {
-    monotonicMs: () => 0,
-    wallMs: () => 0,
-    timer: (_ms, fn) => {
-      timers.add(fn);
-      return { cancel: () => void timers.delete(fn) };
-    },
-  };
-  return { clock, timers, fire: () => timers.forEach((fn) => void fn()) };
-}
-
 const knowsFour = ({ members }: RemoteMembers): boolean => members.some(({ id }) => id === 4n);
 
 test("the newest list counts, also when an older one names who asks: it may mean an earlier life", async () => {
-  const { clock, timers } = heldClock();
+  const clock = new ManualClock();
   const { fetchFrom } = asking({ old: listAt(5, 1, 2, 4), newest: listAt(9, 1, 2, 3), nobody: undefined, older: listAt(4, 4) });
   const response = await newestMembers(["old", "newest", "nobody", "older"], { clock, timeoutMs: 1, fetchFrom, isEnough: knowsFour });
   expect(response?.appliedIndex).toBe(9);
-  expect(timers.size).toBe(0);
+  expect(clock.pending).toBe(0);
 });
 
 test("who has not answered is waited for while the newest list lacks who asks, and a little afterwards", async () => {
-  const { clock, timers, fire } = heldClock();
+  const clock = new ManualClock();
   let tell: (response: RemoteMembers) => void = () => undefined;
   const late = new Promise<RemoteMembers>((resolve) => {
     tell = resolve;
@@ -58,17 +44,17 @@ test("who has not answered is waited for while the newest list lacks who asks, a
   const fetchFrom: FetchMembers = (url, options) => (url === "late" ? late : others(url, options));
   const response = newestMembers(["old", "silent", "late"], { clock, timeoutMs: 1, fetchFrom, isEnough: knowsFour });
   await new Promise((resolve) => setImmediate(resolve));
-  expect(timers.size).toBe(0);
+  expect(clock.pending).toBe(0);
   tell(listAt(6, 1, 2, 4));
   await new Promise((resolve) => setImmediate(resolve));
-  expect(timers.size).toBe(1);
-  fire();
+  expect(clock.pending).toBe(1);
+  await clock.fire();
   expect((await response)?.appliedIndex).toBe(6);
   expect(stopped).toEqual(["silent"]);
 });
 
 test("nobody to ask, nobody who answers", async () => {
-  const { clock } = heldClock();
+  const clock = new ManualClock();
   const { fetchFrom, given } = asking({ a: undefined, b: undefined });
   expect(await newestMembers([], { clock, timeoutMs: 1, fetchFrom })).toBeUndefined();
   expect(await newestMembers(["a", "b"], { clock, timeoutMs: 1, fetchFrom })).toBeUndefined();

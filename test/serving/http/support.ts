@@ -4,7 +4,6 @@ import { once } from "node:events";
 import { type IncomingHttpHeaders, request } from "node:http";
 import { connect, createServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import type { Clock, Timer } from "../../../src/base/clock.ts";
 import { type Logger, silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { ServerMetrics } from "../../../src/metrics/metrics.ts";
@@ -209,62 +208,8 @@ export class RawClient implements AsyncDisposable {
   }
 }
 
+export { BusyClock, ManualClock } from "../../support/manual-clock.ts";
 export { eventually, settle } from "../../support/waiting.ts";
-
-/** Time moves only by {@link ManualClock.advance}. */
-export class ManualClock implements Clock {
-  #now = 1000;
-  readonly #timers = new Set<{ at: number; fn: () => void }>();
-
-  monotonicMs(): number {
-    return this.#now;
-  }
-
-  wallMs(): number {
-    return this.#now;
-  }
-
-  timer(ms: number, fn: () => void): Timer {
-    const timer = { at: this.#now + ms, fn };
-    this.#timers.add(timer);
-    return {
-      cancel: () => {
-        this.#timers.delete(timer);
-      },
-    };
-  }
-
-  /** Timers that wait. */
-  get pending(): number {
-    return this.#timers.size;
-  }
-
-  /** The process stood still for so long: what was due is late. */
-  stall(ms: number): void {
-    this.#now += ms;
-    this.advance(0);
-  }
-
-  advance(ms: number): void {
-    const end = this.#now + ms;
-    for (;;) {
-      const due = [...this.#timers].filter(({ at }) => at <= end).sort((a, b) => a.at - b.at)[0];
-      if (due === undefined) break;
-      this.#timers.delete(due);
-      this.#now = Math.max(this.#now, due.at);
-      due.fn();
-    }
-    this.#now = end;
-  }
-}
-
-/** A millisecond for each look at it: whoever works until some time has passed works for so many looks. */
-export class BusyClock extends ManualClock {
-  override monotonicMs(): number {
-    this.advance(1);
-    return super.monotonicMs();
-  }
-}
 
 /** Keeps what is logged. */
 export function recordingLogger(): Logger & { readonly lines: { level: string; message: string; fields: object }[] } {

@@ -1,6 +1,6 @@
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
-import { StepClock } from "../../../../test/support/step-clock.ts";
+import { ManualClock } from "../../../../test/support/manual-clock.ts";
 import { Output } from "./output.ts";
 import { PingAnswers } from "./ping-answers.ts";
 import { SlabPool } from "./slab-pool.ts";
@@ -11,7 +11,7 @@ const ACK = "000008060100000000";
 
 function connection() {
   const socket = new PassThrough({ encoding: "hex" });
-  const clock = new StepClock();
+  const clock = new ManualClock();
   const output = new Output(socket, new SlabPool(), () => undefined);
   const pings = new PingAnswers(output, clock);
   const ping = (payload: string): void => pings.answer(Buffer.from(payload, "hex"));
