@@ -1,0 +1,96 @@
+/** The server under measurement, and what /proc reports about it. */
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { residentBytes, type ServerKind } from "../../support/server-process.ts";
+import { sleep } from "../../support/waiting.ts";
+import { Target } from "../run/targets.ts";
+import { Connection } from "./connection.ts";
+import { range } from "./requests.ts";
+
+/** The only setting that is not a default, apart from the log level. Both servers get it. */
+const FLAGS = ["--quota-backend-bytes", String(256 * 2 ** 30)];
+const IDLE_WINDOW_MS = 500;
+const IDLE_CPU_MS = 20;
+const IDLE_DEADLINE_MS = 30_000;
+const MEMORY_SAMPLE_MS = 200;
+export const START_DEADLINE_MS = 900_000;
+
+export async function secondsOf(work: () => Promise<unknown>): Promise<number> {
+  const startMs = performance.now();
+  await work();
+  return (performance.now() - startMs) / 1000;
+}
+
+/** The methods measure the first member. */
+export class Server extends Target {
+  #connection: Connection | undefined;
+  #peakBytes = 0;
+  readonly #sampler = setInterval(() => this.#sampleMemory(), MEMORY_SAMPLE_MS);
+
+  constructor(kind: ServerKind, size: number, portBase: number) {
+    super(kind, size, portBase, FLAGS);
+  }
+
+  get url(): string {
+    return this.first.spec.clientUrl;
+  }
+
+  get connection(): Connection {
+    this.#connection ??= new Connection(this.url);
+    return this.#connection;
+  }
+
+  get #pid(): number {
+    return this.first.process?.pid ?? 0;
+  }
+
+  #sampleMemory(): void {
+    this.#peakBytes = Math.max(this.#peakBytes, residentBytes(this.#pid, "RssAnon"));
+  }
+
+  /** The most anonymous memory since the previous call, in bytes. */
+  takePeakMemory(): number {
+    this.#sampleMemory();
+    const peak = this.#peakBytes;
+    this.#peakBytes = 0;
+    return peak;
+  }
+
+  /** Bytes that the process has caused to be written to the disk. */
+  writtenBytes(): number {
+    const io = readFileSync(`/proc/${this.#pid}/io`, "latin1");
+    const field = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, "m").exec(io)?.[1]);
+    return field("write_bytes") - field("cancelled_write_bytes");
+  }
+
+  /** The allocated size of the data directory, including the WAL. */
+  diskBytes(): number {
+    // du fails if the server removes a file meanwhile, but still prints the total.
+    return Number.parseInt(execFileSync("sh", ["-c", 'du -sB1 "$0" 2>/dev/null; true', this.first.spec.dataDir], { encoding: "utf8" }), 10);
+  }
+
+  /** Waits until background work has ended, so that deferred work is charged to its cause. */
+  async idle(): Promise<void> {
+    for (let waitedMs = 0; waitedMs < IDLE_DEADLINE_MS; waitedMs += IDLE_WINDOW_MS) {
+      const before = this.processorMs();
+      await sleep(IDLE_WINDOW_MS);
+      if (this.processorMs() - before <= IDLE_CPU_MS) return;
+    }
+    console.log(`  ${this.kind.name}: still busy after ${IDLE_DEADLINE_MS / 1000} s without requests; continuing`);
+  }
+
+  /** Seconds from the start after `kill -9` to a linearizable read of `key`. The page cache stays. */
+  async crashAndRestart(key: Buffer): Promise<number> {
+    await this.kill(this.first);
+    this.#connection = undefined;
+    return secondsOf(async () => {
+      await this.start(this.first, START_DEADLINE_MS);
+      if ((await range(this.connection, { key })).length !== 1) throw new Error(`${key} is missing after the restart`);
+    });
+  }
+
+  override close(): Promise<void> {
+    clearInterval(this.#sampler);
+    return super.close();
+  }
+}
