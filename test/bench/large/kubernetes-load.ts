@@ -72,8 +72,9 @@ export class KubernetesLoad {
   readonly #registry: Registry;
   readonly #nodes: number;
   readonly #latencies = new Latencies();
+  /** The scheduled time of each outstanding write, oldest first. */
+  readonly #pending = new Map<number, number>();
   #isRunning = true;
-  #pending = 0;
   #slow = 0;
   #pages = 0;
   #failures = 0;
@@ -107,9 +108,15 @@ export class KubernetesLoad {
     }
   }
 
-  /** A lower bound, on average, of the writes that have exceeded the limit or are going to. */
+  /** The writes that have exceeded the limit, including those that are still outstanding. */
   get slowWrites(): number {
-    return this.#slow + Math.max(0, this.#pending - (this.#nodes * WRITES_PER_NODE_SECOND * P99_LIMIT_MS) / 1000);
+    const limitMs = performance.now() - P99_LIMIT_MS;
+    let slow = this.#slow;
+    for (const dueMs of this.#pending.values()) {
+      if (dueMs > limitMs) break;
+      slow += 1;
+    }
+    return slow;
   }
 
   async #write(): Promise<void> {
@@ -117,21 +124,21 @@ export class KubernetesLoad {
     let dueMs = performance.now();
     for (let n = 0; this.#isRunning; await sleep(1)) {
       for (const nowMs = performance.now(); dueMs <= nowMs; n += 1) {
-        this.#send(dueMs);
+        this.#send(n, dueMs);
         dueMs -= meanGapMs * Math.log((mix(n, this.#nodes) + 1) / 2 ** 32);
       }
     }
   }
 
-  #send(dueMs: number): void {
+  #send(number: number, dueMs: number): void {
     const done = (ms: number): void => {
-      this.#pending -= 1;
+      this.#pending.delete(number);
       this.#latencies.add(ms);
       if (ms >= P99_LIMIT_MS) this.#slow += 1;
       if (ms === Infinity) this.#failures += 1;
     };
-    this.#pending += 1;
-    if (this.#pending > PENDING_MAX) {
+    this.#pending.set(number, dueMs);
+    if (this.#pending.size > PENDING_MAX) {
       done(Infinity);
       return;
     }
@@ -157,10 +164,10 @@ export class KubernetesLoad {
   }
 
   async #drain(watchers: readonly Watcher[]): Promise<LoadResult> {
-    await within(DRAIN_MS, () => this.#pending === 0);
-    for (let n = 0; n < this.#pending; n += 1) this.#latencies.add(Infinity);
+    await within(DRAIN_MS, () => this.#pending.size === 0);
+    for (let n = 0; n < this.#pending.size; n += 1) this.#latencies.add(Infinity);
     const [p99Ms = 0] = this.#latencies.percentiles(99);
-    const result = { p99Ms, writes: this.#latencies.count, pages: this.#pages, failures: this.#failures + this.#pending };
+    const result = { p99Ms, writes: this.#latencies.count, pages: this.#pages, failures: this.#failures + this.#pending.size };
     const drainedMs = performance.now();
     const caughtUp = await within(WATCH_DRAIN_MS, () => watchers.every(({ revision }) => revision >= this.#registry.revision));
     return { ...result, watchLagMs: caughtUp ? performance.now() - drainedMs : Infinity };
