@@ -3,7 +3,7 @@ import * as api from "../../../src/api/index.ts";
 import { inFlight } from "../run/calls.ts";
 import type { Connection } from "./connection.ts";
 import { event, type KubernetesObject, kindOfWrite, mix, nodeLease, pod } from "./objects/index.ts";
-import { compact, FILLERS, prefixRange, putOp, revisionOf, scattered } from "./requests.ts";
+import { compact, encode, FILLERS, prefixRange, putOp, revisionOf, scattered } from "./requests.ts";
 
 /** Larger transactions would inflate etcd's memory, because it keeps 5,000 Raft entries. */
 const PODS_PER_TXN = 10;
@@ -97,7 +97,7 @@ export class Registry {
   }
 
   async #putAll(resource: Resource, numbers: readonly number[], objects: readonly KubernetesObject[]): Promise<void> {
-    const request = api.TxnRequest.encode(api.TxnRequest.create({ success: objects.map(putOp) }));
+    const request = encode(api.TxnRequest, api.TxnRequest.create({ success: objects.map(putOp) }));
     const revision = await this.connection.call("KV/Txn", request, revisionOf);
     for (const number of numbers) resource.written(number, revision);
     this.revision = Math.max(this.revision, revision);
@@ -132,7 +132,7 @@ export class Registry {
       success: [putOp(put)],
       failure: [api.RequestOp.create({ requestRange: api.RangeRequest.create({ key }) })],
     });
-    const { succeeded, header, responses } = await this.connection.call("KV/Txn", api.TxnRequest.encode(request), (message) =>
+    const { succeeded, header, responses } = await this.connection.call("KV/Txn", encode(api.TxnRequest, request), (message) =>
       api.TxnResponse.decode(message),
     );
     if (!succeeded) return this.#guardedPut(put, responses[0]?.responseRange?.kvs[0]?.modRevision ?? 0);

@@ -12,6 +12,15 @@ const LARGE_PRIME = 982_451_653;
 export const FILLERS = 16;
 export const PAGE = 500;
 
+const writer = new api.Writer(2 ** 18);
+
+/** Encodes without allocating. The result is valid until the next call. */
+export function encode<T extends object>(type: api.MessageType<T>, message: T): Uint8Array {
+  writer.reset();
+  type.encodeTo(writer, message);
+  return writer.view();
+}
+
 /** Every response starts with its header, which is shorter than 128 bytes. */
 export function revisionOf(response: Buffer): number {
   return api.ResponseHeader.decode(response.subarray(2, 2 + (response[1] as number))).revision;
@@ -42,7 +51,7 @@ export function noise(length: number): Buffer {
 
 export function put(connection: Connection, number: number, valueBytes: number): Promise<number> {
   const request = api.PutRequest.create({ key: keyOf(number), value: noise(valueBytes) });
-  return connection.call("KV/Put", api.PutRequest.encode(request), revisionOf);
+  return connection.call("KV/Put", encode(api.PutRequest, request), revisionOf);
 }
 
 export function putOp(put: Partial<api.PutRequest>): api.RequestOp {
@@ -58,7 +67,7 @@ export interface Page {
 }
 
 export function range(connection: Connection, request: Partial<api.RangeRequest>): Promise<Page> {
-  return connection.call("KV/Range", api.RangeRequest.encode(api.RangeRequest.create(request)), (message) => {
+  return connection.call("KV/Range", encode(api.RangeRequest, api.RangeRequest.create(request)), (message) => {
     const { header, kvs, more, count } = api.RangeResponse.decode(message);
     const last = kvs.at(-1);
     const next = more && last !== undefined ? Buffer.concat([last.key, Buffer.of(0)]) : undefined;
