@@ -67,7 +67,7 @@ export class Connection implements Disposable {
     this.#frame(WINDOW_UPDATE, 0, 0, uint32(WINDOW - DEFAULT_WINDOW));
   }
 
-  /** Resolves to what `read` returns for the last message. A message is valid only inside `read`. */
+  /** Resolves to what `read` returns for the last message, which is valid only inside `read`. */
   call<T>(method: string, request: Uint8Array, read: (message: Buffer) => T): Promise<T> {
     return new Promise((resolve, reject) => {
       let last: { value: T } | undefined;

@@ -79,7 +79,7 @@ export class Server extends Target {
     console.log(`  ${this.kind.name}: still busy after ${IDLE_DEADLINE_MS / 1000} s without requests; continuing`);
   }
 
-  /** Seconds from the start after `kill -9` to a linearizable read of `key`. The page cache stays. */
+  /** Seconds from the start after `kill -9` to a linearizable read, with a warm page cache. */
   async crashAndRestart(key: Buffer): Promise<number> {
     await this.kill(this.first);
     this.#connection = undefined;
