@@ -83,6 +83,14 @@ test("that is damaged", async () => {
   ).toContain("the log has lost entries");
 });
 
+test("whose last record is damaged, which shows only while the store is written", async () => {
+  const damage = (dataDir: string): Promise<void> =>
+    alterDatabase(join(dataDir, DATABASE), (bucket, pairs) => {
+      if (bucket === "key") pairs.set([...pairs.keys()].at(-1) ?? "", "no key-value");
+    });
+  expect(await rejectionOf(damage)).toContain("its database is damaged");
+});
+
 test("of one of several members: never advises a restore, although --initial-cluster names only this one", async () => {
   const members = [member(1), member(2)];
   const damaged = await syntheticDirectory({ snapshot: members, bucket: members });
