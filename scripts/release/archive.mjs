@@ -1,4 +1,4 @@
-/** The archive for systems without Debian's packages: unpacked below /usr/local, it is installed. */
+/** Builds the tar archive for systems without Debian packages. It unpacks into /usr/local. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../lib/setup.mjs";

@@ -1,6 +1,7 @@
 /**
- * Run by the runtime that the executable has inside: gives what V8 compiles of a program, with the functions that begin at the given places. Without these V8 would compile them while the
- * program starts; with all there are, reading them would take as long.
+ * Runs in the executable's Node, and writes V8's code cache for a program. The cache includes only
+ * the functions at the given offsets. Without them V8 would compile during startup, and a cache of
+ * all functions would take as long to read.
  */
 const { readFileSync, writeFileSync } = require("node:fs");
 const { Session } = require("node:inspector");

@@ -1,4 +1,7 @@
-/** The Debian package: an `ar` archive of two tars, written here, so that it needs no Debian and has the same bytes each time. */
+/**
+ * Builds the Debian package, an `ar` archive of two tar files. It uses no Debian tools, and the
+ * result is reproducible.
+ */
 import { createHash } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Changes to a program file of Linux (ELF, 64 bits, little-endian, as x64 and arm64 both have). */
+/** Edits Linux executables: 64-bit little-endian ELF, as on x64 and arm64. */
 
 const SEGMENT_BYTES = 56;
 const LOADED = 1;

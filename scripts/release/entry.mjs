@@ -1,6 +1,8 @@
 /**
- * The first instructions of the executable. They ask the system for files in memory (`memfd_create`), into which `src/cli/executable/addons.ts` puts native code, because the
- * system loads that from files only and Node has no call that makes one. Then they go on to Node's own first instruction, with all registers that it reads as they were.
+ * The executable's first machine instructions. They create in-memory files (`memfd_create`) for the
+ * native addons, which `src/cli/executable/addons.ts` fills. The system loads native code only from
+ * files, and Node cannot create such a file. They then restore the registers and jump to Node's
+ * entry point.
  */
 
 /** One for each addon. */

@@ -1,4 +1,4 @@
-/** Makes the executable: Node with the programs, their native code and the files of an installation inside. */
+/** Builds the single executable: Node with the programs, native addons and package files. */
 import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";

@@ -1,6 +1,6 @@
 /**
- * The container image: the executable, the libraries that it links to, certificates, and nothing that could run anything else. One tar is both an OCI layout and what `docker load`
- * takes: the two differ in one file.
+ * Builds the container image. It holds the executable, its shared libraries and CA certificates,
+ * and no shell. The tar file is both an OCI layout and valid input for `docker load`.
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";

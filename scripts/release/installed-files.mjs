@@ -1,4 +1,4 @@
-/** What an installation has besides its settings, for the package and the archive alike. */
+/** The files that both the Debian package and the archive install, except configuration. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

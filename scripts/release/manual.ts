@@ -1,4 +1,7 @@
-/** Man pages and completions of the three programs, as JSON on stdout: from the table of settings and from the tools' commands, so that they say what the programs say. */
+/**
+ * Prints the man pages and shell completions of the three programs as JSON. They are generated from
+ * the settings table and the command definitions, so they match `--help`.
+ */
 import type { Command, Tool } from "../../src/cli/cobra/command.ts";
 import { localFlags, nameOf } from "../../src/cli/cobra/command-info.ts";
 import { completionScript } from "../../src/cli/cobra/completion.ts";

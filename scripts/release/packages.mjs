@@ -1,4 +1,7 @@
-/** Packages of npm's registry that are taken apart, not installed: each is of one version, known by its sum, and kept for the next time. */
+/**
+ * Downloads and unpacks npm packages without installing them. Each is pinned by version and
+ * checksum, and cached.
+ */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";

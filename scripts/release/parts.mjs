@@ -1,4 +1,7 @@
-/** What a release consists of, with its licences, as an SPDX document: of packages that are in the executable, and of libraries in the image. */
+/**
+ * Writes the release's SPDX bill of materials, with licenses: the packages in the executable and
+ * the libraries in the image.
+ */
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";

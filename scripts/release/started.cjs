@@ -1,6 +1,6 @@
 /**
- * Run by the runtime that the executable has inside: starts a program, and writes where those of its functions begin that this took. The clock stands still and no timer comes, so
- * that they are the same each time, on however slow a machine.
+ * Runs in the executable's Node. Starts a program, and writes the offsets of the functions that
+ * startup calls. The clock is frozen and timers never fire, so the result is reproducible.
  */
 const { readFileSync, writeFileSync } = require("node:fs");
 const { request } = require("node:http");

@@ -1,4 +1,4 @@
-/** Archives whose bytes depend on nothing but their contents: names in order, owners by number, one time for all. */
+/** Writes reproducible tar archives: sorted names, numeric owners and a fixed timestamp. */
 import { gzipSync } from "node:zlib";
 
 const BLOCK_BYTES = 512;
