@@ -88,7 +88,9 @@ function allObjects(namespace: protobuf.NamespaceBase): protobuf.ReflectionObjec
   return namespace.nestedArray.flatMap((object) => [object, ...(object instanceof protobuf.Namespace ? allObjects(object) : [])]);
 }
 
-/** Messages that can contain themselves, directly or through others: only these need a depth check. */
+/**
+ * Messages that can contain themselves, directly or through others: only these need a depth check.
+ */
 function findRecursive(messages: protobuf.Type[]): Set<protobuf.Type> {
   const children = (type: protobuf.Type) =>
     type.fieldsArray.map((field) => field.resolvedType).filter((child) => child instanceof protobuf.Type);
@@ -116,7 +118,9 @@ function tsName(type: protobuf.ReflectionObject): string {
   return RENAMED[fullName(type)] ?? type.name;
 }
 
-/** `create_revision` → createRevision, `ID` → id, `grantedTTL` → grantedTtl, `peerURLs` → peerUrls. */
+/**
+ * `create_revision` → createRevision, `ID` → id, `grantedTTL` → grantedTtl, `peerURLs` → peerUrls.
+ */
 export function propertyName(protoName: string): string {
   const words = protoName.replace(/URLs/g, "Urls").replace(/ID/g, "Id").replace(/TTL/g, "Ttl");
   const camel = words.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
@@ -642,7 +646,9 @@ function emitIndex(units: Unit[]): string {
 
 // ---- command line ----
 
-/** Files whose committed text differs from the generated one, and files that should not be there. */
+/**
+ * Files whose committed text differs from the generated one, and files that should not be there.
+ */
 export function staleFiles(): string[] {
   const output = generate();
   const present = new Set(readdirSync(OUT_DIR));

@@ -1,7 +1,7 @@
 /**
  * Generates the reference pages from the tables in the source: `npm run gen`. Each page keeps its
- * written introduction, and everything after MARKER is replaced. test/docs/reference.test.ts fails when a
- * page is stale.
+ * written introduction, and everything after MARKER is replaced. test/docs/reference.test.ts fails
+ * when a page is stale.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";

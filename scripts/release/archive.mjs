@@ -7,7 +7,8 @@ import { compressed, tarOf } from "./tar.mjs";
 
 /**
  * Writes `holdfast-VERSION-linux-MACHINE.tar.gz` into `directory`, and returns its path.
- * @param {{ executable: string, machine: "x64" | "arm64", directory: string, version?: string }} options
+ * @param {{ executable: string, machine: "x64" | "arm64", directory: string, version?: string }}
+ * options
  */
 export function makeArchive({ executable, machine, directory, version = VERSION }) {
   const program = readFileSync(executable);

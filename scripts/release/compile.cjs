@@ -11,7 +11,8 @@ const { Script } = require("node:vm");
 const [, , source, filename, output, begunFile] = process.argv;
 const text = readFileSync(source, "latin1");
 const script = new Script(text, { filename });
-// The debugger knows a script that has run; this gives the program as a function, and does not call it.
+// The debugger knows a script that has run; this gives the program as a function, and does not call
+// it.
 script.runInThisContext();
 
 const session = new Session();
@@ -33,7 +34,8 @@ function placeOf(offset) {
 // Else V8 throws away what has not run for a while.
 setFlagsFromString("--no-flush-bytecode");
 for (const begin of JSON.parse(readFileSync(begunFile, "utf8"))) {
-  // To tell where one could stop, the debugger has V8 compile the functions that lie there. Its own begin with their parameters.
+  // To tell where one could stop, the debugger has V8 compile the functions that lie there. Its own
+  // begin with their parameters.
   const start = placeOf(begin);
   const end = placeOf(Math.min(text.length, text.indexOf("(", begin) + 2));
   session.post("Debugger.getPossibleBreakpoints", { start, end }, (error) => {

@@ -15,8 +15,10 @@ const MACHINES = { x64: "amd64", arm64: "arm64" };
 const LIBRARIES = { "libstdc++.so.6": "libstdc++6 (>= 8)", "libgcc_s.so.1": "libgcc-s1 | libgcc1", "libatomic.so.1": "libatomic1" };
 
 /**
- * Writes `holdfast_VERSION_MACHINE.deb` into `directory`, and returns its path. `executable`: path of the one file; `machine`: "x64" or "arm64".
- * @param {{ executable: string, machine: "x64" | "arm64", directory: string, version?: string }} options
+ * Writes `holdfast_VERSION_MACHINE.deb` into `directory`, and returns its path. `executable`: path
+ * of the one file; `machine`: "x64" or "arm64".
+ * @param {{ executable: string, machine: "x64" | "arm64", directory: string, version?: string }}
+ * options
  */
 export function makeDebianPackage({ executable, machine, directory, version = VERSION }) {
   const program = readFileSync(executable);

@@ -26,7 +26,9 @@ function segmentsOf(file) {
   return segments.filter(({ type }) => type === LOADED).sort((a, b) => a.offset - b.offset);
 }
 
-/** Without what only debuggers read, which lies behind everything that is loaded: a sixth of Node. */
+/**
+ * Without what only debuggers read, which lies behind everything that is loaded: a sixth of Node.
+ */
 export function withoutSymbols(file) {
   const end = Math.max(...segmentsOf(file).map(({ offset, bytes }) => offset + bytes));
   const rest = Buffer.from(file.subarray(0, end));
@@ -37,8 +39,9 @@ export function withoutSymbols(file) {
 }
 
 /**
- * Puts instructions in front of a program's own first ones: into the unused rest of the last page of a segment that is executable, which the system loads with it.
- * `instructionsFor(distance)` makes them, given how far behind their beginning the program's own entry lies.
+ * Puts instructions in front of a program's own first ones: into the unused rest of the last page
+ * of a segment that is executable, which the system loads with it. `instructionsFor(distance)`
+ * makes them, given how far behind their beginning the program's own entry lies.
  */
 export function prependEntry(file, instructionsFor) {
   const entry = Number(file.readBigUInt64LE(ENTRY));
@@ -53,7 +56,8 @@ export function prependEntry(file, instructionsFor) {
     const place = address + at - offset;
     instructionsFor(entry - place).copy(file, at);
     file.writeBigUInt64LE(BigInt(place), ENTRY);
-    // Part of the segment from now on, in the file and in memory, so that nobody else takes the place.
+    // Part of the segment from now on, in the file and in memory, so that nobody else takes the
+    // place.
     for (const size of [32, 40]) file.writeBigUInt64LE(BigInt(at + length - offset), header + size);
     return;
   }

@@ -16,7 +16,10 @@ const KOFFI = "3.3.4";
 /** Node's own mark of the place that tells it that a program is inside. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
 
-/** In megabytes: a start fits into the young generation, which grows to that under load anyway, so that nothing is collected meanwhile. */
+/**
+ * In megabytes: a start fits into the young generation, which grows to that under load anyway, so
+ * that nothing is collected meanwhile.
+ */
 const FLAGS = ["--min-semi-space-size=8"];
 
 const STARTS_MAX = 9;
@@ -25,7 +28,10 @@ const PROGRAMS = { server: "src/cli/etcd.ts", etcdctl: "src/cli/etcdctl.ts", etc
 /** Of threads, which compile what they need by themselves. */
 const THREAD_PROGRAMS = { clients: "src/embed/thread/serve-clients.ts" };
 
-/** Gives the folders of the packages that are inside. @param arch Node's name of the machine, `x64` or `arm64`. @param release `{ version, commit }` */
+/**
+ * Gives the folders of the packages that are inside. @param arch Node's name of the machine, `x64`
+ * or `arm64`. @param release `{ version, commit }`
+ */
 export async function makeExecutable({ arch, release, output }) {
   mkdirSync(join(ROOT, ".build"), { recursive: true });
   const work = mkdtempSync(join(ROOT, ".build/executable-"));
@@ -103,7 +109,9 @@ function installedFiles(work, { version, commit }) {
   };
 }
 
-/** Gives the path of what V8 has compiled of a program. The seed is for the same bytes each time. */
+/**
+ * Gives the path of what V8 has compiled of a program. The seed is for the same bytes each time.
+ */
 function compiled(work, node, name, assets) {
   const source = assets[`programs/${name}.js`];
   const output = join(work, `${name}.compiled`);
@@ -112,7 +120,10 @@ function compiled(work, node, name, assets) {
   return output;
 }
 
-/** Where the functions begin that a start takes, as two starts agree: one may have met something rare. */
+/**
+ * Where the functions begin that a start takes, as two starts agree: one may have met something
+ * rare.
+ */
 function startedFunctions(work, node, name, assets) {
   const output = join(work, "started.json");
   const list = written(work, "assets.json", JSON.stringify(assets));

@@ -7,7 +7,10 @@ import { compressed } from "./tar.mjs";
 
 export const VERSION = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version;
 
-/** By path, for `tarOf`. `program`: bytes of the one file; the others: where programs, units, shared files and zsh's completions go. */
+/**
+ * By path, for `tarOf`. `program`: bytes of the one file; the others: where programs, units, shared
+ * files and zsh's completions go.
+ */
 export function installedFiles({ program, bin, lib, share, zsh }) {
   // Made from the tables of settings and commands, which are TypeScript.
   const made = execFileSync(process.execPath, ["--import", "tsx", join(ROOT, "scripts/release/manual.ts"), VERSION], {

@@ -75,7 +75,9 @@ function npmPart(folder) {
   return { name, version, license: license ?? "NOASSERTION", from: "npm" };
 }
 
-/** As the package manager knows them; on other systems than Debian's by the names of their files. */
+/**
+ * As the package manager knows them; on other systems than Debian's by the names of their files.
+ */
 function debianParts(libraries) {
   return libraries.map((path) => {
     for (const candidate of [path, realpathSync(path)]) {

@@ -6,7 +6,8 @@ const BLOCK_BYTES = 512;
 export const TIME = 1_577_836_800;
 
 /**
- * `files`: by path without a leading slash, `{ bytes | text, mode, owner }` or `{ link }`. Directories are made for them; a path that ends with a slash is one, too.
+ * `files`: by path without a leading slash, `{ bytes | text, mode, owner }` or `{ link }`.
+ * Directories are made for them; a path that ends with a slash is one, too.
  * @returns {Buffer}
  */
 export function tarOf(files, { prefix = "" } = {}) {

@@ -4,7 +4,8 @@
  *
  * "The paper" is "In Search of an Understandable Consensus Algorithm". "The thesis" is "Consensus:
  * Bridging Theory and Practice". Where both leave a choice, we follow etcd/raft. ADRs 4 and 9 to 12
- * list the departures. References such as BR7 or I3 are rows of docs/internals/failure-catalogue.md.
+ * list the departures. References such as BR7 or I3 are rows of
+ * docs/internals/failure-catalogue.md.
  *
  * This class is synchronous and deterministic. Its inputs are ticks, messages, proposals and two
  * notifications: entries are durable, and entries are applied. Its outputs accumulate until
@@ -410,8 +411,8 @@ export class Raft {
    * Leader: member `id` has lost its log. The leader discards everything that the member has
    * acknowledged and appends an entry, the fence, whose data is `fence`. The member counts in no
    * quorum until the other voters have committed the fence. From then on, no candidate can win with
-   * a vote that the member granted before the loss (docs/internals/adr/0004-healing.md). The member gets a
-   * snapshot that includes the fence.
+   * a vote that the member granted before the loss (docs/internals/adr/0004-healing.md). The member
+   * gets a snapshot that includes the fence.
    */
   resetProgress(id: MemberId, fence: Uint8Array): ResetOutcome {
     if (this.role !== "leader" || this.#resigning) return "not-leader";

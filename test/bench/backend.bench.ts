@@ -1,7 +1,7 @@
 /**
- * What the backends do per second: batches of 1 to 1000 rows, single and many reads, walks over everything. Rows of about 300 bytes, with
- * a link at the end of each batch as the server writes them.
- * Run: npm run bench -- backend [rows] [directory]
+ * What the backends do per second: batches of 1 to 1000 rows, single and many reads, walks over
+ * everything. Rows of about 300 bytes, with a link at the end of each batch as the server writes
+ * them. Run: npm run bench -- backend [rows] [directory]
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";

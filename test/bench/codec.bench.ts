@@ -1,7 +1,7 @@
 /**
- * What messages cost: our generated codecs beside protobufjs (whose reflection compiles the same functions as its static code), and the
- * JSON mapping beside the bare JSON.parse. Nanoseconds per operation, the best of several rounds.
- * Run: npm run bench -- codec
+ * What messages cost: our generated codecs beside protobufjs (whose reflection compiles the same
+ * functions as its static code), and the JSON mapping beside the bare JSON.parse. Nanoseconds per
+ * operation, the best of several rounds. Run: npm run bench -- codec
  */
 import {
   KeyValue,

@@ -1,10 +1,13 @@
 /**
- * What open gRPC streams cost: many connections with several watch streams each, opened, used once, closed, and all of that again.
+ * What open gRPC streams cost: many connections with several watch streams each, opened, used once,
+ * closed, and all of that again.
  *
- *   npm run bench -- streams [--against /path/to/etcd] [--connections N] [--streams N] [--rounds N] [--port P]
+ *   npm run bench -- streams [--against /path/to/etcd] [--connections N] [--streams N] [--rounds N]
+ * [--port P]
  *
- * Prints resident memory per stream. Fails when the server still counts a watcher or stream after the close, when an event is lost, or when memory after the
- * close grows from round to round. Closes with `N passed, N failed`.
+ * Prints resident memory per stream. Fails when the server still counts a watcher or stream after
+ * the close, when an event is lost, or when memory after the close grows from round to round.
+ * Closes with `N passed, N failed`.
  */
 import { request } from "node:http";
 import { parseArgs } from "node:util";
@@ -30,7 +33,10 @@ const ROUNDS = Number(options.rounds);
 /** Connections that are made at the same time. */
 const AT_ONCE = 50;
 const SETTLE_MS = 3000;
-/** Memory after the last close may exceed that after the second by this much: collectors do not give back everything at once. */
+/**
+ * Memory after the last close may exceed that after the second by this much: collectors do not give
+ * back everything at once.
+ */
 const GROWTH_MAX = 1.1;
 const MIB = 1024 * 1024;
 

@@ -1,9 +1,12 @@
 /**
- * gRPC: calls per second and processor time per call, with 100 and 1000 calls under way over a few connections. The client is a bare one, so that it costs little
- * beside the server; it runs in this process, each server in a process of its own.
- * - `stub`: the skin and its transport over services that answer from nothing; `stub-node`: the same over node:http2.
- * - `holdfast`: a whole member. - `etcd`: the real one, if HOLDFAST_ORACLE_ETCD names it.
- * Run: npm run bench -- http2 [seconds] [server,...] ; with SERVER_ARGS="--cpu-prof --cpu-prof-dir=..." to profile the server.
+ * gRPC: calls per second and processor time per call, with 100 and 1000 calls under way over a few
+ * connections. The client is a bare one, so that it costs little beside the server; it runs in this
+ * process, each server in a process of its own.
+ * - `stub`: the skin and its transport over services that answer from nothing; `stub-node`: the
+ *   same over node:http2.
+ * - `holdfast`: a whole member. - `etcd`: the real one, if HOLDFAST_ORACLE_ETCD names it. Run: npm
+ *   run bench -- http2 [seconds] [server,...] ; with SERVER_ARGS="--cpu-prof --cpu-prof-dir=..." to
+ *   profile the server.
  */
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -130,7 +133,10 @@ function cpuSeconds(pid: number): number {
 // -- client --------------------------------------------------------------------------------------------------------------------------------
 
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-/** Fields of every request, put into the server's table by the first one and named by their place in it afterwards, as real clients do. */
+/**
+ * Fields of every request, put into the server's table by the first one and named by their place in
+ * it afterwards, as real clients do.
+ */
 const TABLE_FIELDS = ["content-type", "te", ":path", ":authority"];
 
 function indexedBlock(path: string): { first: Buffer; later: Buffer } {

@@ -1,6 +1,7 @@
 /**
- * What the peer transport carries between two members of one process over loopback sockets, and what a state snapshot costs from store to
- * store. Both ends share one thread, so a member of its own does better. Run with `npm run bench -- peer`; one line per case.
+ * What the peer transport carries between two members of one process over loopback sockets, and
+ * what a state snapshot costs from store to store. Both ends share one thread, so a member of its
+ * own does better. Run with `npm run bench -- peer`; one line per case.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -20,7 +21,10 @@ function line(what: string, text: string): void {
   process.stdout.write(`${what.padEnd(58)} ${text}\n`);
 }
 
-/** What a case took; processor time (all threads, kernel included) says more than the clock on a busy machine. */
+/**
+ * What a case took; processor time (all threads, kernel included) says more than the clock on a
+ * busy machine.
+ */
 function meter(): { rate(count: number): number; cpuMicros(): number } {
   const startedMs = performance.now();
   const cpu = process.cpuUsage();

@@ -1,4 +1,7 @@
-/** Negative controls (docs/internals/failure-catalogue.md: E7): a good history passes, and each kind of lie is flagged by the rule that is meant for it. */
+/**
+ * Negative controls (docs/internals/failure-catalogue.md: E7): a good history passes, and each kind
+ * of lie is flagged by the rule that is meant for it.
+ */
 import { describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { seededRandom } from "../../src/base/random.ts";
@@ -16,7 +19,10 @@ interface Story {
   revision: number;
 }
 
-/** A perfect server under four clients; operation `n` takes effect at time 10 n and takes up to 30 before and after. */
+/**
+ * A perfect server under four clients; operation `n` takes effect at time 10 n and takes up to 30
+ * before and after.
+ */
 function story(count = 600): Story {
   const random = seededRandom(7);
   const model = new MvccModel();
@@ -279,7 +285,8 @@ describe("the checker of histories", () => {
     told.operations = told.operations.filter(
       (one) => one === past || !isRead(one, (other) => other.revision > 0 && other.revision < revision),
     );
-    // To read at exactly the compacted revision is allowed, and shows everything that was newest then.
+    // To read at exactly the compacted revision is allowed, and shows everything that was newest
+    // then.
     expect(rules(told)).toEqual([]);
     past.exchange.response?.kvs.shift();
     expect(rules(told)).toEqual(["K9-historic"]);

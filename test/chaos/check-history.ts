@@ -1,6 +1,8 @@
 /**
- * Checks a recorded history of the key-value API (failure catalogue, promises K1 to K12, method E1). The server publishes its order by its revisions, so no search
- * is needed: operations are sorted by revision, replayed through the naive model, and every answer and every event must be the model's.
+ * Checks a recorded history of the key-value API (failure catalogue, promises K1 to K12, method
+ * E1). The server publishes its order by its revisions, so no search is needed: operations are
+ * sorted by revision, replayed through the naive model, and every answer and every event must be
+ * the model's.
  */
 import * as api from "../../src/api/index.ts";
 import { keyStringOf } from "../../src/base/bytes/bytes.ts";
@@ -26,7 +28,9 @@ export interface HistoryViolation {
 
 export interface HistoryInput {
   readonly operations: readonly Operation[];
-  /** All events from revision 2 on, of a member that has everything; those of one revision together. */
+  /**
+   * All events from revision 2 on, of a member that has everything; those of one revision together.
+   */
   readonly events: readonly api.Event[];
   /** The revision up to which the events are complete. */
   readonly revision: number;
@@ -76,7 +80,9 @@ class HistoryChecker {
     const owners = this.#findOwners();
     const reads = this.#readsByRevision();
     let latestCall = { at: Number.NEGATIVE_INFINITY, name: "" };
-    /** Whoever comes later in the order may not have returned before somebody earlier was called. */
+    /**
+     * Whoever comes later in the order may not have returned before somebody earlier was called.
+     */
     const place = (operation: Operation): void => {
       if (operation.ret < latestCall.at)
         this.#report("K3-real-time", `${describe(operation)} returned before the call of ${latestCall.name}, which precedes it`);
@@ -153,7 +159,10 @@ class HistoryChecker {
     return owners;
   }
 
-  /** All acknowledged operations without an effect of their own, by the revision that they saw, in the order of their calls. */
+  /**
+   * All acknowledged operations without an effect of their own, by the revision that they saw, in
+   * the order of their calls.
+   */
   #readsByRevision(): Map<number, Operation[]> {
     const reads = new Map<number, Operation[]>();
     for (const operation of this.#input.operations) {

@@ -1,4 +1,7 @@
-/** What clients asked and what came of it, with the times of one monotonic clock: everything that is needed to judge a run afterwards. */
+/**
+ * What clients asked and what came of it, with the times of one monotonic clock: everything that is
+ * needed to judge a run afterwards.
+ */
 import type * as api from "../../src/api/index.ts";
 
 /** A request and, if it was answered, the answer. */
@@ -10,8 +13,9 @@ export type Exchange =
   | { readonly kind: "compact"; readonly request: api.CompactionRequest; response?: api.CompactionResponse };
 
 /**
- * "yes": acknowledged. "no": refused before it was proposed, so it never takes effect. "unknown": timed out, connection broken, leader changed: it takes effect at
- * most once, at any time after its call, or never.
+ * "yes": acknowledged. "no": refused before it was proposed, so it never takes effect. "unknown":
+ * timed out, connection broken, leader changed: it takes effect at most once, at any time after its
+ * call, or never.
  */
 export type Outcome = "yes" | "no" | "unknown";
 

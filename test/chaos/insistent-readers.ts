@@ -1,6 +1,8 @@
 /**
- * Linearizable reads of one member, each by a client of its own, again and again whatever becomes of the earlier ones. A member that is cut off or stands still gets them
- * all the time: who still believes that it leads would answer with what is old, while the members of a workload are stuck in writes.
+ * Linearizable reads of one member, each by a client of its own, again and again whatever becomes
+ * of the earlier ones. A member that is cut off or stands still gets them all the time: who still
+ * believes that it leads would answer with what is old, while the members of a workload are stuck
+ * in writes.
  */
 import * as api from "../../src/api/index.ts";
 import type { Member } from "../support/process-cluster.ts";

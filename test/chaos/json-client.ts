@@ -1,4 +1,7 @@
-/** A client of the JSON API which records what it asks, and never asks twice: an unknown outcome stays unknown. */
+/**
+ * A client of the JSON API which records what it asks, and never asks twice: an unknown outcome
+ * stays unknown.
+ */
 import type { IncomingMessage } from "node:http";
 import * as api from "../../src/api/index.ts";
 import type { Endpoint } from "../support/process-cluster.ts";
@@ -54,11 +57,17 @@ export class HttpCaller {
   }
 }
 
-/** Refusals that are certain: they come before anything is proposed, or from applying the request without an effect. */
+/**
+ * Refusals that are certain: they come before anything is proposed, or from applying the request
+ * without an effect.
+ */
 const CERTAIN_CODES = new Set([3, 5, 9, 11]);
 const CERTAIN_TEXTS = ["too many requests", "raft proposal dropped", "corrupt cluster"];
 
-/** What an error answer says about the request. Running out of space is no refusal for certain: the write may be applied all the same. */
+/**
+ * What an error answer says about the request. Running out of space is no refusal for certain: the
+ * write may be applied all the same.
+ */
 export function outcomeOfError(text: string): { outcome: Outcome; why: string } {
   let error: { code?: number; message?: string };
   try {

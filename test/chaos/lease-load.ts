@@ -1,6 +1,7 @@
 /**
- * Clients that hold leases with a key each, renew them for a while and then stop; and the judgement (failure catalogue, promises L2, L3, L6, method E5): no key goes
- * before its time, none stays for good, no renewal is acknowledged after the end was seen.
+ * Clients that hold leases with a key each, renew them for a while and then stop; and the judgement
+ * (failure catalogue, promises L2, L3, L6, method E5): no key goes before its time, none stays for
+ * good, no renewal is acknowledged after the end was seen.
  */
 import * as api from "../../src/api/index.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
@@ -36,7 +37,10 @@ export interface Held {
 const CALL_MS = 5000;
 /** Of two clocks in one second. */
 const DRIFT = 0.001;
-/** Between "the lease is over" in the server and "the deletion was seen" there is only delay, but a timer may fire a millisecond early. */
+/**
+ * Between "the lease is over" in the server and "the deletion was seen" there is only delay, but a
+ * timer may fire a millisecond early.
+ */
 const EARLY_MS = 2;
 /** Numbers of clients that are not the workload's. */
 const FIRST_CLIENT = 1000;
@@ -135,7 +139,9 @@ export class LeaseLoad {
   }
 }
 
-/** `deletedAt`: when the end of a key was first seen by anybody; what is not in it is still there. */
+/**
+ * `deletedAt`: when the end of a key was first seen by anybody; what is not in it is still there.
+ */
 export function judgeLeases(all: readonly Held[], deletedAt: ReadonlyMap<string, number>): string[] {
   const found: string[] = [];
   for (const { key, ttlMs, renewals, attached } of all) {

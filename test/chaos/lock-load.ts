@@ -1,4 +1,7 @@
-/** A lock that changes hands, by the client's own recipe, among holders that each have a client to all members. Nobody may get it while another holds it. */
+/**
+ * A lock that changes hands, by the client's own recipe, among holders that each have a client to
+ * all members. Nobody may get it while another holds it.
+ */
 import { type LockContext, openSession } from "../../src/client/concurrency/index.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient, op } from "../../src/client/index.ts";

@@ -1,6 +1,7 @@
 /**
- * `npm run chaos`: scenarios with real processes, each with its verdict; the last line is `N passed, N failed`. A failed scenario keeps its directory (data and
- * logs of all members) and says the seed that makes the same requests and faults again.
+ * `npm run chaos`: scenarios with real processes, each with its verdict; the last line is `N
+ * passed, N failed`. A failed scenario keeps its directory (data and logs of all members) and says
+ * the seed that makes the same requests and faults again.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -38,7 +39,10 @@ const SCENARIOS: readonly Scenario[] = [
   ...THROUGHPUT_SCENARIOS,
 ];
 
-/** The bounded selection takes about two and a half minutes on two free processors. On a busy machine it does less after the first time, and ends after the second. */
+/**
+ * The bounded selection takes about two and a half minutes on two free processors. On a busy
+ * machine it does less after the first time, and ends after the second.
+ */
 const HURRY_AFTER_MS = 90_000;
 const QUICK_RUN_MS_MAX = 210_000;
 

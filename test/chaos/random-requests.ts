@@ -1,6 +1,7 @@
 /**
- * Random requests to all members at once, in batches, and the judgement: whoever was asked, each answer is that of a naive model which executes the same in the order of the
- * revisions. Between two batches, when nothing else happens, all members must give equal answers and hashes.
+ * Random requests to all members at once, in batches, and the judgement: whoever was asked, each
+ * answer is that of a naive model which executes the same in the order of the revisions. Between
+ * two batches, when nothing else happens, all members must give equal answers and hashes.
  */
 import * as api from "../../src/api/index.ts";
 import { EtcdError } from "../../src/base/errors.ts";

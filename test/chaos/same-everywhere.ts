@@ -20,7 +20,10 @@ export interface MemberEvents {
   readonly events: readonly api.Event[];
 }
 
-/** What the members' watches say together, up to `revision`; where two speak of the same revision, they must say the same. */
+/**
+ * What the members' watches say together, up to `revision`; where two speak of the same revision,
+ * they must say the same.
+ */
 export function mergeEvents(all: readonly MemberEvents[], revision: number, violations: string[]): api.Event[] {
   const textAt = new Map<number, string>();
   const eventsAt = new Map<number, api.Event[]>();

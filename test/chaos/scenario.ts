@@ -87,14 +87,18 @@ export class Stage {
     options: Partial<Pick<ProcessClusterOptions, "kind" | "flags" | "proxies" | "secure" | "dataDirectories" | "portBase">> = {},
   ): ProcessCluster {
     const directory = join(this.directory, `cluster-${this.#clusters.length + 1}`);
-    // No two clusters may take each other's members for their own, whatever is left of earlier runs.
+    // No two clusters may take each other's members for their own, whatever is left of earlier
+    // runs.
     const token = `chaos-${process.pid}-${this.seed}-${this.#clusters.length}`;
     const cluster = new ProcessCluster({ kind: this.kind, size, portBase: this.portBase, token, ...options, directory });
     this.#clusters.push(cluster);
     return cluster;
   }
 
-  /** For every other seed: what holds without TLS must hold with it, and there is no time to try both each time. */
+  /**
+   * For every other seed: what holds without TLS must hold with it, and there is no time to try
+   * both each time.
+   */
   sometimesSecure(): boolean {
     const secure = this.seed % 2 === 1;
     if (secure) this.note("over TLS");
@@ -114,7 +118,10 @@ export class Stage {
     return load;
   }
 
-  /** Judges a time: on a machine that is busy with other things it is only noted. @throws ScenarioFailure */
+  /**
+   * Judges a time: on a machine that is busy with other things it is only noted. @throws
+   * ScenarioFailure
+   */
   requireWithin(what: string, ms: number, limitMs: number): void {
     const perProcessor = (loadavg()[0] ?? 0) / availableParallelism();
     if (ms <= limitMs) return;

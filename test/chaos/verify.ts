@@ -1,4 +1,7 @@
-/** A cluster under load from start to verdict: clients and watchers run while a scenario does its worst, then everything is healed and judged. */
+/**
+ * A cluster under load from start to verdict: clients and watchers run while a scenario does its
+ * worst, then everything is healed and judged.
+ */
 import * as api from "../../src/api/index.ts";
 import type { Member, ProcessCluster } from "../support/process-cluster.ts";
 import { eventually } from "../support/waiting.ts";
@@ -57,7 +60,9 @@ export class Load {
     this.recorders.push(new WatchRecorder(member.name, () => member.endpoint, seed * 100 + this.recorders.length, onEvent));
   }
 
-  /** No more watching of a member that goes for good; what it has delivered is judged with the rest. */
+  /**
+   * No more watching of a member that goes for good; what it has delivered is judged with the rest.
+   */
   async unwatch(member: Member): Promise<void> {
     for (const recorder of this.recorders) if (recorder.member === member.name) await recorder.stop();
   }
@@ -73,7 +78,10 @@ export class Load {
     await Promise.all([this.workload.stop(), ...this.recorders.map((recorder) => recorder.stop())]);
   }
 
-  /** Ends the load, waits until all members agree, and judges. All members must be running and connected. */
+  /**
+   * Ends the load, waits until all members agree, and judges. All members must be running and
+   * connected.
+   */
   async verdict(deadlineMs = 60_000): Promise<Verdict> {
     await this.workload.stop();
     await this.#cluster.untilServing(deadlineMs);

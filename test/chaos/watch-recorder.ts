@@ -1,4 +1,7 @@
-/** Records what a member's watch streams deliver: one for all keys from the first revision on, resumed over faults, and short ones of every kind. */
+/**
+ * Records what a member's watch streams deliver: one for all keys from the first revision on,
+ * resumed over faults, and short ones of every kind.
+ */
 import type { ClientRequest } from "node:http";
 import * as api from "../../src/api/index.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
@@ -116,7 +119,10 @@ export class WatchRecorder {
     }
   }
 
-  /** One short watch after the other: past, present and future starts, single keys and prefixes, with and without filters. */
+  /**
+   * One short watch after the other: past, present and future starts, single keys and prefixes,
+   * with and without filters.
+   */
   async #sample(random: Random): Promise<void> {
     while (!this.#stopped) {
       const start = random.below(4);

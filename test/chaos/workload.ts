@@ -1,4 +1,7 @@
-/** Clients that ask for everything the key-value API offers, each at a pace of its own, until told to stop. */
+/**
+ * Clients that ask for everything the key-value API offers, each at a pace of its own, until told
+ * to stop.
+ */
 import * as api from "../../src/api/index.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
 import type { Endpoint } from "../support/process-cluster.ts";
@@ -91,7 +94,9 @@ export class ExchangeMaker {
   readonly #random: Random;
   readonly #options: Pick<WorkloadOptions, "keys" | "padding" | "simple">;
   #count = 0;
-  /** Revision of each key as this client last saw it, for guarded writes that succeed now and then. */
+  /**
+   * Revision of each key as this client last saw it, for guarded writes that succeed now and then.
+   */
   readonly #seen = new Map<string, number>();
 
   constructor(client: number, random: Random, options: Pick<WorkloadOptions, "keys" | "padding" | "simple">) {

@@ -1,4 +1,7 @@
-/** The real command in real processes, in a directory of their own. Use one set for a file of tests, and its hooks. */
+/**
+ * The real command in real processes, in a directory of their own. Use one set for a file of tests,
+ * and its hooks.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** Every flag that etcd's `--help` names: taken as etcd takes it, or told in docs/reference/differences-from-etcd.md. */
+/**
+ * Every flag that etcd's `--help` names: taken as etcd takes it, or told in
+ * docs/reference/differences-from-etcd.md.
+ */
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { parseConfigFile } from "../../src/config/index.ts";

@@ -1,4 +1,7 @@
-/** `holdfast join` as the manifests and the compose file use it: real processes whose volumes are taken away, and a StatefulSet that grows and shrinks. */
+/**
+ * `holdfast join` as the manifests and the compose file use it: real processes whose volumes are
+ * taken away, and a StatefulSet that grows and shrinks.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
 import { tmpdir } from "node:os";

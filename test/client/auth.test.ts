@@ -58,7 +58,8 @@ describe.each(WAYS)("users, $name", ({ connect }) => {
     expect((await failureOf(nobody.get("jane/a"))).reason).toBe("user-empty");
     nobody.close();
 
-    // The member forgets its tokens when it is started anew: the client gets another, watches go on.
+    // The member forgets its tokens when it is started anew: the client gets another, watches go
+    // on.
     await etcd.restart();
     const { revision } = await user.put("jane/c", "1", { retry: "always" });
     expect((await watch.next()).value?.events[0]?.key).toBe("jane/c");

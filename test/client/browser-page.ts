@@ -1,4 +1,7 @@
-/** What a page does with the client; the endpoint is in the page's address. It tells its own server how it went. */
+/**
+ * What a page does with the client; the endpoint is in the page's address. It tells its own server
+ * how it went.
+ */
 import { createClient } from "../../src/client/index.ts";
 
 declare const location: { readonly search: string; readonly origin: string };

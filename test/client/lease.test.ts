@@ -154,8 +154,9 @@ describe("time and leases", () => {
     const lease = await client.lease({ ttlSeconds: 60 });
     away = true;
     await etcd.advance(45_000);
-    // About every half second since the first renewal was due after 20 s. An endpoint that failed is left alone for up to two seconds, with a part of it by
-    // chance: that long a lease cannot wait.
+    // About every half second since the first renewal was due after 20 s. An endpoint that failed
+    // is left alone for up to two seconds, with a part of it by chance: that long a lease cannot
+    // wait.
     expect(tries).toBeGreaterThan(35);
     expect(lease.lost.aborted).toBe(false);
     away = false;

@@ -1,6 +1,7 @@
 /**
- * The client where there is no Node: a process of its own, in which what browsers lack is hidden while the client is loaded. (Node's own `fetch` needs it again
- * afterwards.) Argument: an endpoint.
+ * The client where there is no Node: a process of its own, in which what browsers lack is hidden
+ * while the client is loaded. (Node's own `fetch` needs it again afterwards.) Argument: an
+ * endpoint.
  */
 const globals = globalThis as unknown as Record<string, unknown>;
 const { Buffer: hiddenBuffer, process: hiddenProcess } = globals;

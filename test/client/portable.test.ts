@@ -41,7 +41,8 @@ describe("the client without Node", () => {
   it("and the server load only what every member needs", () => {
     const member = reachable("src/embed/start-etcd.ts");
     expect(member).toContain("src/raft/raft.ts");
-    // The store on a disk, the HTTP side, metrics for others, peers' frames, configuration files, tokens and passwords are loaded when they are used.
+    // The store on a disk, the HTTP side, metrics for others, peers' frames, configuration files,
+    // tokens and passwords are loaded when they are used.
     expect([...member].filter((file) => !file.startsWith("src/") && !file.startsWith("node:"))).toEqual([]);
     // And the member itself when the first one starts.
     expect([...reachable("src/index.ts")]).not.toContain("src/raft/raft.ts");

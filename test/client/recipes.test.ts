@@ -167,7 +167,8 @@ describe.each(someOf(WAYS))("recipes, $name", ({ connect }) => {
     await Promise.all(running);
     expect(steps.slice(3)).toEqual(["out", "out", "out"]);
     expect(await keysOf(client, "db/")).toEqual([]);
-    // Giving up leaves no place taken; a participant that dies does not keep the others from leaving.
+    // Giving up leaves no place taken; a participant that dies does not keep the others from
+    // leaving.
     expect((await failureOf(late.enter({ timeoutMs: 30 }))).reason).toBe("deadline-exceeded");
     await eventually("the place is free", async () => (await keysOf(client, "db/waiters/")).length === 0);
     await Promise.all([late, ...others].map((barrier) => barrier.enter()));

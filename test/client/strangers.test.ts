@@ -13,7 +13,8 @@ describe("keys that are no claims", () => {
     const warnings = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const { client } = etcd();
     await using session = await openSession(client, { ttlSeconds: 30 });
-    // More of them than are looked at in one go, a few with the lease of somebody else, and one whose name could be a lease.
+    // More of them than are looked at in one go, a few with the lease of somebody else, and one
+    // whose name could be a lease.
     for (let i = 0; i < 30; i++) await client.put(`jobs/item-${i}`, "x");
     const { id } = await client.leases.grant({ ttlSeconds: 30 });
     await client.put("jobs/beef", "x");

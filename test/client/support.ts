@@ -60,7 +60,10 @@ export function faulty(transport: Transport, faults: Faults): Transport {
   return { local: transport.local, connect: (endpoint) => new FaultyChannel(transport.connect(endpoint), faults) };
 }
 
-/** A way to members in this process, with faults. It claims to be a network, so that the client has deadlines of its own. */
+/**
+ * A way to members in this process, with faults. It claims to be a network, so that the client has
+ * deadlines of its own.
+ */
 export function faultyMembers(
   members: readonly { name: string; services: () => TestEtcd["server"]["services"] }[],
   faults: Faults,

@@ -1,4 +1,7 @@
-/** A proxy that takes the first part of a path away, for calls and for sockets, as people put it before many servers. */
+/**
+ * A proxy that takes the first part of a path away, for calls and for sockets, as people put it
+ * before many servers.
+ */
 import { createServer, request } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 

@@ -1,4 +1,7 @@
-/** The console's page in a real Chromium, used with the keyboard alone. Whatever breaks its policy, calls another host or throws is kept, for the test to look at. */
+/**
+ * The console's page in a real Chromium, used with the keyboard alone. Whatever breaks its policy,
+ * calls another host or throws is kept, for the test to look at.
+ */
 import { type Browser, type BrowserContext, type BrowserContextOptions, chromium, type Locator, type Page } from "playwright-core";
 import { expect } from "vitest";
 import type { SocketRequest } from "../../src/console/contract.ts";

@@ -117,7 +117,8 @@ test("storage says what fills the store", async () => {
   for (let i = 0; i < 20; i += 1) await client.put("big/one", "x".repeat(1000));
   for (let i = 0; i < 10; i += 1) await client.put(`small/${i}`, "y");
   await client.delete("small/3");
-  // The console shows what its member has, and a follower may have answered before the leader has applied.
+  // The console shows what its member has, and a follower may have answered before the leader has
+  // applied.
   await cluster.member(leader).services.kv.range(api.RangeRequest.create({ key: utf8Bytes("small/3") }), {});
   const storage = await ask("storage", {});
   // A slow machine gives fewer folders at once.

@@ -1,4 +1,7 @@
-/** `test/golden/kubernetes`: objects as an API server of 1.37 keeps them, and as YAML, both written by Kubernetes' own serializers. */
+/**
+ * `test/golden/kubernetes`: objects as an API server of 1.37 keeps them, and as YAML, both written
+ * by Kubernetes' own serializers.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
@@ -27,7 +30,9 @@ describe("Kubernetes' objects in the console", () => {
   });
 });
 
-/** A time that is not known is null there, and left out here; so are lists without anything in them. */
+/**
+ * A time that is not known is null there, and left out here; so are lists without anything in them.
+ */
 function withoutNothing(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutNothing);
   if (typeof value !== "object" || value === null) return value;

@@ -1,4 +1,7 @@
-/** The console of a cluster, in a real browser: members that come and go, compactions under an open slider, certificates. Run with everything; one member alone is tried more often. */
+/**
+ * The console of a cluster, in a real browser: members that come and go, compactions under an open
+ * slider, certificates. Run with everything; one member alone is tried more often.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

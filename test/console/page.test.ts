@@ -1,4 +1,6 @@
-/** What people do with the console, each by keyboard alone, in a real browser against a real member. */
+/**
+ * What people do with the console, each by keyboard alone, in a real browser against a real member.
+ */
 import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -183,7 +185,8 @@ describe("the console's page", { timeout: 300_000 }, () => {
     const count = 1_000_000;
     const name = (rank: number): string => `k${String(rank).padStart(6, "0")}`;
     await use("", async ({ page }) => {
-      // A member with so many takes long to fill: the list is what is tried here, with answers that are made up. Without a socket it asks by HTTP.
+      // A member with so many takes long to fill: the list is what is tried here, with answers that
+      // are made up. Without a socket it asks by HTTP.
       await page.routeWebSocket(/live/, (socket) => socket.close());
       await page.route("**/api/keys", async (route) => {
         const { rank = 0, limit = 100 } = route.request().postDataJSON() as { rank?: number; limit?: number };

@@ -1,4 +1,7 @@
-/** The console over TLS, where a certificate says who calls; and what is remembered of those who write. */
+/**
+ * The console over TLS, where a certificate says who calls; and what is remembered of those who
+ * write.
+ */
 import { request } from "node:https";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { AboutAnswer, WritesAnswer } from "../../src/console/contract.ts";

@@ -1,7 +1,10 @@
 import type { TestAuthority } from "../support/certificates.ts";
 import { type SecureMember, secureMember } from "../tls/support.ts";
 
-/** A member with the users root and anna, who show certificates with their names. Anna may use what is below `a/`. */
+/**
+ * A member with the users root and anna, who show certificates with their names. Anna may use what
+ * is below `a/`.
+ */
 export async function memberWithUsers(authority: TestAuthority): Promise<SecureMember> {
   const { cert, key } = authority.issue();
   const member = await secureMember({

@@ -1,4 +1,7 @@
-/** Makes two answers comparable: ids, sizes and times that differ from run to run become marks; everything else stays exact. */
+/**
+ * Makes two answers comparable: ids, sizes and times that differ from run to run become marks;
+ * everything else stays exact.
+ */
 import type { RawAnswer } from "./pair.ts";
 
 type Json = string | number | boolean | null | Json[] | { [key: string]: Json };
@@ -61,7 +64,10 @@ function visit(value: Json, masked: readonly string[], name = ""): Json {
   return result;
 }
 
-/** Of a watch's lines: the events in order, whatever the responses that carried them, and the notices. */
+/**
+ * Of a watch's lines: the events in order, whatever the responses that carried them, and the
+ * notices.
+ */
 export function watchFacts(lines: readonly string[]): { events: string[]; notices: string[] } {
   const events: string[] = [];
   const notices: string[] = [];

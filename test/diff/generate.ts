@@ -1,6 +1,7 @@
 /**
- * Random requests of the JSON API. Keys, values, revisions and ids come from small pools, so that requests meet each other; every option, odd numbers and
- * forbidden combinations turn up often enough.
+ * Random requests of the JSON API. Keys, values, revisions and ids come from small pools, so that
+ * requests meet each other; every option, odd numbers and forbidden combinations turn up often
+ * enough.
  */
 import type { Random } from "../../src/base/random.ts";
 
@@ -142,7 +143,8 @@ export class Generator {
       ...this.#maybe(3, { limit: this.#of([1, 1, 2, 3, 5, 100, 0, -1]) }),
       ...this.#maybe(4, { revision: this.#revision() }),
       ...this.#maybe(4, { sort_order: this.#of<Json>(["NONE", "ASCEND", "DESCEND", 2, 7, "DOWN"]) }),
-      // Ties have no order in etcd, so only targets without ties are asked for beside others' limits.
+      // Ties have no order in etcd, so only targets without ties are asked for beside others'
+      // limits.
       ...this.#maybe(4, { sort_target: this.#of<Json>(["KEY", "MOD", "KEY", "MOD", 9]) }),
       ...this.#maybe(6, { keys_only: true }),
       ...this.#maybe(6, { count_only: true }),

@@ -1,4 +1,7 @@
-/** One server's gRPC side: single calls and watches over a raw connection, answers complete with headers and trailers. */
+/**
+ * One server's gRPC side: single calls and watches over a raw connection, answers complete with
+ * headers and trailers.
+ */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { gunzipSync, gzipSync } from "node:zlib";
@@ -127,8 +130,8 @@ function decodePercents(text: string): string {
 }
 
 /**
- * What is compared beside the messages: status and text, how the answer was cut into headers and trailers, which fields they have, and whether the messages
- * are encoded as expected.
+ * What is compared beside the messages: status and text, how the answer was cut into headers and
+ * trailers, which fields they have, and whether the messages are encoded as expected.
  */
 export function frameFacts(answer: Answer, method: MethodDescriptor<object, object> | undefined): string {
   const { headers = {}, trailers = {}, trailersOnly } = answer;
@@ -136,7 +139,8 @@ export function frameFacts(answer: Answer, method: MethodDescriptor<object, obje
     status: answer.status,
     // Which space follows "proto:" differs from build to build of the reference.
     message: answer.message?.replaceAll("%C2%A0", " ").replaceAll("  ", " "),
-    // NO_ERROR behind a whole answer only says that the rest of the request is not wanted, if it has not come yet.
+    // NO_ERROR behind a whole answer only says that the rest of the request is not wanted, if it
+    // has not come yet.
     reset: answer.ended && answer.resetCode === 0 ? undefined : answer.resetCode,
     trailersOnly,
     headers: shown(headers),
@@ -157,7 +161,10 @@ function messagesOf(answer: Answer): Buffer[] {
   return answer.messages.map(({ flag, bytes }) => (flag === 1 ? gunzipSync(bytes) : bytes));
 }
 
-/** Bytes may differ by ids and positions, so that only this is asked: are they what our encoder makes of the same message? */
+/**
+ * Bytes may differ by ids and positions, so that only this is asked: are they what our encoder
+ * makes of the same message?
+ */
 function encoding({ response }: MethodDescriptor<object, object>, bytes: Buffer): string {
   const again = Buffer.from(response.encode(response.decode(bytes)));
   return again.equals(bytes) ? "canonical" : `not canonical: ${bytes.toString("hex")} against ${again.toString("hex")}`;

@@ -1,4 +1,7 @@
-/** Makes gRPC requests of the JSON ones: the same message, sometimes altered byte by byte, with metadata and compression at random. */
+/**
+ * Makes gRPC requests of the JSON ones: the same message, sometimes altered byte by byte, with
+ * metadata and compression at random.
+ */
 import { type MethodDescriptor, parseJson, printJson } from "../../src/api/index.ts";
 import type { Random } from "../../src/base/random.ts";
 import type { Step } from "./generate.ts";
@@ -12,7 +15,10 @@ export interface GrpcStep {
   readonly json: { readonly path: string; readonly body: string } | undefined;
 }
 
-/** Messages of these may be altered: whatever comes out, both servers can do alike. Alarm and Grant are not among them: see the generator. */
+/**
+ * Messages of these may be altered: whatever comes out, both servers can do alike. Alarm and Grant
+ * are not among them: see the generator.
+ */
 const ALTERABLE = new Set([
   "Range",
   "Put",

@@ -1,4 +1,7 @@
-/** The two servers that are compared: this one and a real etcd, as processes with fresh directories, spoken to over the JSON API. */
+/**
+ * The two servers that are compared: this one and a real etcd, as processes with fresh directories,
+ * spoken to over the JSON API.
+ */
 import { Agent, request as httpRequest } from "node:http";
 import { ProcessCluster } from "../support/process-cluster.ts";
 import type { ServerKind } from "../support/server-process.ts";

@@ -1,12 +1,16 @@
 /**
- * The differential run: the same random requests to this server and to a real etcd, complete answers compared.
+ * The differential run: the same random requests to this server and to a real etcd, complete
+ * answers compared.
  *
- *   npm run suite -- diff --against /path/to/etcd [--over json|grpc|both] [--requests N] [--seed S] [--keep-going N] [--port P]
+ *   npm run suite -- diff --against /path/to/etcd [--over json|grpc|both] [--requests N] [--seed S]
+ * [--keep-going N] [--port P]
  *
- * Over gRPC the requests are the same messages, some of them altered byte by byte, and headers, trailers and encoding are compared too. With `both`, a second
- * server of our own gets the same over JSON, and must answer what the first answers over gRPC.
+ * Over gRPC the requests are the same messages, some of them altered byte by byte, and headers,
+ * trailers and encoding are compared too. With `both`, a second server of our own gets the same
+ * over JSON, and must answer what the first answers over gRPC.
  *
- * Closes with `N passed, N failed`, counting requests and watches. A difference is printed with the request and both answers; the same seed replays it.
+ * Closes with `N passed, N failed`, counting requests and watches. A difference is printed with the
+ * request and both answers; the same seed replays it.
  */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -85,7 +89,10 @@ interface Watched {
   readonly body: string;
 }
 
-/** Returns how many requests were made: fewer than asked for when a request made the reference end, which it does for some (it panics). */
+/**
+ * Returns how many requests were made: fewer than asked for when a request made the reference end,
+ * which it does for some (it panics).
+ */
 async function round(seed: number, requests: number): Promise<number> {
   const random = seededRandom(seed);
   // Of its own, so that the same seed asks the same over JSON whatever is done over gRPC.
@@ -113,7 +120,8 @@ async function round(seed: number, requests: number): Promise<number> {
     while (watches.some((watch) => !begun(watch.ours) || !begun(watch.theirs) || !begun(watch.second)) && performance.now() < deadline) {
       await sleep(20);
     }
-    // The reference looks at watchers from the past every 100 ms: a compaction before that would end them there and not here.
+    // The reference looks at watchers from the past every 100 ms: a compaction before that would
+    // end them there and not here.
     await sleep(CATCH_UP_MS);
   };
   try {
@@ -174,8 +182,9 @@ async function round(seed: number, requests: number): Promise<number> {
 }
 
 /**
- * Servers remove compacted rows in the background, and answer for exactly the compacted revision with the hash taken on the way as soon as that is done. Who
- * asks in between gets another right answer: asked again until they agree.
+ * Servers remove compacted rows in the background, and answer for exactly the compacted revision
+ * with the hash taken on the way as soon as that is done. Who asks in between gets another right
+ * answer: asked again until they agree.
  */
 async function settleHash(ways: readonly Way[], request: Request, answers: Answers): Promise<Answers> {
   const deadline = performance.now() + SETTLE_MS;

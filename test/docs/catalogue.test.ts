@@ -1,4 +1,7 @@
-/** docs/internals/failure-catalogue.md against the files: every row is there, with a test or a reason, and every test that it names exists. */
+/**
+ * docs/internals/failure-catalogue.md against the files: every row is there, with a test or a
+ * reason, and every test that it names exists.
+ */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,7 @@
-/** Every program in docs/guides is compiled and run, and prints what the guide says. See test/docs/snippets.ts for what the fences mean. */
+/**
+ * Every program in docs/guides is compiled and run, and prints what the guide says. See
+ * test/docs/snippets.ts for what the fences mean.
+ */
 import { type ChildProcess, type ExecFileException, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -77,7 +80,10 @@ const PEERS = /http:\/\/127\.0\.0\.1:(2380|22380|32380)\b/g;
 const DATA = /"\/var\/lib\/([\w/.-]+)"/g;
 const EXAMPLE = /"(examples\/[\w/.-]+)"/g;
 
-/** The program with servers of this machine in the place of those in the text; closes them when it has run. */
+/**
+ * The program with servers of this machine in the place of those in the text; closes them when it
+ * has run.
+ */
 async function prepared(snippet: Snippet): Promise<{ file: string; close(): Promise<void> }> {
   const wanted = new Set([...snippet.code.matchAll(SERVED)].map(([, port]) => port));
   let endpoints: readonly string[] = [];

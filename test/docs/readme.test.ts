@@ -96,7 +96,8 @@ describe("the package", () => {
       cwd: ROOT,
       encoding: "utf8",
     });
-    // The errors, the one function, and what `server.client` needs at hand for transactions and for telling what became of a write.
+    // The errors, the one function, and what `server.client` needs at hand for transactions and for
+    // telling what became of a write.
     const names = ["ConfigError", "EtcdError", "GrpcCode", "compare", "mayHaveHappened", "op", "startEtcd"];
     expect([status, JSON.parse(stdout || "null")]).toEqual([0, names]);
   });

@@ -1,6 +1,7 @@
 /**
- * Runs programs one after the other in one process: files named line by line on its input. Argument: a directory to work in. Prints a line of JSON for each: what it
- * printed, and how it failed, if it did.
+ * Runs programs one after the other in one process: files named line by line on its input.
+ * Argument: a directory to work in. Prints a line of JSON for each: what it printed, and how it
+ * failed, if it did.
  */
 import { mkdirSync } from "node:fs";
 import { basename, join } from "node:path";

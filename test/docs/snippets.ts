@@ -1,6 +1,8 @@
 /**
- * The programs in a document. A fence ```` ```ts ```` begins a program; ```` ```ts continued ```` goes on with the one before; ```` ```ts types ```` is only
- * compiled; ```` ```ts vitest ```` and ```` ```ts node:test ```` are test files. A ```` ```text ```` fence right behind a program is what it prints.
+ * The programs in a document. A fence ```` ```ts ```` begins a program; ```` ```ts continued ````
+ * goes on with the one before; ```` ```ts types ```` is only compiled; ```` ```ts vitest ```` and
+ * ```` ```ts node:test ```` are test files. A ```` ```text ```` fence right behind a program is
+ * what it prints.
  */
 
 export type SnippetKind = "program" | "types" | "vitest" | "node:test";

@@ -1,4 +1,7 @@
-/** A member whose clients are served by threads. They run the package as it is built: a thread cannot be started from sources. */
+/**
+ * A member whose clients are served by threads. They run the package as it is built: a thread
+ * cannot be started from sources.
+ */
 
 import type { Worker } from "node:worker_threads";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";

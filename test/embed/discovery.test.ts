@@ -1,4 +1,7 @@
-/** Clusters whose members are not named: they find each other by a registry in another etcd, or by SRV records. */
+/**
+ * Clusters whose members are not named: they find each other by a registry in another etcd, or by
+ * SRV records.
+ */
 import { getServers, setServers } from "node:dns/promises";
 import { afterEach, describe, expect, it } from "vitest";
 import { hexId } from "../../src/base/ids.ts";

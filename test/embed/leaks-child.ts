@@ -1,6 +1,7 @@
 /**
- * Ten members one after the other and ten at once, in a process that must then end by itself: nothing keeps its event loop busy any more. Prints how many files
- * and sockets were open before and after. Argument: a directory.
+ * Ten members one after the other and ten at once, in a process that must then end by itself:
+ * nothing keeps its event loop busy any more. Prints how many files and sockets were open before
+ * and after. Argument: a directory.
  */
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";

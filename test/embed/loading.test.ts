@@ -1,4 +1,7 @@
-/** What a program loads of the package, and when: that is most of what importing it and starting a first member take. */
+/**
+ * What a program loads of the package, and when: that is most of what importing it and starting a
+ * first member take.
+ */
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";

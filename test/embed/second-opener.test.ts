@@ -1,4 +1,7 @@
-/** Who comes second to a member's directories is refused before anything is written, and a member that has lost them acknowledges nothing more. */
+/**
+ * Who comes second to a member's directories is refused before anything is written, and a member
+ * that has lost them acknowledges nothing more.
+ */
 import { spawn } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";

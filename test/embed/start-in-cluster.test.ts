@@ -1,4 +1,7 @@
-/** Members that find their place by themselves, in one process. `test/cli/join.test.ts` has the same as real processes, and the rest of a StatefulSet's life. */
+/**
+ * Members that find their place by themselves, in one process. `test/cli/join.test.ts` has the same
+ * as real processes, and the rest of a StatefulSet's life.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** The way between a program and a member in another thread, with real threads that sleep, stand still and are in a hurry. */
+/**
+ * The way between a program and a member in another thread, with real threads that sleep, stand
+ * still and are in a hurry.
+ */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { describe, expect, it } from "vitest";

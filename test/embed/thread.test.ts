@@ -1,4 +1,7 @@
-/** A member in a thread of its own, from the package as it is built: a thread cannot be started from sources. */
+/**
+ * A member in a thread of its own, from the package as it is built: a thread cannot be started from
+ * sources.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -111,7 +114,8 @@ describe("thread: true", () => {
     const leader = (): holdfast.EtcdServer => members.find(({ isLeader }) => isLeader) as holdfast.EtcdServer;
     await eventually("there is a leader", leader);
     const term = async (): Promise<number> => (await leader().client.put("a", "1")).header.raftTerm;
-    // On a machine that stands still itself they may elect somebody now and then. Members that wait for the program do so each time.
+    // On a machine that stands still itself they may elect somebody now and then. Members that wait
+    // for the program do so each time.
     await eventually("the same leads after the program has stood still", async () => {
       const before = [leader().id, await term()];
       // Nobody would wait for longer before an election.

@@ -1,4 +1,7 @@
-/** Node warns in a program's log when it takes something for a leak. What a member does for many callers at once must not look like one. */
+/**
+ * Node warns in a program's log when it takes something for a leak. What a member does for many
+ * callers at once must not look like one.
+ */
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { grpc } from "../../src/client/grpc/index.ts";

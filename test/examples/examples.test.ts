@@ -1,4 +1,7 @@
-/** The quick ones of examples/, as `npm run examples` runs them all: on the built package, each checking its own results. */
+/**
+ * The quick ones of examples/, as `npm run examples` runs them all: on the built package, each
+ * checking its own results.
+ */
 import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,7 @@
 /**
- * etcd's own Go client against a whole member: the program in go-client/ says PASS for each thing that programs do with etcd. What takes long is left out without
- * HOLDFAST_TESTS=full; `npm run suite -- foreign` runs all of it, against a real etcd too.
+ * etcd's own Go client against a whole member: the program in go-client/ says PASS for each thing
+ * that programs do with etcd. What takes long is left out without HOLDFAST_TESTS=full; `npm run
+ * suite -- foreign` runs all of it, against a real etcd too.
  */
 import { expect } from "vitest";
 import { testMember } from "../serving/grpc/member.ts";

@@ -1,4 +1,7 @@
-/** A Go program with etcd's own recipes and a Node program contend for one lock, one election and one queue: nobody is in twice, no item is taken twice. */
+/**
+ * A Go program with etcd's own recipes and a Node program contend for one lock, one election and
+ * one queue: nobody is in twice, no item is taken twice.
+ */
 import { expect } from "vitest";
 import { openSession, Queue, type Session } from "../../src/client/concurrency/index.ts";
 import { compare, createClient, type EtcdClient, op } from "../../src/client/index.ts";

@@ -1,4 +1,7 @@
-/** The Go programs in go-client/, go-node/ and go-verify/, and etcd's own `benchmark` tool, which go-benchmark/ names: building them where there is Go, and running them. */
+/**
+ * The Go programs in go-client/, go-node/ and go-verify/, and etcd's own `benchmark` tool, which
+ * go-benchmark/ names: building them where there is Go, and running them.
+ */
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -11,8 +14,8 @@ const BUILD_MS = 600_000;
 const PACKAGES = { "go-client": ".", "go-node": ".", "go-verify": ".", "go-benchmark": "go.etcd.io/etcd/v3/tools/benchmark" } as const;
 
 /**
- * The built program, or why there is none. Built once for what its sources are now. Modules are fetched from the module proxy only with `download`; without
- * it they have to be in Go's cache.
+ * The built program, or why there is none. Built once for what its sources are now. Modules are
+ * fetched from the module proxy only with `download`; without it they have to be in Go's cache.
  */
 export function goProgram({
   download,

@@ -1,7 +1,7 @@
 /**
- * Generated certificate chains get the same verdict from us and from Go's crypto/tls and crypto/x509.
- * `CHAINS` and `SEED` choose the fresh chains. `UPDATE=1` records Go's verdicts on the sample again,
- * which every change to the generator requires.
+ * Generated certificate chains get the same verdict from us and from Go's crypto/tls and
+ * crypto/x509. `CHAINS` and `SEED` choose the fresh chains. `UPDATE=1` records Go's verdicts on the
+ * sample again, which every change to the generator requires.
  */
 import { execFileSync } from "node:child_process";
 import { randomInt, X509Certificate } from "node:crypto";
@@ -62,7 +62,9 @@ function isDocumented(chain: Chain, ours: Verdict): boolean {
   return ours.error !== "" && ![...chain.shown, ...chain.roots].every(openSslReads);
 }
 
-/** One line for each chain on which the verdicts differ. Its seed is `firstSeed` plus its position. */
+/**
+ * One line for each chain on which the verdicts differ. Its seed is `firstSeed` plus its position.
+ */
 function differences(firstSeed: number, chains: readonly Chain[], verdicts: readonly Partial<Verdict>[]): string[] {
   expect(verdicts.length).toBe(chains.length);
   const accepted = verdicts.filter(({ error }) => error === "").length;

@@ -1,4 +1,6 @@
-/** npm's etcd3 while members end: it writes and watches, and what it saw is checked against history. */
+/**
+ * npm's etcd3 while members end: it writes and watches, and what it saw is checked against history.
+ */
 import { Etcd3, type Watcher } from "etcd3";
 import { eventually, sleep } from "../support/waiting.ts";
 

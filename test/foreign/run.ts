@@ -1,12 +1,15 @@
 /**
  * Clients made by others, against this server and against a real etcd.
  *
- *   npm run suite -- foreign [--against /path/to/etcd] [--only check|sequences|load|failover] [--callers N] [--numbers N] [--at-once N] [--seconds N] [--port P]
+ *   npm run suite -- foreign [--against /path/to/etcd] [--only check|sequences|load|failover]
+ * [--callers N] [--numbers N] [--at-once N] [--seconds N] [--port P]
  *
  * - `check`: everything that etcd's Go client can do, PASS or FAIL for each.
- * - `sequences`: callers draw numbers by STM and by Mutex; with `--against`, both servers in turns, and how their times compare.
+ * - `sequences`: callers draw numbers by STM and by Mutex; with `--against`, both servers in turns,
+ *   and how their times compare.
  * - `load`: puts and reads of 100 callers of the Go client, in turns.
- * - `failover`: three members as processes, ended in several ways under load; the Go client and npm's etcd3 must go on.
+ * - `failover`: three members as processes, ended in several ways under load; the Go client and
+ *   npm's etcd3 must go on.
  *
  * Closes with `N passed, N failed`.
  */
@@ -24,7 +27,8 @@ const { values: options } = parseArgs({
     only: { type: "string" },
     callers: { type: "string", default: "500" },
     numbers: { type: "string", default: "10" },
-    // Of 500 transactions at once all but one lose, again and again: etcd itself takes minutes then.
+    // Of 500 transactions at once all but one lose, again and again: etcd itself takes minutes
+    // then.
     "at-once": { type: "string", default: "8" },
     seconds: { type: "string", default: "5" },
     rounds: { type: "string", default: "3" },

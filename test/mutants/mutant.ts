@@ -1,4 +1,7 @@
-/** A deliberate fault in the sources, as data: nothing of it is in the sources themselves. `test/support/faulty-code.ts` makes code that has it. */
+/**
+ * A deliberate fault in the sources, as data: nothing of it is in the sources themselves.
+ * `test/support/faulty-code.ts` makes code that has it.
+ */
 export interface Mutant {
   readonly name: string;
   /** The promise that no longer holds with it. */

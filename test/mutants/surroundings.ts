@@ -3,7 +3,10 @@ import type { Mutant } from "./mutant.ts";
 const BACKEND = "test/chaos/sim/backend.ts";
 const MEMORY = 'import { MemoryBackend, MemoryStorage } from "../../../src/backend/memory.ts";';
 
-/** What the members rely on, or their clients do, where only the simulator has it: a careless store, disk or client is as bad as a careless member. */
+/**
+ * What the members rely on, or their clients do, where only the simulator has it: a careless store,
+ * disk or client is as bad as a careless member.
+ */
 export const SURROUNDINGS_MUTANTS: readonly Mutant[] = [
   {
     name: "position-in-separate-batch",

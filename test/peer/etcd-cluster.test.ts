@@ -1,4 +1,7 @@
-/** Our members among real etcd members, as processes: see test/support/etcd-versions.ts for where those come from. */
+/**
+ * Our members among real etcd members, as processes: see test/support/etcd-versions.ts for where
+ * those come from.
+ */
 import { beforeAll, describe, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
@@ -122,7 +125,8 @@ describe("with etcd itself", () => {
     async (version, context) => {
       const kind = etcdOf(version);
       if (kind === undefined) return context.skip(ETCD_VERSIONS_MISSING);
-      // Etcd 3.5 cannot be told to keep fewer entries than 5000 behind a snapshot: there, only ours sends its state.
+      // Etcd 3.5 cannot be told to keep fewer entries than 5000 behind a snapshot: there, only ours
+      // sends its state.
       const flags = ["--snapshot-count", "50", ...(version === "3.5" ? [] : ["--snapshot-catchup-entries", "5"])];
       await using cluster = new ProcessCluster({ kind, size: 2, portBase: await freePorts(10), flags });
       await cluster.startAll();

@@ -1,4 +1,7 @@
-/** What etcd members ask of a peer port: asked of our transport, and of real etcds where there are some. */
+/**
+ * What etcd members ask of a peer port: asked of our transport, and of real etcds where there are
+ * some.
+ */
 import * as http from "node:http";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import * as api from "../../src/api/index.ts";
@@ -69,7 +72,10 @@ function headersFrom(target: Target, from: string): Record<string, string> {
   };
 }
 
-/** Status and body of everything that is refused, in the order of the checks: each request has all the later faults, too. */
+/**
+ * Status and body of everything that is refused, in the order of the checks: each request has all
+ * the later faults, too.
+ */
 async function refusals(target: Target): Promise<Record<string, string>> {
   const good = headersFrom(target, target.known);
   const old = { ...good, "X-Server-Version": "2.3.0", "X-Etcd-Cluster-ID": "1" };

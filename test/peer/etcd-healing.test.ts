@@ -1,4 +1,7 @@
-/** Members of holdfast that lost data while an etcd leads. See test/support/etcd-versions.ts for where etcd comes from. */
+/**
+ * Members of holdfast that lost data while an etcd leads. See test/support/etcd-versions.ts for
+ * where etcd comes from.
+ */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, test } from "vitest";

@@ -1,4 +1,7 @@
-/** Five members of both kinds, all with certificates, in each of which the other kind must trust. See test/support/etcd-versions.ts for where etcd comes from. */
+/**
+ * Five members of both kinds, all with certificates, in each of which the other kind must trust.
+ * See test/support/etcd-versions.ts for where etcd comes from.
+ */
 import { beforeAll, expect, test } from "vitest";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { ETCD_VERSIONS, ETCD_VERSIONS_MISSING, etcdOf } from "../support/etcd-versions.ts";

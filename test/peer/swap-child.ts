@@ -1,6 +1,6 @@
 /**
- * A process that installs a snapshot into `<directory>` and dies by SIGKILL before disk operation number `<step>` of it (0: never).
- * Prints nothing; exit code 0 when it came to the end.
+ * A process that installs a snapshot into `<directory>` and dies by SIGKILL before disk operation
+ * number `<step>` of it (0: never). Prints nothing; exit code 0 when it came to the end.
  */
 import { LevelBackend } from "../../src/backend/index.ts";
 import type { Disk, DiskFile } from "../../src/base/disk.ts";

@@ -1,4 +1,7 @@
-/** The recorded conversations with etcd, played through gRPC proxies: ours and etcd's own, each before members of ours and of etcd. */
+/**
+ * The recorded conversations with etcd, played through gRPC proxies: ours and etcd's own, each
+ * before members of ours and of etcd.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -11,7 +14,10 @@ import { ORACLE_ETCD, ORACLE_MISSING } from "../support/oracle-etcd.ts";
 
 /** Of these, etcd's own proxy gives the answers of a member, too. */
 const BOTH = ["put/basic", "range/sort-by-key", "txn/branches", "delete/single", "watch/single-key", "watch/prev-kv", "lease/grant"];
-/** It does not know fragments, ids of the client's choice and progress requests, or changes the codes of errors. */
+/**
+ * It does not know fragments, ids of the client's choice and progress requests, or changes the
+ * codes of errors.
+ */
 const OURS = [
   "range/serializable",
   "txn/bad-operations",

@@ -1,4 +1,7 @@
-/** The gRPC proxy before members of this process: what is joined, what is kept, and that nobody notices. */
+/**
+ * The gRPC proxy before members of this process: what is joined, what is kept, and that nobody
+ * notices.
+ */
 
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";

@@ -1,4 +1,7 @@
-/** Watches of one range that catch up at their own pace and then share one at the cluster, whoever of them reads slowly. The cluster is a script here: it tells whom what, and when. */
+/**
+ * Watches of one range that catch up at their own pace and then share one at the cluster, whoever
+ * of them reads slowly. The cluster is a script here: it tells whom what, and when.
+ */
 import { expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { utf8Bytes } from "../../src/base/bytes/bytes.ts";
@@ -66,7 +69,8 @@ it("a watcher that is set aside takes nobody along who has caught up meanwhile",
   const [first, second] = cluster.opened as [Opened, Opened];
   expect(cluster.opened.map(({ start }) => start)).toEqual([5, 7]);
 
-  // Both are told of all that there is. Only the first hears that this was all, and has no room for it.
+  // Both are told of all that there is. Only the first hears that this was all, and has no room for
+  // it.
   cluster.tell(first, 7, 10);
   cluster.tell(second, 9, 10);
   cluster.tell(first, 9, 9);

@@ -1,6 +1,8 @@
 /**
- * `node member-process.js PROXY MEMBER FLAGS`: the member that FLAGS describe, a gRPC proxy in front of it, and the JSON gateway in front of that, on the member's own client
- * URL: so the recorded conversations with etcd are played through a proxy. PROXY and MEMBER are `holdfast`, or the path of an etcd.
+ * `node member-process.js PROXY MEMBER FLAGS`: the member that FLAGS describe, a gRPC proxy in
+ * front of it, and the JSON gateway in front of that, on the member's own client URL: so the
+ * recorded conversations with etcd are played through a proxy. PROXY and MEMBER are `holdfast`, or
+ * the path of an etcd.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";

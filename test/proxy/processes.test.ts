@@ -1,4 +1,7 @@
-/** The commands as processes: both proxies of ours and of etcd, before members of both, with certificates on both sides. */
+/**
+ * The commands as processes: both proxies of ours and of etcd, before members of both, with
+ * certificates on both sides.
+ */
 
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

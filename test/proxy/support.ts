@@ -1,4 +1,7 @@
-/** What the tests of the gRPC proxy share: a proxy in this process, in front of whatever is there, and clients of it. */
+/**
+ * What the tests of the gRPC proxy share: a proxy in this process, in front of whatever is there,
+ * and clients of it.
+ */
 
 import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";

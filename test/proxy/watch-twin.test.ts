@@ -1,4 +1,7 @@
-/** Watchers through the proxy beside watchers of the member itself: whatever they ask for, whenever they come, and whatever happens on the way, both get the same. */
+/**
+ * Watchers through the proxy beside watchers of the member itself: whatever they ask for, whenever
+ * they come, and whatever happens on the way, both get the same.
+ */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { utf8Bytes } from "../../src/base/bytes/bytes.ts";

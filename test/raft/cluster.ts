@@ -1,7 +1,9 @@
 /**
- * A whole cluster of raft cores in one thread, driven and disturbed by one seed: messages are lost, doubled and reordered, links are
- * cut, disks are slow, members crash and lose what was not durable, configurations change, logs are compacted. After every step the
- * properties J1 to J6 of the failure catalogue are checked from outside; at the end everything is healed and must converge (J11).
+ * A whole cluster of raft cores in one thread, driven and disturbed by one seed: messages are lost,
+ * doubled and reordered, links are cut, disks are slow, members crash and lose what was not
+ * durable, configurations change, logs are compacted. After every step the properties J1 to J6 of
+ * the failure catalogue are checked from outside; at the end everything is healed and must converge
+ * (J11).
  */
 import { InvariantError } from "../../src/base/assert.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../src/base/bytes/bytes.ts";
@@ -48,7 +50,10 @@ const POOL = 5;
 const NETWORK_MAX = 150;
 const CONVERGE_ROUNDS = 1000;
 
-/** How often what goes wrong, drawn per seed, so that rare combinations occur. All in percent or per mille of steps. */
+/**
+ * How often what goes wrong, drawn per seed, so that rare combinations occur. All in percent or per
+ * mille of steps.
+ */
 interface Dials {
   readonly loss: number;
   readonly duplication: number;
@@ -60,14 +65,20 @@ interface Dials {
   readonly campaign: number;
   /** Many ticks between deliveries make many elections. */
   readonly ticks: number;
-  /** Members lose their disks and heal. From a random source of its own: in other seeds nothing changes by it. */
+  /**
+   * Members lose their disks and heal. From a random source of its own: in other seeds nothing
+   * changes by it.
+   */
   readonly lostDisk: number;
   /** Chance in percent that due disk work is done when its turn comes. */
   readonly diskSpeed: number;
   readonly applySpeed: number;
 }
 
-/** Between a member that lost its disk and one that may lead. It travels like messages, only its answer is tied to the question. */
+/**
+ * Between a member that lost its disk and one that may lead. It travels like messages, only its
+ * answer is tied to the question.
+ */
 type Parcel =
   | { readonly type: "reset"; readonly from: MemberId; readonly to: MemberId; readonly life: number }
   | {
@@ -94,9 +105,15 @@ export class Cluster {
   #network: Message[] = [];
   #parcels: Parcel[] = [];
   readonly #fates: Random;
-  /** A majority of some configuration had lost its disks at once: what it alone held is gone, and the cluster must rather stand still than forget it. */
+  /**
+   * A majority of some configuration had lost its disks at once: what it alone held is gone, and
+   * the cluster must rather stand still than forget it.
+   */
   #hopeless = false;
-  /** How often each member has started with an empty disk or in quarantine: answers are for the life that asked. */
+  /**
+   * How often each member has started with an empty disk or in quarantine: answers are for the life
+   * that asked.
+   */
   readonly #lives = new Map<MemberId, number>();
   #cut = new Set<string>();
   #proposals = 0;
@@ -305,7 +322,8 @@ export class Cluster {
     this.#options.log?.(`${member.id} loses its disk`);
     member.loseDisk();
     this.#seen.delete(member.id);
-    // What it voted in its former life is known to nobody any more who must not contradict it: J1 is the judge.
+    // What it voted in its former life is known to nobody any more who must not contradict it: J1
+    // is the judge.
     for (const key of [...this.#votes.keys()]) if (key.startsWith(`${member.id} `)) this.#votes.delete(key);
     this.#restart(member);
   }
@@ -317,7 +335,9 @@ export class Cluster {
     });
   }
 
-  /** What its owner does for a member in quarantine: it asks around, and ends it as soon as it may. */
+  /**
+   * What its owner does for a member in quarantine: it asks around, and ends it as soon as it may.
+   */
   #heal(member: SimulatedMember): void {
     if (!member.quarantined || member.node === undefined) return;
     this.#guard(member, () => {
@@ -340,7 +360,10 @@ export class Cluster {
     if (this.#parcels.length > PARCELS_MAX) this.#parcels.shift();
   }
 
-  /** One parcel arrives, in any order, sometimes twice; a question may come from a life that is over. */
+  /**
+   * One parcel arrives, in any order, sometimes twice; a question may come from a life that is
+   * over.
+   */
   #carry(): void {
     const fates = this.#fates;
     const at = fates.below(this.#parcels.length);
@@ -526,11 +549,13 @@ export class Cluster {
 
   /** J4: whatever quorum is asked later, somebody in it has the entry. */
   #checkQuorumHolds(confState: ConfState, index: LogIndex, term: Term, sameTerm: boolean): void {
-    // Advanced under this leadership, so its last entry is of this term. What the leader knew before it led is not news.
+    // Advanced under this leadership, so its last entry is of this term. What the leader knew
+    // before it led is not news.
     if (!sameTerm || index <= this.#committed.index) return;
     for (const half of [confState.voters, confState.votersOutgoing]) {
       if (half.length === 0) continue;
-      // One in quarantine may have acknowledged it in its former life. As it does not vote, no quorum is without somebody else who has it.
+      // One in quarantine may have acknowledged it in its former life. As it does not vote, no
+      // quorum is without somebody else who has it.
       const holders = half.filter((id) => this.#member(id).quarantined || this.#member(id).holdsDurably(index, term)).length;
       if (2 * holders <= half.length) {
         throw new Violation("J4", `${index}/${term} is committed, but durable only on ${holders} of (${half.join(" ")})`);
@@ -574,7 +599,10 @@ export class Cluster {
     }
   }
 
-  /** I11: a leader proposes a change only when it has applied all before, and has committed an entry of its own term. */
+  /**
+   * I11: a leader proposes a change only when it has applied all before, and has committed an entry
+   * of its own term.
+   */
   #checkConfProposal(member: SimulatedMember): void {
     const seen = this.#seen.get(member.id);
     const status = member.node?.status();
@@ -625,7 +653,10 @@ export class Cluster {
 
   // ------------------------------------------------------------------------------------------------------------- liveness
 
-  /** J11: everybody up, nothing lost, disks and links fast. Members that are not in the newest configuration are switched off. */
+  /**
+   * J11: everybody up, nothing lost, disks and links fast. Members that are not in the newest
+   * configuration are switched off.
+   */
   #converge(): void {
     this.#cut = new Set();
     for (const message of this.#network) this.#lose(message);
@@ -680,7 +711,8 @@ export class Cluster {
       const last = leader.storage.lastIndex();
       const level = ends.every((end) => end === last) && confState.votersOutgoing.length === 0;
       if (level && (proposed === "" || (round % 40 === 0 && !answered))) {
-        // Everything of the past is settled without new work pushing it; now something new must pass. Asked again like a client would.
+        // Everything of the past is settled without new work pushing it; now something new must
+        // pass. Asked again like a client would.
         proposed = "after the storm";
         this.#contexts += 1n;
         context = this.#contexts;

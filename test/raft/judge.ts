@@ -1,4 +1,7 @@
-/** Who notices that something is wrong with the core: the random clusters and the probes. Made anew with each mutant by mutants.test.ts. */
+/**
+ * Who notices that something is wrong with the core: the random clusters and the probes. Made anew
+ * with each mutant by mutants.test.ts.
+ */
 import { setVerify } from "../../src/base/assert.ts";
 import { runCluster, Violation } from "./cluster.ts";
 import { PROBES } from "./probes.ts";

@@ -27,7 +27,10 @@ const BY_PROBE: ReadonlySet<string> = new Set([
   "former-acks-count",
 ]);
 
-/** Seeds that were quick to notice, where the first is not. Any others would do, after a longer search. */
+/**
+ * Seeds that were quick to notice, where the first is not. Any others would do, after a longer
+ * search.
+ */
 const QUICK: Readonly<Record<string, number>> = {
   "no-conflict-truncation": 5,
   "truncate-always": 5,

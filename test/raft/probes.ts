@@ -1,6 +1,7 @@
 /**
- * Short stories about one or two members, stepped by hand. Each throws when the core behaves wrongly; each is told about the sound core
- * (raw-node.test.ts) and about the mutants that the random cluster seldom catches (mutants.test.ts).
+ * Short stories about one or two members, stepped by hand. Each throws when the core behaves
+ * wrongly; each is told about the sound core (raw-node.test.ts) and about the mutants that the
+ * random cluster seldom catches (mutants.test.ts).
  */
 import { EMPTY_BYTES, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { type MemberId, NO_MEMBER } from "../../src/base/ids.ts";
@@ -102,7 +103,9 @@ export function only<Type extends Message["type"]>(messages: readonly Message[],
   return messages.filter((message): message is Message & { type: Type } => message.type === type);
 }
 
-/** Member 1 wins an election in a cluster of `voters`, and its no-op is replicated and committed. */
+/**
+ * Member 1 wins an election in a cluster of `voters`, and its no-op is replicated and committed.
+ */
 export function lead(hand: Hand, voters = 3): void {
   hand.node.campaign();
   for (const request of only(hand.work(), "vote-request")) {

@@ -48,7 +48,10 @@ import { SimulatedMember, snapshotStates, textOf } from "./simulated-member.ts";
 
 const STABILIZE_ROUNDS_MAX = 300;
 
-/** Member n's election timeout is always n - 1 ticks above the minimum, so that a scenario knows who times out first. */
+/**
+ * Member n's election timeout is always n - 1 ticks above the minimum, so that a scenario knows who
+ * times out first.
+ */
 function fixedRandom(id: MemberId): Random {
   return { below: (n) => Math.min(Number(id) - 1, n - 1), chance: () => false, bits64: () => 0n };
 }

@@ -1,6 +1,7 @@
 /**
- * One member of a simulated cluster: a raft core, a disk that performs appends when told to, and a state machine that remembers
- * everything it applied. Used by the scenario files and by the random cluster.
+ * One member of a simulated cluster: a raft core, a disk that performs appends when told to, and a
+ * state machine that remembers everything it applied. Used by the scenario files and by the random
+ * cluster.
  */
 import { assert } from "../../src/base/assert.ts";
 import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
@@ -50,7 +51,10 @@ export class SimulatedMember {
   readonly #random: Random;
   /** Undefined while crashed. */
   node: RawNode | undefined;
-  /** What is on disk. Commit-only hard states that were not synced may be lost in a crash: `synced` is what cannot. */
+  /**
+   * What is on disk. Commit-only hard states that were not synced may be lost in a crash: `synced`
+   * is what cannot.
+   */
   storage: MemoryStorage;
   #hardState: HardState = EMPTY_HARD_STATE;
   #synced: HardState = EMPTY_HARD_STATE;
@@ -84,7 +88,10 @@ export class SimulatedMember {
     this.#synced = hardState;
   }
 
-  /** Before the first start: a log that makes these members voters, one entry each, committed. What a new cluster starts from. */
+  /**
+   * Before the first start: a log that makes these members voters, one entry each, committed. What
+   * a new cluster starts from.
+   */
   bootstrap(voters: readonly MemberId[]): void {
     const steps = voters.map((memberId) => encodeConfChange({ steps: [{ kind: "add-voter", memberId }], context: EMPTY_BYTES }));
     this.storage.append(steps.map((data, i) => ({ term: 1, index: i + 1, type: "conf-change", data })));
@@ -93,7 +100,9 @@ export class SimulatedMember {
     this.#synced = this.#hardState;
   }
 
-  /** Starts from what is on disk, with the state machine at `applied` (its newest state by default). */
+  /**
+   * Starts from what is on disk, with the state machine at `applied` (its newest state by default).
+   */
   start(applied = this.applied.length): RawNode {
     assert(applied >= this.#checkpoint && applied >= this.storage.firstIndex() - 1, "the state machine keeps its checkpoint");
     this.applied.length = applied;
@@ -129,8 +138,9 @@ export class SimulatedMember {
   }
 
   /**
-   * Loses everything volatile. Of the appends under way the first `kept` make it to the disk; of the state machine everything up to
-   * `applied` survives; the commit index may fall back to what was synced last, or to `commitMax`.
+   * Loses everything volatile. Of the appends under way the first `kept` make it to the disk; of
+   * the state machine everything up to `applied` survives; the commit index may fall back to what
+   * was synced last, or to `commitMax`.
    */
   crash(options: { kept?: number; loseCommit?: boolean; commitMax?: LogIndex } = {}): void {
     for (const append of this.pending.slice(0, options.kept ?? 0)) this.#persist(append);
@@ -166,7 +176,10 @@ export class SimulatedMember {
     return ready;
   }
 
-  /** Makes the oldest appends under way durable and answers what may be sent then. `report: false` leaves raft in the dark. */
+  /**
+   * Makes the oldest appends under way durable and answers what may be sent then. `report: false`
+   * leaves raft in the dark.
+   */
   persist(count = this.pending.length): Message[] {
     const done = this.pending.splice(0, count);
     const messages: Message[] = [];
@@ -205,7 +218,10 @@ export class SimulatedMember {
     return index;
   }
 
-  /** Forgets log entries up to `index`, at most what is applied and in the state machine's checkpoint. */
+  /**
+   * Forgets log entries up to `index`, at most what is applied and in the state machine's
+   * checkpoint.
+   */
   compact(index: LogIndex): void {
     this.storage.compact(Math.min(index, this.#checkpoint));
   }
@@ -215,7 +231,10 @@ export class SimulatedMember {
     return index < this.storage.firstIndex() || this.storage.term(index) === term;
   }
 
-  /** Term of an entry as of everything handed out, durable or not; undefined when it is compacted or not there. */
+  /**
+   * Term of an entry as of everything handed out, durable or not; undefined when it is compacted or
+   * not there.
+   */
   logTerm(index: LogIndex): number | undefined {
     for (const { entries, snapshot } of this.pending.toReversed()) {
       const first = entries[0]?.index ?? Number.MAX_SAFE_INTEGER;
@@ -247,7 +266,10 @@ export class SimulatedMember {
     snapshotStates.set(message, { entries: this.applied.slice(0, index), confState });
   }
 
-  /** The state received beside the snapshot message; the machine takes it over when the append is performed. */
+  /**
+   * The state received beside the snapshot message; the machine takes it over when the append is
+   * performed.
+   */
   receivedState: MachineState | undefined;
 
   #persist(append: AppendWork): void {

@@ -1,7 +1,8 @@
 /**
- * A follower under any leader that the paper allows. Our own leader finds the last common entry so exactly that a follower's careless answers do no harm under
- * it; leaders of other versions, or the next change of ours, send what they like of their log: from any place, so much or so little, late and again. Each answer
- * is held against both logs. Everything comes from the seed.
+ * A follower under any leader that the paper allows. Our own leader finds the last common entry so
+ * exactly that a follower's careless answers do no harm under it; leaders of other versions, or the
+ * next change of ours, send what they like of their log: from any place, so much or so little, late
+ * and again. Each answer is held against both logs. Everything comes from the seed.
  */
 import type { LogIndex, Term } from "../../src/base/ids.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
@@ -16,7 +17,10 @@ export interface StrangeLeaderOptions {
   readonly seed: number;
 }
 
-/** Throws a Violation when the follower says or commits what it must not. Gives how many answers were checked. */
+/**
+ * Throws a Violation when the follower says or commits what it must not. Gives how many answers
+ * were checked.
+ */
 export function runStrangeLeader(options: StrangeLeaderOptions): number {
   return new StrangeLeader(options).run();
 }
@@ -40,7 +44,8 @@ class StrangeLeader {
     const random = seededRandom(seed * 31 + 7);
     this.#random = random;
     const common = 1 + random.below(6);
-    // The leader's terms are even, those of the follower's leftovers odd, so that no pair of term and index is in both logs by chance.
+    // The leader's terms are even, those of the follower's leftovers odd, so that no pair of term
+    // and index is in both logs by chance.
     let term = 2;
     for (let index = 1; index <= common; index++) {
       if (random.below(3) === 0) term += 2;
@@ -63,7 +68,8 @@ class StrangeLeader {
     this.#commit = commit + random.below(this.#terms.length - commit);
     this.#terms.forEach((_, index) => {
       const others = [3, 4, 5].filter(() => random.below(2) === 0).map(id);
-      // As the follower knows it up to the end of the common part; some change of it may lie behind.
+      // As the follower knows it up to the end of the common part; some change of it may lie
+      // behind.
       this.#confs.push({ ...EMPTY_CONF, voters: index <= common ? [1, 2, 3].map(id) : [id(1), LEADER, ...others] });
     });
     this.#hand = makeHand({

@@ -1,6 +1,8 @@
 /**
- * Files as they lie on a disk, loaded into a member as key = path, value = bytes over the JSON API; then everything that a reader may expect of them: the same bytes
- * through JSON and in the process, also after a restart, each exactly once and in order for watches from the first revision on, and nothing left after a deletion.
+ * Files as they lie on a disk, loaded into a member as key = path, value = bytes over the JSON API;
+ * then everything that a reader may expect of them: the same bytes through JSON and in the process,
+ * also after a restart, each exactly once and in order for watches from the first revision on, and
+ * nothing left after a deletion.
  */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -42,7 +44,10 @@ const CALLERS = 16;
 const CALL_MS = 30_000;
 const ALL_MS = 120_000;
 
-/** Every `package.json` and README below `directory` (a name in `root`), by path, each at its own place only; larger ones than a request may be are counted in `tooLarge`. */
+/**
+ * Every `package.json` and README below `directory` (a name in `root`), by path, each at its own
+ * place only; larger ones than a request may be are counted in `tooLarge`.
+ */
 export function findRealFiles(root: string, directory: string): { files: RealFile[]; tooLarge: number } {
   const files: RealFile[] = [];
   let tooLarge = 0;

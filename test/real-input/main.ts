@@ -1,6 +1,7 @@
 /**
- * `npm run suite -- real-input`: the manifests and READMEs below `node_modules` in a real member. The server's command is loaded and read over the network, then stopped, and
- * its data directory opened in this process. The last line is `N passed, N failed`.
+ * `npm run suite -- real-input`: the manifests and READMEs below `node_modules` in a real member.
+ * The server's command is loaded and read over the network, then stopped, and its data directory
+ * opened in this process. The last line is `N passed, N failed`.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

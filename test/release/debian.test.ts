@@ -1,6 +1,7 @@
 /**
- * The Debian package in a Debian without Node: installed by `apt`, started as its unit says, used by `etcdctl`, upgraded over data of the released commit, removed, purged.
- * The root is made by `mmdebstrap`, or is the archive that HOLDFAST_DEBIAN_ROOT names.
+ * The Debian package in a Debian without Node: installed by `apt`, started as its unit says, used
+ * by `etcdctl`, upgraded over data of the released commit, removed, purged. The root is made by
+ * `mmdebstrap`, or is the archive that HOLDFAST_DEBIAN_ROOT names.
  */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
@@ -66,7 +67,8 @@ it("is installed, serves, goes on from older data, and asks before it removes an
   rmSync(emptyData, { recursive: true });
   enable();
 
-  // Data of the released commit lie where the service keeps its own, and the package is installed over them.
+  // Data of the released commit lie where the service keeps its own, and the package is installed
+  // over them.
   const { sample, holds } = sampleOf("lone");
   const data = join(root, "var/lib/holdfast/default");
   mkdirSync(data);
@@ -139,7 +141,8 @@ it("is installed, serves, goes on from older data, and asks before it removes an
   expect(existsSync(join(root, "var/lib/holdfast"))).toBe(false);
   expect(spawnSync("unshare", words(["id", "holdfast"])).status).not.toBe(0);
 
-  // Where the package is gone, the archive, by the words of the guide. systemd itself, which the rest of that command talks to, cannot run here.
+  // Where the package is gone, the archive, by the words of the guide. systemd itself, which the
+  // rest of that command talks to, cannot run here.
   const archive = readdirSync(folder).find((file) => file.endsWith("-linux-x64.tar.gz")) as string;
   cpSync(join(folder, archive), join(root, "srv", archive));
   const [, unpack = ""] = /^sudo (tar -xzf .*) &&$/m.exec(readFileSync(join(ROOT, "docs/operations/install.md"), "utf8")) ?? [];

@@ -1,4 +1,7 @@
-/** The executable in the places of etcd's programs: links by their names, and nothing else of an installation. */
+/**
+ * The executable in the places of etcd's programs: links by their names, and nothing else of an
+ * installation.
+ */
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,4 +1,7 @@
-/** The image as a container runtime sees it: its layers unpacked, a read-only root, another user, and only the volume to write to. */
+/**
+ * The image as a container runtime sees it: its layers unpacked, a read-only root, another user,
+ * and only the volume to write to.
+ */
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -45,7 +48,10 @@ describe("the image", { timeout: 180_000 }, () => {
   });
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-  /** The arguments of bubblewrap for one program of the image, with the image's own settings and these variables. */
+  /**
+   * The arguments of bubblewrap for one program of the image, with the image's own settings and
+   * these variables.
+   */
   function contained(command: readonly string[], variables: Readonly<Record<string, string>> = {}): string[] {
     const [user, group] = config.User.split(":") as [string, string];
     const own = config.Env.map((line) => line.split("=") as [string, string]);

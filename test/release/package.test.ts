@@ -1,4 +1,7 @@
-/** The package as it is published: packed, put into an ESM project and into a CommonJS one, imported, run and compiled there. */
+/**
+ * The package as it is published: packed, put into an ESM project and into a CommonJS one,
+ * imported, run and compiled there.
+ */
 import { type ExecFileException, execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -43,14 +46,16 @@ function project(name: string, type: "module" | "commonjs"): string {
 
 beforeAll(async () => {
   scratch = mkdtempSync(join(tmpdir(), "holdfast-package-"));
-  // Scripts would build `dist` anew while other tests use it; it is up to date, `npm test` sees to that.
+  // Scripts would build `dist` anew while other tests use it; it is up to date, `npm test` sees to
+  // that.
   const npm = process.env.npm_execpath;
   const [command, ...first] = npm?.endsWith(".js") ? [process.execPath, npm] : ["npm"];
   const pack = await run(command as string, [...first, "pack", "--ignore-scripts", "--json", "--pack-destination", scratch], ROOT);
   expect({ code: pack.code, stderr: pack.code === 0 ? "" : pack.stderr }).toEqual({ code: 0, stderr: "" });
   const [{ filename, files }] = JSON.parse(pack.stdout) as [{ filename: string; files: { path: string }[] }];
   packed = files.map(({ path }) => path);
-  // Installed without a registry: unpacked, with links to the packages that it names. Nothing else of this repository is in reach.
+  // Installed without a registry: unpacked, with links to the packages that it names. Nothing else
+  // of this repository is in reach.
   const modules = join(scratch, "node_modules");
   mkdirSync(modules);
   const unpacked = await run("tar", ["-xzf", filename], scratch);

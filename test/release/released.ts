@@ -1,4 +1,7 @@
-/** What `npm run release` has made. It takes minutes, so that `npm test` does not make it: the command itself runs these tests over what it made. */
+/**
+ * What `npm run release` has made. It takes minutes, so that `npm test` does not make it: the
+ * command itself runs these tests over what it made.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { ROOT } from "../support/built.ts";

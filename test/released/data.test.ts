@@ -1,6 +1,7 @@
 /**
- * What the released commit stored opens in this build, whole: every revision that could be read, hashes, leases, members, alarms, users. It goes on from there, and
- * is all there again after the next start. `make/main.ts` says how the samples came about.
+ * What the released commit stored opens in this build, whole: every revision that could be read,
+ * hashes, leases, members, alarms, users. It goes on from there, and is all there again after the
+ * next start. `make/main.ts` says how the samples came about.
  */
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** Everything that clients can see of a member's data, in a form that people can read: what each sample holds, and what a later build must find in it. */
+/**
+ * Everything that clients can see of a member's data, in a form that people can read: what each
+ * sample holds, and what a later build must find in it.
+ */
 import { createHash } from "node:crypto";
 import { base64, call } from "./json-api.ts";
 
@@ -49,7 +52,10 @@ interface RawPair {
 
 const VALUE_SHOWN_MAX = 60;
 
-/** `token` is that of root, where users are asked for. Hashes are asked for from that revision on: each covers the history up to it. */
+/**
+ * `token` is that of root, where users are asked for. Hashes are asked for from that revision on:
+ * each covers the history up to it.
+ */
 export async function observe(url: string, token?: string, hashesFrom = 0): Promise<Observed> {
   const ask = <T>(path: string, body: object = {}): Promise<T> => call<T>(url, path, body, token);
   // A linearizable read, so that all that was committed is there.

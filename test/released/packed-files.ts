@@ -1,6 +1,6 @@
 /**
- * Directories and files of a sample as JSON: what is not zero, compressed, with its places. A member's log is 64 MB of which little is used, and such a file
- * must come back in its full size.
+ * Directories and files of a sample as JSON: what is not zero, compressed, with its places. A
+ * member's log is 64 MB of which little is used, and such a file must come back in its full size.
  */
 import { closeSync, ftruncateSync, mkdirSync, openSync, readdirSync, readFileSync, statSync, writeSync } from "node:fs";
 import { dirname, join, relative } from "node:path";

@@ -1,6 +1,6 @@
 /**
- * Programs that were written against the released package compile against the built one of today and run. They use all that it exported: each function, each member of
- * each class, each option.
+ * Programs that were written against the released package compile against the built one of today
+ * and run. They use all that it exported: each function, each member of each class, each option.
  */
 import { type ExecFileException, execFile } from "node:child_process";
 import { readdirSync, readFileSync, rmSync } from "node:fs";

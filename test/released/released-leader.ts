@@ -1,4 +1,7 @@
-/** What a member hears of the cluster whose leader streamed the recorded state: who its members are, and that state. */
+/**
+ * What a member hears of the cluster whose leader streamed the recorded state: who its members are,
+ * and that state.
+ */
 import { EtcdError, GrpcCode } from "../../src/base/errors.ts";
 import type { ClusterId, MemberId } from "../../src/base/ids.ts";
 import type { FetchedCluster, PeerHandlers, PeerTransport } from "../../src/peer/index.ts";

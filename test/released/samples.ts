@@ -1,4 +1,7 @@
-/** The samples in `data/<commit>`: what the released commit wrote, and beside each what it itself found in it. */
+/**
+ * The samples in `data/<commit>`: what the released commit wrote, and beside each what it itself
+ * found in it.
+ */
 import { readFileSync } from "node:fs";
 import type { Observed } from "./observe.ts";
 import type { PackedFiles } from "./packed-files.ts";
@@ -53,7 +56,9 @@ interface Samples {
   readonly state: [StateSample, { readonly data: Observed }];
   // From 5de6f9a on.
   readonly indexed: [PackedFiles, DirectoryHolds & { readonly oldestTime: RevisionTime }];
-  /** The directories `undecided`, `decided` and `done`: one takeover of etcd's data at three points. */
+  /**
+   * The directories `undecided`, `decided` and `done`: one takeover of etcd's data at three points.
+   */
   readonly takeover: [PackedFiles, DirectoryHolds];
   readonly mixed: [PackedFiles, DirectoryHolds];
   readonly founder: [PackedFiles, DirectoryHolds];

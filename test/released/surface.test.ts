@@ -1,6 +1,7 @@
 /**
- * What could be used of the released commit can still be used: settings in all three places, commands of the tools with their flags, routes and methods. The lists come
- * from that commit. Its types are compared by the compiler, in surface/<commit>/types.ts.
+ * What could be used of the released commit can still be used: settings in all three places,
+ * commands of the tools with their flags, routes and methods. The lists come from that commit. Its
+ * types are compared by the compiler, in surface/<commit>/types.ts.
  */
 import { describe, expect, it } from "vitest";
 import { runTool, type Tool } from "../../src/cli/cobra/command.ts";

@@ -141,7 +141,10 @@ test("members come and go: a learner joins, is promoted, and an original member 
   expect(await get(learner, "k")).toBe("3");
 });
 
-/** The others get the leader's next change of the members, and nothing after it: they do not hear that it is committed. */
+/**
+ * The others get the leader's next change of the members, and nothing after it: they do not hear
+ * that it is committed.
+ */
 function hideCommitOfChange({ network }: TestCluster, leader: MemberId): void {
   let changeSent = false;
   network.setRoute((parcel) => {

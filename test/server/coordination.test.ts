@@ -233,7 +233,8 @@ describe("Election", () => {
     expect([asked.header?.revision, utf8Text(asked.kv?.value ?? new Uint8Array(0)), asked.kv?.lease]).toEqual([2, "one", 10n]);
     const proclaimed = await election.proclaim(api.ProclaimRequest.create({ leader: won.leader, value: utf8Bytes("two") }), ANYONE);
     expect(proclaimed.header?.revision).toBe(3);
-    // Again as leader: at once, with the header of the first transaction, although the value changes.
+    // Again as leader: at once, with the header of the first transaction, although the value
+    // changes.
     const again = await election.campaign(campaignRequest("e", 10n, "three"), ANYONE);
     expect([again.header?.revision, again.leader?.rev, member.revision]).toEqual([3, 2, 4]);
     await election.campaign(campaignRequest("e", 10n, "three"), ANYONE);
@@ -257,7 +258,8 @@ describe("Election", () => {
     expect(await failure(election.proclaim(api.ProclaimRequest.create({ leader: api.LeaderKey.create() }), ANYONE))).toBe(
       "2 etcdserver: key is not provided",
     );
-    // A leader key without a lease makes the server grant one, and a proclamation hangs the key on it.
+    // A leader key without a lease makes the server grant one, and a proclamation hangs the key on
+    // it.
     expect(member.leases.size).toBe(2);
     await election.proclaim(api.ProclaimRequest.create({ leader: { ...leader, lease: 0n }, value: utf8Bytes("v") }), ANYONE);
     expect((await election.leader(leaderRequest("e"), ANYONE)).kv?.lease).toBe(1002n);
@@ -370,7 +372,8 @@ describe("Election", () => {
     const values = [await before];
     for (let n = 2; n <= 50; n += 1) values.push(await read());
     expect(values.map(({ kv }) => utf8Text(kv?.value ?? new Uint8Array(0)))).toEqual(Array.from({ length: 50 }, (_, n) => `${n + 1}`));
-    // Leaders change while nobody reads: the newest is told, and none that was created before one told already.
+    // Leaders change while nobody reads: the newest is told, and none that was created before one
+    // told already.
     for (let n = 2n; n <= 10n; n += 1n) {
       member.putNow(`e/${n.toString(16)}`, `leader ${n}`, n);
       member.revoke(n - 1n);

@@ -33,7 +33,10 @@ function mount(megabytes: number): SmallFileSystem | undefined {
   return place;
 }
 
-/** Writes one key after the other until it is stopped, and must be answered each time, if not on time where others need the processor. */
+/**
+ * Writes one key after the other until it is stopped, and must be answered each time, if not on
+ * time where others need the processor.
+ */
 function writing(member: EtcdServer): { stop(): Promise<number> } {
   let count = 0;
   let stopped = false;
@@ -101,7 +104,8 @@ inFull(
     // Reads have LevelDB merge its tables, which takes room, too.
     for (let i = 0; i < 2 * KEYS; i++) expect(await get(leader, `large/${i % KEYS}`)).toHaveLength(VALUE.length);
 
-    // Less room than the state needs: it is refused with the numbers, and nothing else happens to anybody.
+    // Less room than the state needs: it is refused with the numbers, and nothing else happens to
+    // anybody.
     joinersDisk.leave(STORE_BYTES / 2);
     await leader.services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: ["http://b.test:2380"], isLearner: true }), {});
     const joiner = await all.start("b", {

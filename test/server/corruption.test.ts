@@ -1,4 +1,7 @@
-/** Members whose data is not equal are found, whoever looks: the one that starts, the leader from time to time, or after a compaction. */
+/**
+ * Members whose data is not equal are found, whoever looks: the one that starts, the leader from
+ * time to time, or after a compaction.
+ */
 import { afterEach, beforeAll, describe, expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
@@ -63,7 +66,8 @@ describe("the leader", () => {
       if (i % 40 === 39) await compact(leader, (header?.revision ?? 0) - 5);
       if (i % 50 === 49) await deleteAll(leader);
     }
-    // With no key left the hash of a revision changes when that revision is compacted: etcd's does, too.
+    // With no key left the hash of a revision changes when that revision is compacted: etcd's does,
+    // too.
     for (let round = 0; round < 40; round += 1) {
       for (const key of ["a", "a", "b"]) await put(leader, key, "1");
       await compact(leader, (await put(leader, "b", "2")).header?.revision ?? 0);

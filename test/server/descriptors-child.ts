@@ -1,6 +1,8 @@
 /**
- * A program with a member inside, for the tests of file descriptors. Arguments: a directory, and what to do: `greedy` takes every descriptor that the process may have
- * while the member writes, gives them back, and tells what became of the data; a URL: serves clients, and metrics there, until it is ended.
+ * A program with a member inside, for the tests of file descriptors. Arguments: a directory, and
+ * what to do: `greedy` takes every descriptor that the process may have while the member writes,
+ * gives them back, and tells what became of the data; a URL: serves clients, and metrics there,
+ * until it is ended.
  */
 import { closeSync, openSync } from "node:fs";
 import type { Clock } from "../../src/base/clock.ts";

@@ -1,4 +1,7 @@
-/** A process may have only so many files and connections open. Clients must not take what log and store need, and the program around a member may take everything. */
+/**
+ * A process may have only so many files and connections open. Clients must not take what log and
+ * store need, and the program around a member may take everything.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
@@ -14,7 +17,10 @@ import { programOf } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
 
-/** A program with a member in it, which may have so many descriptors, and the first line that it prints. */
+/**
+ * A program with a member in it, which may have so many descriptors, and the first line that it
+ * prints.
+ */
 async function start(descriptors: number, task: string): Promise<{ child: ChildProcess; line: string }> {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-descriptors-"));
   const program = await programOf("test/server/descriptors-child.ts");

@@ -1,4 +1,7 @@
-/** Rows of the failure catalogue that concern a whole member, and are not the matter of any other test file. */
+/**
+ * Rows of the failure catalogue that concern a whole member, and are not the matter of any other
+ * test file.
+ */
 import { afterEach, describe, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { EtcdError } from "../../src/base/errors.ts";
@@ -39,7 +42,9 @@ async function lone(): Promise<EtcdServer> {
   return cluster.member("a");
 }
 
-/** Root, and users with the given rights; authentication is on afterwards. Gives a token for each. */
+/**
+ * Root, and users with the given rights; authentication is on afterwards. Gives a token for each.
+ */
 async function protect(
   services: Services,
   users: Readonly<Record<string, readonly [key: string, rangeEnd: string][]>>,
@@ -326,7 +331,8 @@ test("BS6: a state that is restored into a running member replaces everything th
   await eventually("it has everything", () => member.server.appliedIndex === leader.server.appliedIndex);
   expect(await get(member, "old/3", { serializable: true })).toBeUndefined();
   expect(await get(member, "new/3", { serializable: true })).toBe("73");
-  // At a compaction's own revision a member that executed it answers with the hash of before, so the next one is compared.
+  // At a compaction's own revision a member that executed it answers with the hash of before, so
+  // the next one is compared.
   await put(leader, "after", "1");
   const { revision } = leader.server.store;
   await eventually("it has the last write", () => member.server.store.revision === revision);

@@ -1,4 +1,6 @@
-/** Members that were restored, wiped or rolled back (docs/internals/adr/0006-history-identity.md). */
+/**
+ * Members that were restored, wiped or rolled back (docs/internals/adr/0006-history-identity.md).
+ */
 import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, expect, test } from "vitest";

@@ -78,7 +78,8 @@ async function watch(member: EtcdServer): Promise<Map<number, number>> {
 }
 
 test("what a long request changes is seen whole or not at all: by readers, watchers, leases, on every member", async () => {
-  // Three members, and all that looks at them, share one thread: on a busy machine the usual timeout of a test would bring elections.
+  // Three members, and all that looks at them, share one thread: on a busy machine the usual
+  // timeout of a test would bring elections.
   cluster = await startCluster(["a", "b", "c"], { heartbeatInterval: 100, electionTimeout: 5000 });
   const all = [...cluster.members.values()];
   const leader = await cluster.leader();

@@ -1,4 +1,7 @@
-/** Members come and go over the JSON API; members with real listeners, logs and stores in this process. */
+/**
+ * Members come and go over the JSON API; members with real listeners, logs and stores in this
+ * process.
+ */
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";

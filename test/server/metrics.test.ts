@@ -1,4 +1,7 @@
-/** What dashboards read moves with what a member does: the same series that the same work moves on a real etcd 3.7.1. */
+/**
+ * What dashboards read moves with what a member does: the same series that the same work moves on a
+ * real etcd 3.7.1.
+ */
 
 import { describe, expect, it, vi } from "vitest";
 import * as api from "../../src/api/index.ts";
@@ -19,7 +22,10 @@ async function scrape(url: string): Promise<ReadonlyMap<string, number>> {
   return new Map(lines.map((line) => [line.slice(0, line.lastIndexOf(" ")), Number(line.slice(line.lastIndexOf(" ") + 1))]));
 }
 
-/** Also moved by it on etcd, but by phases of a commit that only bbolt has: `…_commit_rebalance_…` and `…_commit_spill_…`. */
+/**
+ * Also moved by it on etcd, but by phases of a commit that only bbolt has: `…_commit_rebalance_…`
+ * and `…_commit_spill_…`.
+ */
 const MOVED = [
   "etcd_debugging_disk_backend_commit_write_duration_seconds_count",
   "etcd_debugging_lease_granted_total",
@@ -103,7 +109,8 @@ describe("metrics", () => {
         return Number(line?.slice(name.length));
       };
       expect(await value("etcd_server_proposals_failed_total")).toBe(0);
-      // Each puts 100 large values in one go, until one of them has taken long enough to be told of.
+      // Each puts 100 large values in one go, until one of them has taken long enough to be told
+      // of.
       const success = Array.from({ length: 100 }, (_, i) =>
         api.RequestOp.create({ requestPut: api.PutRequest.create({ key: text(`k${i}`), value: new Uint8Array(10_000) }) }),
       );

@@ -13,7 +13,10 @@ import { RequestIdGenerator } from "../../src/server/consensus/request-id.ts";
 const clock: Clock = { monotonicMs: () => 0, wallMs: () => 0, timer: () => ({ cancel: () => undefined }) };
 const ids = new RequestIdGenerator(1n as MemberId, seededRandom(1));
 
-/** Of a member that has committed and applied everything up to `index`; `asked` are its questions for the read index. */
+/**
+ * Of a member that has committed and applied everything up to `index`; `asked` are its questions
+ * for the read index.
+ */
 function barrierAt(index: number, waitersMax = 10): { reads: ReadBarrier; asked: bigint[] } {
   const asked: bigint[] = [];
   const reads = new ReadBarrier({
@@ -82,11 +85,13 @@ test("BR16: a confirmation that comes together with a change of the leader answe
     );
   const first = outcome(reads.wait());
   const second = outcome(reads.wait());
-  // Both are ready in one turn: the change counts, and the late confirmation is of a round that is forgotten.
+  // Both are ready in one turn: the change counts, and the late confirmation is of a round that is
+  // forgotten.
   reads.onLeaderChanged();
   reads.onReadStates([{ index: 5, context: asked[0] as bigint }]);
   expect(await first).toBe("etcdserver: leader changed");
-  // It came after the first round had begun, so its own round was asked for anew, under a context of its own.
+  // It came after the first round had begun, so its own round was asked for anew, under a context
+  // of its own.
   expect(asked).toHaveLength(2);
   expect(asked[1]).not.toBe(asked[0]);
   reads.onReadStates([{ index: 6, context: asked[0] as bigint }]);

@@ -1,4 +1,6 @@
-/** The command in real processes: kill, damage, stop and continue, and one member instead of many. */
+/**
+ * The command in real processes: kill, damage, stop and continue, and one member instead of many.
+ */
 import { spawnSync } from "node:child_process";
 import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, readSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -129,7 +131,8 @@ describe("three processes", () => {
         await put(old, "round", String(round));
         processOf(old).signal("SIGSTOP");
         const stopped = performance.now();
-        // Asked while it stands still and read by it when it goes on; and asked again and again from then on.
+        // Asked while it stands still and read by it when it goes on; and asked again and again
+        // from then on.
         const early = Array.from({ length: 20 }, () => get(old, "round", 20_000).catch(() => "no answer"));
         if (pauseMs > 2 * ELECTION_MS) {
           await leader(others);
@@ -144,7 +147,8 @@ describe("three processes", () => {
           late.push(get(old, "round", 20_000).catch(() => "no answer"));
           await new Promise((resolve) => setImmediate(resolve));
         }
-        // The write was acknowledged before any of the late ones was sent, so none may say anything older; the early ones were sent before it.
+        // The write was acknowledged before any of the late ones was sent, so none may say anything
+        // older; the early ones were sent before it.
         for (const answer of await Promise.all(late)) expect([String(at), "no answer"]).toContain(answer);
         for (const answer of await Promise.all(early)) expect([String(at - 1), String(at), "no answer"]).toContain(answer);
         await eventually("it serves again", async () => (await get(old, "round", 2000)) === String(at), 30_000);

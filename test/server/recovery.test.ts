@@ -103,7 +103,10 @@ inFull("a member with a flipped bit in its log heals from the others and is a fu
   await put(await members.leader(), "later", "2");
 });
 
-/** What may happen to a data directory, in turn to one member: the first three while its log still begins at the beginning, the others behind a snapshot. */
+/**
+ * What may happen to a data directory, in turn to one member: the first three while its log still
+ * begins at the beginning, the others behind a snapshot.
+ */
 const DAMAGES: readonly {
   readonly what: string;
   /** Its own log does not suffice to get over it. */

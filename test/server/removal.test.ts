@@ -1,6 +1,8 @@
 /**
- * What compactions remove stays removed on a real store, whatever copies of the state are made meanwhile. LevelDB can bring back what is removed while a snapshot of
- * it is open (src/backend/views.ts), which a member would notice at its next start: it would answer a deleted key, and have another hash than the others.
+ * What compactions remove stays removed on a real store, whatever copies of the state are made
+ * meanwhile. LevelDB can bring back what is removed while a snapshot of it is open
+ * (src/backend/views.ts), which a member would notice at its next start: it would answer a deleted
+ * key, and have another hash than the others.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -26,7 +28,10 @@ import { inFull } from "../support/amounts.ts";
 /** Fill LevelDB's second level, so that what is written behind them pushes tables on one by one. */
 const KEYS = 22_500;
 const LATER_KEYS = 15_000;
-/** With the rest of a row it makes LevelDB's tables end as often behind a deletion as behind a value. */
+/**
+ * With the rest of a row it makes LevelDB's tables end as often behind a deletion as behind a
+ * value.
+ */
 const VALUE_BYTES = 4020;
 
 let directory: string;

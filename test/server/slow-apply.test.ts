@@ -1,4 +1,6 @@
-/** A member whose apply loop lags must not take its own state for what the cluster has acknowledged. */
+/**
+ * A member whose apply loop lags must not take its own state for what the cluster has acknowledged.
+ */
 import { afterEach, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";

@@ -1,4 +1,6 @@
-/** The rules of docs/internals/adr/0007-leases-and-slow-disks.md, with real members in this process. */
+/**
+ * The rules of docs/internals/adr/0007-leases-and-slow-disks.md, with real members in this process.
+ */
 import { afterEach, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { LeaseId } from "../../src/base/ids.ts";

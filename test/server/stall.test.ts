@@ -50,7 +50,8 @@ test("a leader that stood still while others elected one answers nothing before 
   };
   expect(member.isLeader).toBe(true);
   const calls = ask();
-  // Its clock has ticked by now, and the check of its quorum has looked at what was heard before the stall.
+  // Its clock has ticked by now, and the check of its quorum has looked at what was heard before
+  // the stall.
   await turns(3);
   if (member.isLeader) calls.push(...ask());
   await eventually("it gives up", () => !member.isLeader);
@@ -58,7 +59,8 @@ test("a leader that stood still while others elected one answers nothing before 
 
   all.heal();
   await Promise.all(calls);
-  // Whatever is said after that comes from the leader: the newest value, and time counted by its clock.
+  // Whatever is said after that comes from the leader: the newest value, and time counted by its
+  // clock.
   await eventually("it follows", () => member.leader !== undefined && member.leader !== member.id);
   const { kvs } = await member.services.kv.range(api.RangeRequest.create({ key: text("k") }), {});
   expect(new TextDecoder().decode(kvs[0]?.value)).toBe("2");

@@ -1,6 +1,7 @@
 /**
- * No request, however much it asks for, is answered in one go: between two turns of the event loop only so much is done, whatever there is in the store. What is
- * counted is work, not time, so a path that forgets to give way is found on any machine.
+ * No request, however much it asks for, is answered in one go: between two turns of the event loop
+ * only so much is done, whatever there is in the store. What is counted is work, not time, so a
+ * path that forgets to give way is found on any machine.
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";

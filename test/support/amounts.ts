@@ -1,6 +1,9 @@
 import { it } from "vitest";
 
-/** How much is tried by tests that prove by quantity: everything with HOLDFAST_TESTS=full, as `.ci/run` has it, and a tenth otherwise. */
+/**
+ * How much is tried by tests that prove by quantity: everything with HOLDFAST_TESTS=full, as
+ * `.ci/run` has it, and a tenth otherwise.
+ */
 export const IS_FULL = process.env.HOLDFAST_TESTS === "full";
 const SHARE = IS_FULL ? 1 : 0.1;
 
@@ -14,7 +17,10 @@ export function seeds(full: number): number[] {
   return Array.from({ length: amount(full) }, (_, i) => i + 1);
 }
 
-/** From one place to the next, where each is tried: all of them, or a share in which every bit and every place within a word has its turn. */
+/**
+ * From one place to the next, where each is tried: all of them, or a share in which every bit and
+ * every place within a word has its turn.
+ */
 export const STRIDE = IS_FULL ? 1 : 23;
 
 /** Of cases that resemble each other: each third. */
@@ -22,5 +28,8 @@ export function someOf<Case>(cases: readonly Case[]): Case[] {
   return cases.filter((_, i) => IS_FULL || i % 3 === 0);
 }
 
-/** A test that is skipped otherwise: it takes long, and finds what those beside it would miss only seldom. */
+/**
+ * A test that is skipped otherwise: it takes long, and finds what those beside it would miss only
+ * seldom.
+ */
 export const inFull = it.runIf(IS_FULL);

@@ -1,5 +1,6 @@
 /**
- * An independent codec for the API's messages: protobufjs, reading our own .proto files at run time. And random messages for both.
+ * An independent codec for the API's messages: protobufjs, reading our own .proto files at run
+ * time. And random messages for both.
  */
 import { readFileSync } from "node:fs";
 import protobuf from "protobufjs";
@@ -26,7 +27,10 @@ export function twinOf(type: api.MessageType<object>): protobuf.Type {
   return root.lookupType(type.typeName);
 }
 
-/** Our message in the form that the twin takes: names of the .proto file, nothing that has its default. */
+/**
+ * Our message in the form that the twin takes: names of the .proto file, nothing that has its
+ * default.
+ */
 export function toTwin(type: api.MessageType<object>, message: object): AnyMessage {
   const twin: AnyMessage = {};
   for (const field of type.fields) {
@@ -116,7 +120,9 @@ function randomScalar(field: api.FieldDescriptor, random: Random): unknown {
   }
 }
 
-/** A random message, at most `depth` messages deep. About a third of the fields keep their default. */
+/**
+ * A random message, at most `depth` messages deep. About a third of the fields keep their default.
+ */
 export function randomMessage(type: api.MessageType<object>, random: Random, depth: number): AnyMessage {
   const message = type.create() as AnyMessage;
   const oneofs = new Set<string>();

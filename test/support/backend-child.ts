@@ -1,7 +1,8 @@
 /**
- * A process that writes batches to a store on the real disk until a write fails or it is killed. Prints the number of each batch in the
- * store, then what failed and how later calls fare. Arguments: directory, and "checkpoint" to make one after each 50 batches, or "table" for rows
- * so small that their table is larger than their log, and one checkpoint behind them.
+ * A process that writes batches to a store on the real disk until a write fails or it is killed.
+ * Prints the number of each batch in the store, then what failed and how later calls fare.
+ * Arguments: directory, and "checkpoint" to make one after each 50 batches, or "table" for rows so
+ * small that their table is larger than their log, and one checkpoint behind them.
  */
 import { createHash } from "node:crypto";
 import { writeSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** What every backend must do. Run it with a factory in a test file: `describeBackend("memory", async () => new MemoryBackend())`. */
+/**
+ * What every backend must do. Run it with a factory in a test file: `describeBackend("memory",
+ * async () => new MemoryBackend())`.
+ */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type Backend, BackendClosedError, type BackendRange, type BackendRow, createBatch } from "../../src/backend/index.ts";
 import { seededRandom } from "../../src/base/random.ts";

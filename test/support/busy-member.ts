@@ -1,4 +1,7 @@
-/** An embedded member that is written to all the time, and what became of it: everything that it acknowledged must be there when it is opened again. */
+/**
+ * An embedded member that is written to all the time, and what became of it: everything that it
+ * acknowledged must be there when it is opened again.
+ */
 import { spawn } from "node:child_process";
 import { type EtcdConfig, type EtcdServer, startEtcd } from "../../src/index.ts";
 import { programOf } from "./built.ts";
@@ -59,7 +62,9 @@ export class BusyMember {
     await this.server.close();
   }
 
-  /** Stops it, opens its directories again and returns which of the acknowledged keys are missing. */
+  /**
+   * Stops it, opens its directories again and returns which of the acknowledged keys are missing.
+   */
   async missing(config: EtcdConfig = this.config): Promise<string[]> {
     await this.stop();
     const server = await startEtcd(config);

@@ -1,4 +1,6 @@
-/** Authorities and certificates for tests: made when they are needed, with nothing but this process. */
+/**
+ * Authorities and certificates for tests: made when they are needed, with nothing but this process.
+ */
 import { generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -51,7 +53,9 @@ export class TestAuthority {
     return { cert, key: privateKey.export({ type: "pkcs8", format: "pem" }) as string, serial };
   }
 
-  /** Of a member that shows a certificate of this authority, and as a rule demands one of others. */
+  /**
+   * Of a member that shows a certificate of this authority, and as a rule demands one of others.
+   */
   identity({ demands = true } = {}): TlsIdentity {
     const { cert, key } = this.issue();
     const own = demands ? { ca: this.ca, cert, key } : { cert, key };

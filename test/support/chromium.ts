@@ -1,4 +1,6 @@
-/** A real Chromium, found on the PATH or named by `CHROMIUM`, that opens one page of the test's own. */
+/**
+ * A real Chromium, found on the PATH or named by `CHROMIUM`, that opens one page of the test's own.
+ */
 import { spawn } from "node:child_process";
 import { accessSync, constants, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

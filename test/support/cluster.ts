@@ -1,4 +1,7 @@
-/** Clusters of embedded members in this process, for tests that cross roots: real log and store in temporary directories, an in-process network. */
+/**
+ * Clusters of embedded members in this process, for tests that cross roots: real log and store in
+ * temporary directories, an in-process network.
+ */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -28,8 +31,8 @@ export interface TestCluster {
 }
 
 /**
- * `names` become one cluster with short timings; `config` is added to every member's, `own` to that of each. `starter` gives another `startEtcd` for some,
- * such as one with a deliberate fault.
+ * `names` become one cluster with short timings; `config` is added to every member's, `own` to that
+ * of each. `starter` gives another `startEtcd` for some, such as one with a deliberate fault.
  */
 export async function startCluster(
   names: readonly string[],

@@ -3,7 +3,10 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** A digest of every file below, by its path; without those whose paths match `others`. Segments of a log are large, and mostly room. */
+/**
+ * A digest of every file below, by its path; without those whose paths match `others`. Segments of
+ * a log are large, and mostly room.
+ */
 export function contentsOf(directory: string, others?: RegExp): Record<string, string> {
   const found: Record<string, string> = {};
   for (const entry of readdirSync(directory, { withFileTypes: true, recursive: true })) {

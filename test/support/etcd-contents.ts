@@ -1,4 +1,7 @@
-/** Everything that a cluster can hold, and everything that its clients can see of it: to be compared between programs, and before and after a move. */
+/**
+ * Everything that a cluster can hold, and everything that its clients can see of it: to be compared
+ * between programs, and before and after a move.
+ */
 import { createHash } from "node:crypto";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient, op } from "../../src/client/index.ts";
@@ -14,7 +17,10 @@ export function connect(url: string, credentials?: Login): EtcdClient {
   return createClient({ endpoints: [url], transport: grpc(), ...(credentials === undefined ? {} : { credentials }) });
 }
 
-/** Keys with a history, some deleted, some with leases, several in one transaction, compacted in between; users, roles, an alarm, and at last authentication. */
+/**
+ * Keys with a history, some deleted, some with leases, several in one transaction, compacted in
+ * between; users, roles, an alarm, and at last authentication.
+ */
 export async function fillWithEverything(url: string, keys: number): Promise<void> {
   await using client = connect(url);
   const { leases, auth } = client;
@@ -59,7 +65,10 @@ export async function fillWithEverything(url: string, keys: number): Promise<voi
   await auth.enable();
 }
 
-/** What the next put of anybody finds in the log, but perhaps not yet in the database: changes of every kind, in the moment before an end. */
+/**
+ * What the next put of anybody finds in the log, but perhaps not yet in the database: changes of
+ * every kind, in the moment before an end.
+ */
 export async function changeInTheEnd(url: string): Promise<void> {
   await using client = connect(url, ROOT_USER);
   // etcd writes to its database at once when these are asked for.
@@ -75,13 +84,19 @@ export async function changeInTheEnd(url: string): Promise<void> {
   await client.put("last", "word");
 }
 
-/** Keys at every revision that is left, hashes, leases, users and what they may, alarms, members, ids. */
+/**
+ * Keys at every revision that is left, hashes, leases, users and what they may, alarms, members,
+ * ids.
+ */
 export async function everythingOf(url: string): Promise<Readonly<Record<string, unknown>>> {
   await using client = connect(url, ROOT_USER);
   return { ...(await contentsOf(client)), reader: await asReader(url) };
 }
 
-/** The same without the check of the reader's permissions, for any cluster. `ids` are those of the cluster and the member. */
+/**
+ * The same without the check of the reader's permissions, for any cluster. `ids` are those of the
+ * cluster and the member.
+ */
 export async function contentsOf(client: EtcdClient): Promise<Readonly<Record<string, unknown>>> {
   const { maintenance, auth, cluster } = client;
   const { hash, hashRevision, compactRevision, header } = await maintenance.hashKv();

@@ -1,4 +1,7 @@
-/** Real etcds of several versions. HOLDFAST_ETCD_VERSIONS names a directory with `3.5/etcd`, `3.6/etcd` and `3.7/etcd`; where it is not set, tests that need them skip and say so. */
+/**
+ * Real etcds of several versions. HOLDFAST_ETCD_VERSIONS names a directory with `3.5/etcd`,
+ * `3.6/etcd` and `3.7/etcd`; where it is not set, tests that need them skip and say so.
+ */
 import { join } from "node:path";
 import { etcdKind, type ServerKind } from "./server-process.ts";
 

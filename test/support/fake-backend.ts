@@ -1,4 +1,7 @@
-/** The smallest backend that can hold a store under test: rows in a map, nothing on disk. Counts what is asked of it. */
+/**
+ * The smallest backend that can hold a store under test: rows in a map, nothing on disk. Counts
+ * what is asked of it.
+ */
 import type { Backend, BackendBatch, BackendIterator, BackendRange, BackendRow } from "../../src/backend/backend.ts";
 
 function name(key: Uint8Array): string {

@@ -1,4 +1,7 @@
-/** As much of a member as Lock and Election need: a store in memory with leases, watched through the real hub. */
+/**
+ * As much of a member as Lock and Election need: a store in memory with leases, watched through the
+ * real hub.
+ */
 import * as api from "../../src/api/index.ts";
 import { rpcError } from "../../src/api/rpc-errors.ts";
 import { bytesOfKey, type KeyString, keyStringOf, utf8Text } from "../../src/base/bytes/bytes.ts";

@@ -1,6 +1,7 @@
 /**
- * Code with deliberate faults: a module of the repository and everything that it imports, put into one file of JavaScript, with the edits of some mutants made on
- * the way. Without mutants it is the sound code, made the same way.
+ * Code with deliberate faults: a module of the repository and everything that it imports, put into
+ * one file of JavaScript, with the edits of some mutants made on the way. Without mutants it is the
+ * sound code, made the same way.
  */
 import { mkdir, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { createRequire } from "node:module";
@@ -19,7 +20,10 @@ export interface Bundle extends AsyncDisposable {
   readonly paths: readonly string[];
 }
 
-/** `entries`: TypeScript files, from the repository's root. Disposing removes the bundle; code that was loaded goes on. */
+/**
+ * `entries`: TypeScript files, from the repository's root. Disposing removes the bundle; code that
+ * was loaded goes on.
+ */
 export async function bundle(mutants: readonly string[], entries: readonly string[]): Promise<Bundle> {
   const planted = mutants.map(mutantNamed);
   const texts = await plant(planted);
@@ -71,7 +75,10 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** Loads a module with everything that it imports into this process, with those faults. Nothing in it is shared with the sound code. */
+/**
+ * Loads a module with everything that it imports into this process, with those faults. Nothing in
+ * it is shared with the sound code.
+ */
 export async function importFaulty<Module>(mutants: readonly string[], entry: string): Promise<Module> {
   await using made = await bundle(mutants, [entry]);
   return (await import(pathToFileURL(made.paths[0] as string).href)) as Module;
@@ -82,7 +89,10 @@ export function faultsIn(folder: string): string[] {
   return MUTANTS.filter(({ edits }) => edits.some(({ file }) => file.startsWith(`${folder}/`))).map(({ name }) => name);
 }
 
-/** The sources with the faults in them, by file. @throws with what is to be done when an edit does not find its place */
+/**
+ * The sources with the faults in them, by file. @throws with what is to be done when an edit does
+ * not find its place
+ */
 export async function plant(mutants: readonly Mutant[]): Promise<ReadonlyMap<string, string>> {
   const texts = new Map<string, string>();
   for (const mutant of mutants) {

@@ -1,4 +1,7 @@
-/** Ports that nobody uses now: several runs of the tests on one machine must not get in each other's way. */
+/**
+ * Ports that nobody uses now: several runs of the tests on one machine must not get in each other's
+ * way.
+ */
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
 

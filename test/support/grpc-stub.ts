@@ -1,4 +1,7 @@
-/** A server of HTTP/2 that answers as it is told: for what clients do with answers that no member gives. */
+/**
+ * A server of HTTP/2 that answers as it is told: for what clients do with answers that no member
+ * gives.
+ */
 import { once } from "node:events";
 import { createServer, type Http2Server, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";

@@ -3,7 +3,10 @@ import * as api from "../../src/api/index.ts";
 import type { ProcessCluster } from "./process-cluster.ts";
 import { eventually } from "./waiting.ts";
 
-/** Of all running members, at one revision that all have reached, and after the same compaction: one that has compacted and one that has not tell different hashes. */
+/**
+ * Of all running members, at one revision that all have reached, and after the same compaction: one
+ * that has compacted and one that has not tell different hashes.
+ */
 export async function hashesOf(cluster: ProcessCluster): Promise<readonly string[]> {
   return await eventually("all members tell the hash of one revision", async () => {
     const ask = async (request: object): Promise<readonly api.HashKVResponse[]> => {

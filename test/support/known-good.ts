@@ -6,7 +6,10 @@ import { ROOT } from "./built.ts";
 
 const KEPT = join(ROOT, ".build/good");
 
-/** For programs that are compiled against the built package: what it was built from, with the versions of all packages. `types` has what some of those lack. */
+/**
+ * For programs that are compiled against the built package: what it was built from, with the
+ * versions of all packages. `types` has what some of those lack.
+ */
 export const PACKAGE_TYPES = ["dist/.stamp", ...filesIn("types")];
 
 export function filesIn(folder: string): string[] {
@@ -14,7 +17,10 @@ export function filesIn(folder: string): string[] {
   return entries.filter((entry) => entry.isFile()).map(({ name }) => join(folder, name));
 }
 
-/** Runs `check`, which throws for what is bad, unless it has passed on the same files. They must be all that it depends on, its own version and settings included. */
+/**
+ * Runs `check`, which throws for what is bad, unless it has passed on the same files. They must be
+ * all that it depends on, its own version and settings included.
+ */
 export async function checkedOnce(name: string, files: readonly string[], check: () => void | Promise<void>): Promise<void> {
   const hash = createHash("sha256");
   for (const file of files)

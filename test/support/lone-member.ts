@@ -1,4 +1,7 @@
-/** One member alone, of etcd or of holdfast, as a process on a data directory that may be another program's. */
+/**
+ * One member alone, of etcd or of holdfast, as a process on a data directory that may be another
+ * program's.
+ */
 import { mkdirSync } from "node:fs";
 import { changeInTheEnd, connect, fillWithEverything, type Login, ROOT_USER, raiseAlarm } from "./etcd-contents.ts";
 import { freePorts } from "./free-ports.ts";
@@ -50,7 +53,10 @@ export async function run(options: LoneOptions): Promise<LoneMember> {
   return member;
 }
 
-/** The directory of an etcd with everything in it, whose last changes stand in the log only, because it was killed before it wrote them to its database. */
+/**
+ * The directory of an etcd with everything in it, whose last changes stand in the log only, because
+ * it was killed before it wrote them to its database.
+ */
 export async function killedEtcd({ kind, dataDir, keys }: { kind: ServerKind; dataDir: string; keys: number }): Promise<void> {
   const first = await run({ kind, dataDir });
   await fillWithEverything(first.url, keys);

@@ -85,7 +85,9 @@ export class ManualClock implements Clock {
   }
 }
 
-/** Each reading takes a millisecond, so code that works in time slices ends after so many readings. */
+/**
+ * Each reading takes a millisecond, so code that works in time slices ends after so many readings.
+ */
 export class BusyClock extends ManualClock {
   override monotonicMs(): number {
     this.advance(1);

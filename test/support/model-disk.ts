@@ -1,12 +1,14 @@
 /**
- * A disk in memory that can fail like a real one. What is written lives in the page cache until it is synced, directory entries until
- * their directory is synced, and `crash` decides what is left:
+ * A disk in memory that can fail like a real one. What is written lives in the page cache until it
+ * is synced, directory entries until their directory is synced, and `crash` decides what is left:
  *
  * - "kill": the process died, the kernel lives: everything written stays (but is still not synced).
- * - "power-loss": of what was not synced any subset of 4 KiB blocks survives, one of them possibly torn at any byte; of the directory
- *   changes not synced a prefix or any subset survives. Afterwards everything left is durable.
+ * - "power-loss": of what was not synced any subset of 4 KiB blocks survives, one of them possibly
+ *   torn at any byte; of the directory changes not synced a prefix or any subset survives.
+ *   Afterwards everything left is durable.
  *
- * Effects happen in the call itself (unless `delay` holds a sync back), so a run is deterministic; the promises only keep to the port.
+ * Effects happen in the call itself (unless `delay` holds a sync back), so a run is deterministic;
+ * the promises only keep to the port.
  */
 import type { Disk, DiskFile } from "../../src/base/disk.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -14,7 +16,10 @@ import { seededRandom } from "../../src/base/random.ts";
 
 const BLOCK_BYTES = 4096;
 const ZERO_BLOCK = new Uint8Array(BLOCK_BYTES);
-/** Blocks that were copied and are not needed any more, for the next copies: most live from a write to its sync. */
+/**
+ * Blocks that were copied and are not needed any more, for the next copies: most live from a write
+ * to its sync.
+ */
 const spareBlocks: Uint8Array[] = [];
 const SPARE_BLOCKS_MAX = 64;
 
@@ -45,7 +50,10 @@ export interface DiskEvent {
 export interface DiskFaults {
   /** Bytes that can still be written; a write beyond stores a part and then fails with ENOSPC. */
   freeBytes?: number | undefined;
-  /** "once" fails one sync and then pretends success, as kernels do: what the failed one covered is never written. */
+  /**
+   * "once" fails one sync and then pretends success, as kernels do: what the failed one covered is
+   * never written.
+   */
   syncError?: "once" | "forever" | undefined;
   /** Syncs (also of directories) succeed without any effect. */
   syncLies?: boolean | undefined;
@@ -107,7 +115,10 @@ interface SyncUnderWay {
 }
 
 class FileNode {
-  /** Its present name, for events: a handle follows a rename of the file (not of a directory above it). */
+  /**
+   * Its present name, for events: a handle follows a rename of the file (not of a directory above
+   * it).
+   */
   path = "";
   /** Undefined (or beyond the end) reads as zeros. */
   blocks: (Uint8Array | undefined)[] = [];
@@ -115,7 +126,10 @@ class FileNode {
   /** What is on the disk, for blocks that differ from it in the page cache. */
   durable = new Map<number, Uint8Array | undefined>();
   durableSizeBytes = 0;
-  /** Those of `durable` that the next sync will write. A block that is in `durable` only was lost by a failed sync. */
+  /**
+   * Those of `durable` that the next sync will write. A block that is in `durable` only was lost by
+   * a failed sync.
+   */
   dirty = new Set<number>();
   syncs: SyncUnderWay[] = [];
 
@@ -203,7 +217,8 @@ class FileNode {
     for (const sync of this.syncs) for (const block of sync.blocks) inFlight.add(block);
     const mayPersist = [...this.durable.keys()].filter((block) => this.dirty.has(block) || inFlight.has(block));
     const torn = mayPersist.length > 0 && random.chance({ of: 1, outOf: 2 }) ? mayPersist[random.below(mayPersist.length)] : undefined;
-    // All, none or a random subset: the extremes are as legal as the rest and found more often in practice.
+    // All, none or a random subset: the extremes are as legal as the rest and found more often in
+    // practice.
     const bias = random.below(4);
     for (const [block, old] of this.durable) {
       const persists = (this.dirty.has(block) || inFlight.has(block)) && (bias === 0 || (bias !== 1 && random.chance({ of: 1, outOf: 2 })));
@@ -274,7 +289,10 @@ export class ModelDisk implements Disk {
     this.#onDeath = options.onDeath;
   }
 
-  /** The process dies at the event with this sequence number (a write has stored a part by then); everything fails until `crash`. */
+  /**
+   * The process dies at the event with this sequence number (a write has stored a part by then);
+   * everything fails until `crash`.
+   */
   dieAt(sequence: number): void {
     this.#dieAt = sequence;
   }
@@ -283,7 +301,10 @@ export class ModelDisk implements Disk {
     return this.#dead;
   }
 
-  /** What is left after the process (or the machine) went down. Open handles are dead from then on; the disk is usable again. */
+  /**
+   * What is left after the process (or the machine) went down. Open handles are dead from then on;
+   * the disk is usable again.
+   */
   crash(kind: "kill" | "power-loss", random: Random = this.#random): void {
     this.#generation += 1;
     this.#dead = false;
@@ -366,8 +387,9 @@ export class ModelDisk implements Disk {
   }
 
   /**
-   * What a power loss leaves of the files of a directory when nothing survives that was not synced: copies of their contents by name, without an event.
-   * Undefined when there would be no such directory.
+   * What a power loss leaves of the files of a directory when nothing survives that was not synced:
+   * copies of their contents by name, without an event. Undefined when there would be no such
+   * directory.
    */
   durableFiles(path: string): Map<string, Uint8Array> | undefined {
     let node: Node | undefined = this.#root;
@@ -559,7 +581,8 @@ export class ModelDisk implements Disk {
     const sync = (event: DiskEvent, begun: SyncUnderWay): void => {
       file.syncs = file.syncs.filter((other) => other !== begun);
       if (this.#failsSync(event.path)) {
-        // The kernel marks the pages clean although they never reached the disk (docs/internals/failure-catalogue.md: BW19): `durable` keeps the old ones.
+        // The kernel marks the pages clean although they never reached the disk
+        // (docs/internals/failure-catalogue.md: BW19): `durable` keeps the old ones.
         throw new DiskError("EIO", event.path);
       }
       if (this.#isFaulty(event.path) && this.faults.syncLies === true) {

@@ -1,4 +1,7 @@
-/** A store on a fake backend with short names for what tests do most. Keys and values are latin1 text. */
+/**
+ * A store on a fake backend with short names for what tests do most. Keys and values are latin1
+ * text.
+ */
 import {
   Compare,
   DeleteRangeRequest,

@@ -1,6 +1,7 @@
 /**
- * The multi-version store as a naive model, written from the description of the API alone: full history in plain arrays, every answer
- * computed from scratch. It shares no code with src/mvcc. Keys and values are latin1 strings.
+ * The multi-version store as a naive model, written from the description of the API alone: full
+ * history in plain arrays, every answer computed from scratch. It shares no code with src/mvcc.
+ * Keys and values are latin1 strings.
  */
 import type {
   Compare,
@@ -280,7 +281,8 @@ export class MvccModel {
       return a.key < b.key ? -1 : 1;
     });
     if (sortOrder === 2) {
-      // Descending; equal ones stay in the order of their keys, which is one of the orders that are allowed.
+      // Descending; equal ones stay in the order of their keys, which is one of the orders that are
+      // allowed.
       const before = (a: Pair, b: Pair): number => ascending.indexOf(a) - ascending.indexOf(b);
       const same = (a: Pair, b: Pair): boolean =>
         sortTarget === 1
@@ -466,7 +468,10 @@ export class MvccModel {
     this.#hashes = [];
   }
 
-  /** The hash that the compaction to this revision would have kept is not known to a store that was restarted meanwhile. */
+  /**
+   * The hash that the compaction to this revision would have kept is not known to a store that was
+   * restarted meanwhile.
+   */
   forgetHash(revision: number): void {
     this.#hashes = this.#hashes.filter((hash) => hash.hashRevision !== revision);
   }
@@ -491,7 +496,10 @@ export class MvccModel {
     return crc32c(Buffer.concat([Buffer.from("key"), ...rows.flatMap((row) => [storedKey(row), messageOf(row)])]));
   }
 
-  /** Bytes of all rows held, by the store's formula: its row keys have 13 bytes (a deletion 14), its values a checksum of 4. */
+  /**
+   * Bytes of all rows held, by the store's formula: its row keys have 13 bytes (a deletion 14), its
+   * values a checksum of 4.
+   */
   get bytesInUse(): number {
     return this.#rows.reduce((sum, row) => sum + (row.pair === undefined ? 14 : 13) + 4 + messageOf(row).length + 16, 0);
   }

@@ -1,4 +1,7 @@
-/** Random requests for the store: few keys with awkward names, every option, sensible and odd numbers. */
+/**
+ * Random requests for the store: few keys with awkward names, every option, sensible and odd
+ * numbers.
+ */
 import { Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest } from "../../src/api/index.ts";
 import { EMPTY_BYTES } from "../../src/base/bytes/bytes.ts";
 import type { Random } from "../../src/base/random.ts";
@@ -12,7 +15,10 @@ export interface RequestSettings {
   readonly keys: readonly string[];
   /** Lease ids; those in `leases` exist. */
   readonly leases: readonly bigint[];
-  /** Also make what the reference dies of (an open-ended delete and a put of the same key in one transaction). */
+  /**
+   * Also make what the reference dies of (an open-ended delete and a put of the same key in one
+   * transaction).
+   */
   readonly fatalToReference: boolean;
 }
 

@@ -1,6 +1,7 @@
 /**
- * Plays a random stream of requests on the store and on the naive model and compares everything that comes back. Batches, prefetches,
- * long reads, compaction slices and restarts happen in between, all from one seed.
+ * Plays a random stream of requests on the store and on the naive model and compares everything
+ * that comes back. Batches, prefetches, long reads, compaction slices and restarts happen in
+ * between, all from one seed.
  */
 
 import { EncodedRange, KeyValue, RangeResponse, type ResponseHeader, type TxnRequest } from "../../src/api/index.ts";
@@ -72,7 +73,9 @@ const OPS_MAX = 10;
 const LEASES = [1n, 7n, -3n, 2n ** 62n];
 const KNOWN_LEASES = new Set([1n, 7n, -3n]);
 
-/** A plain copy to compare: bytes as text, the wire form checked against the fields and left out. */
+/**
+ * A plain copy to compare: bytes as text, the wire form checked against the fields and left out.
+ */
 export function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("latin1");
   if (typeof value === "bigint") return `${value}n`;
@@ -433,7 +436,10 @@ export class MvccTwin {
     }
   }
 
-  /** Events with their previous pairs looked up. Where the pair is compacted by now the store may say so. */
+  /**
+   * Events with their previous pairs looked up. Where the pair is compacted by now the store may
+   * say so.
+   */
   #compareEvents(events: readonly MvccEvent[], expected: readonly ModelEvent[]): void {
     const seen = events.map(({ type, kv, key, previous }) => {
       if (plain(kv.key) !== key) throw new Mismatch("an event names its key twice differently");
@@ -532,7 +538,8 @@ export class MvccTwin {
     const revision = this.#random.below(5) === 0 ? this.#random.below(4) - 1 : Math.max(0, model.revision + 1 - this.#random.below(30));
     const expected = outcome(() => model.hash(revision));
     const actual = await outcomeOf(async () => await this.store.hashByRevision(revision));
-    // What a compaction hashes is known when its physical part is done, and until then computed like any other.
+    // What a compaction hashes is known when its physical part is done, and until then computed
+    // like any other.
     if (this.store.compactionPending) return;
     this.#same(`hash ${revision}`, actual, expected);
   }

@@ -1,6 +1,7 @@
 /**
- * The gRPC transport once more, on node:http2. It is slower and defends itself less than the one that is served, but it was written by others down to the frames:
- * a witness that the contract suite asks for HTTP/2 and not for our reading of it.
+ * The gRPC transport once more, on node:http2. It is slower and defends itself less than the one
+ * that is served, but it was written by others down to the frames: a witness that the contract
+ * suite asks for HTTP/2 and not for our reading of it.
  */
 import * as http2 from "node:http2";
 import type { Duplex } from "node:stream";

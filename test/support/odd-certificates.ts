@@ -1,4 +1,7 @@
-/** Certificates with whatever extensions a test wants, also wrong ones. For ordinary ones there is `certificates.ts`. */
+/**
+ * Certificates with whatever extensions a test wants, also wrong ones. For ordinary ones there is
+ * `certificates.ts`.
+ */
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign } from "node:crypto";
 import { nameOf, pem } from "../../src/tls/files/certificate.ts";
 import { bitString, der, integer, objectId, sequence, Tag, time } from "../../src/tls/files/der.ts";

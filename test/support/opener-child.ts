@@ -1,6 +1,6 @@
 /**
- * Another process that opens a member's directories: prints `serves`, or the reason of the error that it was refused with, and ends when its input does. Argument:
- * the configuration as JSON.
+ * Another process that opens a member's directories: prints `serves`, or the reason of the error
+ * that it was refused with, and ends when its input does. Argument: the configuration as JSON.
  */
 import { writeSync } from "node:fs";
 import { startEtcd } from "../../src/embed/start-etcd.ts";

@@ -1,6 +1,6 @@
 /**
- * A real etcd as a child process, spoken to over its JSON gateway. HOLDFAST_ORACLE_ETCD names the binary; where it is not set, tests
- * that need it skip and say so.
+ * A real etcd as a child process, spoken to over its JSON gateway. HOLDFAST_ORACLE_ETCD names the
+ * binary; where it is not set, tests that need it skip and say so.
  */
 import { type MessageType, parseJson, printJson } from "../../src/api/index.ts";
 import { ProcessCluster } from "./process-cluster.ts";

@@ -1,4 +1,7 @@
-/** A collector of traces, as OpenTelemetry has them: keeps what exporters send over gRPC, read with another library than the server's. */
+/**
+ * A collector of traces, as OpenTelemetry has them: keeps what exporters send over gRPC, read with
+ * another library than the server's.
+ */
 import { once } from "node:events";
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import protobuf from "protobufjs";
@@ -61,7 +64,10 @@ interface ExportMessage {
   }[];
 }
 
-/** One span with what belongs to its batch. Ids in hexadecimal, times in nanoseconds since 1970, integers as texts. */
+/**
+ * One span with what belongs to its batch. Ids in hexadecimal, times in nanoseconds since 1970,
+ * integers as texts.
+ */
 export interface CollectedSpan {
   readonly name: string;
   readonly traceId: string;

@@ -1,4 +1,7 @@
-/** The package as users get it: packed by npm, unpacked beside the dependencies, its commands run as processes. */
+/**
+ * The package as users get it: packed by npm, unpacked beside the dependencies, its commands run as
+ * processes.
+ */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, symlinkSync } from "node:fs";
@@ -17,7 +20,10 @@ const KEPT = join(ROOT, ".build/packed");
 /** Packages of other builds that are older go. */
 const KEPT_MS = 3_600_000;
 
-/** Where the unpacked package of the present build is. Files of tests that run at the same time, and later ones, share it. */
+/**
+ * Where the unpacked package of the present build is. Files of tests that run at the same time, and
+ * later ones, share it.
+ */
 function packedPlace(): string {
   const hash = createHash("sha256");
   for (const path of ["dist/.stamp", "package.json"]) hash.update(readFileSync(join(ROOT, path)));
@@ -35,7 +41,8 @@ function packedPlace(): string {
   if (archive === undefined) throw new Error("npm pack made no archive");
   mkdirSync(join(fresh, "node_modules"));
   run("tar", ["-xzf", archive, "-C", "node_modules"], fresh);
-  // The dependencies stand where they are; nothing of the repository but the package itself is reachable otherwise.
+  // The dependencies stand where they are; nothing of the repository but the package itself is
+  // reachable otherwise.
   symlinkSync(join(ROOT, "node_modules"), join(fresh, "node_modules/package/node_modules"));
   try {
     renameSync(fresh, kept);

@@ -1,8 +1,10 @@
 /**
- * Stands in front of a member's peer port and knows, from the requests on each connection, which member dialled it: so every directed link can be cut, delayed or
- * left half-open by itself. Where members speak TLS it does so with both sides, because requests could not be read otherwise.
+ * Stands in front of a member's peer port and knows, from the requests on each connection, which
+ * member dialled it: so every directed link can be cut, delayed or left half-open by itself. Where
+ * members speak TLS it does so with both sides, because requests could not be read otherwise.
  *
- * A link is that on which one member talks to another. Who talks dials; only etcd's streams are dialled by who listens.
+ * A link is that on which one member talks to another. Who talks dials; only etcd's streams are
+ * dialled by who listens.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import * as tls from "node:tls";
@@ -10,9 +12,11 @@ import type { Credentials } from "./requests.ts";
 import { sleep } from "./waiting.ts";
 
 /**
- * What a link does. "cut": connections are closed and refused. "silent": connections stay, nothing gets through in either direction until the link is open again; then what
- * was held back arrives, as TCP sends it again. "mute": the same, but answers get through. "forgotten": connections stay, and nothing gets through on them ever again, as
- * when something on the way has lost track of them; etcd does not notice that. With `delayMs` everything arrives later, in order.
+ * What a link does. "cut": connections are closed and refused. "silent": connections stay, nothing
+ * gets through in either direction until the link is open again; then what was held back arrives,
+ * as TCP sends it again. "mute": the same, but answers get through. "forgotten": connections stay,
+ * and nothing gets through on them ever again, as when something on the way has lost track of them;
+ * etcd does not notice that. With `delayMs` everything arrives later, in order.
  */
 export interface LinkState {
   readonly kind: "open" | "cut" | "silent" | "mute" | "forgotten";

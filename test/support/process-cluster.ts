@@ -1,4 +1,7 @@
-/** Members as processes on loopback, holdfast's or another kind's, one or many, with everything that can be done to them. */
+/**
+ * Members as processes on loopback, holdfast's or another kind's, one or many, with everything that
+ * can be done to them.
+ */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -34,7 +37,10 @@ export interface ProcessClusterOptions {
   readonly names?: readonly string[];
   /** The first of the ports, which must be free: two for each member, three with proxies. */
   readonly portBase: number;
-  /** For logs, and for data if nothing else is said. Default: one of its own, which is removed at the end. */
+  /**
+   * For logs, and for data if nothing else is said. Default: one of its own, which is removed at
+   * the end.
+   */
   readonly directory?: string;
   /** For the data of some members, by their names. */
   readonly dataDirectories?: Readonly<Record<string, string>>;
@@ -286,7 +292,10 @@ export class ProcessCluster implements AsyncDisposable {
     return api.parseJson(api.MemberListResponse, await this.call(through, "/v3/cluster/member/list", {}, deadlineMs)).members;
   }
 
-  /** Adds a member by asking `through`; it is not started. Asked again after an unknown outcome it adds the same one, or finds it. */
+  /**
+   * Adds a member by asking `through`; it is not started. Asked again after an unknown outcome it
+   * adds the same one, or finds it.
+   */
   async add(through: Member, isLearner = false): Promise<Member> {
     this.#adding ??= this.#spec(this.#freeSlot());
     const spec = this.#adding;
@@ -380,7 +389,10 @@ function tlsFlags(directory: string, credentials: Credentials): string[] {
   ];
 }
 
-/** Asks one after the other until the member is gone from the list: leaders change meanwhile, and a cluster that was just changed refuses the next change for a while. */
+/**
+ * Asks one after the other until the member is gone from the list: leaders change meanwhile, and a
+ * cluster that was just changed refuses the next change for a while.
+ */
 export async function removeMember(cluster: ProcessCluster, member: Member, through: () => Member, deadlineMs = 60_000): Promise<void> {
   const id = BigInt(`0x${member.id ?? "0"}`);
   await eventually(

@@ -1,4 +1,7 @@
-/** Reads profiles of `go tool pprof`'s format, with another library than the server writes them with. */
+/**
+ * Reads profiles of `go tool pprof`'s format, with another library than the server writes them
+ * with.
+ */
 import { gunzipSync } from "node:zlib";
 import protobuf from "protobufjs";
 

@@ -1,4 +1,7 @@
-/** holdfast in the place of a member of etcd, and etcd in its place again, by the commands that the guide tells. */
+/**
+ * holdfast in the place of a member of etcd, and etcd in its place again, by the commands that the
+ * guide tells.
+ */
 import { spawn } from "node:child_process";
 import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,7 @@
 /**
- * Members as real processes: holdfast's or another program that takes etcd's flags. Used by the benchmarks and by the chaos scenarios.
- * What a member prints goes into a file; nothing is read from pipes, so that a stopped reader never stops a member.
+ * Members as real processes: holdfast's or another program that takes etcd's flags. Used by the
+ * benchmarks and by the chaos scenarios. What a member prints goes into a file; nothing is read
+ * from pipes, so that a stopped reader never stops a member.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
@@ -123,7 +124,10 @@ export class ServerProcess {
   }
 }
 
-/** Processor time of a process so far, in milliseconds, user and system together; 0 if it is gone or the system does not tell. */
+/**
+ * Processor time of a process so far, in milliseconds, user and system together; 0 if it is gone or
+ * the system does not tell.
+ */
 export function processorMs(pid: number): number {
   return spentMs(`/proc/${pid}/stat`);
 }
@@ -154,7 +158,10 @@ export function residentBytes(pid: number, part: "VmRSS" | "RssAnon" = "VmRSS"):
   }
 }
 
-/** One POST with a JSON body, on a connection of its own. Rejects when there is no whole answer within the deadline. */
+/**
+ * One POST with a JSON body, on a connection of its own. Rejects when there is no whole answer
+ * within the deadline.
+ */
 export function postJson(url: string, path: string, body: unknown, deadlineMs = 10_000): Promise<{ status: number; text: string }> {
   return new Promise((resolve, reject) => {
     const call = post(`${url}${path}`, (answer) => {

@@ -1,4 +1,7 @@
-/** What systemd listens with: a unix socket of datagrams that tells which process sent each of them. By koffi, since Node has no such sockets. */
+/**
+ * What systemd listens with: a unix socket of datagrams that tells which process sent each of them.
+ * By koffi, since Node has no such sockets.
+ */
 import { closeSync } from "node:fs";
 import { createRequire } from "node:module";
 
@@ -28,7 +31,10 @@ export interface DatagramListener {
   close(): void;
 }
 
-/** Undefined where koffi is not installed, or the system is not Linux. `path`: of a socket file, or an abstract name behind "@". */
+/**
+ * Undefined where koffi is not installed, or the system is not Linux. `path`: of a socket file, or
+ * an abstract name behind "@".
+ */
 export function listenForDatagrams(path: string): DatagramListener | undefined {
   const koffi = process.platform === "linux" ? findKoffi() : undefined;
   if (koffi === undefined) return undefined;

@@ -1,4 +1,7 @@
-/** A file system of a few megabytes in memory, to be filled to the last byte. Needs the right to mount. */
+/**
+ * A file system of a few megabytes in memory, to be filled to the last byte. Needs the right to
+ * mount.
+ */
 import { spawnSync } from "node:child_process";
 import { closeSync, mkdirSync, openSync, rmSync, statfsSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,7 @@
 /**
- * Clients that go on whatever happens to the members: one writes, one watches everything, one holds a lease. At the end what was acknowledged must be in the history, at its
- * revision and once, and the history in order.
+ * Clients that go on whatever happens to the members: one writes, one watches everything, one holds
+ * a lease. At the end what was acknowledged must be in the history, at its revision and once, and
+ * the history in order.
  */
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient, type Lease } from "../../src/client/index.ts";
@@ -46,7 +47,10 @@ export class SteadyLoad implements AsyncDisposable {
     this.#work = [this.#watch(fromRevision), this.#write()];
   }
 
-  /** The longest time that a write has taken since this was asked before; one that still waits is counted by whoever asks next. */
+  /**
+   * The longest time that a write has taken since this was asked before; one that still waits is
+   * counted by whoever asks next.
+   */
   takeLongestMs(): number {
     const longestMs = this.#longestMs;
     this.#longestMs = 0;
@@ -69,7 +73,9 @@ export class SteadyLoad implements AsyncDisposable {
     if (seen !== undefined) await this.#client.compact(seen.revision);
   }
 
-  /** A key whose lease nobody renews: whoever leads has to end it, so that it is gone everywhere. */
+  /**
+   * A key whose lease nobody renews: whoever leads has to end it, so that it is gone everywhere.
+   */
   async expire(): Promise<void> {
     const { id } = await this.#client.leases.grant({ ttlSeconds: 1 });
     await this.#client.put(EXPIRING, "for a moment", { lease: id });

@@ -1,4 +1,7 @@
-/** Services that answer from nothing, for tests and measurements of the transports. Each function can be replaced. */
+/**
+ * Services that answer from nothing, for tests and measurements of the transports. Each function
+ * can be replaced.
+ */
 import * as api from "../../src/api/index.ts";
 import type { CallContext, Services, WatchSession } from "../../src/server/services/services.contract.ts";
 
@@ -75,7 +78,10 @@ function defaultAnswer(method: api.MethodDescriptor<object, object>): (request: 
   return async () => empty;
 }
 
-/** Says `created` to each create request and `canceled` to each cancel request; {@link StubWatch.push} sends more. */
+/**
+ * Says `created` to each create request and `canceled` to each cancel request;
+ * {@link StubWatch.push} sends more.
+ */
 export class StubWatch implements WatchSession {
   readonly context: CallContext;
   readonly requests: api.WatchRequest[] = [];

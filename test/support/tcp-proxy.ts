@@ -53,7 +53,10 @@ export class TcpProxy implements AsyncDisposable {
     }
   }
 
-  /** As when something on the way has lost track of them: connections that are there stay frozen for ever, new ones are not. */
+  /**
+   * As when something on the way has lost track of them: connections that are there stay frozen for
+   * ever, new ones are not.
+   */
   abandon(): void {
     for (const pair of this.#pairs) {
       pair.abandoned = true;

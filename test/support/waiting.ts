@@ -5,12 +5,18 @@ export type Check<T> = () => T | undefined | false | Promise<T | undefined | fal
 
 /** Only what never happens should meet it, on however busy a machine. */
 const PATIENCE_MS = 60_000;
-/** A look costs little within this process, and a request to another one. What took long is looked at less often. */
+/**
+ * A look costs little within this process, and a request to another one. What took long is looked
+ * at less often.
+ */
 const PAUSE_MIN_MS = 2;
 const PAUSE_MAX_MS = 100;
 const PAUSE_SHARE = 20;
 
-/** Waits until `check` gives something, and gives that. What it was is told, if it does not come: by `what`, or by the text of `check`. */
+/**
+ * Waits until `check` gives something, and gives that. What it was is told, if it does not come: by
+ * `what`, or by the text of `check`.
+ */
 export async function eventually<T>(what: string, check: Check<T>, withinMs?: number): Promise<T>;
 export async function eventually<T>(check: Check<T>, what?: () => string): Promise<T>;
 export async function eventually<T>(first: string | Check<T>, second?: Check<T> | (() => string), withinMs = PATIENCE_MS): Promise<T> {

@@ -1,6 +1,6 @@
 /**
- * A process that appends to a log on the real disk and prints the index of each acknowledged entry, until it is killed.
- * Arguments: directory, first index, segment bytes.
+ * A process that appends to a log on the real disk and prints the index of each acknowledged entry,
+ * until it is killed. Arguments: directory, first index, segment bytes.
  */
 import { writeSync } from "node:fs";
 import { systemDisk } from "../../src/base/system/disk.ts";

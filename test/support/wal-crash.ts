@@ -22,8 +22,8 @@ export type Step = WalAppend | { readonly purge: number };
 export type WalLifeOptions = Omit<WalOptions, "disk">;
 
 /**
- * Creates a log and runs the steps, waiting for acknowledgements only where `random` says so. Returns when all is done or the disk died. `Log`: another
- * one than the sound one.
+ * Creates a log and runs the steps, waiting for acknowledgements only where `random` says so.
+ * Returns when all is done or the disk died. `Log`: another one than the sound one.
  */
 export async function liveWal(disk: ModelDisk, options: WalLifeOptions, steps: readonly Step[], random: Random, Log = Wal): Promise<Life> {
   const life: Life = { started: false, states: [EMPTY_LOG], durable: 0, acknowledged: 0, error: undefined };
@@ -74,8 +74,9 @@ export async function runSteps(wal: Wal, life: Life, steps: readonly Step[], ran
 }
 
 /**
- * Opens the log and returns how many appends it holds. Throws when that is fewer than were acknowledged (`kill`: all of them;
- * `power-loss`: those that had to be durable), when it is no state the log ever had, or what `Wal.open` throws.
+ * Opens the log and returns how many appends it holds. Throws when that is fewer than were
+ * acknowledged (`kill`: all of them; `power-loss`: those that had to be durable), when it is no
+ * state the log ever had, or what `Wal.open` throws.
  */
 export async function recoveredAppends(
   disk: ModelDisk,

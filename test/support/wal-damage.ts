@@ -1,4 +1,7 @@
-/** A log with a random history whose bits flip one at a time: the same contents or a refusal, never a silent loss. Everything comes from the seed. */
+/**
+ * A log with a random history whose bits flip one at a time: the same contents or a refusal, never
+ * a silent loss. Everything comes from the seed.
+ */
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { type Random, seededRandom } from "../../src/base/random.ts";
 import { Wal, WalCorruptError } from "../../src/wal/index.ts";
@@ -18,7 +21,8 @@ export function usedBytes(segment: Uint8Array): number {
 }
 
 /**
- * Flips a bit of the first record behind that part of what was written into a segment: what fills records up means nothing. Done twice it changes nothing.
+ * Flips a bit of the first record behind that part of what was written into a segment: what fills
+ * records up means nothing. Done twice it changes nothing.
  */
 export function damageSegment(path: string, part = 0.5): void {
   const bytes = readFileSync(path);
@@ -30,7 +34,10 @@ export function damageSegment(path: string, part = 0.5): void {
   closeSync(file);
 }
 
-/** Throws when a flipped bit goes unnoticed and something is missing. Gives how many flips were refused. */
+/**
+ * Throws when a flipped bit goes unnoticed and something is missing. Gives how many flips were
+ * refused.
+ */
 export async function runWalDamage({ seed }: { readonly seed: number }): Promise<number> {
   const random = seededRandom(seed * 13 + 5);
   const disk = new ModelDisk({ random });

@@ -1,4 +1,7 @@
-/** A log as a plain array, a generator of workloads for it, and the comparison with what a real log recovered. */
+/**
+ * A log as a plain array, a generator of workloads for it, and the comparison with what a real log
+ * recovered.
+ */
 import { deepStrictEqual } from "node:assert/strict";
 import type { ClusterId, LogIndex, MemberId, Term } from "../../src/base/ids.ts";
 import { NO_MEMBER } from "../../src/base/ids.ts";

@@ -1,6 +1,7 @@
 /**
- * Checks what watch streams delivered against the list of all changes (failure catalogue, promises W1 to W11, method E4). Works on records
- * made while a run goes on, and after it: the model need not be known before the end. Used by the hub's random tests and by the simulator.
+ * Checks what watch streams delivered against the list of all changes (failure catalogue, promises
+ * W1 to W11, method E4). Works on records made while a run goes on, and after it: the model need
+ * not be known before the end. Used by the hub's random tests and by the simulator.
  */
 import { type Event, EventType, FilterType, type KeyValue, type WatchCreateRequest, type WatchResponse } from "../../src/api/index.ts";
 import { equalBytes, type KeyString, keyStringOf } from "../../src/base/bytes/bytes.ts";
@@ -18,7 +19,10 @@ export interface ModelChange {
   readonly calledAt?: number;
 }
 
-/** All changes in revision order, inside a revision in execution order. Compaction does not take anything away here. */
+/**
+ * All changes in revision order, inside a revision in execution order. Compaction does not take
+ * anything away here.
+ */
 export class WatchModel {
   readonly changes: ModelChange[] = [];
   /** All revisions that were compacted to, anywhere. */
@@ -104,7 +108,10 @@ interface Watched {
   /** First revision that may and must be delivered. */
   readonly start: Revision;
   readonly matches: (change: ModelChange) => boolean;
-  /** Position in the model's changes: everything matching before it was delivered or is in `missing`. */
+  /**
+   * Position in the model's changes: everything matching before it was delivered or is in
+   * `missing`.
+   */
   cursor: number;
   /** Skipped positions: delivered later they were out of order, never delivered they are lost. */
   readonly missing: Set<number>;
@@ -208,7 +215,8 @@ export function checkWatchStream(model: WatchModel, record: StreamRecord, option
   for (const entry of record.entries) {
     if (entry.kind === "create") asked.push(entry.request);
     else if (entry.kind === "cancel") {
-      // Perhaps of a watcher whose creation is not answered yet, perhaps of none: then it stays without an answer.
+      // Perhaps of a watcher whose creation is not answered yet, perhaps of none: then it stays
+      // without an answer.
       cancelling.set(entry.watchId, (cancelling.get(entry.watchId) ?? 0) + 1);
     } else {
       const { response } = entry;
@@ -241,7 +249,10 @@ export function checkWatchStream(model: WatchModel, record: StreamRecord, option
   return violations;
 }
 
-/** The events of a watch that was resumed over several streams must be exactly those of the model in [from, upTo]. */
+/**
+ * The events of a watch that was resumed over several streams must be exactly those of the model in
+ * [from, upTo].
+ */
 export function checkConcatenation(
   model: WatchModel,
   request: Pick<WatchCreateRequest, "key" | "rangeEnd" | "filters">,

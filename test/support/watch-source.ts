@@ -1,4 +1,6 @@
-/** A multi-version history in arrays, as a source for the watch hub, and the model for the checker. */
+/**
+ * A multi-version history in arrays, as a source for the watch hub, and the model for the checker.
+ */
 import { CompactedError, KeyValue } from "../../src/api/index.ts";
 import { bytesOfKey, type KeyString, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import type { Revision } from "../../src/base/ids.ts";
@@ -26,7 +28,10 @@ export class WatchHistory {
     return this.#events.length + 1;
   }
 
-  /** Executes one transaction; deletes of absent keys change nothing, and no revision is used if nothing changes. */
+  /**
+   * Executes one transaction; deletes of absent keys change nothing, and no revision is used if
+   * nothing changes.
+   */
   apply(...operations: readonly Operation[]): readonly MvccEvent[] {
     const revision = this.revision + 1;
     const events: MvccEvent[] = [];

@@ -1,6 +1,7 @@
 /**
- * How much a member does before it gives way, as an amount that is the same on every machine: how often the most frequent piece of its code runs between two calls of
- * `setImmediate`, by which all that is long is cut. V8 counts that. Time is not asked: at each look at the clock a slice is
+ * How much a member does before it gives way, as an amount that is the same on every machine: how
+ * often the most frequent piece of its code runs between two calls of `setImmediate`, by which all
+ * that is long is cut. V8 counts that. Time is not asked: at each look at the clock a slice is
  * over.
  */
 import { Session } from "node:inspector";

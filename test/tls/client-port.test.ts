@@ -1,4 +1,7 @@
-/** The client port over TLS: who gets in, what they speak there, who they are, and what happens when certificates change. */
+/**
+ * The client port over TLS: who gets in, what they speak there, who they are, and what happens when
+ * certificates change.
+ */
 
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -203,7 +206,10 @@ const REFUSALS: Readonly<Record<keyof typeof clients, string | undefined>> = {
   unnamed: "client certificate authentication failed",
 };
 
-/** Knocks with each certificate at each URL and compares what happens, and what is logged, with {@link REFUSALS}. */
+/**
+ * Knocks with each certificate at each URL and compares what happens, and what is logged, with
+ * {@link REFUSALS}.
+ */
 async function knock(urls: readonly string[], refusals: () => readonly string[]): Promise<void> {
   for (const url of urls) {
     for (const [name, reason] of Object.entries(REFUSALS)) {

@@ -1,4 +1,7 @@
-/** The client over TLS: certificates given once for either way, and errors that say what is wrong with one. */
+/**
+ * The client over TLS: certificates given once for either way, and errors that say what is wrong
+ * with one.
+ */
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { CertificateError, type ClientTls, createClient, type EtcdClient, httpJson, type Transport } from "../../src/client/index.ts";

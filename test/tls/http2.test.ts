@@ -1,4 +1,6 @@
-/** What is served over HTTP/2 on ports with TLS: everything, as from etcd; without TLS gRPC alone. */
+/**
+ * What is served over HTTP/2 on ports with TLS: everything, as from etcd; without TLS gRPC alone.
+ */
 import { once } from "node:events";
 import * as http2 from "node:http2";
 import { connect as connectTls } from "node:tls";

@@ -1,4 +1,7 @@
-/** Members that speak TLS with each other: both sides show certificates, and one with a wrong one stays outside while the others go on. */
+/**
+ * Members that speak TLS with each other: both sides show certificates, and one with a wrong one
+ * stays outside while the others go on.
+ */
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

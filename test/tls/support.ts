@@ -68,7 +68,10 @@ export function ask(url: string, tls: ConnectionOptions, body?: unknown): Promis
   });
 }
 
-/** What comes back when these bytes are all that is said over TLS; rejects when the connection breaks. */
+/**
+ * What comes back when these bytes are all that is said over TLS; rejects when the connection
+ * breaks.
+ */
 export function say(port: number, tls: ConnectionOptions, bytes: string): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const socket = connect({ ...tls, host: "127.0.0.1", port });

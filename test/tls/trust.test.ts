@@ -1,4 +1,7 @@
-/** Whom running members trust: authorities as Vault, cert-manager and corporate networks give them out, for clients and between members. What is decided where: `src/tls`. */
+/**
+ * Whom running members trust: authorities as Vault, cert-manager and corporate networks give them
+ * out, for clients and between members. What is decided where: `src/tls`.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** What the client's types must say, and what they must refuse. It is compiled with everything else, and never run. */
+/**
+ * What the client's types must say, and what they must refuse. It is compiled with everything else,
+ * and never run.
+ */
 import { expectTypeOf } from "vitest";
 import { stm } from "../../src/client/concurrency/index.ts";
 import { type Codec, compare, createClient, type EtcdClient, json, type KeyValue, op } from "../../src/client/index.ts";

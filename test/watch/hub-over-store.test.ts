@@ -1,4 +1,7 @@
-/** The hub over the real store: what it delivers from memory, from the backend, across restarts and compactions, against the checker. */
+/**
+ * The hub over the real store: what it delivers from memory, from the backend, across restarts and
+ * compactions, against the checker.
+ */
 import { describe, expect, it } from "vitest";
 import { DeleteRangeRequest, KeyValue, PutRequest, RequestOp, TxnRequest } from "../../src/api/index.ts";
 import { createBatch, MemoryBackend, MemoryStorage } from "../../src/backend/index.ts";
@@ -53,7 +56,9 @@ class Member {
     });
   }
 
-  /** The process ends and starts again; what clients hold goes on, as after an installed snapshot. */
+  /**
+   * The process ends and starts again; what clients hold goes on, as after an installed snapshot.
+   */
   async restart(): Promise<void> {
     this.storage.kill();
     await this.open();

@@ -1,11 +1,17 @@
-/** Negative controls (docs/internals/failure-catalogue.md: E7): the checker must object to each fault with exactly the rule that it breaks. */
+/**
+ * Negative controls (docs/internals/failure-catalogue.md: E7): the checker must object to each
+ * fault with exactly the rule that it breaks.
+ */
 import { describe, expect, it } from "vitest";
 import { Event, KeyValue, WatchResponse } from "../../src/api/index.ts";
 import { utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import { checkConcatenation, checkWatchStream, StreamRecord, type WatchRule } from "../support/watch-checker.ts";
 import { createRequest, HubHarness, type WatchAsk } from "../support/watch-harness.ts";
 
-/** A good run: one watcher on everything with previous pairs and progress, ten revisions, some with several changes. */
+/**
+ * A good run: one watcher on everything with previous pairs and progress, ten revisions, some with
+ * several changes.
+ */
 function run(ask: WatchAsk = { end: "\0", prevKv: true, progress: true }): { harness: HubHarness; responses: WatchResponse[] } {
   const harness = new HubHarness();
   const stream = harness.open();

@@ -1,7 +1,7 @@
 /**
- * Byte utilities. In `base`, only this file and the files in `system` use platform APIs, so the pure
- * modules never see `Buffer`. Outside Node (the client also runs in browsers and edge runtimes),
- * the versions in `bytes-portable.ts` are selected when this file loads.
+ * Byte utilities. In `base`, only this file and the files in `system` use platform APIs, so the
+ * pure modules never see `Buffer`. Outside Node (the client also runs in browsers and edge
+ * runtimes), the versions in `bytes-portable.ts` are selected when this file loads.
  */
 import type { Buffer as NodeBuffer } from "node:buffer";
 import { builtin } from "../system/builtin.ts";

@@ -1,7 +1,9 @@
 const SAMPLES = 256;
 /** So many samples of random bytes have about 162 different values, and of text at most 100. */
 const DIFFERENT_VALUES_MAX = 136;
-/** The sample is a few runs, because evenly spaced bytes could all fall on one field of a record. */
+/**
+ * The sample is a few runs, because evenly spaced bytes could all fall on one field of a record.
+ */
 const RUN_BYTES = 32;
 
 const seen = new Uint8Array(256);

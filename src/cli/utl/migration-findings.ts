@@ -59,7 +59,8 @@ export function judge({ members, alarms }: SeenCluster): readonly Finding[] {
       add("stop", `member ${called} says that a downgrade is under way: finish or cancel it (etcdctl downgrade cancel)`);
   }
   if (minors.size > 1) add("stop", "the members are of different versions: finish that upgrade first");
-  // A member that was replaced already cannot be distinguished from etcd of the version that it reports.
+  // A member that was replaced already cannot be distinguished from etcd of the version that it
+  // reports.
   const newest = members.filter(({ status }) => status?.version === SERVER_VERSION).map(({ name }) => name);
   if (newest.length > 0 && [...minors].some((minor) => minor < MINOR_MAX)) {
     add(

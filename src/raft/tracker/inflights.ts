@@ -83,7 +83,10 @@ export class Inflights {
     this.#bytes = 0;
   }
 
-  /** Recomputes the counters (docs/internals/failure-catalogue.md: I13, BR21) and checks the order. Costly. */
+  /**
+   * Recomputes the counters (docs/internals/failure-catalogue.md: I13, BR21) and checks the order.
+   * Costly.
+   */
   check(): void {
     let bytes = 0;
     let before = -1;

@@ -1,4 +1,7 @@
-/** Follows the advice of each rejected takeover, with real etcd. See test/support/etcd-versions.ts for where etcd comes from. */
+/**
+ * Follows the advice of each rejected takeover, with real etcd. See test/support/etcd-versions.ts
+ * for where etcd comes from.
+ */
 import { execFile } from "node:child_process";
 import { readdirSync, renameSync, truncateSync } from "node:fs";
 import { join } from "node:path";

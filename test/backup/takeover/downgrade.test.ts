@@ -1,4 +1,7 @@
-/** The version of a cluster without etcd members, and of its backups. With real etcd: versions.test.ts. */
+/**
+ * The version of a cluster without etcd members, and of its backups. With real etcd:
+ * versions.test.ts.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";

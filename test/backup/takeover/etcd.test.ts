@@ -1,5 +1,6 @@
 /**
- * There and back with real etcds of all versions, with processes that are killed. HOLDFAST_ETCD_VERSIONS names a directory with `3.5/etcd`, `3.6/etcd` and `3.7/etcd`; where it is
+ * There and back with real etcds of all versions, with processes that are killed.
+ * HOLDFAST_ETCD_VERSIONS names a directory with `3.5/etcd`, `3.6/etcd` and `3.7/etcd`; where it is
  * not set these tests skip and say so.
  */
 import { cpSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** A fixed dozen of the generated histories (docs/internals/testing.md). `npm run suite -- histories` runs any number. */
+/**
+ * A fixed dozen of the generated histories (docs/internals/testing.md). `npm run suite --
+ * histories` runs any number.
+ */
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../../support/etcd-versions.ts";
@@ -9,7 +12,9 @@ import { runHistory } from "./aged/history.ts";
 import { Programs } from "./aged/programs.ts";
 
 const TEST_MS = 600_000;
-/** Together they contain every kind of step. Each row runs in sequence, and the rows concurrently. */
+/**
+ * Together they contain every kind of step. Each row runs in sequence, and the rows concurrently.
+ */
 const SEEDS = [
   [46, 48, 49, 54],
   [61, 67, 77, 85],

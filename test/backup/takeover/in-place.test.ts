@@ -1,6 +1,7 @@
 /**
- * Three members of etcd under load, with users: each is stopped, and holdfast started in its place on the same data, one after the other; then etcd again. See
- * test/support/etcd-versions.ts for where etcd comes from.
+ * Three members of etcd under load, with users: each is stopped, and holdfast started in its place
+ * on the same data, one after the other; then etcd again. See test/support/etcd-versions.ts for
+ * where etcd comes from.
  */
 import { renameSync, rmSync } from "node:fs";
 import { beforeAll, describe, expect, test } from "vitest";
@@ -66,7 +67,8 @@ describe("under load", () => {
     async (version, context) => {
       const kind = etcdOf(version);
       if (kind === undefined) return context.skip(ETCD_VERSIONS_MISSING);
-      // The leader compares the data of all: one difference raises an alarm, which stops all writes.
+      // The leader compares the data of all: one difference raises an alarm, which stops all
+      // writes.
       const checkFlag = version === "3.5" ? "--experimental-corrupt-check-time" : "--corrupt-check-time";
       await using cluster = new ProcessCluster({ kind, size: 3, portBase: await freePorts(6), flags: [checkFlag, "1s"] });
       await cluster.startAll();

@@ -1,6 +1,7 @@
 /**
- * The process, or the machine, dies at every change of the disk while the data of an etcd is taken over. Afterwards either program must be able to go on with everything:
- * etcd in place or from the files that were kept, holdfast wherever it is started again.
+ * The process, or the machine, dies at every change of the disk while the data of an etcd is taken
+ * over. Afterwards either program must be able to go on with everything: etcd in place or from the
+ * files that were kept, holdfast wherever it is started again.
  */
 import { expect, test } from "vitest";
 import type { Backend } from "../../../src/backend/index.ts";

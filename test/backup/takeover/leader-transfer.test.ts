@@ -1,4 +1,7 @@
-/** A member that leads members of etcd, and is stopped: nobody waits for a write that they have passed on to it. See test/support/etcd-versions.ts for where etcd comes from. */
+/**
+ * A member that leads members of etcd, and is stopped: nobody waits for a write that they have
+ * passed on to it. See test/support/etcd-versions.ts for where etcd comes from.
+ */
 import { beforeAll, expect, test } from "vitest";
 import { amount } from "../../support/amounts.ts";
 import { prepareBuild, SERVER } from "../../support/built.ts";

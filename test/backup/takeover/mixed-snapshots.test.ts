@@ -1,4 +1,7 @@
-/** Members that are too far behind for the log get a state from a member of the other kind. See test/support/etcd-versions.ts for where etcd comes from. */
+/**
+ * Members that are too far behind for the log get a state from a member of the other kind. See
+ * test/support/etcd-versions.ts for where etcd comes from.
+ */
 import { beforeAll, expect, test } from "vitest";
 import { prepareBuild, SERVER } from "../../support/built.ts";
 import { connect } from "../../support/etcd-contents.ts";

@@ -1,4 +1,7 @@
-/** holdfast started on the data directories of real etcds: everything that clients saw there must be there again. */
+/**
+ * holdfast started on the data directories of real etcds: everything that clients saw there must be
+ * there again.
+ */
 import { once } from "node:events";
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, truncateSync } from "node:fs";
 import { connect } from "node:net";

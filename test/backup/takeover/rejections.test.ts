@@ -1,4 +1,7 @@
-/** Data of etcd that cannot be taken over: rejected with the reason and what to do, and left exactly as it was. */
+/**
+ * Data of etcd that cannot be taken over: rejected with the reason and what to do, and left exactly
+ * as it was.
+ */
 import { closeSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";

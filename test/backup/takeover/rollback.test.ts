@@ -1,4 +1,7 @@
-/** Data directories that holdfast makes for etcd: read again by etcd's rules, which is what taking them over does, and, where the binaries are, by etcd itself (etcd.test.ts). */
+/**
+ * Data directories that holdfast makes for etcd: read again by etcd's rules, which is what taking
+ * them over does, and, where the binaries are, by etcd itself (etcd.test.ts).
+ */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

@@ -1,4 +1,7 @@
-/** A static pod as kubeadm writes it, in which nothing changes but the image: the flags of both generations, and the probes. */
+/**
+ * A static pod as kubeadm writes it, in which nothing changes but the image: the flags of both
+ * generations, and the probes.
+ */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";

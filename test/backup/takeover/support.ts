@@ -1,4 +1,7 @@
-/** Data directories of real etcds, recorded (test/golden/etcd-data), for tests that run where there is no etcd. */
+/**
+ * Data directories of real etcds, recorded (test/golden/etcd-data), for tests that run where there
+ * is no etcd.
+ */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -53,7 +56,10 @@ export async function start(dataDir: string, more: { readonly walDir?: string } 
   return Object.assign(server, { url: server.clientUrls[0] as string });
 }
 
-/** Everything in a directory: contents of small files; when the large ones were written, and how long they are. */
+/**
+ * Everything in a directory: contents of small files; when the large ones were written, and how
+ * long they are.
+ */
 export function stateOf(directory: string): Readonly<Record<string, string>> {
   const files = readdirSync(directory, { recursive: true, withFileTypes: true }).map((entry) => {
     const path = join(entry.parentPath, entry.name);

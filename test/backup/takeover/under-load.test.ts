@@ -1,4 +1,7 @@
-/** What `npm run chaos` does at length with members of both kinds, in small. See test/support/etcd-versions.ts for where etcd comes from. */
+/**
+ * What `npm run chaos` does at length with members of both kinds, in small. See
+ * test/support/etcd-versions.ts for where etcd comes from.
+ */
 import { beforeAll, expect, test } from "vitest";
 import { type Scenario, Stage } from "../../chaos/scenario.ts";
 import { MIXED_REQUESTS_SCENARIOS } from "../../chaos/scenarios/mixed-requests.ts";

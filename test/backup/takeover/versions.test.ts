@@ -1,4 +1,7 @@
-/** Which version a cluster has whose members are replaced: who decides it, and who can still come back. See test/support/etcd-versions.ts for where etcd comes from. */
+/**
+ * Which version a cluster has whose members are replaced: who decides it, and who can still come
+ * back. See test/support/etcd-versions.ts for where etcd comes from.
+ */
 import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { join } from "node:path";

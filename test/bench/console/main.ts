@@ -1,4 +1,7 @@
-/** `npm run bench -- console`: how fast the console is on a member with a million keys, and what those who browse cost everybody else. */
+/**
+ * `npm run bench -- console`: how fast the console is on a member with a million keys, and what
+ * those who browse cost everybody else.
+ */
 
 import { parseArgs } from "node:util";
 import type { Browser } from "playwright-core";
@@ -39,7 +42,9 @@ const { values: options } = parseArgs({
 });
 
 const PEOPLE = 10;
-/** Puts a second that leave the member time for others, and those beside which a list is watched. */
+/**
+ * Puts a second that leave the member time for others, and those beside which a list is watched.
+ */
 const STEADY = { perSecond: 1000 };
 const LIVE = { perSecond: 5000 };
 const LOAD = { protocol: "grpc", operation: "put", callers: 20, warmUpMs: 1000, durationMs: 7000 } as const;
@@ -145,13 +150,15 @@ async function beside(puts: Puts, others: Others): Promise<Beside> {
 }
 
 /**
- * The same puts beside each company in turns. The turns are short and many, because the machine's speed changes within seconds. p99 is that of all puts of a company; the
- * ratios are to the first company: of that, and the median of those within each round.
+ * The same puts beside each company in turns. The turns are short and many, because the machine's
+ * speed changes within seconds. p99 is that of all puts of a company; the ratios are to the first
+ * company: of that, and the median of those within each round.
  */
 async function compare(title: string, puts: Puts, companies: readonly Company[]): Promise<void> {
   const runs = companies.map((): Beside[] => []);
   for (let round = -WARM_UP_ROUNDS; round < Number(options["load-rounds"]); round += 1) {
-    // Each has each place in the order: what one leaves behind, garbage for instance, is not always paid by the same other.
+    // Each has each place in the order: what one leaves behind, garbage for instance, is not always
+    // paid by the same other.
     for (let place = 0; place < companies.length; place += 1) {
       const n = (round + WARM_UP_ROUNDS + place * (round % 2 === 0 ? 1 : companies.length - 1)) % companies.length;
       const [, people] = companies[n] as Company;
@@ -227,7 +234,10 @@ async function recordVisits(url: string): Promise<readonly Visit[]> {
   return Array.from({ length: PEOPLE }, (_, who) => (who === SEARCHING ? searching : looking));
 }
 
-/** `neighbour` has the same keys. What people ask of it tells what the machine does to the puts here, because their client needs a processor, too. */
+/**
+ * `neighbour` has the same keys. What people ask of it tells what the machine does to the puts
+ * here, because their client needs a processor, too.
+ */
 async function others(visits: readonly Visit[], neighbour: Target | undefined): Promise<void> {
   const nobody = async (): Promise<undefined> => undefined;
   const asking = (name: string, whom: Target): Company => [name, (stay) => visitors.come({ url: whom.urls[0] as string, visits, ...stay })];
@@ -243,7 +253,9 @@ async function others(visits: readonly Visit[], neighbour: Target | undefined): 
     await compare(`${callers} callers put as fast as they can`, { callers }, companies);
 }
 
-/** They take the whole of a small machine, and longer to open than a turn of {@link compare} lasts. */
+/**
+ * They take the whole of a small machine, and longer to open than a turn of {@link compare} lasts.
+ */
 async function besideBrowsers(url: string): Promise<void> {
   const browse = async (who: number, signal: AbortSignal): Promise<void> => {
     const person = await Person.come(browser, who);

@@ -1,4 +1,7 @@
-/** What the console costs a member in memory. Members of the same age stand side by side: what a start has used is given back over minutes. */
+/**
+ * What the console costs a member in memory. Members of the same age stand side by side: what a
+ * start has used is given back over minutes.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { residentBytes } from "../../support/server-process.ts";
 import type { Report } from "../run/report.ts";
@@ -35,7 +38,8 @@ export async function memory({ member, fill, visits, durationMs }: MemoryOptions
     for (const one of all) await one.startAll();
     const browsing = companies.map((some, n) => visitors[n]?.come({ url: filled[n]?.urls[0] as string, visits: some, durationMs }));
     await Promise.all([sleep(durationMs), ...browsing]);
-    // The rest is mapped files: LevelDB's tables, which stay resident for as long as the system has no other use for the memory.
+    // The rest is mapped files: LevelDB's tables, which stay resident for as long as the system has
+    // no other use for the memory.
     const table = report.table(`Memory after ${durationMs / 60_000} minutes, MB`, ["", "resident", "more", "not of files", "more"]);
     const row = (name: string, some: readonly Target[], others: readonly Target[]): void =>
       table.row([name, ...PARTS.flatMap((part) => [megabytes(some, part), megabytes(some, part) - megabytes(others, part)])]);

@@ -7,7 +7,10 @@ interface Opening {
   readonly foldersMs: number;
 }
 
-/** Runs in the page, as text: whatever compiles this file must not touch it. Both are the browser's own times. */
+/**
+ * Runs in the page, as text: whatever compiles this file must not touch it. Both are the browser's
+ * own times.
+ */
 const WATCH = `new MutationObserver((_, observer) => {
   if (document.querySelectorAll("[role=treeitem]").length < 2) return;
   observer.disconnect();
@@ -31,7 +34,10 @@ async function open(browser: Browser, url: string, hasFolders: boolean): Promise
   return times;
 }
 
-/** Medians. `bareMs` is the first paint of a line of text from the same port: what is the browser's own, and the machine's. */
+/**
+ * Medians. `bareMs` is the first paint of a line of text from the same port: what is the browser's
+ * own, and the machine's.
+ */
 export async function opening(browser: Browser, member: string, rounds: number): Promise<Opening & { readonly bareMs: number }> {
   const [bare, openings]: [number[], Opening[]] = [[], []];
   for (let round = 0; round < rounds; round += 1) {

@@ -25,7 +25,10 @@ export class Person {
     return new Person(context, await context.newPage(), who);
   }
 
-  /** Looks at something else, or searches for it, every `lookMs`. `opened` is called when the page has been there for as long. */
+  /**
+   * Looks at something else, or searches for it, every `lookMs`. `opened` is called when the page
+   * has been there for as long.
+   */
   async browse(url: string, lookMs: number, signal: AbortSignal, opened?: () => void): Promise<void> {
     const { page } = this;
     await page.goto(url);
@@ -49,11 +52,17 @@ export class Person {
 
 const VISITORS = fileURLToPath(new URL("visitors-process.ts", import.meta.url));
 
-/** The same people without browsers, which need more of the machine than the member. One process for all rounds: starting it takes two seconds of a processor. */
+/**
+ * The same people without browsers, which need more of the machine than the member. One process for
+ * all rounds: starting it takes two seconds of a processor.
+ */
 export class Visitors {
   readonly #child: ChildProcess = fork(VISITORS, [], { execArgv: ["--import", "tsx"] });
 
-  /** People have machines of their own. Here theirs is what the member and its clients leave over, where the system has such a class of processes. */
+  /**
+   * People have machines of their own. Here theirs is what the member and its clients leave over,
+   * where the system has such a class of processes.
+   */
   constructor() {
     this.#child.once("message", () => spawnSync("chrt", ["--idle", "--all-tasks", "--pid", "0", String(this.#child.pid)]));
   }

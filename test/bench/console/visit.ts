@@ -1,4 +1,7 @@
-/** What a browser asks a member for while somebody uses the console: recorded once, so that others can ask for the same without being browsers. */
+/**
+ * What a browser asks a member for while somebody uses the console: recorded once, so that others
+ * can ask for the same without being browsers.
+ */
 import type { Page } from "playwright-core";
 import { CONSOLE_HEADER, SEEN_HEADER, type SocketRequest } from "../../../src/console/contract.ts";
 

@@ -1,4 +1,7 @@
-/** One open page, as a member sees it: its connections, its socket, and the newest revision that it has heard of. */
+/**
+ * One open page, as a member sees it: its connections, its socket, and the newest revision that it
+ * has heard of.
+ */
 import { once } from "node:events";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { WebSocket } from "ws";

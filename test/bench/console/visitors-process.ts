@@ -1,4 +1,7 @@
-/** People who use the console, as a member sees them: asks again for what browsers have asked, without their work. A process of its own. */
+/**
+ * People who use the console, as a member sees them: asks again for what browsers have asked,
+ * without their work. A process of its own.
+ */
 import { type Visit, watchingAt } from "./visit.ts";
 import { Visitor } from "./visitor.ts";
 
@@ -6,7 +9,9 @@ export interface VisitorsJob {
   readonly url: string;
   /** One for each of them; they begin at different places of theirs, and begin anew at its end. */
   readonly visits: readonly Visit[];
-  /** How long they have been here before: short jobs that follow each other cover the whole visits. */
+  /**
+   * How long they have been here before: short jobs that follow each other cover the whole visits.
+   */
   readonly fromMs?: number;
   readonly durationMs: number;
 }

@@ -1,6 +1,9 @@
 /**
- * `npm run bench -- embedded --against /path/to/etcd`: what a program gets that has its member inside, next to what a Go program gets from a real etcd over gRPC.
- * Both write durably to the same disk, in turns, and are measured after as much time under the same load, since JavaScript is compiled while it runs; ratios are of medians. `--directory` chooses the disk: one in memory leaves the waiting for disks out.
+ * `npm run bench -- embedded --against /path/to/etcd`: what a program gets that has its member
+ * inside, next to what a Go program gets from a real etcd over gRPC. Both write durably to the same
+ * disk, in turns, and are measured after as much time under the same load, since JavaScript is
+ * compiled while it runs; ratios are of medians. `--directory` chooses the disk: one in memory
+ * leaves the waiting for disks out.
  */
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -57,7 +60,10 @@ function median(what: string): number | undefined {
   return [...figures].sort((a, b) => a - b)[Math.floor(figures.length / 2)];
 }
 
-/** Processor time per piece of work in microseconds: it does not depend on what else the machine does. Of a Go client, nothing is counted. */
+/**
+ * Processor time per piece of work in microseconds: it does not depend on what else the machine
+ * does. Of a Go client, nothing is counted.
+ */
 function notePrice(what: string, spentMs: number, pieces: number): void {
   note(`processor time: ${what}`, "us", (spentMs * 1000) / pieces);
 }
@@ -158,7 +164,8 @@ async function wakeUps(): Promise<void> {
 
 /**
  * Every caller draws numbers under the lock: read, write, unlock.
- * @param sessions 1: callers share one, and write and unlock at once, as a program inside of one process does; else each has its own, as in Go
+ * @param sessions 1: callers share one, and write and unlock at once, as a program inside of one
+ * process does; else each has its own, as in Go
  */
 async function sequence(client: EtcdClient, sessions: number): Promise<void> {
   const key = `sequence/${sessions}`;
@@ -189,7 +196,10 @@ async function sequence(client: EtcdClient, sessions: number): Promise<void> {
   await Promise.all(all.map((session) => session.close()));
 }
 
-/** A cluster of members in threads of a program that does nothing else for ten seconds: whether the others hear of the leader in time. */
+/**
+ * A cluster of members in threads of a program that does nothing else for ten seconds: whether the
+ * others hear of the leader in time.
+ */
 async function standStill(): Promise<void> {
   const directory = mkdtempSync(join(options.directory, "holdfast-bench-"));
   const urls = [1, 2, 3].map((i) => `http://127.0.0.1:${Number(options.port) + 10 + i}`);

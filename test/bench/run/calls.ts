@@ -1,4 +1,7 @@
-/** gRPC calls and streams of the clients that measure: as little as it takes, the same for every server. */
+/**
+ * gRPC calls and streams of the clients that measure: as little as it takes, the same for every
+ * server.
+ */
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 
 const WINDOW = 16 * 1024 * 1024;

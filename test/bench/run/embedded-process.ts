@@ -1,6 +1,7 @@
 /**
- * A process that embeds a member and calls its services: what using holdfast as a library costs, callers and server together. Also measures how long its
- * event loop is held up while the member works.
+ * A process that embeds a member and calls its services: what using holdfast as a library costs,
+ * callers and server together. Also measures how long its event loop is held up while the member
+ * works.
  */
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { pathToFileURL } from "node:url";
@@ -30,7 +31,9 @@ export type EmbeddedRequest =
     }
   | { readonly kind: "identity" };
 
-/** What the member does while its event loop is watched. "idle" shows what the machine itself adds. */
+/**
+ * What the member does while its event loop is watched. "idle" shows what the machine itself adds.
+ */
 export const LOOP_WORK = ["idle", "puts", "range-all", "count-all", "compact", "hash", "hash-kv", "snapshot", "defragment"] as const;
 export type LoopWork = (typeof LOOP_WORK)[number];
 
@@ -50,7 +53,10 @@ export type EmbeddedAnswer =
   | { readonly kind: "identity"; readonly id: string; readonly leader: string | undefined }
   | { readonly kind: "failed"; readonly reason: string };
 
-/** As much of the package's surface as is used. The built package is loaded at run time, as an embedding program would. */
+/**
+ * As much of the package's surface as is used. The built package is loaded at run time, as an
+ * embedding program would.
+ */
 interface EmbeddedMember {
   readonly ready: Promise<void>;
   readonly services: Services;
@@ -93,7 +99,8 @@ async function run(services: Services, job: EmbeddedRequest & { kind: "run" }): 
   const calls = makeCalls(job.operation, job);
   const latencies = new Latencies();
   let [measuring, over, failures, next] = [false, false, 0, 0];
-  // Answers from memory come without a turn of the event loop: callers that only read would keep everything else from running.
+  // Answers from memory come without a turn of the event loop: callers that only read would keep
+  // everything else from running.
   let turnSince = performance.now();
   let turn: Promise<void> | undefined;
   const caller = async (): Promise<void> => {

@@ -1,6 +1,7 @@
 /**
- * etcd's own `benchmark` tool, with all of its commands, against members of all kinds in turns. Client and servers share the machine, so that the rate is also the
- * client's; what a call costs the servers is their processor time.
+ * etcd's own `benchmark` tool, with all of its commands, against members of all kinds in turns.
+ * Client and servers share the machine, so that the rate is also the client's; what a call costs
+ * the servers is their processor time.
  */
 
 import { spawn } from "node:child_process";
@@ -16,7 +17,10 @@ import { Target } from "./targets.ts";
 const KEYS = 10_000;
 const READ_KEY = "some-key";
 const RUN_MS = 300_000;
-/** Runs that are not counted, in which our code is compiled; for each member, because they share the calls of a run. */
+/**
+ * Runs that are not counted, in which our code is compiled; for each member, because they share the
+ * calls of a run.
+ */
 const WARM_UPS = 3;
 
 interface ToolLoad {
@@ -120,7 +124,10 @@ function isChosen(name: string, chosen: string): boolean {
   return LOADS.some((load) => load.name === chosen) ? name === chosen : name.startsWith(chosen);
 }
 
-/** Medians. A ratio is the median of those within each round: a shared machine changes its speed from one to the next. */
+/**
+ * Medians. A ratio is the median of those within each round: a shared machine changes its speed
+ * from one to the next.
+ */
 function cells(load: ToolLoad, ours: readonly Run[], theirs: readonly Run[] | undefined): (number | undefined)[] {
   const figures = (name: keyof Run): (number | undefined)[] => [
     median(ours.map((one) => one[name])),
@@ -147,7 +154,8 @@ async function run(program: string, target: Target, load: ToolLoad): Promise<Run
   const processorMs = target.processorMs() - before;
   if (text.includes("Error distribution"))
     throw new Error(`${load.name} on ${target.kind.name}: ${text.slice(text.indexOf("Error distribution"))}`);
-  // Commands that report twice have prepared something in the first part, except for `txn-mixed`, whose reads and writes run side by side.
+  // Commands that report twice have prepared something in the first part, except for `txn-mixed`,
+  // whose reads and writes run side by side.
   const rates = numbersAfter(text, /Requests\/sec:\s+(\S+)/g);
   const tails = numbersAfter(text, / 99% in (\S+) secs/g);
   const both = load.command === "txn-mixed";

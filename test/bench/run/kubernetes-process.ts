@@ -1,4 +1,7 @@
-/** What API servers of Kubernetes do to their store, in a process of its own: objects written by guarded transactions, LISTs in pages, watches from the revision of a LIST, compactions. */
+/**
+ * What API servers of Kubernetes do to their store, in a process of its own: objects written by
+ * guarded transactions, LISTs in pages, watches from the revision of a LIST, compactions.
+ */
 import type { ClientHttp2Session } from "node:http2";
 import * as api from "../../../src/api/index.ts";
 import { eventually } from "../../support/waiting.ts";

@@ -1,4 +1,7 @@
-/** The load generator, a process of its own: runs callers against servers as told by its parent, and reports. */
+/**
+ * The load generator, a process of its own: runs callers against servers as told by its parent, and
+ * reports.
+ */
 
 import type { Credentials } from "../../support/requests.ts";
 import { sleep } from "../../support/waiting.ts";
@@ -14,7 +17,10 @@ export interface FillJob {
   readonly credentials?: Credentials | undefined;
   readonly from: number;
   readonly upTo: number;
-  /** From one key to the next that is written; it has no factor in common with their number. Default 1. */
+  /**
+   * From one key to the next that is written; it has no factor in common with their number. Default
+   * 1.
+   */
   readonly stride?: number;
   readonly valueBytes: number;
 }
@@ -27,7 +33,10 @@ export interface LoadJob {
   /** By TLS. */
   readonly credentials?: Credentials | undefined;
   readonly callers: number;
-  /** Calls a second, of all callers together. Default: each calls again as soon as it has its answer. */
+  /**
+   * Calls a second, of all callers together. Default: each calls again as soon as it has its
+   * answer.
+   */
   readonly perSecond?: number;
   readonly keys: number;
   readonly valueBytes: number;
@@ -37,7 +46,10 @@ export interface LoadJob {
   readonly tellsLatencies?: boolean;
 }
 
-/** Messages to the parent: "measuring" when the warm-up is over, "measured" when the time is, then the result. */
+/**
+ * Messages to the parent: "measuring" when the warm-up is over, "measured" when the time is, then
+ * the result.
+ */
 export type LoadMessage =
   | { readonly kind: "measuring" }
   | { readonly kind: "measured" }

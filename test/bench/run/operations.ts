@@ -1,4 +1,7 @@
-/** What callers ask for, as API messages: each way of asking (JSON, gRPC, in process) encodes the same ones. */
+/**
+ * What callers ask for, as API messages: each way of asking (JSON, gRPC, in process) encodes the
+ * same ones.
+ */
 import * as api from "../../../src/api/index.ts";
 
 export const OPERATIONS = ["put", "range", "range-serializable", "txn"] as const;
@@ -28,7 +31,10 @@ export function contentOf(index: number, bytes: number): Uint8Array {
   return Buffer.alloc(bytes, `value-${index}-`);
 }
 
-/** Different requests of one kind, over keys that exist: enough of them that no cache of one request helps. */
+/**
+ * Different requests of one kind, over keys that exist: enough of them that no cache of one request
+ * helps.
+ */
 export function makeCalls(name: OperationName, shape: DataShape, count = 2048): Call[] {
   return Array.from({ length: count }, (_, n) => {
     // A stride without a common divisor spreads the keys.
@@ -56,7 +62,10 @@ export function makeCalls(name: OperationName, shape: DataShape, count = 2048): 
   });
 }
 
-/** Transactions that write keys `from` to `upTo - 1`, as many per transaction as a server allows by default. */
+/**
+ * Transactions that write keys `from` to `upTo - 1`, as many per transaction as a server allows by
+ * default.
+ */
 export function* loadCalls(from: number, upTo: number, valueBytes: number, stride = 1): Generator<Call> {
   const perTxn = 128;
   for (let at = from; at < upTo; at += perTxn) {

@@ -34,7 +34,10 @@ export interface BenchOptions {
   readonly rounds: number;
   readonly keys: number;
   readonly valueBytes: number;
-  /** Keys, objects, watchers or leases of the scale suites and of Kubernetes' work, as a part of the full number. */
+  /**
+   * Keys, objects, watchers or leases of the scale suites and of Kubernetes' work, as a part of the
+   * full number.
+   */
   readonly scale: number;
   readonly portBase: number;
   readonly json: string | undefined;

@@ -1,6 +1,7 @@
 /**
- * The client side of the ways to ask over the network, as lean as can be: prepared requests on plain sockets, so that the load generator costs
- * little, and the same for every server. Not general clients: they know exactly what the benchmarks send.
+ * The client side of the ways to ask over the network, as lean as can be: prepared requests on
+ * plain sockets, so that the load generator costs little, and the same for every server. Not
+ * general clients: they know exactly what the benchmarks send.
  */
 import { connect as connectSocket, type Socket } from "node:net";
 import { connect as connectSecurely } from "node:tls";
@@ -104,7 +105,8 @@ class HttpConnection implements Connection {
     if (headEnd >= 0) {
       const head = all.toString("latin1", 0, headEnd);
       const length = /content-length: *(\d+)/i.exec(head)?.[1];
-      // Go's server sends long answers in chunks; nothing follows the last one, because nothing else was asked.
+      // Go's server sends long answers in chunks; nothing follows the last one, because nothing
+      // else was asked.
       if (length === undefined ? all.subarray(-LAST_CHUNK.length).equals(LAST_CHUNK) : all.length >= headEnd + 4 + Number(length)) {
         this.#pending = undefined;
         this.#finish(head.startsWith("HTTP/1.1 200"));
@@ -137,7 +139,10 @@ const GRPC_PATHS: Readonly<Record<Call["method"], string>> = {
   txn: "/etcdserverpb.KV/Txn",
 };
 
-/** Static entries `:method: POST` and `:scheme: http`, then the five that the first request put into the table, the newest first. */
+/**
+ * Static entries `:method: POST` and `:scheme: http`, then the five that the first request put into
+ * the table, the newest first.
+ */
 const LATER_HEADERS = Buffer.from([0x83, 0x86, 0x80 | 66, 0x80 | 65, 0x80 | 64, 0x80 | 63, 0x80 | 62]);
 
 function grpcProtocol(): Protocol {

@@ -1,4 +1,7 @@
-/** What a list of neighbours costs a member, by how its keys were written and by what is in its cache. */
+/**
+ * What a list of neighbours costs a member, by how its keys were written and by what is in its
+ * cache.
+ */
 import { KvService, PutRequest, RangeRequest } from "../../../src/api/index.ts";
 import { grpc } from "../../../src/client/grpc/index.ts";
 import { keyOf } from "./operations.ts";

@@ -1,4 +1,7 @@
-/** A client process for the scale suites: many watchers, or many leases, over gRPC streams. Its own cost is the same for every server. */
+/**
+ * A client process for the scale suites: many watchers, or many leases, over gRPC streams. Its own
+ * cost is the same for every server.
+ */
 import type { ClientHttp2Session } from "node:http2";
 import * as api from "../../../src/api/index.ts";
 import { sleep } from "../../support/waiting.ts";
@@ -98,7 +101,10 @@ function watchedKey(n: number): Uint8Array {
   return Buffer.from(`/scale/watch/${n}`);
 }
 
-/** How many events a WatchResponse has (field 11), without decoding them; the first response of a watcher says that it is created (field 3). */
+/**
+ * How many events a WatchResponse has (field 11), without decoding them; the first response of a
+ * watcher says that it is created (field 3).
+ */
 function scan(message: Buffer): void {
   let at = 0;
   const varint = (): number => {

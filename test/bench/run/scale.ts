@@ -1,4 +1,7 @@
-/** Much of everything: a million keys, ten thousand watchers, a hundred thousand leases, and how long the event loop is held up by work over all of it. */
+/**
+ * Much of everything: a million keys, ten thousand watchers, a hundred thousand leases, and how
+ * long the event loop is held up by work over all of it.
+ */
 
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
@@ -224,7 +227,9 @@ async function leaderChanges(target: Target): Promise<number> {
 
 // -- the event loop --------------------------------------------------------------------------------------------------------------------------
 
-/** How long an embedding program's event loop is held up while its member works, with so many keys. */
+/**
+ * How long an embedding program's event loop is held up while its member works, with so many keys.
+ */
 export async function eventLoop(keys: number, options: BenchOptions, report: Report): Promise<void> {
   const [ours] = options.kinds;
   if (ours === undefined) return;

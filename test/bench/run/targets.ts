@@ -29,7 +29,10 @@ export class Loader {
     await this.#ask({ kind: "fill", urls, credentials, from, upTo, valueBytes }, 60_000 + (upTo - from), () => 0);
   }
 
-  /** Writes so many keys, neighbours at times far apart, as in a store that has been in use for long. */
+  /**
+   * Writes so many keys, neighbours at times far apart, as in a store that has been in use for
+   * long.
+   */
   async scatter(urls: readonly string[], keys: number, valueBytes: number): Promise<void> {
     await this.#ask({ kind: "fill", urls, from: 0, upTo: keys, valueBytes, stride: LARGE_PRIME }, 60_000 + keys, () => 0);
   }

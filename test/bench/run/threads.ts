@@ -1,4 +1,7 @@
-/** What the core thread of a member pays for a call, with and without threads that serve clients: it is what bounds a member on a machine with enough processors. */
+/**
+ * What the core thread of a member pays for a call, with and without threads that serve clients: it
+ * is what bounds a member on a machine with enough processors.
+ */
 import { threadMs } from "../../support/server-process.ts";
 import type { BenchOptions } from "./options.ts";
 import type { Report } from "./report.ts";

@@ -1,4 +1,7 @@
-/** Callers against clusters: the servers of all kinds run at the same time and are asked in turns, so that what the machine does hits all alike. */
+/**
+ * Callers against clusters: the servers of all kinds run at the same time and are asked in turns,
+ * so that what the machine does hits all alike.
+ */
 
 import type { OperationName } from "./operations.ts";
 import type { BenchOptions } from "./options.ts";
@@ -102,7 +105,10 @@ function row(
   ]);
 }
 
-/** A member inside the callers' own process; of a larger cluster, the others are processes of their own and the embedded one leads. */
+/**
+ * A member inside the callers' own process; of a larger cluster, the others are processes of their
+ * own and the embedded one leads.
+ */
 export async function embeddedSuite(options: BenchOptions, report: Report): Promise<void> {
   const [ours, theirs] = options.kinds;
   if (ours === undefined) return;

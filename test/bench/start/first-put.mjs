@@ -1,4 +1,8 @@
-/** A program that embeds a member: tells what the import, the first start in its process and a later one take, each start up to its first put. Plain JavaScript, because a loader for TypeScript would count. */
+/**
+ * A program that embeds a member: tells what the import, the first start in its process and a later
+ * one take, each start up to its first put. Plain JavaScript, because a loader for TypeScript would
+ * count.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

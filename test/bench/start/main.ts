@@ -1,4 +1,8 @@
-/** `npm run bench -- start`: from the start of one and of three processes to the first answer of each member, with an empty directory and with their data; with `--against` in turns with a real etcd. Then what a program waits for that embeds one. */
+/**
+ * `npm run bench -- start`: from the start of one and of three processes to the first answer of
+ * each member, with an empty directory and with their data; with `--against` in turns with a real
+ * etcd. Then what a program waits for that embeds one.
+ */
 import { parseArgs } from "node:util";
 import { median } from "../../chaos/medians.ts";
 import { ProcessCluster } from "../../support/process-cluster.ts";

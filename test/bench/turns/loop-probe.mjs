@@ -1,8 +1,11 @@
 /**
- * Loaded into a server by `--import`: watches its event loop. SIGUSR2 writes what was seen since the last one to `<HOLDFAST_TURNS>/<pid>.json`.
+ * Loaded into a server by `--import`: watches its event loop. SIGUSR2 writes what was seen since
+ * the last one to `<HOLDFAST_TURNS>/<pid>.json`.
  *
- * How late a timer of one millisecond comes is what heartbeats and other callers feel. What the thread had to wait for a processor meanwhile is no fault of the
- * server's and is taken off, where the system tells it (Linux); so is told for how long a processor was busy with the thread, which waits for disks are no part of.
+ * How late a timer of one millisecond comes is what heartbeats and other callers feel. What the
+ * thread had to wait for a processor meanwhile is no fault of the server's and is taken off, where
+ * the system tells it (Linux); so is told for how long a processor was busy with the thread, which
+ * waits for disks are no part of.
  */
 import { openSync, readSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,7 @@
 /**
- * `npm run bench -- event-loop`: how long each request, at its limit, holds up the event loop of a member with a million keys, and how long small calls wait meanwhile;
- * with `--against` next to a real etcd.
+ * `npm run bench -- event-loop`: how long each request, at its limit, holds up the event loop of a
+ * member with a million keys, and how long small calls wait meanwhile; with `--against` next to a
+ * real etcd.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { cpSync, existsSync, renameSync, rmSync } from "node:fs";

@@ -21,7 +21,10 @@ export interface Turns {
 export class TurnWatch implements Disposable {
   readonly directory = mkdtempSync(join(tmpdir(), "holdfast-turns-"));
 
-  /** Members started from now on are watched. @param profile tells what took the longest turns; it takes time, too. */
+  /**
+   * Members started from now on are watched. @param profile tells what took the longest turns; it
+   * takes time, too.
+   */
   constructor(profile = false) {
     process.env.HOLDFAST_TURNS = this.directory;
     if (profile) process.env.HOLDFAST_TURNS_PROFILE = "yes";

@@ -1,4 +1,7 @@
-/** Puts and reads one small key, over and over, in a process of its own, and tells its parent how long the slowest call took. */
+/**
+ * Puts and reads one small key, over and over, in a process of its own, and tells its parent how
+ * long the slowest call took.
+ */
 
 import * as api from "../../../src/api/index.ts";
 import type { Call } from "../run/operations.ts";

@@ -71,7 +71,10 @@ async function withSmallDisk(stage: Stage, size: number, padding: number, run: (
   }
 }
 
-/** Fills the disk, waits until clients and the log hear of it, leaves it so for a while, and frees it. The member must serve again by itself. */
+/**
+ * Fills the disk, waits until clients and the log hear of it, leaves it so for a while, and frees
+ * it. The member must serve again by itself.
+ */
 async function fillAndFree({ stage, cluster, member, disk, load }: Victim, meanwhile: () => Promise<unknown>): Promise<void> {
   const isOurs = stage.kind.name === "holdfast";
   const from = performance.now();

@@ -43,7 +43,8 @@ export const MISTAKE_SCENARIOS: readonly Scenario[] = [
       const [first, second, third] = cluster.list;
       if (first === undefined || second === undefined || third === undefined) return;
 
-      // Their own ports, but the data of a running member, or its log. They wait for its end while all the rest happens. (The reference would wait for ever.)
+      // Their own ports, but the data of a running member, or its log. They wait for its end while
+      // all the rest happens. (The reference would wait for ever.)
       const spare = stage.cluster(2, { portBase: stage.portBase + 24 });
       const [twin, guest] = spare.list;
       if (twin === undefined || guest === undefined) return;

@@ -1,16 +1,22 @@
-/** Random requests to a cluster of members of both kinds. HOLDFAST_ETCD_VERSIONS says where etcd is. */
+/**
+ * Random requests to a cluster of members of both kinds. HOLDFAST_ETCD_VERSIONS says where etcd is.
+ */
 import { ETCD_VERSIONS, ETCD_VERSIONS_MISSING, etcdOf } from "../../support/etcd-versions.ts";
 import type { Member } from "../../support/process-cluster.ts";
 import { replace } from "../../support/replacing.ts";
 import { type Bearable, RandomRequests } from "../random-requests.ts";
 import { type Scenario, ScenarioSkipped, type Stage } from "../scenario.ts";
 
-/** So that nobody else begins to lead on a slow machine: then the outcome of a request would be unknown. */
+/**
+ * So that nobody else begins to lead on a slow machine: then the outcome of a request would be
+ * unknown.
+ */
 const PATIENT = ["--heartbeat-interval", "300", "--election-timeout", "6000"];
 
 function bearableFor(version: string): Bearable {
   return (range, writes) => {
-    // Before 3.7 only the member that is asked looks whether the revision is there, and the members part.
+    // Before 3.7 only the member that is asked looks whether the revision is there, and the members
+    // part.
     if (version !== "3.7" && writes) range.revision = 0;
     // Before 3.7 it tells leases, too.
     if (version !== "3.7") range.keysOnly = false;

@@ -105,7 +105,10 @@ async function partitions(stage: Stage, size: number, faults: readonly Fault[]):
   stage.requireGood(await load.verdict());
 }
 
-/** One fault under load: who is together goes on, who is alone acknowledges nothing, and afterwards everybody writes again. */
+/**
+ * One fault under load: who is together goes on, who is alone acknowledges nothing, and afterwards
+ * everybody writes again.
+ */
 export async function endure(stage: Stage, cluster: ProcessCluster, load: Load, [name, make]: Fault): Promise<void> {
   const leader = await cluster.leader();
   const { together, alone } = make(stage, cluster, leader);

@@ -52,7 +52,8 @@ async function pauseLeaders(stage: Stage, pausesMs: readonly number[]): Promise<
     readsWaiting += (await reading).filter(({ outcome }) => outcome === "yes").length;
   }
   await leases.stop();
-  // Nothing is renewed any more: every key must go within its time, and as long again for each change of leaders.
+  // Nothing is renewed any more: every key must go within its time, and as long again for each
+  // change of leaders.
   const stopped = performance.now();
   await untilOr(LEASES_GONE_MS, () => leases.attachedLeft === 0);
   stage.requireWithin("the last lease ended", performance.now() - stopped, leases.longestEndMs * 2 + 4000);

@@ -15,11 +15,20 @@ import { type Scenario, ScenarioSkipped, type Stage } from "../scenario.ts";
 import type { Load } from "../verify.ts";
 import { killLeader } from "./kill.ts";
 
-/** Clients that go on to another member wait for an election at most, however the member that they asked ends. */
+/**
+ * Clients that go on to another member wait for an election at most, however the member that they
+ * asked ends.
+ */
 const ELECTION_MS = 2000;
-/** Of etcd, for a write that a follower has passed on to a leader which stopped: it may or may not happen at a restart. */
+/**
+ * Of etcd, for a write that a follower has passed on to a leader which stopped: it may or may not
+ * happen at a restart.
+ */
 const REQUEST_TIMEOUT_MS = 7000;
-/** Tokens that all members know, and after a restart, too: those of recorded clients are not asked for again. */
+/**
+ * Tokens that all members know, and after a restart, too: those of recorded clients are not asked
+ * for again.
+ */
 const TOKENS = "jwt,sign-method=HS256,ttl=10h,priv-key=";
 
 async function enableUsers(cluster: ProcessCluster): Promise<void> {
@@ -47,7 +56,10 @@ class Clients {
     this.steady = steady;
   }
 
-  /** Does something to a member, and tells the longest time that a write of a client took meanwhile who knows all members. */
+  /**
+   * Does something to a member, and tells the longest time that a write of a client took meanwhile
+   * who knows all members.
+   */
   async during(what: string, act: () => Promise<unknown>): Promise<number> {
     await this.#load.progress(50);
     this.steady.takeLongestMs();

@@ -1,4 +1,7 @@
-/** Faults where everybody speaks TLS: connections that break in the middle of a record or a handshake, and are made anew under load. */
+/**
+ * Faults where everybody speaks TLS: connections that break in the middle of a record or a
+ * handshake, and are made anew under load.
+ */
 import type { Scenario } from "../scenario.ts";
 import { killLeader } from "./kill.ts";
 import { endure, FAULTS } from "./partition.ts";

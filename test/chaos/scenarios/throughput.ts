@@ -1,4 +1,7 @@
-/** How much clients get done while one fault follows the other, and after which of them they wait; next to another server, if one is named. */
+/**
+ * How much clients get done while one fault follows the other, and after which of them they wait;
+ * next to another server, if one is named.
+ */
 import { seededRandom } from "../../../src/base/random.ts";
 import type { ServerKind } from "../../support/server-process.ts";
 import { median } from "../medians.ts";

@@ -1,6 +1,7 @@
 /**
- * The store of a simulated machine: the memory backend, whose writes take time, on directories of the model disk. Each store directory holds one file that
- * names the storage, so that renaming, removing and losing the directory does to the store what it does to a real one.
+ * The store of a simulated machine: the memory backend, whose writes take time, on directories of
+ * the model disk. Each store directory holds one file that names the storage, so that renaming,
+ * removing and losing the directory does to the store what it does to a real one.
  */
 import type { Backend, BackendBatch, BackendIterator, BackendRange } from "../../../src/backend/backend.ts";
 import { MemoryBackend, MemoryStorage } from "../../../src/backend/memory.ts";
@@ -47,7 +48,8 @@ export class StoreRack {
     const path = `${directory}/${NAME}`;
     const storage = await this.#find(disk, path);
     if (storage !== undefined) {
-      // The life before may have ended in the middle of this, or with a failed sync; LevelDB, too, writes its current file anew at every start.
+      // The life before may have ended in the middle of this, or with a failed sync; LevelDB, too,
+      // writes its current file anew at every start.
       await this.#name(disk, path, directory, storage.id);
       return new SimBackend(storage.storage, disk, directory, delay);
     }
@@ -82,7 +84,10 @@ export class StoreRack {
   }
 }
 
-/** Resolves when the disk of the machine has done that; undefined for at once. `bytes` are those written. May throw, which then is the operation's error. */
+/**
+ * Resolves when the disk of the machine has done that; undefined for at once. `bytes` are those
+ * written. May throw, which then is the operation's error.
+ */
 export type BackendDelay = (what: "write" | "checkpoint" | "read", bytes: number) => Promise<void> | undefined;
 
 export class SimBackend implements Backend {

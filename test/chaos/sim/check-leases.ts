@@ -80,7 +80,10 @@ function checkKnown(judge: Verdicts, history: History, { id, granted, ended }: L
   }
 }
 
-/** At the end of the run one leader has led for long, without faults: what nobody renewed has ended (L3). */
+/**
+ * At the end of the run one leader has led for long, without faults: what nobody renewed has ended
+ * (L3).
+ */
 function checkNotForever(judge: Verdicts, history: History & { readonly plan: Plan }, life: LeaseLife): void {
   let last = Math.max(life.granted.entry.at, history.steadyFrom);
   for (const op of history.ops) {
@@ -127,7 +130,9 @@ function livesOf(replay: Replay, plan: Plan): LeaseLife[] {
   return lives;
 }
 
-/** How fast the fastest clock runs, and whether two of them drift apart by more than a lease bears. */
+/**
+ * How fast the fastest clock runs, and whether two of them drift apart by more than a lease bears.
+ */
 function clockBounds(plan: Plan): { fastest: number; skewed: boolean } {
   const rates = [...plan.clockPercent, ...plan.faults.flatMap((fault) => (fault.kind === "clock-rate" ? [fault.ratePercent] : []))];
   const fastest = Math.max(100, ...rates) / 100;

@@ -1,6 +1,7 @@
 /**
- * Judges a finished run by what its clients saw (failure catalogue, section e): E1 the KV history with revisions as witness, E4 watches, E5 leases, E6 locks and
- * elections. The committed log says in which order things happened; everything that anybody was told must fit to it.
+ * Judges a finished run by what its clients saw (failure catalogue, section e): E1 the KV history
+ * with revisions as witness, E4 watches, E5 leases, E6 locks and elections. The committed log says
+ * in which order things happened; everything that anybody was told must fit to it.
  */
 import type * as api from "../../../src/api/index.ts";
 import { decodeRaftRequest, type RaftRequest } from "../../../src/server/consensus/raft-request.ts";
@@ -173,7 +174,10 @@ function keyOfPlain(kind: Op["kind"], what: string): string {
   return `${kind} ${what}`;
 }
 
-/** What finds an operation in the log: its mark, or for those without one the thing that it is about. */
+/**
+ * What finds an operation in the log: its mark, or for those without one the thing that it is
+ * about.
+ */
 function identityOf(op: Op): string {
   if (op.nonce !== "") return op.nonce;
   switch (op.kind) {
@@ -207,7 +211,10 @@ function identityOfRequest(request: RaftRequest): string {
   }
 }
 
-/** Every applied request is somebody's, every answer fits to the place of its request in the log (K1, K2, K4, K5, K7, K12). Returns how many were checked. */
+/**
+ * Every applied request is somebody's, every answer fits to the place of its request in the log
+ * (K1, K2, K4, K5, K7, K12). Returns how many were checked.
+ */
 export function attribute(judge: Verdicts, ops: readonly Op[], replay: Replay): number {
   const waiting = new Map<string, Op[]>();
   for (const op of ops) {
@@ -225,7 +232,8 @@ export function attribute(judge: Verdicts, ops: readonly Op[], replay: Replay): 
     if (isInternal(request)) continue;
     const identity = identityOfRequest(request);
     const candidates = waiting.get(identity) ?? [];
-    // It has changed nothing, and its caller may have been answered from a later state, or by a later entry.
+    // It has changed nothing, and its caller may have been answered from a later state, or by a
+    // later entry.
     if (onlyRead(step) && candidates.some((op) => op.call <= entry.at)) continue;
     const op = choose(candidates, step);
     if (op === undefined) {
@@ -254,7 +262,10 @@ export function attribute(judge: Verdicts, ops: readonly Op[], replay: Replay): 
   return checked;
 }
 
-/** Transactions that failed and only read are held against the state of their revision, as reads are: whether they were in the log is the member's affair. */
+/**
+ * Transactions that failed and only read are held against the state of their revision, as reads
+ * are: whether they were in the log is the member's affair.
+ */
 function isFailedSwap(op: Op): op is Op & { kind: "txn" } {
   return op.kind === "txn" && op.response?.succeeded === false && onlyRanges(op.request.failure);
 }
@@ -312,7 +323,9 @@ function isOwnership(key: string): boolean {
   return key.startsWith("lock/") || key.startsWith("election/");
 }
 
-/** Of several that look alike the one whose answer names this place, else one that may have been it. */
+/**
+ * Of several that look alike the one whose answer names this place, else one that may have been it.
+ */
 function choose(candidates: readonly Op[], step: Step): Op | undefined {
   let possible: Op | undefined;
   for (const op of candidates) {
@@ -476,7 +489,10 @@ export function checkReads(judge: Verdicts, ops: readonly Op[], replay: Replay):
   return checked;
 }
 
-/** A read of the past that began after a compaction beyond it had been answered must be refused, if it was linearizable. */
+/**
+ * A read of the past that began after a compaction beyond it had been answered must be refused, if
+ * it was linearizable.
+ */
 function checkNotCompacted(judge: Verdicts, op: Op & { kind: "range" }, replay: Replay, where: string): void {
   if (op.request.serializable) return;
   for (const { step, revision } of replay.compactions) {

@@ -1,4 +1,7 @@
-/** The clocks of one machine: monotonic time that may run fast or slow, or stand still with the machine, and wall time that may jump. */
+/**
+ * The clocks of one machine: monotonic time that may run fast or slow, or stand still with the
+ * machine, and wall time that may jump.
+ */
 import type { Clock, Timer } from "../../../src/base/clock.ts";
 import type { Random } from "../../../src/base/random.ts";
 import { Phase, type Process, type Scheduler } from "./scheduler.ts";

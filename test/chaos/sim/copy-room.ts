@@ -1,6 +1,8 @@
 /**
- * A disk that becomes full while a copy of the state is under way on its machine: one of another member that comes in and is stored, or one that goes out, as a state or a
- * backup, and must need no room. Either the copy alone finds none, and then nothing else may happen to the member, or from then on nothing can be written.
+ * A disk that becomes full while a copy of the state is under way on its machine: one of another
+ * member that comes in and is stored, or one that goes out, as a state or a backup, and must need
+ * no room. Either the copy alone finds none, and then nothing else may happen to the member, or
+ * from then on nothing can be written.
  */
 import { DiskError } from "../../support/model-disk.ts";
 import { Dice, seedFor } from "./dice.ts";

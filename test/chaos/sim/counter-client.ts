@@ -1,4 +1,7 @@
-/** A client that counts with a key that others count with, too: it reads, writes one more if nobody else has written meanwhile, and else tries again with what it is told. */
+/**
+ * A client that counts with a key that others count with, too: it reads, writes one more if nobody
+ * else has written meanwhile, and else tries again with what it is told.
+ */
 import * as api from "../../../src/api/index.ts";
 import { Dice } from "./dice.ts";
 import { perform } from "./kv-client.ts";

@@ -50,7 +50,10 @@ export class Dice {
     return copy;
   }
 
-  /** Exponentially distributed with that mean, at most 20 times the mean. Made from integers, so that it is the same everywhere. */
+  /**
+   * Exponentially distributed with that mean, at most 20 times the mean. Made from integers, so
+   * that it is the same everywhere.
+   */
   exponential(mean: number): number {
     // -ln(u) by a table of 64 quantiles, with the place between two of them drawn uniformly.
     const slot = this.random.below(64);
@@ -67,7 +70,10 @@ const QUANTILES = [
   1856, 1962, 2079, 2213, 2367, 2549, 2773, 3060, 3466, 4159, 6000,
 ];
 
-/** One stream of chance per purpose, so that dropping one part of a plan leaves the others as they are. */
+/**
+ * One stream of chance per purpose, so that dropping one part of a plan leaves the others as they
+ * are.
+ */
 export function seedFor(seed: number, ...parts: readonly number[]): bigint {
   let x = BigInt.asUintN(64, BigInt(seed) * 0x9e3779b97f4a7c15n + 0x632be59bd9b4e019n);
   for (const part of parts) {

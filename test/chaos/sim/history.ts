@@ -1,4 +1,7 @@
-/** What clients asked and were told, and when. Times are simulated ms; `ret` is infinite while the outcome is unknown, which is never taken for a failure. */
+/**
+ * What clients asked and were told, and when. Times are simulated ms; `ret` is infinite while the
+ * outcome is unknown, which is never taken for a failure.
+ */
 import type * as api from "../../../src/api/index.ts";
 
 export type Outcome =
@@ -44,7 +47,10 @@ export type Op =
 export type OpKind = Op["kind"];
 export type OpFor<Kind extends OpKind> = Extract<Op, { kind: Kind }>;
 
-/** Refusals after which nothing of the request can take effect any more. Everything else may have happened. */
+/**
+ * Refusals after which nothing of the request can take effect any more. Everything else may have
+ * happened.
+ */
 const DEFINITE: ReadonlySet<string> = new Set([
   "key-not-provided",
   "key-not-found",

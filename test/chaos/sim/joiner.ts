@@ -1,7 +1,8 @@
 /**
  * Starts members as `holdfast join` does. The decision between founding and joining is the real
- * `findOrCreateCluster`. This file replaces its sockets, and mirrors the few steps that `startInCluster` takes
- * around it with Node's file functions: resuming a founding, and asking for the promotion.
+ * `findOrCreateCluster`. This file replaces its sockets, and mirrors the few steps that
+ * `startInCluster` takes around it with Node's file functions: resuming a founding, and asking for
+ * the promotion.
  */
 import * as api from "../../../src/api/index.ts";
 import type { Clock } from "../../../src/base/clock.ts";
@@ -128,7 +129,10 @@ export class Joiner {
     };
   }
 
-  /** The calls that `findOrCreateCluster` makes. The client's results have the fields of the responses. */
+  /**
+   * The calls that `findOrCreateCluster` makes. The client's results have the fields of the
+   * responses.
+   */
   #clusterClient(machine: Machine, life: Life, endpoints: readonly string[]): ClusterClient {
     const call = <T>(work: (services: Services, context: CallContext) => Promise<T>): Promise<T> =>
       this.#call(machine, life, endpoints, work);

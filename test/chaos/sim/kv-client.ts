@@ -1,4 +1,7 @@
-/** A client of the KV service: puts, deletes, transactions, reads of every kind and now and then a compaction, each recorded. */
+/**
+ * A client of the KV service: puts, deletes, transactions, reads of every kind and now and then a
+ * compaction, each recorded.
+ */
 import * as api from "../../../src/api/index.ts";
 import { EMPTY_BYTES } from "../../../src/base/bytes/bytes.ts";
 import type { CallContext, Services } from "../../../src/server/services/services.contract.ts";
@@ -102,7 +105,10 @@ export class KvClient {
     }
   }
 
-  /** One operation, until it is answered or given up. Not while another one of this client is under way. */
+  /**
+   * One operation, until it is answered or given up. Not while another one of this client is under
+   * way.
+   */
   async once(): Promise<void> {
     this.#machine = this.#world.pickServer(this.#dice, this.#machine, this.#plan.roamPercent);
     this.#count += 1;
@@ -242,7 +248,8 @@ export class KvClient {
 
   #txn(nonce: string, depth = 0): api.TxnRequest {
     const dice = this.#dice;
-    // Both branches write with the mark, or one of them only reads; some branch writes, or it would not go through the log.
+    // Both branches write with the mark, or one of them only reads; some branch writes, or it would
+    // not go through the log.
     const success = this.#branch(nonce, depth, dice.percent(80));
     const failure = this.#branch(nonce, depth, success.length === 0 || !isMarked(success) || dice.percent(40));
     return api.TxnRequest.create({
@@ -252,7 +259,10 @@ export class KvClient {
     });
   }
 
-  /** Keys of puts in one transaction must differ, also from what it deletes; so each branch has one put at most, and deletes elsewhere. */
+  /**
+   * Keys of puts in one transaction must differ, also from what it deletes; so each branch has one
+   * put at most, and deletes elsewhere.
+   */
   #branch(nonce: string, depth: number, writes: boolean): api.RequestOp[] {
     const dice = this.#dice;
     const ops: api.RequestOp[] = [];

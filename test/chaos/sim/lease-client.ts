@@ -1,4 +1,7 @@
-/** A client of leases: grants, attaches keys, renews for a while, looks, and lets go in one way or another. */
+/**
+ * A client of leases: grants, attaches keys, renews for a while, looks, and lets go in one way or
+ * another.
+ */
 import * as api from "../../../src/api/index.ts";
 import { Dice } from "./dice.ts";
 import type { OpFor } from "./history.ts";
@@ -50,7 +53,8 @@ export class LeaseClient {
     const world = this.#world;
     const dice = this.#dice;
     const id = this.#newId();
-    // What lives for more than five minutes is checkpointed, so that the next leader does not begin to count anew.
+    // What lives for more than five minutes is checkpointed, so that the next leader does not begin
+    // to count anew.
     const isLong = world.plan.durationMs >= LONG_RUN_MS && dice.percent(25);
     const ttl = isLong ? dice.between(310, 400) : dice.pick([1, 2, 2, 3, 5, 10]);
     const granted = await this.#grant(id, ttl);

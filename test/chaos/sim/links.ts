@@ -1,4 +1,7 @@
-/** The ways between machines: how long what travels takes, what is lost or doubled, and what does not pass at all. */
+/**
+ * The ways between machines: how long what travels takes, what is lost or doubled, and what does
+ * not pass at all.
+ */
 import type { Random } from "../../../src/base/random.ts";
 import { seededRandom } from "../../../src/base/random.ts";
 import { Dice, seedFor } from "./dice.ts";
@@ -6,7 +9,9 @@ import type { Plan } from "./plan.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 const NOTHING: readonly number[] = [];
-/** After this long without a sign of life a connection counts as broken (the peers' read deadline). */
+/**
+ * After this long without a sign of life a connection counts as broken (the peers' read deadline).
+ */
 const NOTICED_AFTER_MS = 5000;
 
 interface Link {

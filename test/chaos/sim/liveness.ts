@@ -1,6 +1,8 @@
 /**
- * The liveness phase (J11): no new faults, a random majority is healed, the rest is healed, isolated, stopped or paused; then there must be one leader soon, and the
- * same one for long, everything asked must be answered, and the healed must come to the same state. At last everybody is healed, and everybody must.
+ * The liveness phase (J11): no new faults, a random majority is healed, the rest is healed,
+ * isolated, stopped or paused; then there must be one leader soon, and the same one for long,
+ * everything asked must be answered, and the healed must come to the same state. At last everybody
+ * is healed, and everybody must.
  */
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { ConfState } from "../../../src/raft/index.ts";
@@ -15,7 +17,10 @@ import { isQuorum } from "./oracle.ts";
 import type { SteadyLoad } from "./steady-load.ts";
 import type { World } from "./world.ts";
 
-/** Election timeouts within which a healed majority has a leader, when members have to be started, replay their log and perhaps take over the state first. */
+/**
+ * Election timeouts within which a healed majority has a leader, when members have to be started,
+ * replay their log and perhaps take over the state first.
+ */
 const RECOVERY_WITHIN = 40;
 
 /** The longest fsync or write to the store that any fault causes. */
@@ -142,7 +147,9 @@ export class Liveness {
     return this.#world.oracle.conf.voters.map((id) => this.#machineOf(id)).filter((machine) => machine !== undefined);
   }
 
-  /** Members of the present configuration, with their machines as far as they have one that can run. */
+  /**
+   * Members of the present configuration, with their machines as far as they have one that can run.
+   */
   #members(): Machine[] {
     const { conf } = this.#world.oracle;
     return [...conf.voters, ...conf.learners]
@@ -173,7 +180,10 @@ export class Liveness {
     return this.#voters().filter((machine) => this.#core.has(machine));
   }
 
-  /** What whoever knows most in the core believes. It may not have heard yet that the last change is committed, and elects by the members before it. */
+  /**
+   * What whoever knows most in the core believes. It may not have heard yet that the last change is
+   * committed, and elects by the members before it.
+   */
   #believed(): ConfState | undefined {
     let best: Server | undefined;
     for (const { server } of this.#core) {
@@ -183,7 +193,10 @@ export class Liveness {
     return conf?.voters.length === 0 ? undefined : conf;
   }
 
-  /** Adds random members until the core is a majority of the configuration, which may still change by what is under way. */
+  /**
+   * Adds random members until the core is a majority of the configuration, which may still change
+   * by what is under way.
+   */
   #growCore(): boolean {
     const { conf } = this.#world.oracle;
     let grew = this.#growTo(conf);
@@ -237,7 +250,8 @@ export class Liveness {
     machine.clock.thaw();
     machine.clock.setRate((world.plan.clockPercent[machine.index % world.plan.clockPercent.length] ?? 100) / 100);
     if (machine.life !== undefined) world.scheduler.unblock(machine.life, true);
-    // One with a damaged disk, too: were it to come later, with a higher term, it would disturb the calm.
+    // One with a damaged disk, too: were it to come later, with a higher term, it would disturb the
+    // calm.
     else if (this.#isMember(machine) || (machine.damaged && machine.retired === undefined)) world.startIn(machine, 10);
   }
 
@@ -254,7 +268,8 @@ export class Liveness {
           break;
         case "isolate":
           for (const other of world.machines) {
-            // Once for two that are both outside: whoever is taken into the core later is connected once.
+            // Once for two that are both outside: whoever is taken into the core later is connected
+            // once.
             if (other === machine || world.links.isBlocked(machine.index, other.index)) continue;
             world.links.block(machine.index, other.index, false);
             world.links.block(other.index, machine.index, false);
@@ -311,7 +326,8 @@ export class Liveness {
       await world.until(() => machine.life?.ready === true || !this.#coreVoters().includes(machine), READY_WITHIN_MS);
       const end = world.now + this.#catchUpMs;
       while (!written && world.now < end) {
-        // Somebody's large write may be under way, and may be all that the log takes at a time; or a voter that has just joined reads the log, entry by entry.
+        // Somebody's large write may be under way, and may be all that the log takes at a time; or
+        // a voter that has just joined reads the log, entry by entry.
         if (reason !== "") await world.sleep(this.#electionMs);
         this.#writes += 1;
         const op = await writeNothing(world, this.#dice, { client: WRITER, machine, timeoutMs: 30_000 }, this.#writes);
@@ -350,7 +366,8 @@ export class Liveness {
     const before = world.leader;
     const term = before?.server?.term;
     const end = world.now + calmTimeouts * this.#electionMs;
-    // Loss has ended, but late duplicates still come, and removed or isolated members still campaign.
+    // Loss has ended, but late duplicates still come, and removed or isolated members still
+    // campaign.
     while (world.now < end) {
       await world.sleep(this.#electionMs);
       const { leader } = world;

@@ -1,4 +1,7 @@
-/** Clients of the lock and election services, with fenced writes: what only the holder should do, guarded by the create revision of its key. */
+/**
+ * Clients of the lock and election services, with fenced writes: what only the holder should do,
+ * guarded by the create revision of its key.
+ */
 import * as api from "../../../src/api/index.ts";
 import { Dice } from "./dice.ts";
 import { perform } from "./kv-client.ts";

@@ -233,7 +233,10 @@ export class Machine {
     return life;
   }
 
-  /** A second process on the same data, as a careless supervisor starts it. It must not get as far as the disk. */
+  /**
+   * A second process on the same data, as a careless supervisor starts it. It must not get as far
+   * as the disk.
+   */
   async startAnother({ transport, logger }: Pick<LifePorts, "transport" | "logger">): Promise<void> {
     const { scheduler, settings } = this.#options;
     const life = new Life(this.index, 0, scheduler.now, seededRandom(0));
@@ -260,7 +263,9 @@ export class Machine {
     }
   }
 
-  /** True for every URL that it was ever given, also by a change that was only heard of as failed. */
+  /**
+   * True for every URL that it was ever given, also by a change that was only heard of as failed.
+   */
   answersAt(url: string): boolean {
     return url.startsWith(`http://${this.name}.`) || url.startsWith(`http://${this.name}-`);
   }
@@ -276,7 +281,8 @@ export class Machine {
       this.life = undefined;
       void life.transport?.close();
     }
-    // The next process would otherwise live without time, which no machine does to one that it runs.
+    // The next process would otherwise live without time, which no machine does to one that it
+    // runs.
     this.clock.thaw();
     this.disk.crash(how, this.#random);
     if (how === "power-loss") this.stores.powerLoss(this.#random);
@@ -431,7 +437,10 @@ export class Machine {
   }
 }
 
-/** The disk for a process that has not got the lock: it may look whose data this is, and change nothing. Nothing that it does is an event of the machine's own process. */
+/**
+ * The disk for a process that has not got the lock: it may look whose data this is, and change
+ * nothing. Nothing that it does is an event of the machine's own process.
+ */
 function readingOnly(disk: ModelDisk): Disk {
   const refuse = (): never => {
     throw new DiskDeadError();
@@ -459,7 +468,10 @@ function readingOnly(disk: ModelDisk): Disk {
   };
 }
 
-/** The disk as one process sees it: what a dead one still tries has no effect. (Open files know by themselves that their process is gone.) */
+/**
+ * The disk as one process sees it: what a dead one still tries has no effect. (Open files know by
+ * themselves that their process is gone.)
+ */
 function diskOf(disk: ModelDisk, life: { readonly dead: boolean }): Disk {
   const alive = (): void => {
     if (life.dead) throw new DiskDeadError();

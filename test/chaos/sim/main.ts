@@ -1,6 +1,7 @@
 /**
- * `npm run sim`: whole clusters in simulated time, one per seed, with every fault that the plan of the seed has. The last line is `N passed, N failed`. A seed that
- * fails is made smaller and stored among the regressions; `--seed S` runs one seed again and tells what happens in it.
+ * `npm run sim`: whole clusters in simulated time, one per seed, with every fault that the plan of
+ * the seed has. The last line is `N passed, N failed`. A seed that fails is made smaller and stored
+ * among the regressions; `--seed S` runs one seed again and tells what happens in it.
  */
 import { spawn } from "node:child_process";
 import { randomInt } from "node:crypto";
@@ -54,20 +55,29 @@ interface Options {
   mutants: string[];
 }
 
-/** Without any option: what every change has to pass. Looking for new mistakes is for those who choose the seeds. */
+/**
+ * Without any option: what every change has to pass. Looking for new mistakes is for those who
+ * choose the seeds.
+ */
 const SEEDS_DEFAULT = 500;
 /** Real seconds without any option: CI waits for it. */
 const SECONDS_DEFAULT = 120;
 /** Far above the seeds that people type, and so wide that two hunts practically never overlap. */
 const FRESH_SEEDS = { from: 10 ** 9, to: 10 ** 13 } as const;
 const SHRINK_RUNS_MAX = 200;
-/** Real time for making all failing seeds of a hunt smaller, together; without a limit of `--seconds` ten times as much. */
+/**
+ * Real time for making all failing seeds of a hunt smaller, together; without a limit of
+ * `--seconds` ten times as much.
+ */
 const SHRINK_MS_MAX = 60_000;
 /** A run that began in time may go on for so long. */
 const SHRINK_GRACE_MS = 30_000;
 const PROGRESS_MS = 10_000;
 const RUN_TIMEOUT_MS = 600_000;
-/** With a limit of `--seconds`, where somebody waits: a run, and another one to compare, that begin at the last moment must end, too. */
+/**
+ * With a limit of `--seconds`, where somebody waits: a run, and another one to compare, that begin
+ * at the last moment must end, too.
+ */
 const RUN_TIMEOUT_BOUNDED_MS = 120_000;
 
 function readOptions(words: readonly string[]): Options | string {

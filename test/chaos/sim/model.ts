@@ -1,7 +1,8 @@
 /**
- * The store as a sequential model: fed with the committed requests in order, it says what each must have answered, and what any read of any revision must
- * show. Written from the description of the API, independent of src/mvcc; every version of every key is kept for ever, which makes the past easy.
- * Keys and values are latin1 strings.
+ * The store as a sequential model: fed with the committed requests in order, it says what each must
+ * have answered, and what any read of any revision must show. Written from the description of the
+ * API, independent of src/mvcc; every version of every key is kept for ever, which makes the past
+ * easy. Keys and values are latin1 strings.
  */
 import * as api from "../../../src/api/index.ts";
 import { bytesOfKey, type KeyString, keyStringOf } from "../../../src/base/bytes/bytes.ts";
@@ -387,7 +388,9 @@ export function bytesOf(text: string): Uint8Array {
 
 const KEYS = new Map<string, Uint8Array>();
 
-/** For the few keys that clients use again and again: each has one array, which nobody may change. */
+/**
+ * For the few keys that clients use again and again: each has one array, which nobody may change.
+ */
 export function keyBytes(key: string): Uint8Array {
   let bytes = KEYS.get(key);
   if (bytes === undefined) {
@@ -419,7 +422,10 @@ function describeKv(kv: api.KeyValue): string {
   return `${latin1(kv.key)}=${value} (create ${kv.createRevision}, mod ${kv.modRevision}, version ${kv.version}, lease ${kv.lease})`;
 }
 
-/** Why the answer is not the expected one; undefined when it is. Sorting by anything but the key leaves the order of equals open. */
+/**
+ * Why the answer is not the expected one; undefined when it is. Sorting by anything but the key
+ * leaves the order of equals open.
+ */
 export function rangeDifference(expected: RangeAnswer, actual: api.RangeResponse): string | undefined {
   if (expected.count !== actual.count) return `count ${actual.count}, expected ${expected.count}`;
   if (expected.more !== actual.more) return `more ${actual.more}, expected ${expected.more}`;

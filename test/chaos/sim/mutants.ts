@@ -1,7 +1,8 @@
 /**
- * `npm run mutants`: members with deliberate faults (test/mutants), each of which the simulator, or a random harness of one part, has to notice; a harness that
- * does not is not to be trusted about the sound members either. What notices a mutant must be content with the sound code at the same seed.
- * Prints how many seeds each took; the last line is `N passed, N failed`.
+ * `npm run mutants`: members with deliberate faults (test/mutants), each of which the simulator, or
+ * a random harness of one part, has to notice; a harness that does not is not to be trusted about
+ * the sound members either. What notices a mutant must be content with the sound code at the same
+ * seed. Prints how many seeds each took; the last line is `N passed, N failed`.
  */
 import { availableParallelism } from "node:os";
 import { mutantNamed } from "../../mutants/index.ts";
@@ -15,7 +16,10 @@ interface Hunt {
   readonly name: string;
   /** Where it happens often. */
   readonly plan?: PlanOptions;
-  /** Seldom or never met by whole members: the harness of a part that has to notice it, in place of the simulator. */
+  /**
+   * Seldom or never met by whole members: the harness of a part that has to notice it, in place of
+   * the simulator.
+   */
   readonly part?: Part;
 }
 

@@ -1,4 +1,7 @@
-/** The one who changes the cluster while it runs: members come, are promoted, go and are replaced; leadership is moved; stores are defragmented and hashed. */
+/**
+ * The one who changes the cluster while it runs: members come, are promoted, go and are replaced;
+ * leadership is moved; stores are defragmented and hashed.
+ */
 import * as api from "../../../src/api/index.ts";
 import type { MemberId } from "../../../src/base/ids.ts";
 import type { CallContext, Services } from "../../../src/server/services/services.contract.ts";
@@ -28,7 +31,8 @@ export class Operator {
     const { operator, seed, operators = 1 } = world.plan;
     for (const action of operator) {
       if (action.at > world.now) await world.sleep(action.at - world.now);
-      // What is left over for one is done while the members are healed; what is left over for several would never leave them in peace.
+      // What is left over for one is done while the members are healed; what is left over for
+      // several would never leave them in peace.
       if (world.stopping || (world.calm && operators > 1)) return;
       const dice = new Dice(seedFor(seed, 8, action.at + this.#number));
       const done = await this.#act(action, dice);
@@ -49,7 +53,8 @@ export class Operator {
         return this.#resize(dice);
       case "remove":
       case "replace":
-        // One alone takes members out: two would wipe the machine that the other has just brought back.
+        // One alone takes members out: two would wipe the machine that the other has just brought
+        // back.
         return this.#number === 0 ? this.#remove(dice, action.target, action.kind === "replace") : Promise.resolve(false);
       case "update-urls":
         return this.#updateUrls(dice, action.target);
@@ -167,7 +172,8 @@ export class Operator {
     if (!removed) return false;
     world.trace("operator", `${machine.name} is removed`);
     if (!replace && damaged === undefined) return true;
-    // Of two members the other one cannot find out alone that it is alone now: nobody destroys the machine before it knows.
+    // Of two members the other one cannot find out alone that it is alone now: nobody destroys the
+    // machine before it knows.
     const knows = (other: Machine): boolean => other !== machine && other.server?.state.membership.isRemoved(id) === true;
     if (!(await world.until(() => world.machines.some(knows), GIVE_UP_MS))) return true;
     // The machine comes back with an empty disk, as a new member.
@@ -240,7 +246,8 @@ export class Operator {
         world.memberChangePending = false;
         return true;
       }
-      // Not yet, or never: a proposal can still be on its way, so the flag stays up for as long as one may live.
+      // Not yet, or never: a proposal can still be on its way, so the flag stays up for as long as
+      // one may live.
       if (list.ok && isRefusal(result.reason)) break;
       await world.sleep(500);
     }
@@ -267,7 +274,10 @@ function isRefusal(reason: string): boolean {
   ].includes(reason);
 }
 
-/** The hash of one revision on every member that has it. Equal positions in the compaction give equal hashes, or the oracle objects. */
+/**
+ * The hash of one revision on every member that has it. Equal positions in the compaction give
+ * equal hashes, or the oracle objects.
+ */
 export async function checkHashes(world: World): Promise<boolean> {
   const servers = world.machines.filter((machine) => machine.server !== undefined && !machine.damaged);
   if (servers.length === 0) return false;

@@ -1,6 +1,7 @@
 /**
- * Sees all members at once and holds what they say against each other: the invariants J1 to J10 of the failure catalogue, and those of the I list that show
- * from outside. Never touches what it looks at.
+ * Sees all members at once and holds what they say against each other: the invariants J1 to J10 of
+ * the failure catalogue, and those of the I list that show from outside. Never touches what it
+ * looks at.
  */
 import { equalBytes } from "../../../src/base/bytes/bytes.ts";
 import type { Disk } from "../../../src/base/disk.ts";
@@ -54,7 +55,10 @@ export class Oracle {
   /** Highest term in which that member said anything that binds it. */
   readonly #spoken = new Map<MemberId, number>();
   readonly #hashes = new Map<string, { hash: number; who: string }>();
-  /** By term: the empty entry that its leader began with, and the last change of the configuration that it has sent. */
+  /**
+   * By term: the empty entry that its leader began with, and the last change of the configuration
+   * that it has sent.
+   */
   readonly #terms = new Map<number, { first: number; lastChange: number }>();
 
   constructor(options: OracleOptions) {
@@ -190,8 +194,9 @@ export class Oracle {
   }
 
   /**
-   * I11: a leader proposes a change of the configuration only when an entry of its own term is committed and the change before is applied. Both only grow, so
-   * whatever does not hold when the change is sent for the first time did not hold when it was proposed.
+   * I11: a leader proposes a change of the configuration only when an entry of its own term is
+   * committed and the change before is applied. Both only grow, so whatever does not hold when the
+   * change is sent for the first time did not hold when it was proposed.
    */
   #checkChange(entry: Entry, life: Life | undefined): void {
     const { index, term, type, data } = entry;
@@ -215,7 +220,8 @@ export class Oracle {
   restarted(life: Life, damaged: boolean): void {
     const { server } = life;
     if (server === undefined) return;
-    // One that lost its log begins anew, and is silent until it is healed; votes are compared all the same.
+    // One that lost its log begins anew, and is silent until it is healed; votes are compared all
+    // the same.
     const spoken = damaged ? 0 : (this.#spoken.get(server.memberId) ?? 0);
     if (server.term < spoken) this.#violate("I1", `m${life.index} came back in term ${server.term} after it had spoken in term ${spoken}`);
     if (server.appliedIndex > this.log.length)
@@ -226,8 +232,10 @@ export class Oracle {
   // -- durability (J4, J7) ------------------------------------------------------------------------------------------------------------------------
 
   /**
-   * Everything that was applied anywhere is on the disks of a quorum, were all machines to lose power now. Reads copies of the disks. Skipped while a disk is
-   * damaged or was replaced: what a broken disk had is gone by the catalogue's own rules. Whole logs are read, so the longer they are, the more must be new.
+   * Everything that was applied anywhere is on the disks of a quorum, were all machines to lose
+   * power now. Reads copies of the disks. Skipped while a disk is damaged or was replaced: what a
+   * broken disk had is gone by the catalogue's own rules. Whole logs are read, so the longer they
+   * are, the more must be new.
    */
   async checkDurability(): Promise<void> {
     const index = this.log.length;
@@ -250,7 +258,8 @@ export class Oracle {
     const last = this.confs[this.confs.length - 1] as Confirmed;
     const before = this.confs[this.confs.length - 2] ?? last;
     const has = (id: MemberId): boolean => holds.get(id) === true;
-    // One that has been removed and wiped since may have been in the quorum that committed the removal.
+    // One that has been removed and wiped since may have been in the quorum that committed the
+    // removal.
     const had = (id: MemberId): boolean => holds.get(id) !== false;
     if (isQuorum(last.conf, has) || isQuorum(before.conf, had)) return;
     const held = [...holds].map(([id, yes]) => `${hexId(id)}: ${yes ? "yes" : "no"}`).join(", ");
@@ -263,7 +272,8 @@ export class Oracle {
     const isCompacted = store.compactRevision >= revision;
     const { hash, compactRevision, hashRevision } = await store.hashByRevision(revision);
     this.hashChecks += 1;
-    // What a compaction computed of its own revision is, as in etcd, not what was computed of it before when no key was left by then.
+    // What a compaction computed of its own revision is, as in etcd, not what was computed of it
+    // before when no key was left by then.
     const byCompaction = isCompacted && compactRevision < hashRevision;
     const key = `${hashRevision}/${compactRevision}${byCompaction ? " (by the compaction)" : ""}`;
     const known = this.#hashes.get(key);

@@ -1,6 +1,7 @@
 /**
- * The random harnesses of single parts, for mutants that whole members under our own leader and operator meet too seldom, or never. Each is a function of a
- * seed, and part of `npm test` on the sound code.
+ * The random harnesses of single parts, for mutants that whole members under our own leader and
+ * operator meet too seldom, or never. Each is a function of a seed, and part of `npm test` on the
+ * sound code.
  */
 import { setVerify } from "../../../src/base/assert.ts";
 import { Violation as RaftViolation, runCluster } from "../../raft/cluster.ts";

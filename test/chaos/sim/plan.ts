@@ -1,6 +1,7 @@
 /**
- * What one run does, written out before it begins: everything that a seed decides, as plain data. A run is a function of its plan, so a plan can be
- * stored, replayed and made smaller by leaving parts out (shrink.ts). Times are simulated milliseconds.
+ * What one run does, written out before it begins: everything that a seed decides, as plain data. A
+ * run is a function of its plan, so a plan can be stored, replayed and made smaller by leaving
+ * parts out (shrink.ts). Times are simulated milliseconds.
  */
 
 import { shaped, type Unevenness } from "./cluster-shapes.ts";
@@ -16,7 +17,10 @@ import { makeTrial, type Trial, type TrialKind } from "./trial-plan.ts";
 export type Target = "leader" | "follower" | "any" | "all" | "majority" | number;
 
 export type Fault =
-  /** The process dies; `again` more times, each as soon as it has come back for so many disk operations. */
+  /**
+   * The process dies; `again` more times, each as soon as it has come back for so many disk
+   * operations.
+   */
   | { readonly kind: "crash"; readonly at: number; readonly target: Target; readonly downMs: number; readonly again: number }
   | { readonly kind: "power-loss"; readonly at: number; readonly target: Target; readonly downMs: number; readonly again: number }
   /** Death in the middle of a disk operation, the `operations`th from now. */
@@ -39,7 +43,10 @@ export type Fault =
     }
   /** Orderly stop with leadership hand-over, then start. */
   | { readonly kind: "restart"; readonly at: number; readonly target: Target; readonly downMs: number }
-  /** Every machine gets a number; what is not allowed by the shape does not pass. `noticed`: connections break at once, else after some seconds. */
+  /**
+   * Every machine gets a number; what is not allowed by the shape does not pass. `noticed`:
+   * connections break at once, else after some seconds.
+   */
   | {
       readonly kind: "partition";
       readonly at: number;
@@ -63,7 +70,10 @@ export type Fault =
   | { readonly kind: "disk-full"; readonly at: number; readonly forMs: number; readonly target: Target; readonly freeBytes: number }
   | { readonly kind: "sync-error"; readonly at: number; readonly target: Target; readonly forMs: number; readonly forever: boolean }
   | { readonly kind: "backend-error"; readonly at: number; readonly target: Target }
-  /** A bit of the log, of a table of the store, or of a file of snapshots, changes; see World for when that is allowed. */
+  /**
+   * A bit of the log, of a table of the store, or of a file of snapshots, changes; see World for
+   * when that is allowed.
+   */
   | {
       readonly kind: "bit-flip";
       readonly at: number;
@@ -73,7 +83,10 @@ export type Fault =
     }
   | { readonly kind: "clock-rate"; readonly at: number; readonly forMs: number; readonly target: Target; readonly ratePercent: number }
   | { readonly kind: "wall-jump"; readonly at: number; readonly target: Target; readonly deltaMs: number }
-  /** Somebody starts another process on the same data; and, when it is refused, deletes the lock to get it going. */
+  /**
+   * Somebody starts another process on the same data; and, when it is refused, deletes the lock to
+   * get it going.
+   */
   | { readonly kind: "second-opener"; readonly at: number; readonly target: Target; readonly deletesLock: boolean }
   | ProcessFault
   | CopyFault
@@ -107,7 +120,9 @@ export interface ClientPlan {
   /** Percent of operations for which another member is chosen. */
   readonly roamPercent: number;
   readonly timeoutMs: number;
-  /** Of the KV service: many nested transactions, which compare what the same request has written. */
+  /**
+   * Of the KV service: many nested transactions, which compare what the same request has written.
+   */
   readonly nested?: boolean;
 }
 
@@ -182,12 +197,18 @@ export interface Plan {
   /** Every boot begins at the same time of day. */
   readonly noBattery: boolean;
   readonly settings: MemberSettings;
-  /** Every second member is set up like this instead, as in the middle of a rolling restart with new flags. Only the timings are the same. */
+  /**
+   * Every second member is set up like this instead, as in the middle of a rolling restart with new
+   * flags. Only the timings are the same.
+   */
   readonly otherSettings?: MemberSettings;
   readonly network: NetworkSettings;
   readonly disk: DiskSettings;
   readonly clients: readonly ClientPlan[];
-  /** So many operations per simulated second, to the end (steady-load.ts); without it what the clients ask until the members are healed. */
+  /**
+   * So many operations per simulated second, to the end (steady-load.ts); without it what the
+   * clients ask until the members are healed.
+   */
   readonly rate?: number;
   readonly faults: readonly Fault[];
   readonly operator: readonly OperatorAction[];
@@ -348,7 +369,10 @@ function withOneLearnerLimit(plan: Plan): Plan {
   return plan.etcd === undefined ? plan : withSettings(plan, { maxLearners: plan.settings.maxLearners });
 }
 
-/** One entry at a time over a slow network is less than a steady load asks for: members that are never idle would then never be ready either. */
+/**
+ * One entry at a time over a slow network is less than a steady load asks for: members that are
+ * never idle would then never be ready either.
+ */
 function forLoad(settings: MemberSettings, rate: number): MemberSettings {
   if (rate === 0) return settings;
   const { inflightMessagesMax, uncommittedBytesMax } = settings;
@@ -428,7 +452,8 @@ function makeSettings(dice: Dice, heartbeatMs: number, electionMs: number, reord
     maxLearners: dice.pick([1, 1, 2]),
     walSegmentBytes: dice.pick([8192, 16_384, 16_384, 65_536]),
     appendBytesMax,
-    // Hundreds of messages with an entry each that arrive in any order are refused one by one, and each refusal lets the leader send them all again.
+    // Hundreds of messages with an entry each that arrive in any order are refused one by one, and
+    // each refusal lets the leader send them all again.
     inflightMessagesMax: sometimes(1, reorder && appendBytesMax === 1 ? 8 : 512),
     committedBytesMax: sometimes(1, 4 * 1024 * 1024),
     uncommittedBytesMax: sometimes(2000, 64 * 1024 * 1024),
@@ -463,7 +488,9 @@ function makeClients(dice: Dice, { busy: isBusy = false, leases = 0, counters = 
   return clients;
 }
 
-/** The steady load takes the place of the clients of the KV service, who would ask for more or less. */
+/**
+ * The steady load takes the place of the clients of the KV service, who would ask for more or less.
+ */
 function withLoad(clients: readonly ClientPlan[], rate: number): Pick<Plan, "clients" | "rate"> {
   return rate === 0 ? { clients } : { clients: clients.filter(({ role }) => role !== "kv"), rate };
 }

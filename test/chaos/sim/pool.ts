@@ -1,10 +1,16 @@
-/** Processes that work on tasks side by side. One that does not answer in time is ended and replaced. */
+/**
+ * Processes that work on tasks side by side. One that does not answer in time is ended and
+ * replaced.
+ */
 import { type ChildProcess, fork } from "node:child_process";
 import { extname } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Task, TaskResult } from "./worker.ts";
 
-/** As this file is: compiled, or TypeScript with a loader, which is then among the arguments of this process. */
+/**
+ * As this file is: compiled, or TypeScript with a loader, which is then among the arguments of this
+ * process.
+ */
 const WORKER = fileURLToPath(new URL(`./worker${extname(import.meta.url)}`, import.meta.url));
 
 export class Pool {
@@ -14,7 +20,9 @@ export class Pool {
   readonly #idle: ChildProcess[] = [];
   readonly #all = new Set<ChildProcess>();
 
-  /** `execPath`: another Node than this one. `worker`: worker.ts as somebody else has compiled it. */
+  /**
+   * `execPath`: another Node than this one. `worker`: worker.ts as somebody else has compiled it.
+   */
   constructor(options: { readonly timeoutMs: number; readonly execPath?: string | undefined; readonly worker?: string | undefined }) {
     this.#timeoutMs = options.timeoutMs;
     this.#execPath = options.execPath ?? process.execPath;
@@ -51,8 +59,8 @@ export class Pool {
   #spawn(): ChildProcess {
     const child = fork(this.#worker, {
       execPath: this.#execPath,
-      // Every core has a run of its own: threads that collect garbage side by side would only wait for each other. And most code of a member runs too
-      // seldom to be optimised soon.
+      // Every core has a run of its own: threads that collect garbage side by side would only wait
+      // for each other. And most code of a member runs too seldom to be optimised soon.
       execArgv: [...process.execArgv, "--max-semi-space-size=64", "--single-threaded-gc", "--always-sparkplug"],
       stdio: ["ignore", "inherit", "inherit", "ipc"],
       serialization: "json",

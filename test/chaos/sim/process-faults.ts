@@ -1,4 +1,7 @@
-/** What goes wrong in the process around a member: its one thread is held by long pieces of work, and others have taken all file descriptors. */
+/**
+ * What goes wrong in the process around a member: its one thread is held by long pieces of work,
+ * and others have taken all file descriptors.
+ */
 import { DiskError } from "../../support/model-disk.ts";
 import { Dice, seedFor } from "./dice.ts";
 import type { Machine } from "./machine.ts";
@@ -6,7 +9,10 @@ import type { PlanOptions, Target } from "./plan.ts";
 import type { World } from "./world.ts";
 
 export type ProcessFault =
-  /** For a while each turn of the event loop takes about `turnMs`: heartbeats leave late, and what comes waits. */
+  /**
+   * For a while each turn of the event loop takes about `turnMs`: heartbeats leave late, and what
+   * comes waits.
+   */
   | { readonly kind: "long-turns"; readonly at: number; readonly forMs: number; readonly target: Target; readonly turnMs: number }
   /** No file can be opened, by the log or by the store. */
   | { readonly kind: "no-descriptors"; readonly at: number; readonly forMs: number; readonly target: Target };
@@ -46,7 +52,10 @@ export function holdThread(world: World, machine: Machine, { forMs, turnMs }: Pr
   turn();
 }
 
-/** The store opens files as it goes on, too: its next write may be the one that needs a new one. Returns what ends it. */
+/**
+ * The store opens files as it goes on, too: its next write may be the one that needs a new one.
+ * Returns what ends it.
+ */
 export function takeDescriptors(
   world: World,
   machine: Machine,

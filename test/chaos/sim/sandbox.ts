@@ -1,4 +1,7 @@
-/** Inside the simulation there is no real time, no real chance and no real timer: whoever asks for one has found a way around the ports, which breaks replay. */
+/**
+ * Inside the simulation there is no real time, no real chance and no real timer: whoever asks for
+ * one has found a way around the ports, which breaks replay.
+ */
 
 export class EscapeError extends Error {
   constructor(name: string) {
@@ -10,7 +13,10 @@ export class EscapeError extends Error {
 /** Microtasks are deterministic, so `queueMicrotask` may stay. */
 const BANNED = ["setTimeout", "setInterval", "setImmediate", "fetch"] as const;
 
-/** Runs `work` with everything banned that could tell two runs apart. Errors have no stacks unless `stacks` says so: thousands are expected answers. */
+/**
+ * Runs `work` with everything banned that could tell two runs apart. Errors have no stacks unless
+ * `stacks` says so: thousands are expected answers.
+ */
 export function sandboxed<T>(work: () => T, stacks: boolean): T {
   const scope = globalThis as unknown as Record<string, unknown>;
   const saved = BANNED.map((name) => [name, scope[name]] as const);

@@ -1,9 +1,10 @@
 /**
- * Simulated time: a heap of events, each at an instant and usually belonging to a process. One is taken at a time, and before the next one everything that
- * it set off has happened (microtasks.ts).
+ * Simulated time: a heap of events, each at an instant and usually belonging to a process. One is
+ * taken at a time, and before the next one everything that it set off has happened (microtasks.ts).
  *
- * A process that stands still (paused, stalled) keeps its events: they wait, and when it goes on they come in the order of a real event loop, timers and
- * input before what was deferred. Events of a dead process are dropped.
+ * A process that stands still (paused, stalled) keeps its events: they wait, and when it goes on
+ * they come in the order of a real event loop, timers and input before what was deferred. Events of
+ * a dead process are dropped.
  */
 import { drainMicrotasks } from "./microtasks.ts";
 import type { TraceHash } from "./trace.ts";
@@ -44,7 +45,10 @@ export class SimEvent {
   }
 }
 
-/** Most of what lies further ahead is a timeout, and cancelled before its time: it is not put in order before that. */
+/**
+ * Most of what lies further ahead is a timeout, and cancelled before its time: it is not put in
+ * order before that.
+ */
 const FAR_MS = 200;
 
 export class Scheduler {
@@ -106,7 +110,10 @@ export class Scheduler {
     }
   }
 
-  /** Executes the next event, and what its process put off to the end of that turn. False when there is none before `until`. */
+  /**
+   * Executes the next event, and what its process put off to the end of that turn. False when there
+   * is none before `until`.
+   */
   step(until: number): boolean {
     for (;;) {
       const event = this.#next(until);
@@ -130,7 +137,10 @@ export class Scheduler {
     }
   }
 
-  /** What a process put off to the end of its turn, if nothing else comes before it: one step with what set it off. */
+  /**
+   * What a process put off to the end of its turn, if nothing else comes before it: one step with
+   * what set it off.
+   */
   #endTurn(owner: Process): void {
     for (;;) {
       const event = this.#soon[this.#soonAt];

@@ -1,4 +1,7 @@
-/** Makes a plan that fails smaller while it fails in the same way: fewer faults, fewer actions of the operator, fewer clients, a shorter run. */
+/**
+ * Makes a plan that fails smaller while it fails in the same way: fewer faults, fewer actions of
+ * the operator, fewer clients, a shorter run.
+ */
 import type { Plan } from "./plan.ts";
 import { runPlan } from "./run.ts";
 

@@ -1,4 +1,7 @@
-/** A few seeds of the simulator, its determinism, and every plan that ever failed (with HOLDFAST_TESTS=full: some of them otherwise). The long hunt is `npm run sim`. */
+/**
+ * A few seeds of the simulator, its determinism, and every plan that ever failed (with
+ * HOLDFAST_TESTS=full: some of them otherwise). The long hunt is `npm run sim`.
+ */
 import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
 import { IS_FULL, inFull } from "../../support/amounts.ts";

@@ -1,4 +1,7 @@
-/** So many operations per simulated second, whatever becomes of them: nobody waits for an answer before the next one is asked. */
+/**
+ * So many operations per simulated second, whatever becomes of them: nobody waits for an answer
+ * before the next one is asked.
+ */
 import { Dice, seedFor } from "./dice.ts";
 import { KvClient } from "./kv-client.ts";
 import type { World } from "./world.ts";
@@ -23,7 +26,9 @@ export class SteadyLoad {
     this.#dice = new Dice(seedFor(world.plan.seed, 10));
   }
 
-  /** Asks for what is missing from so many operations of all clients together, until it is stopped. */
+  /**
+   * Asks for what is missing from so many operations of all clients together, until it is stopped.
+   */
   async run(): Promise<void> {
     const world = this.#world;
     this.#isOn = true;

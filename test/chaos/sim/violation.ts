@@ -1,4 +1,7 @@
-/** A property does not hold. `check` is its name in the failure catalogue (I*, J*, K*, W*, L*, X*), or what else went wrong. */
+/**
+ * A property does not hold. `check` is its name in the failure catalogue (I*, J*, K*, W*, L*, X*),
+ * or what else went wrong.
+ */
 export class Violation extends Error {
   readonly check: string;
 

@@ -1,7 +1,8 @@
 /**
- * Clients of the watch service. Each stream lives on one member until it is closed, breaks or the member dies; then the client goes on from what it has seen,
- * on the same member or another. Every response is recorded as it arrives (test/support/watch-checker.ts judges them), and for each watcher the events of all
- * its streams together.
+ * Clients of the watch service. Each stream lives on one member until it is closed, breaks or the
+ * member dies; then the client goes on from what it has seen, on the same member or another. Every
+ * response is recorded as it arrives (test/support/watch-checker.ts judges them), and for each
+ * watcher the events of all its streams together.
  */
 import * as api from "../../../src/api/index.ts";
 import type { WatchSession } from "../../../src/server/services/services.contract.ts";
@@ -25,8 +26,9 @@ export interface RecordedStream {
   readonly machine: string;
   readonly record: StreamRecord;
   /**
-   * What the member of a stream that is still open has applied. Nobody waits for one with a damaged disk, so it owes nothing at the end. Undefined after the
-   * stream's end: it would keep the whole member in memory.
+   * What the member of a stream that is still open has applied. Nobody waits for one with a damaged
+   * disk, so it owes nothing at the end. Undefined after the stream's end: it would keep the whole
+   * member in memory.
    */
   liveUpTo: (() => number | undefined) | undefined;
 }
@@ -326,7 +328,9 @@ export class WatchClient {
   }
 }
 
-/** On each machine a watcher of everything, from the beginning, resumed over whatever happens to it. */
+/**
+ * On each machine a watcher of everything, from the beginning, resumed over whatever happens to it.
+ */
 export function watchEveryMachine(world: World, records: WatchRecords): void {
   const started = new Set<Machine>();
   const look = (): void => {

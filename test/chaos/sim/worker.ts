@@ -1,4 +1,7 @@
-/** A process that runs seeds for main.ts, one at a time, so that a run that never ends can be ended, and both cores work. */
+/**
+ * A process that runs seeds for main.ts, one at a time, so that a run that never ends can be ended,
+ * and both cores work.
+ */
 import { fileURLToPath } from "node:url";
 import { type Part, runPart } from "./parts.ts";
 import type { Plan } from "./plan.ts";

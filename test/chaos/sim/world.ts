@@ -1,6 +1,7 @@
 /**
- * A cluster on simulated machines, its clients and everything that goes wrong, driven by one plan. Everything happens in events of the scheduler; nothing here
- * looks at real time. The safety phase lets the faults loose; then a majority is healed and must go on (liveness.ts).
+ * A cluster on simulated machines, its clients and everything that goes wrong, driven by one plan.
+ * Everything happens in events of the scheduler; nothing here looks at real time. The safety phase
+ * lets the faults loose; then a majority is healed and must go on (liveness.ts).
  */
 
 import { DataDirectoryLockedError } from "../../../src/backend/index.ts";
@@ -159,7 +160,10 @@ export class World implements History {
     this.trace("world", `VIOLATION ${check}: ${detail}`);
   }
 
-  /** A promise was rejected and nobody looked: ends a real process, unless it is one that died anyway. */
+  /**
+   * A promise was rejected and nobody looked: ends a real process, unless it is one that died
+   * anyway.
+   */
   onUnhandledRejection(reason: unknown): void {
     for (let error = reason; error instanceof Error; error = error.cause) if (DEATH_NAMES.has(error.name)) return;
     this.violate("unhandled-rejection", reason instanceof Error ? (reason.stack ?? reason.message) : String(reason), reason);
@@ -281,10 +285,14 @@ export class World implements History {
     this.hash.number(index);
   }
 
-  /** By mistake, while the member runs. When that is refused somebody may delete the lock to get it going: then the member must not go on. */
+  /**
+   * By mistake, while the member runs. When that is refused somebody may delete the lock to get it
+   * going: then the member must not go on.
+   */
   async startAnother(machine: Machine, deletesLock: boolean): Promise<void> {
     const { life } = machine;
-    // It may have given the lock back, or have lost it and not noticed yet: whoever comes then is let in.
+    // It may have given the lock back, or have lost it and not noticed yet: whoever comes then is
+    // let in.
     if (life === undefined || life.isStopping || life.lockLostAt < this.now) return;
     // A member that is looking for its place has not taken the lock yet.
     if (this.#joiner !== undefined && life.transport === undefined) return;
@@ -503,7 +511,8 @@ export class World implements History {
       if (!from.isOutsider) this.oracle.sent(parcel.message, from.life);
     }
     if (parcel.type === "snapshot-chunk") from.copyRoom.sent(parcel.bytes);
-    // A forwarded proposal is not made twice by any transport: streams deliver once or break, and raft does not promise more.
+    // A forwarded proposal is not made twice by any transport: streams deliver once or break, and
+    // raft does not promise more.
     const once = parcel.type !== "message" || parcel.message.type === "propose";
     return this.links.route(from.index, to.index, once);
   }
@@ -537,8 +546,9 @@ export class World implements History {
   // -- clients --------------------------------------------------------------------------------------------------------------------------------------
 
   /**
-   * A call of a client over a network: the request and the answer take time and can be lost; the process can die meanwhile. A result that is not ok says why;
-   * only those of `isDefinite` mean that nothing happened.
+   * A call of a client over a network: the request and the answer take time and can be lost; the
+   * process can die meanwhile. A result that is not ok says why; only those of `isDefinite` mean
+   * that nothing happened.
    */
   call<T>(
     dice: Dice,
@@ -615,8 +625,8 @@ export class World implements History {
   }
 
   #serviceBug(machine: Machine, life: Life, error: unknown): void {
-    // A store that was damaged or has failed may say so in its own words; the member ends by itself.
-    // The client's own doing.
+    // A store that was damaged or has failed may say so in its own words; the member ends by
+    // itself. The client's own doing.
     if (error instanceof Error && error.name === "AbortError") return;
     if (machine.damaged || life.diskFaulted || (error instanceof Error && DEATH_NAMES.has(error.name))) return;
     this.violate("service", `${machine.name} rejected a call with ${error instanceof Error ? error.stack : String(error)}`, error);

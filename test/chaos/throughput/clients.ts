@@ -1,4 +1,7 @@
-/** Clients that every server with the JSON API answers alike. Each has all endpoints and asks the first that has not failed it lately. */
+/**
+ * Clients that every server with the JSON API answers alike. Each has all endpoints and asks the
+ * first that has not failed it lately.
+ */
 import { type Random, seededRandom } from "../../../src/base/random.ts";
 import { sleep } from "../../support/waiting.ts";
 import { HttpCaller } from "../json-client.ts";
@@ -13,7 +16,10 @@ export interface Answered {
 /** As long as gRPC's clients leave out an endpoint at first. */
 const AVOID_MS = 1000;
 const DEADLINE_MS = 2000;
-/** Between an answer and the next request: the machine is to have time left, so that a run shows how long nobody answered, not how fast the processors are. */
+/**
+ * Between an answer and the next request: the machine is to have time left, so that a run shows how
+ * long nobody answered, not how fast the processors are.
+ */
 const PAUSE_MS = 10;
 const KEYS = 100;
 

@@ -1,7 +1,13 @@
-/** Which faults come when: chosen by the seed alone, so that every server gets the same ones at the same times. */
+/**
+ * Which faults come when: chosen by the seed alone, so that every server gets the same ones at the
+ * same times.
+ */
 import type { Random } from "../../../src/base/random.ts";
 
-/** How it is done: SIGKILL, SIGSTOP, SIGTERM, or the lead is moved to another member. Who was ended is started again. */
+/**
+ * How it is done: SIGKILL, SIGSTOP, SIGTERM, or the lead is moved to another member. Who was ended
+ * is started again.
+ */
 export type FaultKind = "kill" | "freeze" | "stop" | "hand-over";
 
 export interface Fault {

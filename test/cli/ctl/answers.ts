@@ -1,4 +1,7 @@
-/** What a tool says to a server, line by line of the script, with everything taken out that differs between two servers. */
+/**
+ * What a tool says to a server, line by line of the script, with everything taken out that differs
+ * between two servers.
+ */
 import { parseScript, SCRIPT, type Step } from "./steps.ts";
 import { normalised, type RunResult, runCtl, runProgram } from "./support.ts";
 
@@ -11,7 +14,10 @@ export interface Answer {
 
 export type ToolRun = (words: readonly string[], step: Step) => Promise<RunResult>;
 
-/** Longer than any command of the script takes on a slow machine; one that hangs is ended, and its status is -1. */
+/**
+ * Longer than any command of the script takes on a slow machine; one that hangs is ended, and its
+ * status is -1.
+ */
 const COMMAND_MS = 120_000;
 /** A loaded machine must not decide what a tool says. */
 const PATIENCE = "60s";

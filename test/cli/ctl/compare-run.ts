@@ -1,11 +1,12 @@
 /**
- * One script of all families of commands by several client tools, each against this server and against a real etcd: what a tool says must not depend on whose
- * server it talks to.
+ * One script of all families of commands by several client tools, each against this server and
+ * against a real etcd: what a tool says must not depend on whose server it talks to.
  *
  *   npm run suite -- compare-ctl --against /path/to/etcd [--etcdctl /path/to/etcdctl]... [--port P]
  *
- * The tools are holdfastctl, the `etcdctl` of the system (Debian's package etcd-client) and those named. What is missing is skipped, and said so. Prints each
- * difference and closes with `N passed, N failed`, counting commands.
+ * The tools are holdfastctl, the `etcdctl` of the system (Debian's package etcd-client) and those
+ * named. What is missing is skipped, and said so. Prints each difference and closes with `N passed,
+ * N failed`, counting commands.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
@@ -54,7 +55,10 @@ function programOf(path: string): Tool | undefined {
   return undefined;
 }
 
-/** The script by one tool against a fresh server. Both kinds get the same addresses, which their ids are made of. */
+/**
+ * The script by one tool against a fresh server. Both kinds get the same addresses, which their ids
+ * are made of.
+ */
 async function answersBy(tool: Tool, kind: ServerKind): Promise<Answer[]> {
   await using cluster = new ProcessCluster({ kind, names: ["oracle"], portBase: port, flags: ["--log-level", "error"] });
   await cluster.startAll();

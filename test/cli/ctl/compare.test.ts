@@ -1,7 +1,8 @@
 /**
- * The same script by etcd's tool and by ours. What etcdctl 3.7.1 said to etcd 3.7.1 is kept in test/golden/ctl (recorded by UPDATE=1 with
- * HOLDFAST_ORACLE_ETCD and HOLDFAST_ORACLE_ETCDCTL naming the programs); everywhere, our tool must say the same to our server. With the programs at hand,
- * their answers are checked again, and ours to their server.
+ * The same script by etcd's tool and by ours. What etcdctl 3.7.1 said to etcd 3.7.1 is kept in
+ * test/golden/ctl (recorded by UPDATE=1 with HOLDFAST_ORACLE_ETCD and HOLDFAST_ORACLE_ETCDCTL
+ * naming the programs); everywhere, our tool must say the same to our server. With the programs at
+ * hand, their answers are checked again, and ours to their server.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";

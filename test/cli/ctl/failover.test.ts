@@ -1,4 +1,7 @@
-/** The client tool with all endpoints of a cluster whose leader is killed: it goes on, and what it watches comes whole and once. */
+/**
+ * The client tool with all endpoints of a cluster whose leader is killed: it goes on, and what it
+ * watches comes whole and once.
+ */
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import { inFull } from "../../support/amounts.ts";
 import { freePorts } from "../../support/free-ports.ts";
@@ -49,7 +52,8 @@ describe("the client tool", () => {
         if (at === KILL_AT) {
           await cluster.kill(await cluster.leader());
         }
-        // A put that was under way at the leader's end may have happened or not, and is not repeated.
+        // A put that was under way at the leader's end may have happened or not, and is not
+        // repeated.
         if ((await ctl("put", "n", String(at), "--command-timeout", "20s")).status === 0) acknowledged.push(String(at));
       }
       expect(acknowledged.length).toBeGreaterThanOrEqual(PUTS - 1);

@@ -1,4 +1,7 @@
-/** What the client tool says when something goes wrong on the way: the words of etcdctl 3.7.1 in the same place. */
+/**
+ * What the client tool says when something goes wrong on the way: the words of etcdctl 3.7.1 in the
+ * same place.
+ */
 import type { ServerHttp2Stream } from "node:http2";
 import { createServer } from "node:net";
 import { describe, expect, it } from "vitest";

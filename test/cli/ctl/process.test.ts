@@ -1,4 +1,7 @@
-/** The client tool as users have it, from the packed package: commands that run until somebody stops them, and what the system sees of them. */
+/**
+ * The client tool as users have it, from the packed package: commands that run until somebody stops
+ * them, and what the system sees of them.
+ */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

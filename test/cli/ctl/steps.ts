@@ -1,7 +1,8 @@
 /**
- * One script of all families of commands in all formats, in an order that makes the answers of every correct server the same. Lines are words
- * with blanks between; `'...'` keeps blanks together. `< text` at the end is the standard input (`\n` for line ends), `VAR=x` at the beginning a
- * variable.
+ * One script of all families of commands in all formats, in an order that makes the answers of
+ * every correct server the same. Lines are words with blanks between; `'...'` keeps blanks
+ * together. `< text` at the end is the standard input (`\n` for line ends), `VAR=x` at the
+ * beginning a variable.
  */
 export const SCRIPT = `
 # Keys, in every format.

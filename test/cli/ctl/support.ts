@@ -1,4 +1,7 @@
-/** Runs of the client tool inside this process, and texts from which everything that differs between two servers has been taken. */
+/**
+ * Runs of the client tool inside this process, and texts from which everything that differs between
+ * two servers has been taken.
+ */
 import { spawn, spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { runTool } from "../../../src/cli/cobra/command.ts";
@@ -19,7 +22,10 @@ export interface RunResult {
   readonly stderr: string;
 }
 
-/** A face that keeps what is written to it. Programs it is asked to run are really run, their output kept, too. */
+/**
+ * A face that keeps what is written to it. Programs it is asked to run are really run, their output
+ * kept, too.
+ */
 export function recordingIo(options: RunOptions = {}): {
   io: ToolIo;
   stdout: () => Buffer;
@@ -107,10 +113,16 @@ export function runProgram(program: string, words: readonly string[], options: R
   });
 }
 
-/** A table whose first column has ids without their leading zeros, as one in sixteen is: it is narrower than others. */
+/**
+ * A table whose first column has ids without their leading zeros, as one in sixteen is: it is
+ * narrower than others.
+ */
 const NARROW_IDS = /┌─{15,17}(┬[^\n]*\n)│ +ID +(│[^\n]*\n)├─{15,17}(┼[^└]*)└─{15,17}/g;
 
-/** Takes out what no two servers or runs have in common: ids, times, sizes, positions in the log, addresses, names of tools. */
+/**
+ * Takes out what no two servers or runs have in common: ids, times, sizes, positions in the log,
+ * addresses, names of tools.
+ */
 export function normalised(text: string, places: Readonly<Record<string, string>>): string {
   let result = text;
   for (const [place, name] of Object.entries(places)) result = result.replaceAll(place, name);

@@ -1,4 +1,7 @@
-/** The client tools over TLS: to holdfast and to a real etcd, both of which want certificates of their clients. */
+/**
+ * The client tools over TLS: to holdfast and to a real etcd, both of which want certificates of
+ * their clients.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,6 +1,8 @@
 /**
- * Backups by the tools as users have them, from the packed package, of members that are processes: saved, looked into, restored into new clusters of one and of
- * three, and the same between holdfast and a real etcd where the programs are at hand. Everything that clients can see must be there again.
+ * Backups by the tools as users have them, from the packed package, of members that are processes:
+ * saved, looked into, restored into new clusters of one and of three, and the same between holdfast
+ * and a real etcd where the programs are at hand. Everything that clients can see must be there
+ * again.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -73,7 +75,10 @@ async function start(cluster: ProcessCluster, user: readonly string[] = []): Pro
   }
 }
 
-/** Keys with a history, a lease with keys, deleted ones, a compaction, users, roles, and at last authentication. */
+/**
+ * Keys with a history, a lease with keys, deleted ones, a compaction, users, roles, and at last
+ * authentication.
+ */
 async function fill(endpoint: string): Promise<void> {
   for (let at = 0; at < 20; at += 1) await ctlText(endpoint, "put", `key-${at % 12}`, `value ${at}`);
   await ctlText(endpoint, "put", "large", "x".repeat(100_000));

@@ -125,7 +125,10 @@ describe("a store that does not say any more where it stands", () => {
   });
 });
 
-/** Those of the newest revision: an entry that changes no key may have come behind it. As flipped bits on the disk would. */
+/**
+ * Those of the newest revision: an entry that changes no key may have come behind it. As flipped
+ * bits on the disk would.
+ */
 async function damageNewestLinks(store: string): Promise<void> {
   const backend = await LevelBackend.open({ directory: store });
   try {

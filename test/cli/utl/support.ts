@@ -50,7 +50,10 @@ export class Bench {
     return new Bench(await mkdtemp(join(tmpdir(), "holdfast-utl-")));
   }
 
-  /** Starts a cluster of these members, each in `<label>-<name>`, which may be there already. Resolves when all are ready. */
+  /**
+   * Starts a cluster of these members, each in `<label>-<name>`, which may be there already.
+   * Resolves when all are ready.
+   */
   async start(label: string, names: readonly string[], token = "token"): Promise<EtcdServer[]> {
     const network = new MemoryNetwork({ clock: systemClock() });
     const members = await Promise.all(
@@ -144,7 +147,10 @@ export async function contentOf(member: EtcdServer): Promise<unknown> {
   };
 }
 
-/** Keys with a history: changed, deleted, several in one transaction, with leases, large, compacted in between. */
+/**
+ * Keys with a history: changed, deleted, several in one transaction, with leases, large, compacted
+ * in between.
+ */
 export async function fill(member: EtcdServer): Promise<void> {
   const { kv, lease, maintenance } = member.services;
   const put = (key: string, value: string | Uint8Array, leaseId = 0n): Promise<api.PutResponse> =>

@@ -1,6 +1,7 @@
 /**
- * The tool for files and etcd's, on the same files. What etcdutl 3.7.1 said is kept in test/golden/utl (recorded by UPDATE=1 with HOLDFAST_ORACLE_ETCDUTL
- * naming the program); everywhere ours must say the same. The files are backups that etcd made.
+ * The tool for files and etcd's, on the same files. What etcdutl 3.7.1 said is kept in
+ * test/golden/utl (recorded by UPDATE=1 with HOLDFAST_ORACLE_ETCDUTL naming the program);
+ * everywhere ours must say the same. The files are backups that etcd made.
  */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -128,7 +129,8 @@ function normalised(text: string, place: string): string {
       .replace(/^\d{4}-\d\d-\d\dT[\d:.]+Z\t[^\n]*\n/gm, "")
       .replaceAll("holdfastutl", "<tool>")
       .replaceAll("etcdutl", "<tool>")
-      // Descriptions are in our own words, and etcd's tool has none above its usages; the second telling of what is wrong stays.
+      // Descriptions are in our own words, and etcd's tool has none above its usages; the second
+      // telling of what is wrong stays.
       .replace(/^[A-Z][^:]*\n\n(?=Usage:)/, "")
       .replace(/^Usage:[\s\S]*?\n\n(?=Error: )/gm, "<usage>\n")
       .replace(/^Usage:[\s\S]*$/gm, "<usage>")

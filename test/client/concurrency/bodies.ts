@@ -1,4 +1,7 @@
-/** Programs that use a recipe under faults and find out whether it keeps its promise. They throw what they find; see `faultRun`. */
+/**
+ * Programs that use a recipe under faults and find out whether it keeps its promise. They throw
+ * what they find; see `faultRun`.
+ */
 import {
   type HeldLock,
   type LeaderContext,
@@ -137,7 +140,10 @@ function believes(held: Pick<HeldLock, "throwIfLost">): boolean {
   }
 }
 
-/** Tokens grow along the history of what was written through them, and each belongs to one holder only. */
+/**
+ * Tokens grow along the history of what was written through them, and each belongs to one holder
+ * only.
+ */
 function checkTokens(history: readonly string[]): void {
   let newest = 0;
   const owners = new Map<number, string>();
@@ -230,7 +236,10 @@ export async function rwLocks(run: FaultRun): Promise<number> {
   return holders.granted;
 }
 
-/** At most one leader per election revision, for candidates and for observers; no observer goes back. */
+/**
+ * At most one leader per election revision, for candidates and for observers; no observer goes
+ * back.
+ */
 export async function elections(run: FaultRun): Promise<number> {
   const leaders = new Map<number, string>();
   const ruling = new Map<Leadership, string>();
@@ -357,7 +366,8 @@ async function queued(
       const own = taken.filter(({ item }) => item.startsWith(`${name}-`));
       const byRevision = [...own].sort((a, b) => a.revision - b.revision);
       const numbers = byRevision.map(({ item }) => Number(item.split("-")[1]));
-      // A try whose answer was lost may have come in late, but never two of which both were answered.
+      // A try whose answer was lost may have come in late, but never two of which both were
+      // answered.
       const sure = numbers.filter((n) => put.has(`${name}-${n}`));
       check(
         sure.every((n, i) => i === 0 || n > (sure[i - 1] as number)),
@@ -395,7 +405,10 @@ export function priorityQueues(run: FaultRun): Promise<number> {
   );
 }
 
-/** A job that runs on one instance: what it writes never goes back to an earlier reign, and an instance never runs it twice at once. */
+/**
+ * A job that runs on one instance: what it writes never goes back to an earlier reign, and an
+ * instance never runs it twice at once.
+ */
 export async function jobs(run: FaultRun): Promise<number> {
   let steps = 0;
   const instance = async (name: string): Promise<void> => {
@@ -428,7 +441,10 @@ export async function jobs(run: FaultRun): Promise<number> {
   return steps;
 }
 
-/** Two begin together and end together, round after round, whatever happens; who cannot come lets the other one go. */
+/**
+ * Two begin together and end together, round after round, whatever happens; who cannot come lets
+ * the other one go.
+ */
 export async function barriers(run: FaultRun): Promise<number> {
   let inside = 0;
   let rounds = 0;

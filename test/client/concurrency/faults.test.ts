@@ -1,4 +1,6 @@
-/** A little of what `npm run suite -- recipes` does at length, and what `faultRun` itself promises. */
+/**
+ * A little of what `npm run suite -- recipes` does at length, and what `faultRun` itself promises.
+ */
 import { describe, expect, it } from "vitest";
 import { openSession, Queue, stm } from "../../../src/client/concurrency/index.ts";
 import { type EtcdClient, op } from "../../../src/client/index.ts";

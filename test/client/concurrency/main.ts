@@ -1,4 +1,7 @@
-/** `npm run suite -- recipes --runs 200 --seed 1 --only locks,queues`: recipes under many seeds of faults; the last line is `N passed, N failed`. */
+/**
+ * `npm run suite -- recipes --runs 200 --seed 1 --only locks,queues`: recipes under many seeds of
+ * faults; the last line is `N passed, N failed`.
+ */
 import { parseArgs } from "node:util";
 import { faultRun } from "../../../src/testing/index.ts";
 import { BODIES } from "./bodies.ts";

@@ -1,6 +1,6 @@
 /**
- * `npm run suite -- explore`: searches every scenario with the real Raft core, then with each fault that it
- * must find.
+ * `npm run suite -- explore`: searches every scenario with the real Raft core, then with each fault
+ * that it must find.
  */
 import { parseArgs } from "node:util";
 import type { Exploration } from "./explore.ts";

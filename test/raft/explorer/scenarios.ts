@@ -1,4 +1,7 @@
-/** The searches of `npm run suite -- explore`. One more event multiplies the states by ten to a hundred. */
+/**
+ * The searches of `npm run suite -- explore`. One more event multiplies the states by ten to a
+ * hundred.
+ */
 import type { Scenario } from "./scenario.ts";
 
 const TWO = { members: 2, voters: [1, 2], reorder: true } as const;

@@ -1,4 +1,7 @@
-/** Makes the samples of stored data. What each holds is told by the released code, started on a copy. */
+/**
+ * Makes the samples of stored data. What each holds is told by the released code, started on a
+ * copy.
+ */
 import { spawnSync } from "node:child_process";
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

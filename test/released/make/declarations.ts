@@ -1,6 +1,8 @@
 /**
- * Writes down the types of everything that the released package exports, from its built declarations: each function, each member of each class, each option and
- * result, with what they refer to. What comes out compares itself with the package of today when it is compiled: see the text at its head.
+ * Writes down the types of everything that the released package exports, from its built
+ * declarations: each function, each member of each class, each option and result, with what they
+ * refer to. What comes out compares itself with the package of today when it is compiled: see the
+ * text at its head.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

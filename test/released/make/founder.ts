@@ -1,4 +1,7 @@
-/** The first founder of `holdfast join`, as a crash leaves it between its first start and the removal of its marker. */
+/**
+ * The first founder of `holdfast join`, as a crash leaves it between its first start and the
+ * removal of its marker.
+ */
 import { cpSync } from "node:fs";
 import { joiningConfig } from "../member-config.ts";
 import type { Released } from "./released.ts";

@@ -1,4 +1,7 @@
-/** Data directories with a past in etcd: takeovers, complete and interrupted, and a former mixed cluster. */
+/**
+ * Data directories with a past in etcd: takeovers, complete and interrupted, and a former mixed
+ * cluster.
+ */
 import { cpSync } from "node:fs";
 import type { Disk } from "../../../src/base/disk.ts";
 import { changeInTheEnd, connect, fillWithEverything, ROOT_USER } from "../../support/etcd-contents.ts";
@@ -51,7 +54,10 @@ export async function makeTakeovers(released: Released, { undecided, decided, do
   await server.close();
 }
 
-/** The remaining member of a cluster with etcd. Its log and its store are marked with etcd's apply rules. */
+/**
+ * The remaining member of a cluster with etcd. Its log and its store are marked with etcd's apply
+ * rules.
+ */
 export async function makeFormerMixedMember(released: Released, dataDir: string): Promise<void> {
   const port = await freePorts(3);
   const peerUrl = local(port + 2);

@@ -5,7 +5,10 @@ import { type Released, systemClock } from "./released.ts";
 
 /** Leases that do not end while anybody looks. */
 const LONG_SECONDS = "1000000000";
-/** After five minutes a leader writes down how much is left of its leases. Here so much is gone then that nobody takes it for the time that a test needs. */
+/**
+ * After five minutes a leader writes down how much is left of its leases. Here so much is gone then
+ * that nobody takes it for the time that a test needs.
+ */
 const CHECKPOINT_MS = 20_000_000;
 
 export async function makeLoneMember(released: Released, dataDir: string): Promise<void> {
@@ -50,7 +53,10 @@ export async function makeLoneMember(released: Released, dataDir: string): Promi
 
 type Ask = (path: string, body: object) => Promise<Record<string, unknown>>;
 
-/** Keys with a history: changed, deleted and made again, several in one revision, bytes that are no text, nothing in it, large, compacted in between. */
+/**
+ * Keys with a history: changed, deleted and made again, several in one revision, bytes that are no
+ * text, nothing in it, large, compacted in between.
+ */
 async function fillKeys(ask: Ask): Promise<void> {
   const put = (key: string, value: string): Promise<unknown> => ask("/v3/kv/put", { key: base64(key), value: base64(value) });
   for (let i = 0; i < 40; i += 1) await put(`key/${String(i % 16).padStart(2, "0")}`, `value ${i}`);

@@ -1,4 +1,7 @@
-/** Whether the logs of the samples hold every kind of record, item and request: read from the bytes as docs/internals/formats.md describes them. */
+/**
+ * Whether the logs of the samples hold every kind of record, item and request: read from the bytes
+ * as docs/internals/formats.md describes them.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { LogHolds } from "../samples.ts";
@@ -11,7 +14,10 @@ const REPLACES = " that replaces the log";
 /** All that there are. */
 const WANTED = [...RECORDS.slice(1), ...ITEMS.slice(1), `snapshot marker${REPLACES}`];
 
-/** Requests that members write into their logs: the first word of what `wal inspect` says, of configuration changes the method. */
+/**
+ * Requests that members write into their logs: the first word of what `wal inspect` says, of
+ * configuration changes the method.
+ */
 const REQUESTS = [
   ...["put", "delete-range", "txn", "compaction", "lease-grant", "lease-revoke", "lease-checkpoint", "alarm"],
   ...["cluster-version-set", "member-attributes-set", "downgrade-info-set"],

@@ -1,4 +1,7 @@
-/** The code of the released commit, loaded from a checkout of it. Types are today's: what is used here is promised to stay. */
+/**
+ * The code of the released commit, loaded from a checkout of it. Types are today's: what is used
+ * here is promised to stay.
+ */
 import { execFile, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -44,7 +47,10 @@ export class Released {
     return this.#disk.systemDisk();
   }
 
-  /** A member that serves JSON on a port of the system's choice and reaches others, if there are any, within this process. */
+  /**
+   * A member that serves JSON on a port of the system's choice and reaches others, if there are
+   * any, within this process.
+   */
   async start(name: string, dataDir: string, network: Peer.MemoryNetwork, more: EtcdConfig = {}): Promise<Embed.EtcdServer> {
     return this.#embed.startEtcd({ ...memberConfig(name, dataDir), transport: () => network.transport(), ...more });
   }

@@ -1,4 +1,7 @@
-/** A member with the two files that only speed up or annotate: the saved key index and the revision times. */
+/**
+ * A member with the two files that only speed up or annotate: the saved key index and the revision
+ * times.
+ */
 import { eventually } from "../../support/waiting.ts";
 import { oldestRevisionTime } from "../json-api.ts";
 import type { RevisionTime } from "../samples.ts";
@@ -15,7 +18,8 @@ export async function makeMemberWithSavedFiles(released: Released, dataDir: stri
   for (let i = 0; i < 24; i += 1) await first.client.put(`key/${i % 8}`, `value ${i}`, i % 3 === 0 ? { lease } : {});
   await first.client.compact(10, { physical: true });
   await first.client.delete("key/2");
-  // The count only decides whether the index is saved. Real keys would make the sample 50 times larger.
+  // The count only decides whether the index is saved. Real keys would make the sample 50 times
+  // larger.
   Object.defineProperty(first.server.state.store, "keyCount", { value: KEYS_MIN });
   await first.close();
 

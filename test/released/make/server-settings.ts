@@ -1,4 +1,7 @@
-/** Each setting of the released server, with a value that it took: as a flag, a variable, and in the configuration file. */
+/**
+ * Each setting of the released server, with a value that it took: as a flag, a variable, and in the
+ * configuration file.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -10,7 +13,10 @@ import { FILE, type Given, runServerCommand } from "../surface/server-command.ts
 type SettingSpec = ReturnType<typeof Embed.settingSpec>;
 type Values = Readonly<Record<string, string>>;
 
-/** Where any word of the kind would not do, and what has to go with it. The first is the setting's own. */
+/**
+ * Where any word of the kind would not do, and what has to go with it. The first is the setting's
+ * own.
+ */
 const VALUES: Readonly<Record<string, Values>> = {
   "listen-client-urls": { "listen-client-urls": "http://127.0.0.1:1234", "advertise-client-urls": "http://127.0.0.1:1234" },
   "initial-cluster": { "initial-cluster": "default=http://localhost:2380,b=http://127.0.0.1:1" },

@@ -1,4 +1,7 @@
-/** Writes down what can be used of the released package: what its code says of itself, and what it answers. */
+/**
+ * Writes down what can be used of the released package: what its code says of itself, and what it
+ * answers.
+ */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";

@@ -1,6 +1,6 @@
 /**
- * Three members of one cluster. The third joined as a learner when the log was already cut, so that it got the state of the leader, which is kept as it was
- * streamed; then it was promoted.
+ * Three members of one cluster. The third joined as a learner when the log was already cut, so that
+ * it got the state of the leader, which is kept as it was streamed; then it was promoted.
  */
 import type { EtcdConfig, EtcdServer } from "../../../src/index.ts";
 import type { MemoryNetwork, PeerTransport } from "../../../src/peer/index.ts";
@@ -53,7 +53,8 @@ export async function makeThreeMembers(released: Released, directoryOf: (name: s
   await joined.ready;
   const state = streamed.at(-1);
   if (state === undefined) throw new Error("the log sufficed");
-  // Learners only answer what need not be the newest, so the others tell what it holds: nothing has changed since.
+  // Learners only answer what need not be the newest, so the others tell what it holds: nothing has
+  // changed since.
   const holds = await observe(url);
   await eventually(
     "the learner can be promoted",

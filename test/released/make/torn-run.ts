@@ -1,6 +1,6 @@
 /**
- * A member that dies in the middle of a write to its log. Arguments: the checkout of the released commit, the data directory. The put that tears the log is never
- * answered; those before it are.
+ * A member that dies in the middle of a write to its log. Arguments: the checkout of the released
+ * commit, the data directory. The put that tears the log is never answered; those before it are.
  */
 import type { Disk } from "../../../src/base/disk.ts";
 import { base64, call } from "../json-api.ts";

@@ -1,4 +1,7 @@
-/** Types as text, cut loose from the files that they were declared in: what they refer to is written down beside them. */
+/**
+ * Types as text, cut loose from the files that they were declared in: what they refer to is written
+ * down beside them.
+ */
 import {
   type ClassDeclaration,
   isClassDeclaration,
@@ -22,13 +25,19 @@ import { type Checker, type Symbol as Named, NodeBuilderFlags, type Project, Sym
 
 /** Parts of the package's inside that declarations mention: nothing is promised about them. */
 const INNER = new Set(["Server", "ServerMetrics", "PeerTransport"]);
-/** What the package's functions put into what is only handed back to it; the functions' arguments are compared. */
+/**
+ * What the package's functions put into what is only handed back to it; the functions' arguments
+ * are compared.
+ */
 const KEPT_INSIDE = new Set(["GetOp.options", "RangeOp.options", "PutOp.options", "DeleteOp.options", "Compare.selection"]);
 /** How a type that is not compared is called in the text. */
 export const ANYTHING = "Anything";
 /** Made of the table of settings: each member is written out. */
 const WRITTEN_OUT = new Set(["SettingInputs"]);
-/** Words that tell what happened. More may come, so what is told is any text; who tells it to the package uses one of these. */
+/**
+ * Words that tell what happened. More may come, so what is told is any text; who tells it to the
+ * package uses one of these.
+ */
 const OPEN = new Set(["ClientErrorReason", "EtcdStatus", "FailureReason", "LeaseEnd", "RpcErrorReason"]);
 /** Classes that are not exported, but come out of the package. */
 const SHOWN = new Set(["ServerFailedError"]);
@@ -56,7 +65,10 @@ export class TypeTexts {
   /** Declarations that were needed so far. */
   readonly declarations: string[] = [];
 
-  /** `classes`: those whose instances only the package makes, with how today's are called; they are today's wherever they are given back to it. */
+  /**
+   * `classes`: those whose instances only the package makes, with how today's are called; they are
+   * today's wherever they are given back to it.
+   */
   constructor(project: Project, checkout: string, classes: ReadonlyMap<Named, string>) {
     this.#project = project;
     this.checker = project.checker;
@@ -103,7 +115,9 @@ export class TypeTexts {
     return text.replace(/\/\*\*[\s\S]*?\*\/\s*/g, "");
   }
 
-  /** `<V, K>(key: K) => V`: as a property, because parameters of methods are not compared strictly. */
+  /**
+   * `<V, K>(key: K) => V`: as a property, because parameters of methods are not compared strictly.
+   */
   signature(callable: Callable): string {
     const parameters = callable.parameters.map((one) => this.of(one)).join(", ");
     return `${this.parametersOf(callable.typeParameters, true)}(${parameters}) => ${callable.type === undefined ? "void" : this.of(callable.type)}`;

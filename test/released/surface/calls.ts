@@ -1,4 +1,7 @@
-/** Calls of every route and method, the same to every build, and what came back: its status and its form, without what differs from run to run. */
+/**
+ * Calls of every route and method, the same to every build, and what came back: its status and its
+ * form, without what differs from run to run.
+ */
 import * as http2 from "node:http2";
 import type { EtcdConfig } from "../../../src/index.ts";
 import { base64 } from "../json-api.ts";
@@ -11,7 +14,9 @@ export interface Step {
   readonly withToken?: boolean;
 }
 
-/** Names of the members of an answer and what they are: a list by what its elements have together. */
+/**
+ * Names of the members of an answer and what they are: a list by what its elements have together.
+ */
 export type Form = string | readonly Form[] | { readonly [name: string]: Form };
 
 export interface Answer {
@@ -176,7 +181,10 @@ function joined(one: Form, other: Form): Form {
 
 const DEADLINE = "2S";
 
-/** gRPC status of an empty request to each of the paths. Those that go on for ever end by their deadline. */
+/**
+ * gRPC status of an empty request to each of the paths. Those that go on for ever end by their
+ * deadline.
+ */
 export async function callEach(url: string, paths: readonly string[]): Promise<Readonly<Record<string, number>>> {
   const session = http2.connect(url);
   const status = (path: string): Promise<number> =>

@@ -102,7 +102,8 @@ export function chainOf(seed: number): Chain {
   const others: Buffer[] = [];
   const depth = choose.below(topic === "paths" || topic === "policies" ? 4 : 2);
   for (let level = 1; level <= depth; level += 1) {
-    // With the name of its issuer a CA is self-issued, which the rules for policies treat differently.
+    // With the name of its issuer a CA is self-issued, which the rules for policies treat
+    // differently.
     const ca = newParty(plan, choose.oneIn(5) ? "root" : `ca ${level}`);
     others.unshift(issue(plan, ca, cas.at(-1) as Party, true));
     cas.push(ca);

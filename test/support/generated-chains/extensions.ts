@@ -3,7 +3,9 @@ import type { Choices } from "./choices.ts";
 import { alternativeName, NAME_KINDS, type NameKind, nameConstraints } from "./names.ts";
 import { hex, nested, oid, sequence, text, type Value } from "./tree.ts";
 
-/** Each chain varies one topic heavily and the others rarely, so that one rule decides its verdict. */
+/**
+ * Each chain varies one topic heavily and the others rarely, so that one rule decides its verdict.
+ */
 export const TOPICS = [
   "keys",
   "validity",

@@ -129,7 +129,8 @@ export class AgedCluster {
       ...(walDir === undefined ? [] : ["--wal-dir", walDir]),
       ...["--heartbeat-interval=40", "--election-timeout=400", "--pre-vote=true", "--strict-reconfig-check=false", "--bcrypt-cost=4"],
       ...[`--snapshot-count=${snapshotCount}`, "--max-wals=1", ...(catchUp ?? ["--snapshot-catchup-entries=5"])],
-      // A killed process loses nothing that it has written, so the files are the same without fsync.
+      // A killed process loses nothing that it has written, so the files are the same without
+      // fsync.
       ...(kind === undefined ? ["--unsafe-no-fsync"] : []),
       ...more,
     ];

@@ -1,4 +1,7 @@
-/** One history: a seed chooses what happens to a real etcd cluster, and the oracle checks the takeover. */
+/**
+ * One history: a seed chooses what happens to a real etcd cluster, and the oracle checks the
+ * takeover.
+ */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** `npm run suite -- histories`: ages etcd clusters by seed and checks their takeover. The last line is `N passed, N failed`. */
+/**
+ * `npm run suite -- histories`: ages etcd clusters by seed and checks their takeover. The last line
+ * is `N passed, N failed`.
+ */
 import { parseArgs } from "node:util";
 import { ETCD_BINARIES, ETCD_VERSIONS_MISSING } from "../../../support/etcd-versions.ts";
 import { holdfastKind } from "../../../support/server-process.ts";

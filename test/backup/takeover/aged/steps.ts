@@ -1,4 +1,6 @@
-/** The things that happen to an etcd cluster over the years. Each step leaves all members serving. */
+/**
+ * The things that happen to an etcd cluster over the years. Each step leaves all members serving.
+ */
 import { execFile } from "node:child_process";
 import { rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
@@ -68,7 +70,10 @@ export const write: Step = async (cluster, random) => {
   return `write ${count}`;
 };
 
-/** Enough for another file of the log. Most values sit in a branch that is not taken, so they never reach the database. */
+/**
+ * Enough for another file of the log. Most values sit in a branch that is not taken, so they never
+ * reach the database.
+ */
 export const fillLog: Step = async (cluster) => {
   const value = new Uint8Array(1_400_000).fill(7);
   let left = 47;
@@ -133,7 +138,8 @@ export async function promote(cluster: AgedCluster, member: Member): Promise<voi
 
 /** Adds a learner to the cluster, and does not start it. */
 export async function announce(cluster: AgedCluster, slot: number): Promise<void> {
-  // As a voter it would stop a cluster of one until it runs, and a lost response could not be checked.
+  // As a voter it would stop a cluster of one until it runs, and a lost response could not be
+  // checked.
   await cluster.retry("add a member", async (client) => {
     const peerUrls = [cluster.peerUrl({ slot })];
     if ((await cluster.idOf(client, { slot })) === undefined) await client.cluster.addMember({ peerUrls, isLearner: true });
@@ -238,7 +244,8 @@ const fallBehind: Step = async (cluster, random) => {
 /** Returns the path of the file. */
 export async function saveBackup(cluster: AgedCluster): Promise<string> {
   const backup = cluster.newPath("backup");
-  // etcd's backup holds only what it has committed to its database, and defragmenting forces a commit.
+  // etcd's backup holds only what it has committed to its database, and defragmenting forces a
+  // commit.
   await cluster.retry("save a backup", async (client) => {
     await client.maintenance.defragment();
     await writeFile(backup, client.maintenance.snapshot());

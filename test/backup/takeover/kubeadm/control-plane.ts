@@ -19,7 +19,10 @@ export function etcdctlOf(etcdDirectory: string): string {
   return `${etcdDirectory}/etcdctl --endpoints https://127.0.0.1:2379 --cacert ${PKI}/etcd/ca.crt --cert ${client}.crt --key ${client}.key`;
 }
 
-/** The first host founds the cluster. The others join as learners and are promoted, as by `kubeadm join`. */
+/**
+ * The first host founds the cluster. The others join as learners and are promoted, as by `kubeadm
+ * join`.
+ */
 export async function startEtcdCluster(hosts: readonly [Host, ...Host[]], etcdDirectory: string): Promise<void> {
   const [first] = hosts;
   const etcdctl = etcdctlOf(etcdDirectory);

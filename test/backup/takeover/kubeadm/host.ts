@@ -1,4 +1,7 @@
-/** A control-plane host: a network and mount namespace with its own /etc, /var/lib and /usr/local/bin. */
+/**
+ * A control-plane host: a network and mount namespace with its own /etc, /var/lib and
+ * /usr/local/bin.
+ */
 import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";

@@ -17,7 +17,8 @@ import { Host, makeNetwork } from "./host.ts";
 import { CTR, StaticPod } from "./static-pod.ts";
 
 const START_MS = 600_000;
-// A watch that resumes during an election gets "no leader". The API server retries it without a list.
+// A watch that resumes during an election gets "no leader". The API server retries it without a
+// list.
 const RELIST =
   /watch chan error: (?!etcdserver: no leader)|unexpected ListAndWatch error|Terminating all watchers|too old resource version/;
 
@@ -75,7 +76,9 @@ async function requireWrites(host: Host, etcdctl: string, names: readonly string
   );
 }
 
-/** With `--patches`, kubeadm must write the running manifest again, as `join` and `upgrade` would. */
+/**
+ * With `--patches`, kubeadm must write the running manifest again, as `join` and `upgrade` would.
+ */
 async function requireSameFromKubeadm(host: Host): Promise<void> {
   const written = await host.run(`
     sed 's|^kind: InitConfiguration|&\\npatches: { directory: /etc/kubernetes/patches }|' /etc/kubeadm.yaml >patched.yaml

@@ -34,7 +34,10 @@ export class StaticPod {
   readonly #log: string;
   readonly #program: string;
 
-  /** `program` runs in place of the image that kubeadm names. A container that exits by itself fails the trial. */
+  /**
+   * `program` runs in place of the image that kubeadm names. A container that exits by itself fails
+   * the trial.
+   */
   constructor(host: Host, name: string, program: string) {
     this.#host = host;
     this.#manifest = `/etc/kubernetes/manifests/${name}.yaml`;
