@@ -26,7 +26,7 @@ const { args, options } = chooseProgram("bench", {
     about: "a member inside the calling program",
     args: typescript("test/bench/embedded/main.ts", "--module", join(ROOT, "dist")),
   },
-  "event-loop": {
+  blocking: {
     about: "how long large requests block the event loop and delay small ones",
     args: typescript("test/bench/turns/main.ts", ...server),
   },
@@ -49,10 +49,6 @@ const { args, options } = chooseProgram("bench", {
   http2: {
     about: "the gRPC transport, compared with node:http2 (ADR 5)",
     args: typescript("test/bench/grpc.bench.ts"),
-  },
-  backend: {
-    about: "reads and writes of the storage backends",
-    args: typescript("test/bench/backend.bench.ts"),
   },
 });
 await runBuilt([...args, ...options]);

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- event-loop`: how long each request, at its limit, holds up the event loop of a
+ * `npm run bench -- blocking`: how long each request, at its limit, holds up the event loop of a
  * member with a million keys, and how long small calls wait meanwhile; with `--against` next to a
  * real etcd.
  */
