@@ -29,7 +29,7 @@ test("the next segment takes blocks ahead of time only as long as there is room,
   await append(100);
   await done("write 262144");
   disk.faults.freeBytes = 2 * SEGMENT_BYTES - 1;
-  await append(300_000);
+  for (let i = 0; i < 100; i++) await append(3000);
   await done("truncate 0", "truncate 0");
   disk.faults.freeBytes = undefined;
   for (let i = 0; i < 6; i++) await append(250_000);
@@ -44,6 +44,29 @@ test("the next segment takes blocks ahead of time only as long as there is room,
   const { contents, wal: again } = await Wal.open({ disk, directory: DIRECTORY, segmentBytes: SEGMENT_BYTES });
   expect(contents.entries).toHaveLength(last);
   await again.close();
+});
+
+test.each([
+  ["large entries", 1, 6000, false],
+  ["large groups of small entries", 200, 200, false],
+  ["small groups", 4, 1500, true],
+])("%s: the next segment is filled only for small writes", async (_what, count, bytes, isFilled) => {
+  let zeroBytes = 0;
+  const disk = new ModelDisk({
+    onEvent: (event: DiskEvent) => {
+      if (event.path.endsWith(".tmp") && event.kind === "write" && event.bytes > 1000) zeroBytes += event.bytes;
+    },
+  });
+  const options = { disk, directory: DIRECTORY, segmentBytes: 1 << 19 };
+  const wal = await Wal.create({ ...options, metadata: TEST_METADATA });
+  let last = 0;
+  for (; wal.bytesWritten < 3 * options.segmentBytes; last += count) {
+    await appended(wal, { entries: entries(last + 1, last + count, 1, bytes) });
+  }
+  await wal.close();
+  if (isFilled) expect(zeroBytes).toBeGreaterThanOrEqual(3 * options.segmentBytes);
+  else expect(zeroBytes).toBe(0);
+  expect((await Wal.read(options)).entries).toHaveLength(last);
 });
 
 test("one that cannot be filled for want of space gives back what it has taken", async () => {

@@ -1,10 +1,15 @@
 /**
- * Preallocates the next segment under a temporary name. The file is filled with real zeros at the
- * rate at which the current segment is written, because an fsync that must also allocate blocks was
- * measured to cost 1.4 times as much. When disk space is low, the file stays sparse.
+ * Prepares the next segment under a temporary name. The file starts sparse. An fsync that must also
+ * allocate blocks was measured to cost 1.4 times as much, so the file is filled with real zeros at
+ * the rate at which small groups are written to the current segment. Bulk data causes no filling,
+ * which would double the bytes written. When disk space is low, the file stays sparse.
+ *
+ * Invariant: a segment has its durable full size and reads as zeros, whether it is filled or not.
+ * The rules in repair.ts need nothing else, so filling affects only speed.
  */
 import type { Disk, DiskFile } from "../base/disk.ts";
 import type { Logger } from "../base/logger.ts";
+import { BLOCK_BYTES } from "./record.ts";
 import { segmentBytesAt, temporaryName } from "./segment.ts";
 
 export interface NextSegmentOptions {
@@ -31,6 +36,14 @@ export const FILL_BYTES = 256 << 10;
 export const FILL_ZEROS: Uint8Array = new Uint8Array(FILL_BYTES);
 /** Disk space counts as low when fewer than this many segments would fit. */
 const ROOM_SEGMENTS = 2;
+
+/** From this size on, transferring a group's bytes outweighs allocating their blocks. */
+const BULK_GROUP_BYTES = 32 << 10;
+
+/** True for a large group, and for a group whose entries average a block or more. */
+export function isBulk(payloadBytes: number, entryCount: number): boolean {
+  return payloadBytes >= Math.min(BULK_GROUP_BYTES, entryCount * BLOCK_BYTES);
+}
 
 export class NextSegment {
   readonly #options: NextSegmentOptions;
@@ -73,8 +86,8 @@ export class NextSegment {
   }
 
   /**
-   * Allocates blocks in the background, up to the fraction of the current segment that is in use.
-   * The current segment may be smaller than this one.
+   * Allocates blocks in the background, up to the fraction of the current segment that small groups
+   * use. The current segment may be smaller than this one.
    */
   fill(usedShare: number): void {
     const made = this.#made;

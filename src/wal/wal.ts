@@ -7,8 +7,8 @@
  * properties and explains which corruption is detected. docs/internals/formats.md describes the
  * layout.
  *
- * A segment consists of durable zeros before it gets its final name. The next segment is
- * preallocated under a temporary name (next-segment.ts).
+ * A segment has its full size and reads as zeros before it gets its final name. The next segment is
+ * prepared under a temporary name (next-segment.ts).
  */
 
 import { assert } from "../base/assert.ts";
@@ -20,7 +20,7 @@ import { type Logger, silentLogger } from "../base/logger.ts";
 import type { Entry, HardState, SnapshotMetadata } from "../raft/entry.ts";
 import { WalClosedError, WalExistsError, WalFailedError } from "./errors.ts";
 import { InlineSyncPolicy, type SyncPlace } from "./inline-sync-policy.ts";
-import { closeQuietly, FILL_BYTES, FILL_ZEROS, NextSegment } from "./next-segment.ts";
+import { closeQuietly, FILL_BYTES, FILL_ZEROS, isBulk, NextSegment } from "./next-segment.ts";
 import {
   BLOCK_BYTES,
   entryBytes,
@@ -152,6 +152,8 @@ const INLINE_GROUP_BYTES_MAX = 64 << 10;
 const SLOW_SYNC_MS = 1000;
 /** Space reserved after the last group for a mark and a seal. */
 const RESERVED_BYTES = 2 * HEADER_BYTES;
+/** What may follow a group with entries: a group with its commit index, and a mark for each. */
+const SMALL_GROUP_EXTRA_BYTES = recordBytes(hardStateBytes()) + 2 * HEADER_BYTES;
 
 interface Pending {
   readonly hardState: HardState | undefined;
@@ -216,6 +218,8 @@ export class Wal implements WriteAheadLog {
   /** Ascending; the last one is the active segment. */
   #segments: SegmentName[];
   readonly #next: NextSegment;
+  /** The bytes of small groups in the active segment, since `open`. See `isBulk`. */
+  #smallBytes = 0;
   /** The finished segment being sealed and closed in the background. */
   #sealing: Promise<void> = Promise.resolve();
   #purging: Promise<void> = Promise.resolve();
@@ -487,7 +491,7 @@ export class Wal implements WriteAheadLog {
           if (isInline) this.#syncNow();
           else await synced;
           this.#durableSnapshotIndex = this.#writtenSnapshot.index;
-          if (this.#closing === undefined) this.#next.fill(this.#active.offset / this.#active.sizeBytes);
+          if (this.#closing === undefined) this.#next.fill(this.#smallBytes / this.#active.sizeBytes);
           ready = group;
         }
         group = [];
@@ -527,6 +531,7 @@ export class Wal implements WriteAheadLog {
   #write(group: readonly Pending[], payloadBytes: number): void {
     const encoder = this.#encoder;
     let hardState: HardState | undefined;
+    let entryCount = 0;
     encoder.start(payloadBytes);
     for (const pending of group) {
       if (pending.snapshot !== undefined) {
@@ -539,6 +544,7 @@ export class Wal implements WriteAheadLog {
       }
       const { entries } = pending;
       for (let i = 0; i < entries.length; i++) encoder.entry(entries[i] as Entry);
+      entryCount += entries.length;
       if (entries.length > 0) {
         const last = entries[entries.length - 1] as Entry;
         this.#writtenLastIndex = last.index;
@@ -553,6 +559,7 @@ export class Wal implements WriteAheadLog {
       this.#writtenHardState = hardState;
     }
     this.#writeRecord("group");
+    if (entryCount > 0 && !isBulk(payloadBytes, entryCount)) this.#smallBytes += recordBytes(payloadBytes) + SMALL_GROUP_EXTRA_BYTES;
   }
 
   /**
@@ -671,6 +678,7 @@ export class Wal implements WriteAheadLog {
     this.#synced = { segment: sequence, offset: start };
     this.#active = { segment, file: next.file, sizeBytes: next.sizeBytes, start, offset: start, dirty: false };
     this.#next.taken();
+    this.#smallBytes = 0;
     this.#segments.push(segment);
     this.bytesWritten += start;
     await this.#sealing;
