@@ -1,5 +1,5 @@
 import { assert } from "../../base/assert.ts";
-import { utf8Bytes } from "../../base/bytes/bytes.ts";
+import { allocateBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { highWord, lowWord, splitBigint, splitNumber } from "./int64.ts";
 
 const CAPACITY_START = 4096;
@@ -69,8 +69,9 @@ export class Writer {
       this.#end = this.#at;
       return taken;
     }
-    const taken = this.copy();
-    if (this.#bytes.length > this.#capacity) this.#renew(new Uint8Array(this.#capacity));
+    // A grown buffer is kept until `reset` finds it too large, because large contents come in runs.
+    const taken = allocateBytes(this.length);
+    taken.set(this.view());
     this.#at = this.#end;
     return taken;
   }

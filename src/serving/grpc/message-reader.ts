@@ -1,5 +1,6 @@
 /** Splits a request's bytes into gRPC messages: a flag, a four-byte length, and the message. */
 import { messageTooLarge, rpcError, unknownPayloadFormat } from "../../api/index.ts";
+import { allocateBytes } from "../../base/bytes/bytes.ts";
 import type { ReceiveBudget } from "./transport.ts";
 
 export const PREFIX_BYTES = 5;
@@ -8,6 +9,11 @@ export const PREFIX_BYTES = 5;
  * larger allocation.
  */
 const FIRST_BYTES = 16_384;
+/**
+ * Up to this size the buffer grows to eight times the bytes that have arrived, and then it doubles.
+ * A message of 64 KB therefore gets its final buffer with its first frame.
+ */
+const FAST_GROWTH_BYTES_MAX = 128 * 1024;
 
 const NOTHING = new Uint8Array(0);
 
@@ -105,9 +111,9 @@ export class MessageReader {
     const need = this.#filled + to - from;
     const memory = this.#memory;
     if (need > memory.byteLength) {
-      const room = Math.min(this.#length, Math.max(need, memory.byteLength * 2, FIRST_BYTES));
+      const room = Math.min(this.#length, Math.max(need * 2, Math.min(need * 8, FAST_GROWTH_BYTES_MAX), FIRST_BYTES));
       if (!this.#budget.take(room - memory.byteLength)) throw rpcError("too-many-requests");
-      const grown = new Uint8Array(room);
+      const grown = allocateBytes(room);
       grown.set(memory.subarray(0, this.#filled));
       this.#memory = grown;
     }
