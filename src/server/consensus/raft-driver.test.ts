@@ -7,7 +7,7 @@ import { seededRandom } from "../../base/random.ts";
 import type { PeerTransport } from "../../peer/index.ts";
 import { EMPTY_CONF, type Message, RawNode } from "../../raft/index.ts";
 import type { WalAppend, WriteAheadLog } from "../../wal/index.ts";
-import { RaftDriver } from "./raft-driver.ts";
+import { RaftDriver, UNAPPLIED_BYTES_MAX } from "./raft-driver.ts";
 import { ServerStorage } from "./raft-storage.ts";
 
 verifying();
@@ -22,7 +22,8 @@ class Half {
   readonly appends: { readonly append: WalAppend; readonly done: (error?: Error) => void }[] = [];
   readonly driver: RaftDriver;
   readonly #deferred: (() => void)[] = [];
-  /** Timers that nobody has cancelled. */
+  /** False while the state machine is stalled. */
+  applies = true;
 
   constructor() {
     const storage = new ServerStorage();
@@ -66,7 +67,7 @@ class Half {
             this.committed.push(entry.index);
             if (entry.type === "conf-change")
               this.driver.applyConfChange({ steps: [{ kind: "remove", memberId: OTHER }], context: EMPTY_BYTES });
-            this.driver.applied(entry.index);
+            if (this.applies) this.driver.applied(entry.index);
           }
         },
         onSoftState: () => undefined,
@@ -192,4 +193,24 @@ test("while writes come one by one an acknowledgement is acted on at once, and e
   for (let n = 0; n < 10; n += 1) await isCommittedAtOnce(1);
   expect(await isCommittedAtOnce(1)).toBe(true);
   expect(await isCommittedAtOnce(3)).toBe(false);
+});
+
+test("a follower stops taking entries while too many wait to be applied, but never while it needs them to commit", () => {
+  const half = new Half();
+  half.applies = false;
+  const data = new Uint8Array(UNAPPLIED_BYTES_MAX / 4 + 1);
+  const offer = (index: LogIndex, commit: LogIndex): LogIndex => {
+    const entries = [{ type: "normal", index, term: 1, data } as const];
+    const previous = { prevIndex: index - 1, prevTerm: index === 1 ? 0 : 1 };
+    half.hear({ type: "append-request", from: OTHER, to: SELF, term: 1, ...previous, commit, entries });
+    half.sync();
+    return half.driver.appendedIndex;
+  };
+  for (let index = 1; index <= 5; index++) expect(offer(index, 0)).toBe(index);
+  expect(offer(6, 6)).toBe(6);
+  expect(offer(7, 6)).toBe(6);
+  half.applies = true;
+  half.driver.applied(1);
+  half.run();
+  expect(offer(7, 6)).toBe(7);
 });

@@ -27,6 +27,7 @@ import type {
   Snapshot,
   SoftState,
 } from "../../raft/index.ts";
+import { payloadBytes } from "../../raft/index.ts";
 import type { WriteAheadLog } from "../../wal/index.ts";
 import type { ServerStorage } from "./raft-storage.ts";
 
@@ -73,6 +74,9 @@ export interface RaftDriverOptions {
 /** After this many consecutive appends of one entry, writes are assumed to arrive sequentially. */
 const SEQUENTIAL_APPENDS = 8;
 
+/** The payload of unapplied entries at which a follower stops accepting more. */
+export const UNAPPLIED_BYTES_MAX = 128 * 1024 * 1024;
+
 /** Work that is held back until the commit index of a configuration change is durable. */
 interface Held {
   /** The first such change. */
@@ -110,6 +114,10 @@ export class RaftDriver {
   #held: Held | undefined;
   #stopped = false;
   #smallAppends = 0;
+  /** The appends of a follower that are not fully applied yet, oldest first. */
+  readonly #unapplied: { readonly lastIndex: LogIndex; readonly bytes: number }[] = [];
+  #unappliedBytes = 0;
+  #appliedIndex: LogIndex;
   // Made once: these are called for every message.
   readonly #onTimerNow = (): void => this.#onTimer();
   readonly #pumpNow = (): void => {
@@ -140,6 +148,7 @@ export class RaftDriver {
     this.#term = status.term;
     this.#commit = status.commit;
     this.#commitAtStart = status.commit;
+    this.#appliedIndex = status.applied;
   }
 
   get leader(): MemberId {
@@ -206,7 +215,7 @@ export class RaftDriver {
   }
 
   step(message: Message): void {
-    if (this.#stopped) return;
+    if (this.#stopped || this.#isOverloadedBy(message)) return;
     try {
       this.#raft.step(message);
     } catch (error) {
@@ -215,6 +224,19 @@ export class RaftDriver {
     // With sequential writes there is nothing to batch, so do not wait for the end of the
     // iteration.
     this.#schedulePump(this.#smallAppends === SEQUENTIAL_APPENDS ? soon : this.#defer);
+  }
+
+  /**
+   * A follower that catches up can receive entries faster than it applies them, and they wait in
+   * memory. It then drops appends, which Raft treats as a lossy network: the leader probes once per
+   * heartbeat.
+   *
+   * Invariant: appends are dropped only while committed entries wait to be applied. The backlog
+   * therefore shrinks without any further entry, and the cluster cannot deadlock.
+   */
+  #isOverloadedBy(message: Message): boolean {
+    if (this.#unappliedBytes <= UNAPPLIED_BYTES_MAX || this.#commit <= this.#appliedIndex) return false;
+    return message.type === "append-request" && message.entries.length > 0;
   }
 
   readIndex(context: bigint): void {
@@ -250,8 +272,18 @@ export class RaftDriver {
   applied(index: LogIndex): void {
     if (this.#stopped) return;
     this.#guard(() => this.#raft.applied(index));
+    this.#noteApplied(index);
     // Applying a configuration change may call for the next step (leaving a joint configuration).
     if (this.#raft.hasReady()) this.#schedulePump();
+  }
+
+  #noteApplied(index: LogIndex): void {
+    this.#appliedIndex = Math.max(this.#appliedIndex, index);
+    const unapplied = this.#unapplied;
+    for (let oldest = unapplied[0]; oldest !== undefined && oldest.lastIndex <= index; oldest = unapplied[0]) {
+      this.#unappliedBytes -= oldest.bytes;
+      unapplied.shift();
+    }
   }
 
   reportUnreachable(peer: MemberId): void {
@@ -461,6 +493,11 @@ export class RaftDriver {
     if (length > 0) this.#smallAppends = length > 1 ? 0 : Math.min(SEQUENTIAL_APPENDS, this.#smallAppends + 1);
     this.#appendedIndex = append.ticket.lastIndex;
     if (length > 0) this.#hooks.onAppend?.(append.entries);
+    if (length > 0 && this.#role !== "leader") {
+      const bytes = payloadBytes(append.entries);
+      this.#unapplied.push({ lastIndex: append.ticket.lastIndex, bytes });
+      this.#unappliedBytes += bytes;
+    }
     this.#wal.append({ hardState: append.hardState, entries: append.entries, mustSync: append.mustSync }, (error) => {
       if (this.#stopped) return;
       if (error !== undefined) {
@@ -496,6 +533,7 @@ export class RaftDriver {
           this.#send(append.thenSend);
           this.#raft.appended(append.ticket);
           this.#raft.applied(snapshot.metadata.index);
+          this.#noteApplied(snapshot.metadata.index);
           if (ready.readStates.length > 0) this.#hooks.onReadStates(ready.readStates);
           if (ready.committed.length > 0) this.#hooks.onCommitted(ready.committed);
         });
