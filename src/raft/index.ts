@@ -23,7 +23,7 @@ export type {
   SnapshotMetadata,
 } from "./entry.ts";
 export type { LogView } from "./log.ts";
-export { EMPTY_HARD_STATE, EMPTY_SNAPSHOT, MemoryStorage, payloadBytes } from "./memory-storage.ts";
+export { cutByBytes, EMPTY_HARD_STATE, EMPTY_SNAPSHOT, MemoryStorage, payloadBytes } from "./memory-storage.ts";
 export type {
   AppendRequest,
   AppendResponse,

@@ -52,6 +52,16 @@ export class MemoryStorage implements RaftStorage {
     return entries;
   }
 
+  /** The payload of the entries up to `index`. Takes time in proportion to their number. */
+  payloadBytesUpTo(index: LogIndex): number {
+    const packed = this.#packedCount;
+    let bytes = 0;
+    for (let at = 0; at < index - this.#baseIndex; at++) {
+      bytes += at < packed ? this.#packed.dataBytes(this.#packedBefore + at) : (this.#entries[at - packed] as Entry).data.length;
+    }
+    return bytes;
+  }
+
   /** Packed, and not compacted. */
   get #packedCount(): number {
     return this.#packed.length - this.#packedBefore;

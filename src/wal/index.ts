@@ -11,6 +11,7 @@ export {
 export { type LogHole, type LogPiece, type LogPieces, loadEntries, type PlacedEntry, readPieces } from "./pieces.ts";
 export { LOCK_NAME } from "./segment.ts";
 export { readSnapshotFile, writeSnapshotFile } from "./snapshot-file.ts";
+export { SpillFile } from "./spill-file.ts";
 export {
   Wal,
   type WalAppend,

@@ -157,6 +157,32 @@ test("a member answers its leader while it installs a state, however long that t
   expect(leader.server.term).toBe(term);
 }, 60_000);
 
+test("a member whose installation outlasts many checkpoints and compactions catches up from the log", async () => {
+  const sent: string[] = [];
+  const logger: Logger = { ...silentLogger, info: (_fields, message) => void sent.push(message), child: () => logger };
+  cluster = await startCluster(["a", "b", "c"], { ...SMALL, logger });
+  const all = cluster;
+  const leader = await all.leader();
+  const slow = all.names.find((one) => one !== leader.name) as string;
+  await all.stop(slow);
+  for (let i = 0; i < 40; i++) await put(leader, `key/${i}`, "x");
+  const disk = new HoldingDisk();
+  const member = await all.start(slow, { disk });
+  try {
+    await eventually("it installs", () => disk.holds);
+    sent.length = 0;
+    for (let i = 0; sent.filter((message) => message === "saved snapshot").length < 8; i++) {
+      const { header } = await put(leader, `key/${i % 40}`, String(i).repeat(2000));
+      if (i % 10 === 0) await leader.services.kv.compact(api.CompactionRequest.create({ revision: header?.revision ?? 0 }), {});
+    }
+  } finally {
+    disk.release();
+  }
+  await member.ready;
+  await expectEqual(all, member);
+  expect(sent).not.toContain("sending database snapshot");
+}, 60_000);
+
 inFull(
   "whoever reads while the store is replaced by the leader's state gets an answer from the new one",
   async () => {

@@ -51,6 +51,7 @@ async function stage(settings: Partial<ServerConfig> = {}) {
   const raft = {
     pendingSnapshot: 0,
     deaf: false,
+    status: () => ({ progress: [] }),
     reportSnapshot: (_to: MemberId, outcome: string) => outcomes.push(outcome),
     step: ({ snapshot }: SnapshotRequest) => {
       if (!raft.deaf) raft.pendingSnapshot = snapshot.metadata.index;

@@ -28,6 +28,7 @@ import { SnapshotCorruptError } from "./errors.ts";
 import { EtcdSource } from "./etcd-source.ts";
 import { takeEtcdState } from "./etcd-state.ts";
 import { IncomingStore } from "./incoming-store.ts";
+import { LogRetention } from "./log-retention.ts";
 import { type ReceivedState, StateReceiver } from "./receiver.ts";
 import { SendBackoff } from "./send-backoff.ts";
 import { StateCopy } from "./state-copy.ts";
@@ -53,11 +54,6 @@ export interface SnapshotsOptions {
 /** An unused prepared snapshot is released after this time, because it blocks compactions. */
 const IDLE_MS = 10_000;
 const IDLE_HEARTBEATS = 10;
-/**
- * After a snapshot is delivered, the entries that follow it are kept this long so that the receiver
- * can catch up.
- */
-const KEEP_LOG_MS = 30_000;
 /** Approximate payload that a single-node cluster keeps in its in-memory log. */
 const SINGLE_NODE_LOG_BYTES_MAX = 8 * 1024 * 1024;
 /**
@@ -102,11 +98,7 @@ export class Snapshots {
   #incoming: Incoming | undefined;
   /** Returned in a Ready, but not yet installed. */
   #installing: Incoming | undefined;
-  /**
-   * The log is not cut beyond this index before this time: a member that got a snapshot still needs
-   * what follows.
-   */
-  #keep: { index: LogIndex; untilMs: number } | undefined;
+  readonly #retention: LogRetention;
   #closed = false;
   readonly #tasks = new Set<Promise<unknown>>();
   /** Backups that are being sent; each resolves at its end. */
@@ -127,6 +119,16 @@ export class Snapshots {
       logger,
       defer,
       openStore: this.#openStore,
+    });
+    this.#retention = new LogRetention({
+      storage: options.storage,
+      clock,
+      logger,
+      disk,
+      directory: place.directory,
+      progress: () => options.driver().status().progress,
+      preparedIndex: () =>
+        Math.min(this.#prepared?.metadata.index ?? Number.POSITIVE_INFINITY, this.#preparingIndex ?? Number.POSITIVE_INFINITY),
     });
     this.#lastCheckpoint = options.state().appliedIndex;
   }
@@ -173,14 +175,14 @@ export class Snapshots {
     const { storage, state } = this.#options;
     const { voters, votersOutgoing, learners, learnersNext } = state().confState;
     if (voters.length + votersOutgoing.length + learners.length + learnersNext.length > 1) storage.bytesSinceCut = 0;
-    else storage.compact(Math.min(applied, state().writer.written.index, this.#neededFrom()));
+    else this.#retention.dropUnneeded(Math.min(applied, state().writer.written.index));
   }
 
   /**
    * Makes the state durable, writes a snapshot marker to the WAL, and compacts the log before it.
    */
   async checkpoint(): Promise<void> {
-    const { wal, storage, config, ports } = this.#options;
+    const { wal, config, ports } = this.#options;
     const state = this.#options.state();
     const startMs = ports.clock.monotonicMs();
     this.#loggedBytes = wal.bytesWritten;
@@ -195,20 +197,10 @@ export class Snapshots {
     this.#options.onTimed?.("checkpoint-mark", endMs - markMs);
     this.#options.onTimed?.("checkpoint", endMs - startMs);
     this.#lastCheckpoint = position.index;
-    const floor = Math.max(0, Math.min(position.index - config.snapshotCatchUpEntries, this.#neededFrom()));
-    storage.compact(floor);
+    const floor = await this.#retention.compact(Math.max(0, position.index - config.snapshotCatchUpEntries));
     // 0: all are kept.
     if (config.maxWals > 0) await wal.purge(position.index, config.maxWals);
     ports.logger.info({ "snapshot-index": position.index, "compact-index": floor }, "saved snapshot");
-  }
-
-  /**
-   * The index after which the log must be kept, because a snapshot's receiver needs the following
-   * entries.
-   */
-  #neededFrom(): LogIndex {
-    const keep = this.#keep !== undefined && this.#keep.untilMs > this.#options.ports.clock.monotonicMs() ? this.#keep.index : undefined;
-    return Math.min(...[keep, this.#prepared?.metadata.index, this.#preparingIndex].map((index) => index ?? Number.POSITIVE_INFINITY));
   }
 
   // -- sending --
@@ -268,12 +260,13 @@ export class Snapshots {
     }
     prepared.users++;
     prepared.idle?.cancel();
-    const { logger, clock } = this.#options.ports;
+    const { logger } = this.#options.ports;
     const { index } = prepared.metadata;
     logger.info({ to: hexId(to), "snapshot-index": index, bytes: prepared.source.info.sizeBytes }, "sending database snapshot");
-    const done = (): void => {
+    const endTransfer = this.#retention.hold(to, index);
+    const done = (outcome: "received" | "failed"): void => {
       prepared.users--;
-      this.#keep = { index, untilMs: clock.monotonicMs() + KEEP_LOG_MS };
+      endTransfer(outcome);
       if (prepared.users > 0) return;
       if (prepared !== this.#prepared || this.#closed) this.#background(this.#dispose(prepared));
       else this.#armIdle(prepared);
@@ -283,11 +276,11 @@ export class Snapshots {
         () => {
           logger.info({ to: hexId(to), "snapshot-index": index }, "sent database snapshot");
           this.#backoff.arrived(to);
-          done();
+          done("received");
           driver.reportSnapshot(to, "received");
         },
         (error: unknown) => {
-          done();
+          done("failed");
           const retryMs = this.#backoff.refused(to, () => driver.reportSnapshot(to, "failed"));
           logger.warn({ to: hexId(to), error: String(error), "retry-after": `${retryMs}ms` }, "failed to send database snapshot");
         },
@@ -485,6 +478,7 @@ export class Snapshots {
     await Promise.allSettled([...this.#tasks]);
     await Promise.allSettled([this.#checkpointing, this.#preparing]);
     this.#backoff.close();
+    await this.#retention.close();
     if (this.#prepared !== undefined) await this.#dispose(this.#prepared);
     await this.#incoming?.received.discard();
     // Decided already: on a disk the next start finishes it.
