@@ -6,11 +6,12 @@ import { tlsReason } from "../base/net/tls-reasons.ts";
 import { lateBuiltin } from "../base/system/builtin.ts";
 import { connectToPeer, type TlsIdentity } from "../tls/index.ts";
 import { PeerRefusedError } from "./errors.ts";
-import { parsePeerUrl, remoteTlsError, requestPlace, senderOf } from "./handshake.ts";
+import { offers, parsePeerUrl, remoteTlsError, requestPlace, senderOf } from "./handshake.ts";
 
 export interface DialOptions {
   readonly url: string;
   readonly path: string;
+  /** The acceptable protocols, as in the Upgrade header. */
   readonly protocol: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
@@ -23,6 +24,8 @@ export interface DialOptions {
 
 export interface DialledConnection {
   readonly socket: Socket;
+  /** The protocol that the peer chose. */
+  readonly protocol: string;
   /** Bytes that came together with the 101. */
   readonly head: Uint8Array;
   /** Of the process that answered; undefined for earlier releases. */
@@ -71,12 +74,13 @@ export function dial(options: DialOptions): Promise<DialledConnection> {
     // Stays attached after settling: a late error of a destroyed request must find a listener.
     request.on("error", (error) => fail(endpoint.secure ? new Error(tlsReason(error), { cause: error }) : error));
     request.on("upgrade", (response, socket: Socket, head: Buffer) => {
-      if (settled || response.headers.upgrade?.toLowerCase() !== options.protocol) {
+      const protocol = response.headers.upgrade?.toLowerCase() ?? "";
+      if (settled || !offers(options.protocol, protocol)) {
         socket.destroy();
         fail(new Error("upgraded to another protocol"));
         return;
       }
-      settle(() => resolve({ socket, head, instance: senderOf(response.headers).instance }));
+      settle(() => resolve({ socket, protocol, head, instance: senderOf(response.headers).instance }));
     });
     request.on("response", (response) => {
       const pieces: Buffer[] = [];

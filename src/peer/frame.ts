@@ -47,10 +47,14 @@ export const FrameKind = {
   snapshotFrom: 17,
   /** Sender to receiver: bytes of the snapshot. */
   snapshotChunk: 18,
-  /** Sender to receiver: the SHA-256 of all chunks of this connection. */
+  /** Sender to receiver: the SHA-256 of this connection's bytes, or after an estimate the size. */
   snapshotEnd: 19,
   /** Receiver to sender: stored and handed to raft. */
   snapshotDone: 20,
+  /** Like `snapshotOffer`, with an estimated size. Since protocol version 2. */
+  snapshotEstimatedOffer: 21,
+  /** Sender to receiver: 4 bytes of length, then so many bytes compressed. Since version 2. */
+  snapshotCompressedChunk: 22,
 } as const;
 
 /** Largest body that a connection takes unless configured otherwise. */

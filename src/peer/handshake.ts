@@ -11,7 +11,9 @@ import { type ClusterId, hexId, type MemberId } from "../base/ids.ts";
  * frames.
  */
 export const RAFT_PROTOCOL = "holdfast-raft/1";
-export const SNAPSHOT_PROTOCOL = "holdfast-snapshot/1";
+export const SNAPSHOT_PROTOCOL = "holdfast-snapshot/2";
+/** Has neither estimated sizes nor compression. Releases up to 0.3.0 know only this one. */
+export const SNAPSHOT_PROTOCOL_1 = "holdfast-snapshot/1";
 export const RAFT_PATH = "/raft/stream";
 export const SNAPSHOT_PATH = "/raft/snapshot";
 
@@ -96,8 +98,14 @@ function refusal(status: number, text: string): HandshakeOutcome {
   return { ok: false, status, text };
 }
 
+/** The protocol in which to accept an upgrade on that path. Undefined for other paths. */
+export function protocolFor(path: string | undefined, headers: IncomingHttpHeaders): string | undefined {
+  if (path === SNAPSHOT_PATH) return offers(headers.upgrade, SNAPSHOT_PROTOCOL) ? SNAPSHOT_PROTOCOL : SNAPSHOT_PROTOCOL_1;
+  return path === RAFT_PATH ? RAFT_PROTOCOL : undefined;
+}
+
 /** The Upgrade header may offer several protocols, best first. */
-function offers(header: string | undefined, protocol: string): boolean {
+export function offers(header: string | undefined, protocol: string): boolean {
   return header?.split(",").some((name) => name.trim().toLowerCase() === protocol) === true;
 }
 

@@ -40,10 +40,8 @@ import {
   parseMemberId,
   parsePeerUrl,
   parsePeerUrls,
+  protocolFor,
   RAFT_PATH,
-  RAFT_PROTOCOL,
-  SNAPSHOT_PATH,
-  SNAPSHOT_PROTOCOL,
   senderOf,
 } from "./handshake.ts";
 import { InboundStream } from "./inbound-stream.ts";
@@ -477,7 +475,7 @@ class HttpTransport implements HttpPeerTransport {
       return;
     }
     const path = (request.url ?? "").split("?", 1)[0];
-    const protocol = path === RAFT_PATH ? RAFT_PROTOCOL : path === SNAPSHOT_PATH ? SNAPSHOT_PROTOCOL : undefined;
+    const protocol = protocolFor(path, request.headers);
     if (protocol === undefined || request.method !== "GET") {
       // An Upgrade header alone (h2c of some clients) does not change what the plain endpoints
       // answer.

@@ -512,9 +512,10 @@ export class MemoryTransport implements PeerTransport {
         const offer = etcd
           ? { info: infoFromEtcd(message.snapshot.metadata), message }
           : decodeSnapshotOffer(encodeSnapshotOffer(source.info, message));
-        const held = etcd ? 0 : await receiver.snapshotBytesHeld(offer.info);
+        const info = source.info.isEstimate ? { ...offer.info, isEstimate: true as const } : offer.info;
+        const held = etcd ? 0 : await receiver.snapshotBytesHeld(info);
         const chunks = unlessSilent(peer.#clock, this.#chunks(to, source, held, ended, stream), stream);
-        await receiver.onSnapshot(offer.message, chunks, offer.info, this.#stampFor(to));
+        await receiver.onSnapshot(offer.message, chunks, info, this.#stampFor(to));
       } catch (error) {
         if (stream.broken) throw new StreamBroken();
         const fields = errorFields(error);

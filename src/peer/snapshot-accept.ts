@@ -1,17 +1,21 @@
 import { createHash } from "node:crypto";
-import { equalBytes } from "../base/bytes/bytes.ts";
+import { EMPTY_BYTES, equalBytes } from "../base/bytes/bytes.ts";
 import type { Timer } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
 import { PeerFrameError, PeerUnavailableError } from "./errors.ts";
-import { FRAME_HEADER_BYTES, FrameKind, numberFrame, sealFrame, smallFrame } from "./frame.ts";
+import { FRAME_HEADER_BYTES, FrameKind, numberContent, numberFrame, sealFrame, smallFrame } from "./frame.ts";
 import type { FramedSocket } from "./framed-socket.ts";
 import { decodeSnapshotOffer, encodeError } from "./message-codec.ts";
+import { bytesOf, type Chunk, compressedChunk, plainChunk } from "./snapshot-chunks.ts";
 import { keepAlive } from "./snapshot-send.ts";
 import type { PeerHandlers, SnapshotInfo } from "./transport.ts";
 import type { TransportContext } from "./transport-context.ts";
 
-/** Received bytes that the handler has not taken yet; above, the socket is paused. */
+/**
+ * Received bytes that the handler has not taken yet; above, the socket is paused. Chunks stay
+ * compressed until the handler takes them, so this bounds the memory.
+ */
 const BACKLOG_BYTES_MAX = 2 * 1024 * 1024;
 /** Within this time any speed is accepted. */
 const SLOW_START_MS = 60_000;
@@ -37,8 +41,9 @@ export class SnapshotAcceptor {
   #position = 0;
   #receivedBytes = 0;
   #startedMs = 0;
-  readonly #hash = createHash("sha256");
-  #backlog: Uint8Array[] = [];
+  /** The digest in the end frame. Undefined after an estimated offer. */
+  #digest: Uint8Array | undefined;
+  #backlog: Chunk[] = [];
   #backlogBytes = 0;
   #paused = false;
   #complete = false;
@@ -81,17 +86,17 @@ export class SnapshotAcceptor {
       case FrameKind.alive:
         return;
       case FrameKind.snapshotOffer:
-        this.#offer(content);
+      case FrameKind.snapshotEstimatedOffer:
+        this.#offer(content, kind === FrameKind.snapshotEstimatedOffer);
         return;
       case FrameKind.snapshotChunk:
-        this.#chunk(content);
+        this.#chunk(plainChunk(content));
+        return;
+      case FrameKind.snapshotCompressedChunk:
+        this.#chunk(compressedChunk(content));
         return;
       case FrameKind.snapshotEnd:
-        if (this.#info === undefined || !this.#accepting || this.#complete || this.#position !== this.#info.sizeBytes)
-          throw new PeerFrameError("snapshot cut short");
-        if (!equalBytes(content, this.#hash.digest())) throw new PeerFrameError("snapshot digest mismatch");
-        this.#complete = true;
-        this.#wake();
+        this.#end(content);
         return;
       default:
         throw new PeerFrameError(`unexpected kind ${kind}`);
@@ -110,9 +115,10 @@ export class SnapshotAcceptor {
     this.#connection.destroy(reason);
   }
 
-  #offer(content: Uint8Array): void {
+  #offer(content: Uint8Array, isEstimate: boolean): void {
     if (this.#info !== undefined) throw new PeerFrameError("second snapshot offer");
-    const { info, message } = decodeSnapshotOffer(content);
+    const { info: offered, message } = decodeSnapshotOffer(content);
+    const info: SnapshotInfo = isEstimate ? { ...offered, isEstimate } : offered;
     if (message.from !== this.from || message.to !== this.#context.identity.memberId)
       throw new PeerFrameError("snapshot of another sender or for another member");
     this.#info = info;
@@ -125,7 +131,7 @@ export class SnapshotAcceptor {
         if (info.sizeBytes > limits.snapshotBytesMax) throw new SnapshotTooLargeError(info.sizeBytes, limits.snapshotBytesMax);
         await this.#ready();
         const held = await this.#handlers.snapshotBytesHeld(info);
-        if (!Number.isSafeInteger(held) || held < 0 || held > info.sizeBytes) throw new RangeError("bytes held out of range");
+        if (!Number.isSafeInteger(held) || held < 0 || held > this.#bytesMax(info)) throw new RangeError("bytes held out of range");
         if (this.#failed !== undefined) throw this.#failed;
         this.#position = held;
         this.#startedMs = clock.monotonicMs();
@@ -133,7 +139,7 @@ export class SnapshotAcceptor {
         this.#connection.write(numberFrame(FrameKind.snapshotFrom, held));
         await this.#handlers.onSnapshot(message, this.#chunks(), info, this.#stamp);
         this.#connection.write(smallFrame(FrameKind.snapshotDone, new Uint8Array(0)));
-        observer.snapshotReceive?.(this.from, { type: "succeeded", ms: clock.monotonicMs() - startedMs, bytes: info.sizeBytes });
+        observer.snapshotReceive?.(this.from, { type: "succeeded", ms: clock.monotonicMs() - startedMs, bytes: this.#position });
       } catch (error) {
         observer.snapshotReceive?.(this.from, { type: "failed", ms: clock.monotonicMs() - startedMs });
         this.#context.logger.warn({ error: String(error), "snapshot-id": info.id }, "receiving a snapshot failed");
@@ -146,15 +152,27 @@ export class SnapshotAcceptor {
     this.finished = run();
   }
 
-  #chunk(content: Uint8Array): void {
+  #bytesMax(info: SnapshotInfo): number {
+    return info.isEstimate ? this.#context.limits.snapshotBytesMax : info.sizeBytes;
+  }
+
+  #end(content: Uint8Array): void {
+    const info = this.#info;
+    const sizeBytes = info?.isEstimate ? numberContent(content, { counter: true }) : info?.sizeBytes;
+    if (!this.#accepting || this.#complete || this.#position !== sizeBytes) throw new PeerFrameError("snapshot cut short");
+    if (!info?.isEstimate) this.#digest = content;
+    this.#complete = true;
+    this.#wake();
+  }
+
+  #chunk(chunk: Chunk): void {
     const info = this.#info;
     if (info === undefined || !this.#accepting || this.#complete) throw new PeerFrameError("chunk out of place");
-    this.#position += content.byteLength;
-    this.#receivedBytes += content.byteLength;
-    if (this.#position > info.sizeBytes) throw new PeerFrameError("snapshot longer than announced");
-    this.#hash.update(content);
-    this.#backlog.push(content);
-    this.#backlogBytes += content.byteLength;
+    this.#position += chunk.plainBytes;
+    this.#receivedBytes += chunk.plainBytes;
+    if (this.#position > this.#bytesMax(info)) throw new PeerFrameError("snapshot longer than announced or allowed");
+    this.#backlog.push(chunk);
+    this.#backlogBytes += chunk.content.length;
     if (this.#backlogBytes > BACKLOG_BYTES_MAX && !this.#paused) {
       this.#paused = true;
       this.#connection.pause();
@@ -172,18 +190,25 @@ export class SnapshotAcceptor {
   }
 
   async *#chunks(): AsyncGenerator<Uint8Array, void, undefined> {
+    const hash = this.#info?.isEstimate ? undefined : createHash("sha256");
     for (;;) {
       const next = this.#backlog.shift();
       if (next !== undefined) {
-        this.#backlogBytes -= next.byteLength;
+        this.#backlogBytes -= next.content.length;
         if (this.#paused && this.#backlogBytes * 2 <= BACKLOG_BYTES_MAX) {
           this.#paused = false;
           this.#connection.resume();
         }
-        yield next;
+        const bytes = await bytesOf(next);
+        hash?.update(bytes);
+        yield bytes;
         continue;
       }
-      if (this.#complete) return;
+      if (this.#complete) {
+        if (hash !== undefined && !equalBytes(this.#digest ?? EMPTY_BYTES, hash.digest()))
+          throw new PeerFrameError("snapshot digest mismatch");
+        return;
+      }
       if (this.#failed !== undefined) throw this.#failed;
       await new Promise<void>((resolve) => {
         this.#wake = resolve;

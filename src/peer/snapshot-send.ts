@@ -5,13 +5,17 @@
  *     offer (id, size, raft message)  --->
  *                                     <---  from (bytes it already holds)
  *     chunk, chunk, ...               --->
- *     end (SHA-256 of these chunks)   --->
+ *     end (SHA-256 of these bytes)    --->
  *                                     <---  done (stored and handed to raft), or failure
  *
  * Both sides send keep-alives meanwhile. A broken connection is redialled and resumes at the
  * receiver's offset. A failure reported by the receiver is final.
+ *
+ * In protocol version 2, chunks may be compressed and the offered size may be an estimate. The end
+ * frame then has the real size instead of a digest, because the snapshot's own trailer has one.
  */
 import { createHash } from "node:crypto";
+import { assert } from "../base/assert.ts";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import { pauseUnlessAborted } from "../base/async/waiting.ts";
 import type { MemberId } from "../base/ids.ts";
@@ -20,12 +24,13 @@ import { type DialledConnection, dial } from "./dial.ts";
 import { PeerFrameError, PeerUnavailableError } from "./errors.ts";
 import { FRAME_HEADER_BYTES, FrameKind, frameHeader, numberContent, numberFrame, sealFrame, smallFrame } from "./frame.ts";
 import { FramedSocket } from "./framed-socket.ts";
-import { dialHeaders, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, senderHeaders } from "./handshake.ts";
+import { dialHeaders, SNAPSHOT_PATH, SNAPSHOT_PROTOCOL, SNAPSHOT_PROTOCOL_1, senderHeaders } from "./handshake.ts";
 import { decodeError, encodeSnapshotOffer } from "./message-codec.ts";
+import { chunksOf } from "./snapshot-chunks.ts";
 import type { SnapshotSource } from "./transport.ts";
 import { SOCKET_BUFFER_BYTES_MAX, type TransportContext } from "./transport-context.ts";
 
-const CHUNK_BYTES_MAX = 256 * 1024;
+const PROTOCOLS = `${SNAPSHOT_PROTOCOL}, ${SNAPSHOT_PROTOCOL_1}`;
 
 export interface SnapshotSendTarget {
   readonly peer: MemberId;
@@ -36,6 +41,8 @@ export interface SnapshotSendTarget {
 /** How one connection ended. */
 type Outcome =
   | { readonly type: "done" }
+  /** The receiver is an earlier release, and the source has only an estimated size. */
+  | { readonly type: "needs-size" }
   /** Another attempt would end the same way. */
   | { readonly type: "final"; readonly error: unknown }
   | { readonly type: "broken"; readonly error: unknown };
@@ -49,10 +56,11 @@ export async function sendSnapshot(
   context: TransportContext,
   target: SnapshotSendTarget,
   message: SnapshotRequest,
-  source: SnapshotSource,
+  given: SnapshotSource,
   signal: AbortSignal,
 ): Promise<void> {
   const { limits, random, logger } = context;
+  let source = given;
   let failures = 0;
   let furthestBytes = 0;
   let backoffMs = limits.reconnectMinMs;
@@ -65,6 +73,11 @@ export async function sendSnapshot(
     const outcome = await connection.run(url);
     if (outcome.type === "done") return;
     signal.throwIfAborted();
+    if (outcome.type === "needs-size") {
+      assert(source === given && given.measured !== undefined, "a snapshot with an estimated size cannot be measured");
+      source = await given.measured(signal);
+      continue;
+    }
     if (outcome.type === "final") throw outcome.error;
     logger.warn(
       { error: String(outcome.error), "held-bytes": connection.heldBytes, "size-bytes": source.info.sizeBytes },
@@ -112,9 +125,9 @@ class SnapshotSendConnection {
       dialled = await dial({
         url,
         path: SNAPSHOT_PATH,
-        protocol: SNAPSHOT_PROTOCOL,
+        protocol: PROTOCOLS,
         headers: {
-          ...dialHeaders(identity, this.#peer, advertisedPeerUrls, SNAPSHOT_PROTOCOL),
+          ...dialHeaders(identity, this.#peer, advertisedPeerUrls, PROTOCOLS),
           ...senderHeaders(this.#context.instance, this.#context.stampFor(this.#peer)),
         },
         timeoutMs: limits.dialTimeoutMs,
@@ -140,7 +153,10 @@ class SnapshotSendConnection {
     if (this.#signal.aborted) onAbort();
     const stopTicking = keepAlive(this.#context, socket);
     try {
-      return await this.#talk(socket);
+      const isVersion1 = dialled.protocol === SNAPSHOT_PROTOCOL_1;
+      // The receiver would not wait for the offer while the source is measured.
+      if (isVersion1 && this.#source.info.isEstimate) return { type: "needs-size" };
+      return await this.#talk(socket, { mayCompress: !isVersion1 });
     } finally {
       stopTicking();
       removeAbortListener(this.#signal, onAbort);
@@ -148,32 +164,35 @@ class SnapshotSendConnection {
     }
   }
 
-  async #talk(socket: FramedSocket): Promise<Outcome> {
+  async #talk(socket: FramedSocket, { mayCompress }: { mayCompress: boolean }): Promise<Outcome> {
     const { info } = this.#source;
-    socket.write(sealFrame(encodeSnapshotOffer(info, this.#message, FRAME_HEADER_BYTES), FrameKind.snapshotOffer));
+    const offerKind = info.isEstimate ? FrameKind.snapshotEstimatedOffer : FrameKind.snapshotOffer;
+    socket.write(sealFrame(encodeSnapshotOffer(info, this.#message, FRAME_HEADER_BYTES), offerKind));
     while (this.#outcome === undefined && this.#from === undefined) await this.#changed();
     if (this.#outcome !== undefined) return this.#outcome;
-    const from = this.#from ?? 0;
-    const hash = createHash("sha256");
-    let sentBytes = from;
-    try {
-      for await (const piece of this.#source.read(from)) {
-        sentBytes += piece.byteLength;
-        if (sentBytes > info.sizeBytes) throw new Error("the snapshot source is longer than it said");
-        for (let at = 0; at < piece.byteLength; at += CHUNK_BYTES_MAX) {
-          const chunk = piece.subarray(at, at + CHUNK_BYTES_MAX);
-          hash.update(chunk);
-          socket.writePair(frameHeader(FrameKind.snapshotChunk, chunk), chunk, this.#changedNow);
-          this.#context.observer.sent?.(this.#peer, FRAME_HEADER_BYTES + chunk.byteLength, 0);
-          while (this.#outcome === undefined && socket.bufferedBytes > SOCKET_BUFFER_BYTES_MAX) await this.#changed();
-          if (this.#outcome !== undefined) return this.#outcome;
-        }
+    const hash = info.isEstimate ? undefined : createHash("sha256");
+    const source = this.#source;
+    let sentBytes = this.#from ?? 0;
+    async function* pieces(): AsyncGenerator<Uint8Array, void, undefined> {
+      for await (const piece of source.read(sentBytes)) {
+        sentBytes += piece.length;
+        if (!info.isEstimate && sentBytes > info.sizeBytes) throw new Error("the snapshot source is longer than it said");
+        hash?.update(piece);
+        yield piece;
       }
-      if (sentBytes !== info.sizeBytes) throw new Error("the snapshot source is shorter than it said");
+      if (!info.isEstimate && sentBytes !== info.sizeBytes) throw new Error("the snapshot source is shorter than it said");
+    }
+    try {
+      for await (const { kind, content } of chunksOf(pieces(), mayCompress)) {
+        socket.writePair(frameHeader(kind, content), content, this.#changedNow);
+        this.#context.observer.sent?.(this.#peer, FRAME_HEADER_BYTES + content.length, 0);
+        while (this.#outcome === undefined && socket.bufferedBytes > SOCKET_BUFFER_BYTES_MAX) await this.#changed();
+        if (this.#outcome !== undefined) return this.#outcome;
+      }
     } catch (error) {
       return { type: "final", error };
     }
-    socket.write(smallFrame(FrameKind.snapshotEnd, hash.digest()));
+    socket.write(hash === undefined ? numberFrame(FrameKind.snapshotEnd, sentBytes) : smallFrame(FrameKind.snapshotEnd, hash.digest()));
     while (this.#outcome === undefined) await this.#changed();
     return this.#outcome;
   }
@@ -193,7 +212,8 @@ class SnapshotSendConnection {
         return;
       case FrameKind.snapshotFrom: {
         const from = numberContent(content, { counter: true });
-        if (this.#from !== undefined || from > this.#source.info.sizeBytes) throw new PeerFrameError("snapshot offset out of range");
+        const { isEstimate, sizeBytes } = this.#source.info;
+        if (this.#from !== undefined || (!isEstimate && from > sizeBytes)) throw new PeerFrameError("snapshot offset out of range");
         this.#from = from;
         this.heldBytes = from;
         this.#wake();

@@ -112,7 +112,7 @@ export interface PeerHandlers {
    * them, and resolve once raft has the message. `snapshotBytesHeld` is called first, to resume.
    */
   onSnapshot(message: SnapshotRequest, chunks: AsyncIterable<Uint8Array>, info: SnapshotInfo, stamp?: string): Promise<void>;
-  /** Bytes of that snapshot (by its digest id) already stored here; 0 for none. */
+  /** Bytes of that snapshot (by its id) already stored here; 0 for none. */
   snapshotBytesHeld(info: SnapshotInfo): Promise<number>;
   /**
    * An EtcdError thrown or rejected here reaches the caller with the same reason, code and message.
@@ -161,6 +161,8 @@ export interface SnapshotInfo {
   readonly id: string;
   /** 0 for a snapshot from an etcd member, which does not announce the size. */
   readonly sizeBytes: number;
+  /** The real size may be smaller or larger than `sizeBytes`, and `id` contains no digest. */
+  readonly isEstimate?: true | undefined;
   /**
    * "bolt" means etcd's database file as of the message's index, without a trailing digest. Absent
    * means holdfast's own format.
@@ -174,5 +176,10 @@ export interface SnapshotSource {
   readonly oldStore?: Uint8Array | undefined;
   /** Bytes from `offset` on, in chunks whose memory is not used again. */
   read(offset: number): AsyncIterable<Uint8Array>;
+  /**
+   * Required with `info.isEstimate`: the same bytes with their exact size and digest, which earlier
+   * releases need in advance. It costs a pass over the store.
+   */
+  measured?(signal: AbortSignal): Promise<SnapshotSource>;
   close(): Promise<void>;
 }

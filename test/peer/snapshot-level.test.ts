@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { createHash } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { cp, mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ import type { SnapshotRequest } from "../../src/raft/index.ts";
 import { finishSwap, IncomingStore, type ReceivedState, removeSpools, StateReceiver } from "../../src/server/snapshots/index.ts";
 import { amount, IS_FULL } from "../support/amounts.ts";
 import { programOf } from "../support/built.ts";
-import { sourceOf } from "../support/copied-rows.ts";
+import { estimatedSourceOf, sourceOf } from "../support/copied-rows.ts";
 import { TcpProxy } from "../support/tcp-proxy.ts";
 import { CLUSTER, memberId, snapshotMessage, startMember, type TestMember } from "./support.ts";
 import { fill, wordOf } from "./swap-fixture.ts";
@@ -67,7 +67,9 @@ async function write(backend: Backend, rows: number, seed: number): Promise<void
     for (let i = 0; i < 1000 && done < rows; i++, done++) {
       const key = Buffer.alloc(17, RowSpace.revision);
       key.writeBigUInt64BE(random.bits64(), 1);
-      batch.put(random.chance({ of: 1, outOf: 20 }) ? linkKey(random.below(1000), done) : key, Buffer.alloc(random.below(600), done));
+      // Hexadecimal text is compressed to about a half.
+      const value = Buffer.from(randomBytes(random.below(600)).toString("hex"));
+      batch.put(random.chance({ of: 1, outOf: 20 }) ? linkKey(random.below(1000), done) : key, value);
     }
     await backend.write(batch);
   }
@@ -93,7 +95,7 @@ describe("a state on its way from store to store", () => {
     a.transport.setPeers([{ id: b.id, urls: [between.url] }]);
 
     const message: SnapshotRequest = snapshotMessage(a.id, b.id, 77);
-    const source = await sourceOf(from, { clusterId: CLUSTER, ...message.snapshot.metadata });
+    const source = estimatedSourceOf(from, { clusterId: CLUSTER, ...message.snapshot.metadata });
     const expected = await hashOf(from);
 
     const receiver = receiverIn(join(directory, "in"));

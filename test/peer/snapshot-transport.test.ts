@@ -1,10 +1,12 @@
+import { createHash, randomBytes } from "node:crypto";
 import * as http from "node:http";
 import type * as net from "node:net";
+import { brotliCompressSync } from "node:zlib";
 import { afterEach, describe, expect, test } from "vitest";
 import { EtcdError, GrpcCode } from "../../src/base/errors.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { FrameDecoder, FrameKind, numberContent, smallFrame } from "../../src/peer/frame.ts";
-import type { PeerHandlers, SnapshotInfo } from "../../src/peer/index.ts";
+import type { PeerHandlers, SnapshotInfo, SnapshotSource } from "../../src/peer/index.ts";
 import { decodeError, encodeSnapshotOffer } from "../../src/peer/message-codec.ts";
 import { amount } from "../support/amounts.ts";
 import { TestAuthority } from "../support/certificates.ts";
@@ -45,7 +47,7 @@ function store(): Partial<PeerHandlers> & { bytes: Buffer; attempts: number[]; d
     },
     async onSnapshot(_message: unknown, chunks: AsyncIterable<Uint8Array>, info: SnapshotInfo): Promise<void> {
       for await (const chunk of chunks) state.bytes = Buffer.concat([state.bytes, chunk]);
-      expect(state.bytes.byteLength).toBe(info.sizeBytes);
+      if (!info.isEstimate) expect(state.bytes.byteLength).toBe(info.sizeBytes);
       state.done++;
     },
   };
@@ -233,6 +235,7 @@ describe("snapshots between members", () => {
     const [a, b] = [await member(1, { limits }), await member(2, { limits })];
     a.transport.setPeers([{ id: b.id, urls: [b.url()] }]);
     const size = 60_000_000;
+    const incompressible = randomBytes(500_000);
     let produced = 0;
     let consumed = 0;
     let aheadMax = 0;
@@ -241,7 +244,7 @@ describe("snapshots between members", () => {
       async *read() {
         for (; produced < size; produced += 500_000) {
           aheadMax = Math.max(aheadMax, produced - consumed);
-          yield new Uint8Array(500_000);
+          yield incompressible;
         }
       },
       close: async () => undefined,
@@ -358,6 +361,61 @@ describe("snapshots between members", () => {
   });
 });
 
+describe("snapshots with an estimated size", () => {
+  const text = Buffer.from(Array.from({ length: 40_000 }, (_, i) => `/registry/pods/default/pod-${i}`).join());
+  const noise = randomBytes(300_000);
+  const whole = Buffer.concat([text, noise, text]);
+
+  /** Sends `whole` through a proxy that may change what the sender writes. */
+  async function transfer(alter: (bytes: Buffer, passedBytes: number) => Buffer | undefined) {
+    const [a, b] = [await member(1), await member(2)];
+    const between = await proxyTo(b);
+    a.transport.setPeers([{ id: b.id, urls: [between.url] }]);
+    const kept = store();
+    b.handlers = kept;
+    const counts = { passedBytes: 0, measured: 0 };
+    between.onClientBytes = (bytes) => {
+      counts.passedBytes += bytes.length;
+      return alter(bytes, counts.passedBytes);
+    };
+    const source: SnapshotSource = {
+      info: { id: "estimated", sizeBytes: 1000, isEstimate: true },
+      async *read(offset) {
+        for (let at = offset; at < whole.length; at += 50_000) yield whole.subarray(at, at + 50_000);
+      },
+      measured: async () => {
+        counts.measured += 1;
+        return { ...source, info: { id: "exact", sizeBytes: whole.length } };
+      },
+      close: async () => undefined,
+    };
+    await a.transport.sendSnapshot(snapshotMessage(a.id, b.id), source, never);
+    expect(kept.bytes.equals(whole)).toBe(true);
+    return { ...counts, attempts: kept.attempts };
+  }
+
+  test("are compressed where that helps, are not measured, and resume", async () => {
+    let isCut = false;
+    const { passedBytes, measured, attempts } = await transfer((bytes, passed) => {
+      if (isCut || passed < 200_000) return bytes;
+      isCut = true;
+      return undefined;
+    });
+    expect(measured).toBe(0);
+    expect(passedBytes).toBeLessThan(noise.length + text.length / 2);
+    expect(attempts).toHaveLength(2);
+    expect(attempts[1]).toBeGreaterThan(1000);
+  });
+
+  test("are measured and sent uncompressed to a receiver that chooses protocol version 1", async () => {
+    const { passedBytes, measured } = await transfer((bytes) =>
+      Buffer.from(bytes.toString("latin1").replace("holdfast-snapshot/2, ", ""), "latin1"),
+    );
+    expect(measured).toBe(1);
+    expect(passedBytes).toBeGreaterThan(whole.length);
+  });
+});
+
 describe("hostile snapshot senders", () => {
   async function connect(url: string): Promise<{ socket: net.Socket; frames: { kind: number; content: Buffer }[]; closed: Promise<void> }> {
     const socket = await new Promise<net.Socket>((resolve, reject) => {
@@ -442,6 +500,26 @@ describe("hostile snapshot senders", () => {
       await eventually("handler ended", () => outcomes.length === 1);
       expect(outcomes).toEqual(["failed"]);
     }
+  });
+
+  test.each([
+    ["expands beyond its declared length", 1000, brotliCompressSync(Buffer.alloc(500_000))],
+    ["expands to less", 1000, brotliCompressSync(Buffer.alloc(999))],
+    ["declares more than a chunk may have", 500_000, brotliCompressSync(Buffer.alloc(500_000))],
+    ["is no Brotli stream", 1000, Buffer.from("plain text")],
+  ])("a compressed chunk that %s is never handed over", async (_what, declaredBytes, compressed) => {
+    const b = await member(2);
+    const kept = store();
+    b.handlers = kept;
+    const { socket, frames, closed } = await connect(b.url());
+    socket.write(offer(1, 2, declaredBytes));
+    await eventually("told where to begin", () => frames.some(({ kind }) => kind === FrameKind.snapshotFrom));
+    const length = Buffer.alloc(4);
+    length.writeUInt32BE(declaredBytes);
+    socket.write(smallFrame(FrameKind.snapshotCompressedChunk, Buffer.concat([length, compressed])));
+    socket.write(smallFrame(FrameKind.snapshotEnd, createHash("sha256").update(Buffer.alloc(declaredBytes)).digest()));
+    await closed;
+    expect([kept.bytes.length, kept.done]).toEqual([0, 0]);
   });
 
   test("one that never sends a chunk is told why it failed, or cut off", async () => {

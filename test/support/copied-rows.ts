@@ -4,6 +4,7 @@ import type { Clock } from "../../src/base/clock.ts";
 import type { ClusterId } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
+import type { SnapshotSource } from "../../src/peer/index.ts";
 import { type CopiedRows, IncomingStore, type SnapshotHeader, StateReceiver, StateSource } from "../../src/server/snapshots/index.ts";
 import { ModelDisk } from "./model-disk.ts";
 
@@ -22,13 +23,19 @@ export function copiedRows(backend: Backend): CopiedRows {
   };
 }
 
-export function sourceOf(
+/** With an estimated size, as members of this release get it. */
+export function estimatedSourceOf(
   backend: Backend,
   header: SnapshotHeader,
-  options: { clock?: Clock; defer?: (fn: () => void) => void; signal?: AbortSignal } = {},
-): Promise<StateSource> {
-  const { clock = systemClock(), defer = setImmediate, signal = new AbortController().signal } = options;
-  return StateSource.of(copiedRows(backend), header, { clock, defer, signal });
+  options: { clock?: Clock; defer?: (fn: () => void) => void } = {},
+): StateSource {
+  const { clock = systemClock(), defer = setImmediate } = options;
+  return new StateSource(copiedRows(backend), header, { clock, defer, estimatedBytes: 1000 });
+}
+
+/** With its exact size and digest, as earlier releases get it. */
+export function sourceOf(...given: Parameters<typeof estimatedSourceOf>): Promise<SnapshotSource> {
+  return estimatedSourceOf(...given).measured(new AbortController().signal);
 }
 
 /** Keeps what it gets in memory. */

@@ -7,8 +7,7 @@
  * key length, value length, key, value; again and again; keys ascend over the whole snapshot one
  * trailer block   number of rows, their bytes, SHA-256 of everything before this block
  *
- * The blocks' checksums find damage early and while the stream runs; the digest covers the whole
- * and is part of the snapshot's name, so two snapshots of one name are the same bytes.
+ * The blocks' checksums find damage early and while the stream runs; the digest covers the whole.
  */
 import { createHash, type Hash } from "node:crypto";
 import type { BackendRow } from "../../backend/backend.ts";
@@ -52,20 +51,35 @@ export function isSnapshotId(text: string): boolean {
   return ID_PATTERN.test(text);
 }
 
+/** What an encoder knows about the blocks that it has closed. */
+export interface EncoderState {
+  readonly hash: Hash;
+  readonly rows: number;
+  readonly rowBytes: number;
+}
+
 /**
- * Encodes a snapshot incrementally: `begin`, `row`..., `flush`, `finish`. Without a digest it
- * cannot `finish`, but it can resume at the first row of any block and produces the same blocks.
+ * Encodes a snapshot incrementally: `begin`, `row`..., `flush`, `finish`. Given the `state` of
+ * another encoder, it resumes with the first row of that encoder's open block.
  */
 export class SnapshotEncoder {
-  readonly #hash: Hash | undefined;
+  readonly #hash: Hash;
   #block: Uint8Array = allocateBytes(PREFIX_BYTES + 1 + BLOCK_TARGET_BYTES);
   #at = PREFIX_BYTES + 1;
-  #rows = 0;
-  #rowBytes = 0;
+  /** In closed blocks. */
+  #rows: number;
+  #rowBytes: number;
+  #openRows = 0;
   #lastKey: Uint8Array | undefined;
 
-  constructor({ digest = true }: { digest?: boolean } = {}) {
-    this.#hash = digest ? createHash("sha256") : undefined;
+  constructor(state?: EncoderState) {
+    this.#hash = state?.hash.copy() ?? createHash("sha256");
+    this.#rows = state?.rows ?? 0;
+    this.#rowBytes = state?.rowBytes ?? 0;
+  }
+
+  state(): EncoderState {
+    return { hash: this.#hash.copy(), rows: this.#rows, rowBytes: this.#rowBytes };
   }
 
   begin(header: SnapshotHeader): Uint8Array {
@@ -90,8 +104,7 @@ export class SnapshotEncoder {
     this.#block.set(key, this.#at + ROW_PREFIX_BYTES);
     this.#block.set(value, this.#at + ROW_PREFIX_BYTES + key.byteLength);
     this.#at += bytes;
-    this.#rows++;
-    this.#rowBytes += key.byteLength + value.byteLength;
+    this.#openRows++;
     return closed;
   }
 
@@ -99,6 +112,9 @@ export class SnapshotEncoder {
   flush(): Uint8Array | undefined {
     if (this.#at === PREFIX_BYTES + 1) return undefined;
     const closed = seal(this.#block.subarray(0, this.#at), BlockKind.rows);
+    this.#rows += this.#openRows;
+    this.#rowBytes += this.#at - (PREFIX_BYTES + 1) - this.#openRows * ROW_PREFIX_BYTES;
+    this.#openRows = 0;
     this.#block = allocateBytes(PREFIX_BYTES + 1 + BLOCK_TARGET_BYTES);
     this.#at = PREFIX_BYTES + 1;
     return this.#hashed(closed);
@@ -107,7 +123,6 @@ export class SnapshotEncoder {
   /** The trailer, after `flush`. Nothing may follow. */
   finish(): { bytes: Uint8Array; digest: Uint8Array; rows: number } {
     assert(this.#at === PREFIX_BYTES + 1, "rows are flushed before the end");
-    assert(this.#hash !== undefined, "a snapshot ends with its digest");
     const digest = this.#hash.digest();
     const content = allocateBytes(TRAILER_BYTES - 1);
     const view = new DataView(content.buffer, content.byteOffset, content.byteLength);
@@ -118,7 +133,7 @@ export class SnapshotEncoder {
   }
 
   #hashed(bytes: Uint8Array): Uint8Array {
-    this.#hash?.update(bytes);
+    this.#hash.update(bytes);
     return bytes;
   }
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { amount, inFull } from "../../../test/support/amounts.ts";
-import { copiedRows, memoryReceiver, sourceOf } from "../../../test/support/copied-rows.ts";
+import { copiedRows, estimatedSourceOf, memoryReceiver, sourceOf } from "../../../test/support/copied-rows.ts";
 import { ModelDisk } from "../../../test/support/model-disk.ts";
 import {
   type Backend,
@@ -180,20 +180,71 @@ inFull("in a large state not every block is remembered, and any part can be read
   }
 });
 
-test("preparing a state ends with its signal, and lets go of the store", async () => {
+test("measuring a state ends with its signal", async () => {
   const given = new AbortController();
-  const rows = copiedRows(await filled(12));
-  let closed = 0;
-  const preparing = StateSource.of({ ...rows, close: () => void closed++ }, header, {
-    clock: systemClock(),
+  const source = estimatedSourceOf(await filled(12), header, {
     defer: (fn) => {
       given.abort(new Error("no longer wanted"));
       setImmediate(fn);
     },
-    signal: given.signal,
   });
-  await expect(preparing).rejects.toThrow("no longer wanted");
-  expect(closed).toBe(1);
+  await expect(source.measured(given.signal)).rejects.toThrow("no longer wanted");
+  await source.close();
+});
+
+test("a state with an estimated size is read once, also if its transfer is interrupted again and again", async () => {
+  const backend = await filled(16);
+  const expected = (await rowsOf(backend)).filter(([key]) => !isLinkKey(key));
+  const { sizeBytes } = (await sourceOf(backend, header)).info;
+  const rows = copiedRows(backend);
+  let rowsRead = 0;
+  const slices: typeof rows.slices = async function* (options) {
+    for await (const slice of rows.slices(options)) {
+      rowsRead += slice.length;
+      yield slice;
+    }
+  };
+  const source = new StateSource({ ...rows, slices }, header, { clock: systemClock(), defer, estimatedBytes: 1000 });
+  const receiver = memoryReceiver(header.clusterId);
+  let held = 0;
+  for (const until of [3, Math.floor(sizeBytes / 2), sizeBytes - 100_000, sizeBytes - 1]) {
+    await expect(receiver.receive(source.info, stream(source, held, { until }), metadata)).rejects.toThrow("broken off");
+    held = receiver.bytesHeld(source.info);
+    expect(held).toBe(until);
+  }
+  const received = await receiver.receive(source.info, stream(source, held), metadata);
+  expect(received.sizeBytes).toBe(sizeBytes);
+  expect(hex(await rowsOf(received.store.backend))).toEqual(hex(expected));
+  expect(rowsRead).toBeLessThan(1.5 * expected.length);
+  await source.close();
+});
+
+test("a state with an estimated size is rejected if it ends early, is altered, or continues another one", async () => {
+  const source = estimatedSourceOf(await filled(17, 400), header);
+  const whole = await wholeOf(source, 0);
+  const receiver = memoryReceiver(header.clusterId);
+  const rejected = (bytes: AsyncIterable<Uint8Array>): Promise<void> =>
+    expect(receiver.receive(source.info, bytes, metadata)).rejects.toMatchObject({ reason: "snapshot-corrupt" });
+  async function* only(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+    yield bytes;
+  }
+  // All rows, without the trailer.
+  await rejected(only(whole.subarray(0, whole.length - 57)));
+  await rejected(stream(source, 0, { alter: whole.length >> 1 }));
+  // The same blocks but for the last row's value: only the digest can tell.
+  const backend = await filled(17, 400);
+  const batch = createBatch();
+  const [key, value] = (await rowsOf(backend)).findLast(([one, bytes]) => !isLinkKey(one) && bytes.length > 0) as BackendRow;
+  batch.put(
+    key,
+    value.map((byte) => byte ^ 1),
+  );
+  await backend.write(batch);
+  const other = estimatedSourceOf(backend, header);
+  const until = whole.length - 57;
+  await expect(receiver.receive(source.info, stream(source, 0, { until }), metadata)).rejects.toThrow("broken off");
+  await rejected(stream(other, until));
+  await Promise.all([source.close(), other.close()]);
 });
 
 test("BS7: a stream broken at any place is continued from there", async () => {

@@ -121,7 +121,7 @@ export class StateReceiver {
   }
 
   async #continue(info: SnapshotInfo, expected: SnapshotMetadata): Promise<Partial> {
-    if (!isSnapshotId(info.id)) throw new SnapshotCorruptError("it has no proper name");
+    if (!info.isEstimate && !isSnapshotId(info.id)) throw new SnapshotCorruptError("it has no proper name");
     if (this.#partial !== undefined && isSame(this.#partial.info, info)) return this.#partial;
     await this.#dropPartial();
     const store = await this.#options.openStore(expected.index, info.sizeBytes);
@@ -147,7 +147,7 @@ export class StateReceiver {
     const { info, reader, store, rows } = partial;
     for await (const chunk of chunks) {
       try {
-        if (reader.position + chunk.length > info.sizeBytes) throw new SnapshotCorruptError("longer than announced");
+        if (!info.isEstimate && reader.position + chunk.length > info.sizeBytes) throw new SnapshotCorruptError("longer than announced");
         for (let at = 0; at < chunk.length; at += PIECE_BYTES) {
           reader.push(chunk.subarray(at, at + PIECE_BYTES));
           for (const [key, value] of rows.splice(0)) await store.put(key, value);
@@ -162,14 +162,16 @@ export class StateReceiver {
 
   async #finish({ info, reader, store }: Partial, expected: SnapshotMetadata): Promise<ReceivedState> {
     try {
-      if (reader.position !== info.sizeBytes) throw new SnapshotCorruptError("shorter than announced");
+      if (!info.isEstimate && reader.position !== info.sizeBytes) throw new SnapshotCorruptError("shorter than announced");
+      // This demands the trailer, whose digest covers all bytes, also those of earlier connections.
       const { header, digest } = reader.end();
-      if (snapshotId(header.index, digest) !== info.id) throw new SnapshotCorruptError("another content than its name says");
+      if (!info.isEstimate && snapshotId(header.index, digest) !== info.id)
+        throw new SnapshotCorruptError("another content than its name says");
       // A resumed transfer may come with a different Raft message.
       this.#check(header, expected);
       await store.flush();
       this.#partial = undefined;
-      return this.#handedOver(store, info.sizeBytes);
+      return this.#handedOver(store, reader.position);
     } catch (error) {
       await this.#dropPartial();
       throw error;
@@ -222,7 +224,7 @@ export class StateReceiver {
 }
 
 function isSame(a: SnapshotInfo, b: SnapshotInfo): boolean {
-  return a.id === b.id && a.sizeBytes === b.sizeBytes;
+  return a.id === b.id && a.sizeBytes === b.sizeBytes && a.isEstimate === b.isEstimate;
 }
 
 function isSameConf(a: ConfState, b: ConfState): boolean {

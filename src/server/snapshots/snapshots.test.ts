@@ -168,16 +168,18 @@ test.each([
   ["member", RowSpace.member],
   ["revision", RowSpace.revision],
 ])("a leader that finds a damaged row (%s) in what another member needs ends, to be healed", async (_what, space) => {
-  const { snapshots, backend, outcomes, close } = await stage();
+  const { snapshots, backend, outcomes, sent, close } = await stage();
   const batch = createBatch();
   const key = new Uint8Array(18);
   key[0] = space;
   batch.put(key, new Uint8Array(20).fill(7));
   await backend.write(batch);
   for (let turns = 0; turns < 1000 && outcomes.length === 0; turns++) {
-    expect(snapshots.offer(5)).toBeUndefined();
+    const metadata = snapshots.offer(5);
+    if (metadata !== undefined) await sent(metadata);
     await turn();
   }
+  expect(outcomes).not.toContain("received");
   expect(outcomes[0]).toMatch(/damaged|checksum|row/);
   await close();
 });

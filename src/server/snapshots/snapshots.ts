@@ -87,7 +87,7 @@ export class Snapshots {
   readonly #abort = new AbortController();
   #prepared: Prepared | undefined;
   #preparing: Promise<void> | undefined;
-  /** The index of the snapshot that is being prepared. */
+  /** The lowest index that the snapshot being prepared can have. */
   #preparingIndex: LogIndex | undefined;
   readonly #backoff: SendBackoff;
   #checkpointing: Promise<void> | undefined;
@@ -216,6 +216,7 @@ export class Snapshots {
     // A snapshot prepared now would be older than `from`.
     if (this.#options.state().writer.written.index < from) return undefined;
     if (this.#preparing === undefined && !this.#closed && this.#installing === undefined) {
+      this.#preparingIndex = this.#options.state().writer.written.index;
       this.#preparing = this.#track(this.#prepare()).then(
         () => {
           this.#preparing = undefined;
@@ -226,21 +227,26 @@ export class Snapshots {
           this.#preparingIndex = undefined;
           if (this.#closed) return;
           this.#options.ports.logger.warn({ error: String(error) }, "failed to prepare a snapshot for a slow member");
-          // This member's own state is damaged; when it comes back it will be healed.
-          if (isDamage(error)) this.#options.onFatal(error);
+          this.#stopIfDamaged(error);
         },
       );
     }
     return undefined;
   }
 
+  /** If this member's own store is damaged, it stops and is healed when it comes back. */
+  #stopIfDamaged(error: unknown): void {
+    if (isDamage(error) && !this.#closed) this.#options.onFatal(error);
+  }
+
   async #prepare(): Promise<void> {
     const { clusterId, ports } = this.#options;
     const { clock, defer } = ports;
-    const copy = await StateCopy.take(this.#options.state());
+    const state = this.#options.state();
+    const copy = await StateCopy.take(state);
     const metadata: SnapshotMetadata = { index: copy.position.index, term: copy.position.term, confState: copy.confState };
-    this.#preparingIndex = metadata.index;
-    const source = await StateSource.of(copy, { clusterId, ...metadata }, { clock, defer, signal: this.#abort.signal });
+    const onError = (error: unknown): void => this.#stopIfDamaged(error);
+    const source = new StateSource(copy, { clusterId, ...metadata }, { clock, defer, estimatedBytes: state.store.bytesInUse, onError });
     const old = this.#prepared;
     this.#prepared = { metadata, source, copy, users: 0, idle: undefined };
     this.#armIdle(this.#prepared);
@@ -293,6 +299,8 @@ export class Snapshots {
     if (transport.kindOf?.(message.to) !== "etcd") return transport.sendSnapshot(message, source, this.#abort.signal);
     const { clusterVersion } = state();
     if (clusterVersion === undefined) throw new Error("the version of the cluster is not decided yet");
+    // This pass verifies every row, so that damage stops this member before it sends anything.
+    await source.measured(this.#abort.signal);
     const options = { defer: ports.defer, clusterVersion, onMoved: (bytes: number) => source.moved(bytes) };
     await transport.sendSnapshot(message, await EtcdSource.of(copy, options), this.#abort.signal);
   }

@@ -1,12 +1,19 @@
 /**
- * Generates a snapshot while it is sent. Its digest and size are announced in advance, so a first
- * pass computes them. That pass also records the first key of every n-th block, which lets a
- * transfer resume at any offset with the same bytes.
+ * Generates a snapshot while it is sent, in one pass over the store. Its size is only estimated in
+ * advance, and its digest comes last.
+ *
+ * Invariant: reading from any offset gives the same bytes as reading from the start. The copy always
+ * has the same rows, and a mark holds all the encoder's state at the start of a block. Marks are
+ * recorded while reading, so that an interrupted transfer resumes near its offset.
+ *
+ * Invariant: every row is verified before it is encoded. A damaged store never produces a trailer,
+ * so no receiver installs it.
  */
 import type { BackendRow } from "../../backend/backend.ts";
+import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { SnapshotInfo, SnapshotSource } from "../../peer/transport.ts";
-import { SnapshotEncoder, type SnapshotHeader, snapshotId } from "./format.ts";
+import { type EncoderState, SnapshotEncoder, type SnapshotHeader, snapshotId } from "./format.ts";
 import { SlowCopyWatchdog, type WatchedCopy } from "./slow-copy-watchdog.ts";
 
 /** What there is to send: a `StateCopy`. */
@@ -22,86 +29,63 @@ export interface StateSourceOptions {
   readonly clock: Clock;
   /** Calls `fn` in a later event-loop iteration. */
   readonly defer: (fn: () => void) => void;
-  readonly signal: AbortSignal;
+  /** The receiver checks its disk space with this. */
+  readonly estimatedBytes: number;
+  /** Called when reading the copy fails. The reader gets the error too. */
+  onError?(error: unknown): void;
 }
 
 /** Where a block begins, in the stream and in the state. */
 interface Mark {
   readonly offset: number;
   readonly key: Uint8Array;
+  readonly encoder: EncoderState;
 }
 
-/** The maximum number of marks. A large state has at least half as many. */
+/** Beyond this many marks, every other one is dropped. */
 const MARKS_MAX = 2048;
 
 export class StateSource implements SnapshotSource {
   readonly info: SnapshotInfo;
   readonly #copy: CopiedRows;
   readonly #header: SnapshotHeader;
-  readonly #marks: readonly Mark[];
-  readonly #trailer: Uint8Array;
-  readonly #defer: StateSourceOptions["defer"];
+  readonly #options: StateSourceOptions;
   readonly #watchdog: SlowCopyWatchdog;
+  /** Ascending. Concurrent readers share them. */
+  #marks: Mark[] = [];
+  #markDistanceBytes = 1;
+  /** Known once a reader has reached the end. */
+  #exact: SnapshotInfo | undefined;
 
-  /**
-   * Takes ownership of the copy. Closes it and rejects on a store error, an abort, or a corrupt
-   * row, so that corruption does not spread.
-   */
-  static async of(copy: CopiedRows, header: SnapshotHeader, options: StateSourceOptions): Promise<StateSource> {
+  /** Takes ownership of the copy. */
+  constructor(copy: CopiedRows, header: SnapshotHeader, options: StateSourceOptions) {
+    this.#copy = copy;
+    this.#header = header;
+    this.#options = options;
+    this.#watchdog = new SlowCopyWatchdog(options.clock, copy);
+    // Should two different snapshots ever share this id, the digest rejects a mix of them.
+    const id = `${header.index}-${Math.floor(options.clock.wallMs())}`;
+    this.info = { id, sizeBytes: options.estimatedBytes, isEstimate: true };
+  }
+
+  async *read(offset: number): AsyncGenerator<Uint8Array, void, undefined> {
     try {
-      const { defer, signal } = options;
-      const encoder = new SnapshotEncoder();
-      let sizeBytes = encoder.begin(header).length;
-      let marks: Mark[] = [];
-      let everyBlocks = 1;
-      let blocks = 0;
-      let isFirst = true;
-      for await (const rows of copy.slices({ verify: true })) {
-        for (const [key, value] of rows) {
-          const closed = encoder.row(key, value);
-          if (closed === undefined && !isFirst) continue;
-          isFirst = false;
-          sizeBytes += closed?.length ?? 0;
-          if (blocks % everyBlocks === 0) marks.push({ offset: sizeBytes, key: Uint8Array.from(key) });
-          blocks += 1;
-          if (marks.length <= MARKS_MAX) continue;
-          marks = marks.filter((_, i) => i % 2 === 0);
-          everyBlocks *= 2;
-        }
-        signal.throwIfAborted();
-        await new Promise<void>(defer);
+      for await (const { position, bytes } of this.#pieces(offset)) {
+        if (position + bytes.length <= offset) continue;
+        const piece = position < offset ? bytes.subarray(offset - position) : bytes;
+        yield piece;
+        this.#watchdog.moved(piece.length);
       }
-      sizeBytes += encoder.flush()?.length ?? 0;
-      const { bytes, digest } = encoder.finish();
-      const info = { id: snapshotId(header.index, digest), sizeBytes: sizeBytes + bytes.length };
-      return new StateSource(copy, options, { info, header, marks, trailer: bytes });
     } catch (error) {
-      copy.close();
+      this.#options.onError?.(error);
       throw error;
     }
   }
 
-  private constructor(
-    copy: CopiedRows,
-    { clock, defer }: StateSourceOptions,
-    known: { info: SnapshotInfo; header: SnapshotHeader; marks: readonly Mark[]; trailer: Uint8Array },
-  ) {
-    this.#copy = copy;
-    this.info = known.info;
-    this.#header = known.header;
-    this.#marks = known.marks;
-    this.#trailer = known.trailer;
-    this.#defer = defer;
-    this.#watchdog = new SlowCopyWatchdog(clock, copy);
-  }
-
-  async *read(offset: number): AsyncGenerator<Uint8Array, void, undefined> {
-    for await (const { position, bytes } of this.#pieces(offset)) {
-      if (position + bytes.length <= offset) continue;
-      const piece = position < offset ? bytes.subarray(offset - position) : bytes;
-      yield piece;
-      this.#watchdog.moved(piece.length);
-    }
+  async measured(signal: AbortSignal): Promise<SnapshotSource> {
+    if (this.#exact === undefined) for await (const _piece of this.read(this.#marks.at(-1)?.offset ?? 0)) signal.throwIfAborted();
+    assert(this.#exact !== undefined, "a snapshot ended without its trailer");
+    return { info: this.#exact, read: (offset) => this.read(offset), close: () => this.close() };
   }
 
   /** Records progress of the same copy sent in another format. */
@@ -116,8 +100,8 @@ export class StateSource implements SnapshotSource {
 
   /** Starts at the last mark at or before `offset`. */
   async *#pieces(offset: number): AsyncGenerator<{ position: number; bytes: Uint8Array }, void, undefined> {
-    const encoder = new SnapshotEncoder({ digest: false });
     const mark = this.#marks.findLast((one) => one.offset <= offset);
+    const encoder = new SnapshotEncoder(mark?.encoder);
     let position = mark?.offset ?? 0;
     const next = (bytes: Uint8Array): { position: number; bytes: Uint8Array } => {
       const piece = { position, bytes };
@@ -125,15 +109,27 @@ export class StateSource implements SnapshotSource {
       return piece;
     };
     if (mark === undefined) yield next(encoder.begin(this.#header));
-    for await (const rows of this.#copy.slices({ verify: false, ...(mark === undefined ? {} : { from: mark.key }) })) {
+    for await (const rows of this.#copy.slices({ verify: true, ...(mark === undefined ? {} : { from: mark.key }) })) {
       for (const [key, value] of rows) {
         const closed = encoder.row(key, value);
-        if (closed !== undefined) yield next(closed);
+        if (closed === undefined) continue;
+        this.#mark(position + closed.length, key, encoder);
+        yield next(closed);
       }
-      await new Promise<void>(this.#defer);
+      await new Promise<void>(this.#options.defer);
     }
     const last = encoder.flush();
     if (last !== undefined) yield next(last);
-    yield next(this.#trailer);
+    const { bytes, digest } = encoder.finish();
+    this.#exact = { id: snapshotId(this.#header.index, digest), sizeBytes: position + bytes.length };
+    yield next(bytes);
+  }
+
+  #mark(offset: number, key: Uint8Array, encoder: SnapshotEncoder): void {
+    if (offset < (this.#marks.at(-1)?.offset ?? 0) + this.#markDistanceBytes) return;
+    this.#marks.push({ offset, key: Uint8Array.from(key), encoder: encoder.state() });
+    if (this.#marks.length <= MARKS_MAX) return;
+    this.#marks = this.#marks.filter((_, i) => i % 2 === 0);
+    this.#markDistanceBytes = offset / this.#marks.length;
   }
 }
