@@ -41,6 +41,7 @@ export class Liveness {
   finished = false;
   #writes = 0;
   #isFrozen = false;
+  #isEverybodyHealed = false;
 
   constructor(world: World, load: SteadyLoad | undefined) {
     this.#world = world;
@@ -76,7 +77,9 @@ export class Liveness {
 
     // A change of the members that was under way may need more of them.
     world.every(200, () => {
-      if (!this.finished) this.#growCore();
+      if (this.finished) return;
+      this.#growCore();
+      this.#startLateMembers();
     });
     if (!(await this.#waitForLeader())) return;
     // The clients go on for a while, then everything that they asked must be answered.
@@ -107,6 +110,7 @@ export class Liveness {
   async #healEverybody(): Promise<boolean> {
     const world = this.#world;
     for (const machine of world.machines) this.#heal(machine);
+    this.#isEverybodyHealed = true;
     world.links.calmDown();
     if (!(await world.until(() => this.#haveAllJoined(), this.#catchUpMs, 100))) {
       world.violate("J11", `not every member that joins by itself has become a voter: ${this.#describe()}`);
@@ -253,6 +257,18 @@ export class Liveness {
     // One with a damaged disk, too: were it to come later, with a higher term, it would disturb the
     // calm.
     else if (this.#isMember(machine) || (machine.damaged && machine.retired === undefined)) world.startIn(machine, 10);
+  }
+
+  /**
+   * An addition can commit long after the operator gave up on it, for example when a paused member
+   * resumes and forwards the proposal. The machine was no member when it was healed, so it was not
+   * started then. A member that has run before is never started here.
+   */
+  #startLateMembers(): void {
+    for (const machine of this.#members()) {
+      if (machine.memberId !== undefined || machine.life !== undefined || machine.starting !== undefined) continue;
+      if (this.#isEverybodyHealed || this.#core.has(machine)) this.#world.startIn(machine, 10);
+    }
   }
 
   #freezeRest(): void {
