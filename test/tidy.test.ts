@@ -211,7 +211,7 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   "prom-client": /^src\/metrics\//,
   pino: /^src\/cli\//,
   "msgpackr/pack": /^src\/client\/msgpack\.ts$/,
-  fastify: /^src\/serving\/http\/metrics-app\.ts$/,
+  fastify: /^src\/(serving\/(http|profiling)\/|proxy\/http\.ts$)/,
   koffi: /^src\/cli\/systemd\/datagram\.ts$/,
   preact: /^src\/console\//,
   "preact/hooks": /^src\/console\//,

@@ -1,14 +1,15 @@
 /** The proxy's HTTP routes: health and metrics, for both the cluster and the proxy itself. */
-import { type IncomingMessage, request as plainRequest, type ServerResponse } from "node:http";
+import { request as plainRequest } from "node:http";
 import { request as secureRequest } from "node:https";
 import { buffer } from "node:stream/consumers";
+import type { FastifyInstance, FastifyReply } from "fastify";
 import * as api from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { secureSocket, type TlsOptions } from "../grpc/index.ts";
 import type { ServerMetrics } from "../metrics/index.ts";
 import type { Services } from "../server/index.ts";
-import { answer, answerError, buildPlainApp, type HttpApp, onlyGet } from "../serving/index.ts";
+import { buildPlainApp, type HttpApp, sendError } from "../serving/index.ts";
 import { PROBED_KEY } from "./services.ts";
 import type { Upstream } from "./upstream.ts";
 
@@ -31,23 +32,22 @@ const METRICS_MS = 10_000;
 
 export function buildProxyHttp(options: ProxyHttpOptions): Promise<HttpApp> {
   const { clock, logger, metrics, enableProfiling, advertised } = options;
-  const health = (check: () => Promise<string>) => async (req: IncomingMessage, res: ServerResponse) => {
-    if (!onlyGet(req, res)) return;
-    const reason = await check();
-    const body = JSON.stringify({ health: String(reason === ""), reason });
-    if (reason === "") answer(req, res, 200, ["Content-Type", "text/plain; charset=utf-8"], body);
-    else answerError(req, res, 503, body);
-  };
-  const routes = {
-    "/health": health(() => probeCluster(options)),
-    "/proxy/health": health(async () => {
-      if (!advertised) return "no connection to proxy";
+  const routes = async (app: FastifyInstance): Promise<void> => {
+    app.get("/health", async (_request, reply) => sendHealth(reply, await probeCluster(options)));
+    app.get("/proxy/health", async (_request, reply) => {
+      if (!advertised) return sendHealth(reply, "no connection to proxy");
       const reason = await probeCluster(options);
-      return reason === "" ? probeWatches(options) : reason;
-    }),
-    "/metrics": (req: IncomingMessage, res: ServerResponse) => answerMembersMetrics(options, req, res),
+      return sendHealth(reply, reason === "" ? await probeWatches(options) : reason);
+    });
+    app.all("/metrics", (_request, reply) => serveMembersMetrics(options, reply));
   };
   return buildPlainApp({ clock, logger, routes, metrics: { path: "/proxy/metrics", of: metrics }, enableProfiling });
+}
+
+/** `reason` is "" if the check passed. */
+function sendHealth(reply: FastifyReply, reason: string): FastifyReply {
+  const body = JSON.stringify({ health: String(reason === ""), reason });
+  return reason === "" ? reply.type("text/plain; charset=utf-8").send(body) : sendError(reply, 503, body);
 }
 
 /** Probes the cluster with a read. Returns the failure, or "" if it is healthy. */
@@ -89,21 +89,16 @@ async function within(clock: Clock, ms: number, work: (signal: AbortSignal) => P
 }
 
 /** Serves the metrics of the first member that responds. */
-async function answerMembersMetrics(
-  { upstream, tls, clock, logger }: ProxyHttpOptions,
-  req: IncomingMessage,
-  res: ServerResponse,
-): Promise<void> {
+async function serveMembersMetrics({ upstream, tls, clock, logger }: ProxyHttpOptions, reply: FastifyReply): Promise<FastifyReply> {
   for (const endpoint of upstream.endpoints) {
     try {
       const text = await fetchMetrics(endpoint, tls, clock);
-      answer(req, res, 200, ["Content-Type", "text/plain; version=0.0.4"], text);
-      return;
+      return reply.type("text/plain; version=0.0.4").send(text);
     } catch (error) {
       logger.warn({ endpoint, error: (error as Error).message }, "failed to fetch a member's metrics");
     }
   }
-  answerError(req, res, 500, "Internal server error");
+  return sendError(reply, 500, "Internal server error");
 }
 
 function fetchMetrics(endpoint: string, tls: TlsOptions = {}, clock: Clock): Promise<Buffer> {

@@ -5,15 +5,13 @@ export { ClientPort, type ClientPortOptions, type SocketHandler } from "./client
 export { ConnectionLimit } from "./connection-limit.ts";
 export { createGrpcServer, type GrpcServer, type GrpcServerOptions } from "./grpc/index.ts";
 export {
-  answer,
-  answerError,
   buildHttpApp,
   buildMetricsApp,
   buildPlainApp,
   buildThreadApp,
   type HttpApp,
   type HttpAppOptions,
-  onlyGet,
+  sendError,
 } from "./http/index.ts";
 export { relayedConnection } from "./http/relayed-connection.ts";
 export { http2Handler } from "./http2-handler.ts";

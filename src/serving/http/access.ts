@@ -2,10 +2,10 @@
  * HTTP access control on the client port: host names (against DNS rebinding), origins (CORS), and
  * client certificates on the gateway.
  */
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { answerError, type FlatHeaders } from "./answers.ts";
+import type { FlatHeaders } from "./responses.ts";
 
 export interface AccessOptions {
   /** Allowed origins, scheme, host and port; `*` or an empty list allows all. */
@@ -71,17 +71,9 @@ export class AccessControl {
   }
 
   /**
-   * Returns true if the request is allowed, and otherwise sends the error response. `host`
-   * overrides the Host header.
+   * The reason to reject the request, or undefined if it is allowed. `host` overrides the Host
+   * header.
    */
-  admit(req: IncomingMessage, res: ServerResponse, gatewayPath: boolean, host?: string): boolean {
-    const refusal = this.refusal(req, gatewayPath, host);
-    if (refusal === undefined) return true;
-    answerError(req, res, refusal.status, refusal.text);
-    return false;
-  }
-
-  /** The reason to reject the request, or undefined if it is allowed. */
   refusal(req: IncomingMessage, gatewayPath: boolean, host?: string): Refusal | undefined {
     if (!isTls(req.socket)) {
       if (this.#hosts === undefined) return undefined;

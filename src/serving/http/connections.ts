@@ -88,6 +88,13 @@ export class Connection {
     return (socket as TrackedSocket)[CONNECTION];
   }
 
+  /** The connection of a request that the table has passed to `serve`. */
+  static ofRequest(req: IncomingMessage): Connection {
+    const connection = Connection.of(req.socket);
+    if (connection === undefined) throw new Error("an HTTP request arrived on an untracked socket");
+    return connection;
+  }
+
   get gone(): boolean {
     return this.#gone;
   }

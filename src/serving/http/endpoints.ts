@@ -1,51 +1,64 @@
 /** The plain HTTP endpoints: version, metrics and debug variables. */
-import type { IncomingMessage, ServerResponse } from "node:http";
+
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
+import type { FastifyInstance } from "fastify";
 import type { Logger } from "../../base/logger.ts";
 import { METRICS_CONTENT_TYPE, type ServerMetrics } from "../../metrics/metrics.ts";
 import type { HealthService } from "../../server/services/services.contract.ts";
-import { answer, answerError, onlyGet } from "./answers.ts";
+import { sendError, sendJson } from "./replies.ts";
 
 const compress = promisify(gzip);
 
-/** `GET /version`. */
-export function answerVersion(health: HealthService, req: IncomingMessage, res: ServerResponse): void {
-  if (!onlyGet(req, res)) return;
-  const { server, cluster, storage } = health.versions();
-  answer(req, res, 200, ["Content-Type", "application/json"], JSON.stringify({ etcdserver: server, etcdcluster: cluster, storage }));
+export async function versionRoute(app: FastifyInstance, { health }: { readonly health: HealthService }): Promise<void> {
+  app.get("/version", (_request, reply) => {
+    const { server, cluster, storage } = health.versions();
+    return sendJson(reply, JSON.stringify({ etcdserver: server, etcdcluster: cluster, storage }));
+  });
 }
 
-/** `/metrics`, with any method. Compressed if the client accepts gzip. */
-export async function answerMetrics(metrics: ServerMetrics, logger: Logger, req: IncomingMessage, res: ServerResponse): Promise<void> {
-  metrics.scrapesInFlight.inc();
-  try {
-    const text = await metrics.text();
-    const headers = ["Content-Type", METRICS_CONTENT_TYPE];
-    let body: string | Uint8Array = text;
-    if (/\bgzip\b(?!\s*;\s*q=0(\.0*)?(\s|,|$))/.test(String(req.headers["accept-encoding"] ?? ""))) {
-      body = await compress(text, { level: 1 });
-      headers.push("Content-Encoding", "gzip");
+interface MetricsOptions {
+  readonly path: string;
+  readonly metrics: ServerMetrics;
+  readonly logger: Logger;
+}
+
+/** Serves the metrics for any method. They are compressed if the client accepts gzip. */
+export async function metricsRoute(app: FastifyInstance, { path, metrics, logger }: MetricsOptions): Promise<void> {
+  app.all(path, async (request, reply) => {
+    metrics.scrapesInFlight.inc();
+    try {
+      const text = await metrics.text();
+      const acceptsGzip = /\bgzip\b(?!\s*;\s*q=0(\.0*)?(\s|,|$))/.test(String(request.headers["accept-encoding"] ?? ""));
+      const body = acceptsGzip ? await compress(text, { level: 1 }) : text;
+      metrics.scrapes.series("200").inc();
+      reply.type(METRICS_CONTENT_TYPE);
+      if (acceptsGzip) reply.header("content-encoding", "gzip");
+      return reply.send(body);
+    } catch (error) {
+      metrics.scrapes.series("500").inc();
+      logger.error({ error: String(error) }, "metrics cannot be read");
+      return sendError(reply, 500, "An error has occurred while serving metrics");
+    } finally {
+      metrics.scrapesInFlight.dec();
     }
-    metrics.scrapes.series("200").inc();
-    answer(req, res, 200, headers, body);
-  } catch (error) {
-    metrics.scrapes.series("500").inc();
-    logger.error({ error: String(error) }, "metrics cannot be read");
-    answerError(req, res, 500, "An error has occurred while serving metrics");
-  } finally {
-    metrics.scrapesInFlight.dec();
-  }
+  });
 }
 
-/** `GET /debug/vars`: the command line, memory and Raft status, under the keys that etcd uses. */
-export async function answerDebugVars(
-  raftStatus: () => unknown,
-  metrics: ServerMetrics,
-  req: IncomingMessage,
-  res: ServerResponse,
-): Promise<void> {
-  if (!onlyGet(req, res)) return;
+interface DebugVarsOptions {
+  readonly raftStatus: () => unknown;
+  readonly metrics: ServerMetrics;
+}
+
+export async function debugVarsRoute(app: FastifyInstance, options: DebugVarsOptions): Promise<void> {
+  app.get("/debug/vars", async (_request, reply) => {
+    const json = await debugVars(options);
+    return reply.type("application/json; charset=utf-8").send(json);
+  });
+}
+
+/** The command line, memory and Raft status, under the keys that etcd uses. */
+async function debugVars({ raftStatus, metrics }: DebugVarsOptions): Promise<string> {
   const { maxFds } = await metrics.processFacts();
   const memory = process.memoryUsage();
   const vars = {
@@ -62,7 +75,7 @@ export async function answerDebugVars(
     "raft.status": raftStatus(),
   };
   const members = Object.entries(vars).map(([name, value]) => `${JSON.stringify(name)}: ${JSON.stringify(value, bigintAsHex) ?? "null"}`);
-  answer(req, res, 200, ["Content-Type", "application/json; charset=utf-8"], `{\n${members.join(",\n")}\n}\n`);
+  return `{\n${members.join(",\n")}\n}\n`;
 }
 
 /** Prints bigint ids as hexadecimal strings. */

@@ -2,33 +2,59 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Duplex } from "node:stream";
 import { rpcError } from "../../api/index.ts";
+import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import type { Method } from "../calls/methods.ts";
-import type { FlatHeaders } from "./answers.ts";
+import type { Logger } from "../../base/logger.ts";
+import type { ServerMetrics } from "../../metrics/metrics.ts";
+import type { Services } from "../../server/services/services.contract.ts";
+import { type Method, methodsOf } from "../calls/methods.ts";
+import type { RequestLog } from "../calls/request-log.ts";
+import type { Tracer } from "../tracing/tracer.ts";
 import type { Connection, Disconnectable } from "./connections.ts";
-import type { GatewayParts } from "./gateway-parts.ts";
-import { gatewayRoutes } from "./gateway-routes.ts";
+import { gatewayLimits } from "./gateway-limits.ts";
+import { GatewayParts } from "./gateway-parts.ts";
 import { serveStream } from "./http-stream.ts";
 import { answerGatewayError, HttpUnaryCall, type SpecialCall } from "./http-unary.ts";
+import { BETA_PREFIX, GATEWAY_PREFIX } from "./request-path.ts";
+import type { FlatHeaders } from "./responses.ts";
 import { WebSocketGateway } from "./websocket.ts";
 
-export const GATEWAY_PREFIX = "/v3/";
-/** Rewritten to {@link GATEWAY_PREFIX}, for clients of old releases. */
-export const BETA_PREFIX = "/v3beta/";
+export interface GatewayOptions {
+  readonly services: Services;
+  readonly metrics: ServerMetrics;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly maxRequestBytes: number;
+  /** The maximum number of operations in a transaction. */
+  readonly maxTxnOps?: number | undefined;
+  /**
+   * Called when a call fails with anything but an EtcdError, which is a bug. The owner stops the
+   * instance.
+   */
+  readonly onBug?: (error: unknown) => void;
+  /** Traces calls through the gateway. */
+  readonly tracer?: Tracer | undefined;
+  /** Undefined: calls are not logged. */
+  readonly requestLog?: RequestLog | undefined;
+}
+
+export function createGateway(options: GatewayOptions): Gateway {
+  const { services, metrics, clock, logger, tracer, requestLog, onBug = () => undefined } = options;
+  const limits = gatewayLimits(options.maxRequestBytes, options.maxTxnOps);
+  return new Gateway(new GatewayParts({ services, metrics, clock, logger, limits, tracer, requestLog, onBug }));
+}
 
 export class Gateway {
+  /** By path, aliases included. */
+  readonly methods: ReadonlyMap<string, Method>;
   readonly #parts: GatewayParts;
-  readonly #routes: ReadonlyMap<string, Method>;
-  /** The routes including the `/v3beta/` paths, for looking up whole request targets. */
-  readonly #targets: ReadonlyMap<string, Method>;
   readonly #webSockets: WebSocketGateway;
 
   constructor(parts: GatewayParts) {
     this.#parts = parts;
-    this.#routes = gatewayRoutes(parts.services, parts.metrics);
-    const targets = new Map(this.#routes);
-    for (const [path, route] of this.#routes) targets.set(path.replace(GATEWAY_PREFIX, BETA_PREFIX), route);
-    this.#targets = targets;
+    this.methods = new Map(
+      methodsOf(parts.services, parts.metrics).flatMap((method) => method.descriptor.httpPaths.map((path) => [path, method] as const)),
+    );
     this.#webSockets = new WebSocketGateway(parts);
   }
 
@@ -42,12 +68,12 @@ export class Gateway {
     this.#parts.close();
   }
 
-  /**
-   * The fast path: finds the route if the target is exactly a gateway path, without a query or
-   * escapes.
-   */
-  routeOfTarget(target: string): Method | undefined {
-    return this.#targets.get(target);
+  /** The selected methods by their exact request targets, under both `/v3/` and `/v3beta/`. */
+  targets(select: (method: Method) => boolean): ReadonlyMap<string, Method> {
+    const targets = new Map<string, Method>();
+    for (const [path, method] of this.methods)
+      if (select(method)) targets.set(path, method).set(path.replace(GATEWAY_PREFIX, BETA_PREFIX), method);
+    return targets;
   }
 
   /** Serves a POST to a known path. `special` is for the console. */
@@ -70,19 +96,8 @@ export class Gateway {
     else serveStream(this.#parts, route, connection, req, res, cors, special?.commonName);
   }
 
-  /** Serves any request for a decoded path below the prefix. */
-  serve(path: string, connection: Connection, req: IncomingMessage, res: ServerResponse, cors: FlatHeaders): void {
-    const route = this.#routes.get(path);
-    if (route !== undefined && req.method === "POST") {
-      this.call(route, connection, req, res, cors);
-      return;
-    }
-    req.resume();
-    answerGatewayError(req, res, cors, rpcError(route === undefined ? "http-not-found" : "http-method-not-allowed"));
-  }
-
   /** A WebSocket to a decoded path below the prefix. */
   upgrade(path: string, req: IncomingMessage, socket: Duplex, head: Buffer, attach: (call: Disconnectable) => void): void {
-    this.#webSockets.upgrade(req, socket, head, this.#routes.get(path), attach);
+    this.#webSockets.upgrade(req, socket, head, this.methods.get(path), attach);
   }
 }

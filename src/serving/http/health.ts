@@ -1,11 +1,12 @@
 /** The `/health`, `/livez` and `/readyz` probes. */
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { FastifyInstance, FastifyReply } from "fastify";
 import { rpcError } from "../../api/index.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ServerMetrics } from "../../metrics/metrics.ts";
 import type { HealthService } from "../../server/services/services.contract.ts";
-import { answer, answerError, onlyGet } from "./answers.ts";
+import { NO_SNIFF, queryOf, sendError } from "./replies.ts";
+import { PLAIN_TEXT } from "./responses.ts";
 
 export interface HealthOptions {
   readonly health: HealthService;
@@ -15,9 +16,6 @@ export interface HealthOptions {
   /** How long the read of `/health` may take, in ms. */
   readonly requestTimeoutMs: number;
 }
-
-const PLAIN = ["Content-Type", "text/plain; charset=utf-8"];
-const PLAIN_NOSNIFF = [...PLAIN, "X-Content-Type-Options", "nosniff"];
 
 type Check = (options: HealthOptions, signal: AbortSignal) => Promise<void>;
 
@@ -35,29 +33,30 @@ const CHECKS = {
 type CheckName = keyof typeof CHECKS;
 
 /** The checks that each probe runs. */
-export const PROBES: Readonly<Record<"livez" | "readyz", readonly CheckName[]>> = {
+const PROBES: Readonly<Record<"livez" | "readyz", readonly CheckName[]>> = {
   livez: ["serializable_read"],
   readyz: ["data_corruption", "serializable_read", "linearizable_read", "non_learner"],
 };
 
-/** `GET /health`. */
-export async function answerHealth(
-  options: HealthOptions,
-  req: IncomingMessage,
-  res: ServerResponse,
-  query: URLSearchParams,
-): Promise<void> {
-  if (!onlyGet(req, res)) return;
+export async function healthRoutes(app: FastifyInstance, options: HealthOptions): Promise<void> {
+  app.get("/health", (request, reply) => serveHealth(options, queryOf(request), reply));
+  for (const probe of ["livez", "readyz"] as const) {
+    app.get(`/${probe}`, (request, reply) => serveProbe(options, probe, PROBES[probe], queryOf(request), reply));
+    for (const check of PROBES[probe])
+      app.get(`/${probe}/${check}`, (request, reply) => serveProbe(options, probe, [check], queryOf(request), reply));
+  }
+}
+
+async function serveHealth(options: HealthOptions, query: URLSearchParams, reply: FastifyReply): Promise<FastifyReply> {
   const reason = await whyUnhealthy(options, query);
   const body = JSON.stringify({ health: String(reason === ""), reason });
   if (reason === "") {
     options.metrics.healthSuccess.inc();
-    answer(req, res, 200, PLAIN, body);
-    return;
+    return reply.type(PLAIN_TEXT).send(body);
   }
   options.metrics.healthFailures.inc();
   options.logger.warn({ reason }, "serving /health false");
-  answerError(req, res, 503, body);
+  return sendError(reply, 503, body);
 }
 
 async function whyUnhealthy({ health, clock, requestTimeoutMs }: HealthOptions, query: URLSearchParams): Promise<string> {
@@ -84,20 +83,16 @@ function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** `GET /livez` or `/readyz`; `only` is the check named by a sub-path. */
-export async function answerProbe(
+async function serveProbe(
   options: HealthOptions,
   probe: keyof typeof PROBES,
-  only: CheckName | undefined,
-  req: IncomingMessage,
-  res: ServerResponse,
+  all: readonly CheckName[],
   query: URLSearchParams,
-): Promise<void> {
-  if (!onlyGet(req, res)) return;
+  reply: FastifyReply,
+): Promise<FastifyReply> {
   const controller = new AbortController();
   const onClose = (): void => controller.abort(rpcError("canceled"));
-  res.on("close", onClose);
-  const all = only === undefined ? PROBES[probe] : [only];
+  reply.raw.on("close", onClose);
   const excluded = new Set(query.getAll("exclude"));
   const unknown = [...excluded].filter((name) => !all.some((check) => check === name));
   if (unknown.length > 0) options.logger.warn({ probe, unknown: unknown.slice(0, 10) }, "some health checks cannot be excluded");
@@ -110,10 +105,12 @@ export async function answerProbe(
     .join("");
   if (results.some(({ failure }) => failure !== undefined)) {
     options.logger.warn({ probe, checks: lines }, "health check failed");
-    answerError(req, res, 503, lines);
-    return;
+    return sendError(reply, 503, lines);
   }
-  answer(req, res, 200, PLAIN_NOSNIFF, query.has("verbose") ? `${lines}ok\n` : "ok\n");
+  return reply
+    .type(PLAIN_TEXT)
+    .headers(NO_SNIFF)
+    .send(query.has("verbose") ? `${lines}ok\n` : "ok\n");
 }
 
 async function failureOf(options: HealthOptions, name: CheckName, signal: AbortSignal): Promise<string | undefined> {

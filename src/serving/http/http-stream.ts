@@ -3,13 +3,13 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { httpStatusOf, parseJson, printStreamError } from "../../api/index.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Method } from "../calls/methods.ts";
-import { type FlatHeaders, JSON_FROM_RPC, JSON_TYPE, quietKeepAlive } from "./answers.ts";
 import { BodyReader, tooManyBytesHeld } from "./body-reader.ts";
 import type { Connection } from "./connections.ts";
 import { callerOf, timeoutMsOf } from "./gateway-headers.ts";
 import type { GatewayParts } from "./gateway-parts.ts";
 import { answerGatewayError } from "./http-unary.ts";
 import { JsonStream, type StreamInput, type StreamSink } from "./json-stream.ts";
+import { type FlatHeaders, JSON_FROM_RPC, JSON_TYPE } from "./responses.ts";
 
 /** Responses are no longer buffered once the request body or the responses reach this size. */
 const HOLD_BYTES_MAX = 256 * 1024;
@@ -17,7 +17,6 @@ const HOLD_BYTES_MAX = 256 * 1024;
 /** Lines as chunks of one response, each flushed by itself. */
 class HttpSink implements StreamSink {
   readonly #connection: Connection;
-  readonly #req: IncomingMessage;
   readonly #res: ServerResponse;
   readonly #cors: FlatHeaders;
   #held: string[] | undefined;
@@ -26,9 +25,8 @@ class HttpSink implements StreamSink {
   #ended = false;
 
   /** With `hold`, nothing is sent until {@link HttpSink.letGo}. */
-  constructor(connection: Connection, req: IncomingMessage, res: ServerResponse, cors: FlatHeaders, hold: boolean) {
+  constructor(connection: Connection, res: ServerResponse, cors: FlatHeaders, hold: boolean) {
     this.#connection = connection;
-    this.#req = req;
     this.#res = res;
     this.#cors = cors;
     this.#held = hold ? [] : undefined;
@@ -89,7 +87,6 @@ class HttpSink implements StreamSink {
 
   #begin(status: number, headers: FlatHeaders): void {
     if (this.#res.headersSent) return;
-    quietKeepAlive(this.#req, this.#res);
     this.#res.writeHead(status, [...this.#cors, ...headers]);
   }
 
@@ -128,14 +125,14 @@ export function serveStream(
     // As in Go's HTTP/1.1 server, a keep-alive connection reads the whole body before the response
     // starts. The requests in the body still run as they arrive. With `Connection: close`, the
     // stream is full duplex.
-    const sink = new HttpSink(connection, req, res, cors, res.shouldKeepAlive);
+    const sink = new HttpSink(connection, res, cors, res.shouldKeepAlive);
     const stream = begin(sink, req);
     new StreamBody(connection, req, stream, sink);
     stream.start(timeoutMs);
     return;
   }
   new BodyReader(connection, req, parts.limits, (body, refusal) => {
-    const sink = new HttpSink(connection, req, res, cors, false);
+    const sink = new HttpSink(connection, res, cors, false);
     if (refusal !== undefined) sink.fail(refusal);
     if (body === undefined) return;
     try {

@@ -5,13 +5,13 @@ import { type EtcdError, GrpcCode } from "../../base/errors.ts";
 import { remoteAddressOf } from "../../base/net/remote-address.ts";
 import type { Method } from "../calls/methods.ts";
 import type { CallSpan } from "../tracing/tracer.ts";
-import { type FlatHeaders, JSON_FROM_RPC, JSON_TYPE, quietKeepAlive } from "./answers.ts";
 import { BodyReader } from "./body-reader.ts";
 import type { Connection } from "./connections.ts";
 import { callerOf, timeoutMsOf } from "./gateway-headers.ts";
 import type { GatewayParts } from "./gateway-parts.ts";
 import { JsonUnaryCall } from "./json-unary.ts";
 import { type PrintedPieces, writePieces } from "./large-answers.ts";
+import { type FlatHeaders, JSON_FROM_RPC, JSON_TYPE } from "./responses.ts";
 
 /** Longer bodies are slow to parse, so each gets its own event-loop iteration. */
 const HEAVY_BODY_BYTES = 256 * 1024;
@@ -32,13 +32,12 @@ export function answerGatewayError(req: IncomingMessage, res: ServerResponse, co
 }
 
 /** Unary answers are chunked for clients that accept trailers, so that trailers may follow. */
-function acceptsTrailers(req: IncomingMessage): boolean {
+export function acceptsTrailers(req: IncomingMessage): boolean {
   const te = req.headers.te;
   return te !== undefined && String(te).toLowerCase().includes("trailers");
 }
 
 function writeWhole(req: IncomingMessage, res: ServerResponse, status: number, headers: string[], body: string, failedRpc: boolean): void {
-  quietKeepAlive(req, res);
   if (acceptsTrailers(req) && req.method !== "HEAD") {
     if (failedRpc) headers.push("Trailer", "Grpc-Trailer-Content-Type");
     res.writeHead(status, headers);
@@ -126,7 +125,6 @@ export class HttpUnaryCall extends JsonUnaryCall {
 
   protected override async answerPieces({ pieces, bytes }: PrintedPieces): Promise<void> {
     if (this.#connection.gone) return;
-    quietKeepAlive(this.#req, this.#res);
     const length = acceptsTrailers(this.#req) ? [] : ["Content-Length", String(bytes)];
     this.#res.writeHead(200, [...this.#cors, ...JSON_FROM_RPC, ...length]);
     await writePieces(this.#res, pieces, () => this.#connection.awaitTaken());

@@ -1,22 +1,23 @@
 /**
  * The HTTP server. It is loaded lazily, because a member without a client port does not need it.
  */
-import type { GatewayAppOptions, HttpApp, HttpAppOptions, PlainAppOptions } from "./http-app.ts";
-import type { MetricsAppOptions } from "./metrics-app.ts";
+import type { HealthOptions } from "./health.ts";
+import type { GatewayAppOptions, HttpAppOptions, PlainAppOptions } from "./http-app.ts";
+import type { HttpApp } from "./http-server.ts";
 import type { RelayConnection } from "./relay.ts";
 
-export { answer, answerError, onlyGet } from "./answers.ts";
-export type { HttpApp, HttpAppOptions, PlainAppOptions } from "./http-app.ts";
-export type { MetricsAppOptions } from "./metrics-app.ts";
+export type { HttpAppOptions } from "./http-app.ts";
+export type { HttpApp } from "./http-server.ts";
+export { sendError } from "./replies.ts";
 
 /** See `http-app.ts`. */
 export async function buildHttpApp(options: HttpAppOptions): Promise<HttpApp> {
   return (await import("./http-app.ts")).buildHttpApp(options);
 }
 
-/** See `metrics-app.ts`. */
-export async function buildMetricsApp(options: MetricsAppOptions): Promise<HttpApp> {
-  return (await import("./metrics-app.ts")).buildMetricsApp(options);
+/** See `http-app.ts`. */
+export async function buildMetricsApp(options: HealthOptions): Promise<HttpApp> {
+  return (await import("./http-app.ts")).buildMetricsApp(options);
 }
 
 /** See `http-app.ts`. */
@@ -24,7 +25,7 @@ export async function buildPlainApp(options: PlainAppOptions): Promise<HttpApp> 
   return (await import("./http-app.ts")).buildPlainApp(options);
 }
 
-/** See `http-app.ts`. */
+/** See `thread-app.ts`. */
 export async function buildThreadApp(options: GatewayAppOptions, relay: RelayConnection): Promise<HttpApp> {
-  return (await import("./http-app.ts")).buildThreadApp(options, relay);
+  return (await import("./thread-app.ts")).buildThreadApp(options, relay);
 }

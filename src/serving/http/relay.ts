@@ -7,11 +7,13 @@ import { type ClientRequest, type IncomingMessage, request, type ServerResponse 
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
-import { answerBadRequest, quietKeepAlive } from "./answers.ts";
 import type { Connection } from "./connections.ts";
 import { endToEndHeaders } from "./hop-by-hop.ts";
 import { innerConnection } from "./inner-socket.ts";
 import { factsOf } from "./relayed-connection.ts";
+import { PLAIN_TEXT } from "./responses.ts";
+
+const BAD_REQUEST = "400 Bad Request";
 
 /** Passes a connection and its serialized socket details to the other thread. */
 export type RelayConnection = (connection: Duplex, facts: string) => void;
@@ -38,11 +40,12 @@ export class Relay {
     } catch {
       // Node parses some requests that it refuses to send.
       req.resume();
-      answerBadRequest(req, res);
+      res.shouldKeepAlive = false;
+      res.writeHead(400, { "content-type": PLAIN_TEXT, "content-length": BAD_REQUEST.length }).end(BAD_REQUEST);
       return;
     }
     this.connection(server);
-    asked.on("response", (answer) => passBack(answer, connection, req, res));
+    asked.on("response", (answer) => passBack(answer, connection, res));
     asked.on("error", () => void (res.writableEnded || res.destroy()));
     // Propagate a half-close: calls are cancelled, and any response is still returned.
     connection.running({ disconnected: () => void (connection.gone ? client.destroy() : endAfter(asked, client)) });
@@ -71,9 +74,8 @@ function endAfter(asked: ClientRequest, client: Duplex): void {
   else asked.once("finish", () => client.end());
 }
 
-function passBack(answer: IncomingMessage, connection: Connection, req: IncomingMessage, res: ServerResponse): void {
+function passBack(answer: IncomingMessage, connection: Connection, res: ServerResponse): void {
   if (answer.headers.connection === "close") res.shouldKeepAlive = false;
-  quietKeepAlive(req, res);
   res.writeHead(answer.statusCode ?? 500, endToEndHeaders(answer.rawHeaders).flat());
   answer.on("error", () => res.destroy());
   answer.pipe(res);

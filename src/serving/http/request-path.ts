@@ -3,6 +3,10 @@
  * non-canonical paths are redirected, and invalid escapes are rejected.
  */
 
+export const GATEWAY_PREFIX = "/v3/";
+/** Rewritten to {@link GATEWAY_PREFIX}, for clients of old releases. */
+export const BETA_PREFIX = "/v3beta/";
+
 export interface Target {
   /** Decoded; one char per byte. */
   readonly path: string;
@@ -14,7 +18,7 @@ export interface Target {
   readonly host: string | undefined;
 }
 
-/** Undefined if the target is malformed. */
+/** Returns undefined if the target is malformed. Rewrites `/v3beta/` to `/v3/`. */
 export function parseTarget(url: string): Target | undefined {
   let rest = url;
   let host: string | undefined;
@@ -29,7 +33,15 @@ export function parseTarget(url: string): Target | undefined {
   const escapedPath = mark < 0 ? rest : rest.slice(0, mark);
   const path = decodePath(escapedPath);
   if (path === undefined) return undefined;
-  return { path, escapedPath, query: mark < 0 ? undefined : rest.slice(mark + 1), host };
+  const query = mark < 0 ? undefined : rest.slice(mark + 1);
+  if (!path.startsWith(BETA_PREFIX)) return { path, escapedPath, query, host };
+  const current = GATEWAY_PREFIX + path.slice(BETA_PREFIX.length);
+  return { path: current, escapedPath: encodePath(current), query, host };
+}
+
+/** Whether the target's path is canonical. Other targets are redirected. */
+export function isClean({ escapedPath }: Target): boolean {
+  return cleanPath(escapedPath) === escapedPath;
 }
 
 function decodePath(escaped: string): string | undefined {

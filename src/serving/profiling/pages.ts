@@ -2,10 +2,11 @@
  * `/debug/pprof/`: the paths, parameters and errors of Go's `net/http/pprof`, so that `go tool
  * pprof` finds what it expects.
  */
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { FastifyReply } from "fastify";
 import type { Clock } from "../../base/clock.ts";
-import { answer, answerError, type FlatHeaders } from "../http/answers.ts";
 import { Connection } from "../http/connections.ts";
+import { NO_SNIFF, sendError } from "../http/replies.ts";
+import { PLAIN_TEXT } from "../http/responses.ts";
 import { type Profile, profileFile, profileText } from "./pprof.ts";
 import { Recorder, RecorderBusyError } from "./recorder.ts";
 import { namedSamples } from "./v8-profiles.ts";
@@ -16,11 +17,10 @@ const CPU_SECONDS = 30;
 const HEAP_SECONDS = 2;
 const SECONDS_MAX = 600;
 
-const NO_SNIFF: FlatHeaders = ["X-Content-Type-Options", "nosniff"];
-const TEXT: FlatHeaders = ["Content-Type", "text/plain; charset=utf-8", ...NO_SNIFF];
-const HTML: FlatHeaders = ["Content-Type", "text/html; charset=utf-8", ...NO_SNIFF];
-/** Tells `go tool pprof` that the text of an error is meant for its user. */
-const FROM_PPROF: FlatHeaders = ["X-Go-Pprof", "1"];
+const TEXT = { "content-type": PLAIN_TEXT, ...NO_SNIFF };
+const HTML = { "content-type": "text/html; charset=utf-8", ...NO_SNIFF };
+/** Makes `go tool pprof` show the text of an error to its user. */
+const FROM_PPROF = { "x-go-pprof": "1" };
 
 /** The available profiles. `count` gives the number shown on the index page. */
 const PAGES: Readonly<Record<string, { readonly is: string; readonly count?: () => number }>> = {
@@ -57,27 +57,31 @@ export class ProfilePages {
    * Serves `page`, the part of the path after `/debug/pprof/`. Recording stops if the client
    * disconnects.
    */
-  async serve(page: string, query: URLSearchParams, req: IncomingMessage, res: ServerResponse): Promise<void> {
-    if (page === "") return answer(req, res, 200, HTML, indexPage());
-    if (page === "cmdline") return answer(req, res, 200, TEXT, process.argv.join("\0"));
-    if (page === "symbol") return answer(req, res, 200, TEXT, "num_symbols: 0\n");
-    if (page === "trace") return fail(req, res, 501, "Could not enable tracing: execution traces are Go's; take a CPU profile instead");
-    if (!Object.hasOwn(PAGES, page)) return fail(req, res, 404, "Unknown profile");
+  async serve(page: string, query: URLSearchParams, reply: FastifyReply): Promise<FastifyReply> {
+    if (page === "") return reply.headers(HTML).send(indexPage());
+    if (page === "cmdline") return reply.headers(TEXT).send(process.argv.join("\0"));
+    if (page === "symbol") return reply.headers(TEXT).send("num_symbols: 0\n");
+    if (page === "trace") return fail(reply, 501, "Could not enable tracing: execution traces are Go's; take a CPU profile instead");
+    if (!Object.hasOwn(PAGES, page)) return fail(reply, 404, "Unknown profile");
 
     const gone = new AbortController();
-    Connection.of(req.socket)?.running({ disconnected: () => gone.abort() });
+    Connection.ofRequest(reply.request.raw).running({ disconnected: () => gone.abort() });
     try {
       const profile = await this.#take(page, query, gone.signal);
       // As in Go, CPU profiles have no text format.
-      if (page !== "profile" && isOn(query.get("debug"))) return answer(req, res, 200, TEXT, profileText(page, profile));
+      if (page !== "profile" && isOn(query.get("debug"))) return reply.headers(TEXT).send(profileText(page, profile));
       const file = page !== "profile" && query.has("seconds") ? `${page}-delta` : page;
-      const headers = ["Content-Disposition", `attachment; filename="${file}"`, "Content-Type", "application/octet-stream", ...NO_SNIFF];
-      answer(req, res, 200, headers, await profileFile(profile));
+      const content = await profileFile(profile);
+      reply.header("content-disposition", `attachment; filename="${file}"`);
+      return reply.type("application/octet-stream").headers(NO_SNIFF).send(content);
     } catch (error) {
-      if (gone.signal.aborted) res.destroy();
-      else if (error instanceof BadRequestError) fail(req, res, 400, error.message);
-      else if (error instanceof RecorderBusyError) fail(req, res, 500, `Could not enable ${page} profiling: ${error.message}`);
-      else throw error;
+      if (gone.signal.aborted) {
+        reply.raw.destroy();
+        return reply;
+      }
+      if (error instanceof BadRequestError) return fail(reply, 400, error.message);
+      if (error instanceof RecorderBusyError) return fail(reply, 500, `Could not enable ${page} profiling: ${error.message}`);
+      throw error;
     }
   }
 
@@ -107,8 +111,8 @@ export class ProfilePages {
   }
 }
 
-function fail(req: IncomingMessage, res: ServerResponse, status: number, text: string): void {
-  answerError(req, res, status, text, FROM_PPROF);
+function fail(reply: FastifyReply, status: number, text: string): FastifyReply {
+  return sendError(reply.headers(FROM_PPROF), status, text);
 }
 
 /** As in Go, an invalid duration means the default. */

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { EtcdError, GrpcCode } from "../../../src/base/errors.ts";
 import type { ConsoleService } from "../../../src/server/console/console.contract.ts";
-import type { ConsoleOptions } from "../../../src/serving/http/console/router.ts";
+import type { ConsoleOptions } from "../../../src/serving/http/console/gate.ts";
 import { listening } from "../../support/free-ports.ts";
 import { type Answer, type Ask, ask, RawClient, type TestApp, testApp } from "./support.ts";
 

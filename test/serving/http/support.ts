@@ -7,9 +7,10 @@ import type { Duplex } from "node:stream";
 import { type Logger, silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
 import { ServerMetrics } from "../../../src/metrics/metrics.ts";
-import { buildHttpApp, buildThreadApp, type HttpApp, type HttpAppOptions } from "../../../src/serving/http/http-app.ts";
-import { buildMetricsApp } from "../../../src/serving/http/metrics-app.ts";
+import { buildHttpApp, buildMetricsApp, type HttpAppOptions } from "../../../src/serving/http/http-app.ts";
+import type { HttpApp } from "../../../src/serving/http/http-server.ts";
 import { relayedConnection } from "../../../src/serving/http/relayed-connection.ts";
+import { buildThreadApp } from "../../../src/serving/http/thread-app.ts";
 import { listening } from "../../support/free-ports.ts";
 import { type StubOverrides, type StubServices, StubWatch, stubServices } from "../../support/stub-services.ts";
 import { eventually } from "../../support/waiting.ts";
@@ -79,7 +80,7 @@ export async function testApp(options: TestAppOptions = {}): Promise<TestApp> {
 
 export async function testMetricsApp(): Promise<{ port: number; app: HttpApp } & AsyncDisposable> {
   const { health } = stubServices();
-  const app = await buildMetricsApp({
+  const app = buildMetricsApp({
     health,
     metrics: new ServerMetrics(),
     clock: systemClock({ unref: true }),

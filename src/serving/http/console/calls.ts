@@ -6,7 +6,8 @@
  * Calls therefore require a custom header. A cross-origin request with that header needs a CORS
  * preflight, which is denied.
  */
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingMessage } from "node:http";
+import type { FastifyReply } from "fastify";
 import { httpStatusOf, rpcError } from "../../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import { remoteAddressOf } from "../../../base/net/remote-address.ts";
@@ -14,15 +15,15 @@ import { CONSOLE_HEADER, SEEN_HEADER } from "../../../console/contract.ts";
 import type { Caller } from "../../../server/console/console.contract.ts";
 import { RunningCall } from "../../../server/console/console.contract.ts";
 import { commonNameOf } from "../access.ts";
-import { answer, type FlatHeaders, JSON_TYPE } from "../answers.ts";
 import { BodyReader } from "../body-reader.ts";
-import { GATEWAY_PREFIX } from "../gateway.ts";
-import type { ConsoleRequest } from "./app.ts";
+import { Connection } from "../connections.ts";
+import { startCall } from "../gateway-routes.ts";
+import { sendJson } from "../replies.ts";
+import { GATEWAY_PREFIX } from "../request-path.ts";
 import type { ConsoleWrites } from "./audit-log.ts";
 import { type CallDispatcher, errorAnswerOf, REQUEST_BYTES_MAX } from "./dispatcher.ts";
-import { CONSOLE_HEADERS, type ConsoleParts } from "./router.ts";
+import type { ConsoleParts } from "./gate.ts";
 
-const NO_STORE: FlatHeaders = ["Cache-Control", "no-store"];
 const CALL = "call/";
 const LIMITS = { messageBytes: REQUEST_BYTES_MAX, jsonBytes: REQUEST_BYTES_MAX, jsonValues: 10_000 };
 
@@ -48,9 +49,8 @@ const READING: ReadonlySet<string> = new Set([
 ]);
 
 /** Sends an error as the contract's `ErrorAnswer`. */
-export function answerFailure(req: IncomingMessage, res: ServerResponse, error: EtcdError): void {
-  if (res.destroyed || res.headersSent) return;
-  answer(req, res, httpStatusOf(error.grpcCode), [...NO_STORE, ...JSON_TYPE], JSON.stringify(errorAnswerOf(error)));
+function sendFailure(reply: FastifyReply, error: EtcdError): FastifyReply {
+  return sendJson(reply.code(httpStatusOf(error.grpcCode)), JSON.stringify(errorAnswerOf(error)));
 }
 
 /** Returns an error if the request does not come from the console's own page. */
@@ -76,42 +76,38 @@ export class ConsoleCalls {
     this.#writes = writes;
   }
 
-  serve(name: string, request: ConsoleRequest): void {
-    const { req, res, connection } = request;
-    const refusal = checkSameOrigin(req);
-    if (refusal !== undefined) {
-      req.resume();
-      answerFailure(req, res, refusal);
-    } else if (name.startsWith(CALL)) this.#forward(name.slice(CALL.length), request);
-    else
-      new BodyReader(connection, req, LIMITS, (body, tooLong) => {
-        if (body === undefined) answerFailure(req, res, tooLong ?? rpcError("request-too-large"));
-        else void this.#answer(name, body, request);
-      });
+  /** `notServed` is the reason why the console is not served on this connection, if any. */
+  serve(name: string, reply: FastifyReply, notServed: string | undefined): FastifyReply {
+    const { raw: req } = reply.request;
+    reply.header("cache-control", "no-store");
+    if (notServed !== undefined) return sendFailure(reply, new EtcdError("console-not-here", GrpcCode.PermissionDenied, notServed));
+    const rejection = checkSameOrigin(req);
+    if (rejection !== undefined) return sendFailure(reply, rejection);
+    if (name.startsWith(CALL)) return this.#forward(name.slice(CALL.length), reply);
+    new BodyReader(Connection.ofRequest(req), req, LIMITS, (body, tooLong) => {
+      if (body === undefined) sendFailure(reply, tooLong ?? rpcError("request-too-large"));
+      else void this.#answer(name, body, reply);
+    });
+    return reply;
   }
 
   /**
    * Forwards to the `/v3/` gateway. Unlike there, a client certificate identifies the user, as in
    * gRPC.
    */
-  #forward(path: string, { req, res, connection }: ConsoleRequest): void {
-    const { gateway } = this.#parts;
-    const headers = [...CONSOLE_HEADERS, ...NO_STORE];
-    const route = gateway.routeOfTarget(GATEWAY_PREFIX + path);
-    if (route === undefined) {
-      req.resume();
-      answerFailure(req, res, rpcError("http-not-found"));
-    } else if (this.#parts.mode === "read-only" && !READING.has(route.descriptor.path)) {
-      req.resume();
-      answerFailure(
-        req,
-        res,
-        new EtcdError("console-read-only", GrpcCode.PermissionDenied, "the console is read-only on this member (--console read-only)"),
-      );
-    } else {
-      const ended = READING.has(route.descriptor.path) ? undefined : this.#auditCallback(req, route.descriptor.name);
-      gateway.call(route, connection, req, res, headers, { commonName: commonNameOf(req.socket), ended });
+  #forward(path: string, reply: FastifyReply): FastifyReply {
+    const { gateway, mode } = this.#parts;
+    const { raw: req } = reply.request;
+    const method = gateway.methods.get(GATEWAY_PREFIX + path);
+    if (method === undefined) return sendFailure(reply, rpcError("http-not-found"));
+    const reads = READING.has(method.descriptor.path);
+    if (mode === "read-only" && !reads) {
+      const message = "the console is read-only on this member (--console read-only)";
+      return sendFailure(reply, new EtcdError("console-read-only", GrpcCode.PermissionDenied, message));
     }
+    const ended = reads ? undefined : this.#auditCallback(req, method.descriptor.name);
+    startCall(gateway, method, reply, { commonName: commonNameOf(req.socket), ended });
+    return reply;
   }
 
   /** Returns a callback that records a potentially writing call in the audit log. */
@@ -123,15 +119,17 @@ export class ConsoleCalls {
     };
   }
 
-  async #answer(name: string, body: Uint8Array, { req, res, connection }: ConsoleRequest): Promise<void> {
+  async #answer(name: string, body: Uint8Array, reply: FastifyReply): Promise<void> {
+    const { raw: req } = reply.request;
+    const connection = Connection.ofRequest(req);
     const call = new RunningCall(callerOf(req));
     connection.running({ disconnected: () => call.abort(rpcError("canceled")) });
     try {
       const text = await this.#dispatcher.answer(name, parse(body), call);
-      if (!res.destroyed) answer(req, res, 200, [...NO_STORE, ...JSON_TYPE], text);
+      sendJson(reply, text);
       connection.awaitTaken();
     } catch (error) {
-      answerFailure(req, res, this.#parts.gateway.asEtcdError(error));
+      sendFailure(reply, this.#parts.gateway.asEtcdError(error));
     } finally {
       connection.finished();
     }

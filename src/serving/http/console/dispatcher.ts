@@ -5,7 +5,7 @@ import { nextTurn } from "../../../base/system/next-turn.ts";
 import type { AboutAnswer, ErrorAnswer, WritesAnswer } from "../../../console/contract.ts";
 import type { ConsoleContext, RunningCall } from "../../../server/console/console.contract.ts";
 import type { ConsoleWrites } from "./audit-log.ts";
-import type { ConsoleParts } from "./router.ts";
+import type { ConsoleParts } from "./gate.ts";
 import type { Tickets } from "./tickets.ts";
 
 /**

@@ -4,15 +4,15 @@
  */
 import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
-import type { IncomingMessage, ServerResponse } from "node:http";
 import { join } from "node:path";
+import type { FastifyReply, FastifyRequest } from "fastify";
 import { installedFile } from "../../../base/system/installed.ts";
-import { answer, answerError, answerNotFound, decideHeaders, type FlatHeaders } from "../answers.ts";
-import { consoleHeaders } from "./router.ts";
+import { sendError, sendNotFound } from "../replies.ts";
+import { consoleHeaders } from "./gate.ts";
 
-const PAGE: FlatHeaders = ["Content-Type", "text/html; charset=utf-8", "Cache-Control", "no-store", "Vary", "Accept-Encoding"];
+const PAGE = { "content-type": "text/html; charset=utf-8", "cache-control": "no-store", vary: "Accept-Encoding" };
 /** Asset names contain a content hash, so assets can be cached indefinitely. */
-const IMMUTABLE: FlatHeaders = ["Cache-Control", "public, max-age=31536000, immutable", "Vary", "Accept-Encoding"];
+const IMMUTABLE = { "cache-control": "public, max-age=31536000, immutable", vary: "Accept-Encoding" };
 
 const TYPES: Readonly<Record<string, string>> = {
   js: "text/javascript; charset=utf-8",
@@ -42,48 +42,43 @@ export class ConsoleFiles {
     this.#folder = folder;
   }
 
-  async page(req: IncomingMessage, res: ServerResponse): Promise<void> {
+  async page(reply: FastifyReply): Promise<FastifyReply> {
     const page = await this.#read(PAGE_FILE);
-    if (page !== undefined) {
-      const text = Buffer.from(page).toString("utf8");
-      decideHeaders(res, consoleHeaders({ scripts: hashesOf(text, "script"), styles: hashesOf(text, "style") }));
-      const packed = await this.#precompressed(PAGE_FILE, req);
-      answer(req, res, 200, packed === undefined ? PAGE : [...PAGE, "Content-Encoding", packed.encoding], packed?.content ?? page);
-    } else
-      answerError(
-        req,
-        res,
+    if (page === undefined) {
+      const path = join(this.#folder ?? INSTALLED, PAGE_FILE);
+      return sendError(
+        reply,
         503,
-        `The console's page is missing from this installation: ${join(this.#folder ?? INSTALLED, PAGE_FILE)} does not exist. Run "npm run build" to create it.`,
+        `The console's page is missing from this installation: ${path} does not exist. Run "npm run build" to create it.`,
       );
+    }
+    const text = Buffer.from(page).toString("utf8");
+    const packed = await this.#precompressed(PAGE_FILE, reply.request);
+    reply.headers(consoleHeaders({ scripts: hashesOf(text, "script"), styles: hashesOf(text, "style") })).headers(PAGE);
+    if (packed !== undefined) reply.header("content-encoding", packed.encoding);
+    return reply.send(packed?.content ?? page);
   }
 
-  async asset(name: string, req: IncomingMessage, res: ServerResponse): Promise<void> {
+  async asset(name: string, reply: FastifyReply): Promise<FastifyReply> {
     const type = /^[\w-][\w.-]*\.(\w+)$/.exec(name)?.[1];
     const contentType = type === undefined ? undefined : TYPES[type];
-    if (contentType === undefined) {
-      answerNotFound(req, res);
-      return;
-    }
+    if (contentType === undefined) return sendNotFound(reply);
     const path = join("assets", name);
-    const headers = ["Content-Type", contentType, ...IMMUTABLE];
-    const packed = await this.#precompressed(path, req);
-    if (packed !== undefined) {
-      answer(req, res, 200, [...headers, "Content-Encoding", packed.encoding], packed.content);
-      return;
-    }
-    const file = await this.#read(path);
-    if (file === undefined) answerNotFound(req, res);
-    else answer(req, res, 200, headers, file);
+    const packed = await this.#precompressed(path, reply.request);
+    const content = packed?.content ?? (await this.#read(path));
+    if (content === undefined) return sendNotFound(reply);
+    reply.type(contentType).headers(IMMUTABLE);
+    if (packed !== undefined) reply.header("content-encoding", packed.encoding);
+    return reply.send(content);
   }
 
   /** Returns the precompressed variant of the file, if the browser accepts one. */
   async #precompressed(
     path: string,
-    req: IncomingMessage,
+    request: FastifyRequest,
   ): Promise<{ readonly encoding: string; readonly content: Uint8Array } | undefined> {
     for (const [encoding, ending] of ENCODINGS) {
-      const content = accepts(req, encoding) ? await this.#read(path + ending) : undefined;
+      const content = accepts(request, encoding) ? await this.#read(path + ending) : undefined;
       if (content !== undefined) return { encoding, content };
     }
     return undefined;
@@ -111,7 +106,7 @@ async function read(path: string): Promise<Uint8Array | undefined> {
   }
 }
 
-function accepts(req: IncomingMessage, encoding: string): boolean {
-  const offered = String(req.headers["accept-encoding"] ?? "");
+function accepts(request: FastifyRequest, encoding: string): boolean {
+  const offered = String(request.headers["accept-encoding"] ?? "");
   return offered.split(",").some((one) => one.trim().split(";")[0] === encoding && !/;\s*q=0(\.0*)?\s*$/.test(one));
 }

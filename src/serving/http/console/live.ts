@@ -11,7 +11,7 @@ import type { Caller, ChangeSubscriber } from "../../../server/console/console.c
 import { ChangeBuffer } from "./change-buffer.ts";
 import { errorAnswerOf } from "./dispatcher.ts";
 import type { FlushScheduler } from "./flush-scheduler.ts";
-import type { ConsoleParts } from "./router.ts";
+import type { ConsoleParts } from "./gate.ts";
 
 const WATCHES_MAX = 64;
 const VALUE_BYTES_MAX = 4096;

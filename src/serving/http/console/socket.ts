@@ -13,8 +13,8 @@ import { RunningCall } from "../../../server/console/console.contract.ts";
 import type { Disconnectable } from "../connections.ts";
 import { type CallDispatcher, errorAnswerOf, REQUEST_BYTES_MAX } from "./dispatcher.ts";
 import { FlushScheduler } from "./flush-scheduler.ts";
+import type { ConsoleParts } from "./gate.ts";
 import { type LiveParts, LiveViews } from "./live.ts";
-import type { ConsoleParts } from "./router.ts";
 import { readRequest } from "./socket-request.ts";
 import type { Ticket, Tickets } from "./tickets.ts";
 

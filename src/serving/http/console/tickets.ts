@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import type { TicketAnswer } from "../../../console/contract.ts";
 import type { Caller } from "../../../server/console/console.contract.ts";
-import type { ConsoleParts } from "./router.ts";
+import type { ConsoleParts } from "./gate.ts";
 
 const TICKET_MS = 10_000;
 const TICKETS_MAX = 1000;

@@ -1,0 +1,25 @@
+/**
+ * The client port's app in a worker thread. It has no router: it serves each POST to an exact
+ * gateway path, and relays everything else to the member's thread.
+ */
+import { AccessControl } from "./access.ts";
+import { createGateway } from "./gateway.ts";
+import type { GatewayAppOptions } from "./http-app.ts";
+import { type HttpApp, HttpServer } from "./http-server.ts";
+import { Relay, type RelayConnection } from "./relay.ts";
+
+export function buildThreadApp(options: GatewayAppOptions, relayConnection: RelayConnection): HttpApp {
+  const { clock, logger, limits } = options;
+  const gateway = options.enableGateway ? createGateway(options) : undefined;
+  const relay = new Relay(relayConnection, clock);
+  return new HttpServer({
+    clock,
+    logger,
+    limits,
+    access: new AccessControl(options),
+    gateway,
+    directCalls: gateway?.targets(() => true),
+    relay,
+    serve: (connection, req, res) => relay.request(connection, req, res),
+  });
+}
