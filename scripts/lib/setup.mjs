@@ -166,6 +166,7 @@ function inputs() {
     "scripts/lib/browser-client.mjs",
     "scripts/lib/log-callers.mjs",
     "scripts/lib/setting-texts.mjs",
+    "scripts/lib/unused.cjs",
     ...sources(),
   ];
 }
@@ -258,8 +259,46 @@ function bundle(built) {
  */
 const INCLUDED = { fastify: "fastify", pino: "pino, multistream", ws: "WebSocketServer" };
 
+/**
+ * An esbuild `alias` that leaves out what fastify needs only for schemas, `inject` and the version
+ * checks of third-party plugins. That is more than half of its size.
+ */
+export const UNUSED_BY_FASTIFY = leftOut("@fastify/ajv-compiler", "@fastify/fast-json-stringify-compiler", "light-my-request", "semver");
+
+function leftOut(...names) {
+  return Object.fromEntries(names.map((name) => [name, "./scripts/lib/unused.cjs"]));
+}
+
+const OWN_REQUIRE = 'import { createRequire } from "node:module";\nconst require = createRequire(import.meta.url ?? __filename);';
+
+/**
+ * Writes the one copy of fastify, which the library and the server's command both load on demand.
+ * It is CommonJS, because the command cannot require an ES module on every supported Node version.
+ * It exports a function of `require`, so that it also works inside a user's ES module bundle.
+ */
+function includeFastify(buildSync, settings) {
+  const { metafile } = buildSync({
+    ...settings,
+    outdir: undefined,
+    outfile: join(settings.outdir, "packages/fastify.cjs"),
+    minify: true,
+    legalComments: "none",
+    entryPoints: ["fastify"],
+    format: "cjs",
+    // fastify neither logs nor speaks HTTP/2 here.
+    alias: { ...UNUSED_BY_FASTIFY, ...leftOut("pino", "node:http2") },
+    banner: { js: "module.exports = function (require) { const module = { exports: {} };" },
+    footer: { js: "return module.exports; };" },
+    metafile: true,
+  });
+  const wrapper = `${OWN_REQUIRE}\nimport load from "./fastify.cjs";\nexport const { ${INCLUDED.fastify} } = load(require);\n`;
+  writeFileSync(join(settings.outdir, "packages/fastify.js"), wrapper);
+  return Object.keys(metafile.inputs);
+}
+
 function includePackages(buildSync, settings) {
   const inputs = Object.entries(INCLUDED).flatMap(([name, taken]) => {
+    if (name === "fastify") return includeFastify(buildSync, settings);
     const { metafile } = buildSync({
       ...settings,
       outdir: undefined,
@@ -268,9 +307,7 @@ function includePackages(buildSync, settings) {
       legalComments: "none",
       stdin: { contents: `export { ${taken} } from "${name}";`, resolveDir: ROOT },
       format: "esm",
-      banner: {
-        js: 'import { createRequire } from "node:module";\nconst require = createRequire(import.meta.url ?? __filename);',
-      },
+      banner: { js: OWN_REQUIRE },
       metafile: true,
     });
     return Object.keys(metafile.inputs);
@@ -290,14 +327,14 @@ function includePackages(buildSync, settings) {
 /** What finds the native code beside itself, so that it has to stay where it is. */
 const NATIVE = "classic-level/binding.js";
 
-/** The server's command is one file with all packages in it: finding and reading theirs took longer than running them. */
+/** The server's command is one file with all packages but fastify in it: finding and reading theirs took longer than running them. */
 function bundleServer(buildSync, settings, built) {
   const { metafile } = buildSync({
     ...settings,
     entryPoints: { "cli/holdfast": join(built, "cli/holdfast.js"), "cli/server": join(built, "cli/etcd.js") },
     outExtension: { ".js": ".cjs" },
     format: "cjs",
-    external: [join(ROOT, "node_modules", NATIVE)],
+    external: [join(ROOT, "node_modules", NATIVE), "fastify"],
     // What is imported on demand is in the file as well.
     supported: { "dynamic-import": false },
     define: { "import.meta.url": "importMetaUrl" },
@@ -309,8 +346,12 @@ function bundleServer(buildSync, settings, built) {
     metafile: true,
   });
   const server = join(settings.outdir, "cli/server.cjs");
-  writeFileSync(server, pointToNative(readFileSync(server, "utf8")));
+  writeFileSync(server, pointToFastify(pointToNative(readFileSync(server, "utf8"))));
   writeFileSync(join(settings.outdir, "cli/server.licenses.txt"), licensesOf(Object.keys(metafile.inputs)));
+}
+
+function pointToFastify(text) {
+  return text.replace(/require\(\s*"fastify"\s*\)/g, 'require("../packages/fastify.cjs")(require)');
 }
 
 /** The package may be installed anywhere, and that one beside it. */

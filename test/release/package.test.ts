@@ -130,6 +130,11 @@ describe("the packed package", () => {
     expect(readdirSync(scratch).some((name) => name.endsWith(".tgz"))).toBe(true);
   });
 
+  it("holds one copy of fastify", () => {
+    const textOf = (path: string): string => readFileSync(join(scratch, "node_modules/holdfast", path), "latin1");
+    expect(packed.filter((path) => textOf(path).includes("FST_ERR_NOT_FOUND"))).toEqual(["dist/packages/fastify.cjs"]);
+  });
+
   it("works in an ESM project", async () => {
     const directory = project("esm", "module");
     writeFileSync(
