@@ -558,7 +558,7 @@ export class ServerMetrics {
 
   /**
    * All families, for embedding programs that merge them with their own. A program may also
-   * register metrics of its own here. Made when first asked for.
+   * register metrics of its own here. Created on first use.
    */
   get registry(): PromClient.Registry {
     if (this.#registry === undefined) {

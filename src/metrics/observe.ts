@@ -92,9 +92,9 @@ export function metricsObserver(metrics: ServerMetrics, memberId: () => bigint |
     onScrubbed: (bytes) => metrics.scrubBytes.inc(bytes),
     onScrubPassed: () => metrics.scrubPasses.inc(),
     onDamage: () => metrics.damageFound.inc(),
-    onPromotion: (refusal) => {
-      if (refusal === undefined) metrics.learnerPromoteSuccesses.inc();
-      else metrics.learnerPromoteFailures.series(refusal.message).inc();
+    onPromotion: (rejection) => {
+      if (rejection === undefined) metrics.learnerPromoteSuccesses.inc();
+      else metrics.learnerPromoteFailures.series(rejection.message).inc();
     },
     onLeaseGranted: (ttlSeconds) => metrics.leaseTtlSeconds.observe(ttlSeconds),
     onLeaseRenewed: () => metrics.leaseRenewed.inc(),

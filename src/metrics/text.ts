@@ -283,7 +283,7 @@ export class Family<S extends Series> implements MetricFamily {
 }
 
 /**
- * A gauge of constant 1 whose single label value is asked for on a scrape; absent while that is
+ * A gauge of constant 1 whose single label value is read on each scrape; absent while that is
  * undefined.
  */
 export class InfoFamily implements MetricFamily {

@@ -186,7 +186,7 @@ export class GrpcProxy {
       tls:
         tls === undefined || !serves.secure
           ? undefined
-          : { identity: tls, onRefused: (refusal) => logger.warn({ ...refusal }, "rejected connection") },
+          : { identity: tls, onRefused: (rejection) => logger.warn({ ...rejection }, "rejected connection") },
       onError: (error) => logger.error({ error: error.message }, "the listener failed"),
     });
     this.#ports.push(port);

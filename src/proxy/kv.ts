@@ -38,7 +38,7 @@ export function createKvProxy({ upstream, namespace, cache, reads }: KvParts): S
       const reading = request.serializable ? cache.begin(inside) : undefined;
       let response: api.RangeResponse | undefined;
       try {
-        response = namespace.rangeAnswer(await reads.range(inside, context));
+        response = namespace.rangeResponse(await reads.range(inside, context));
         return response;
       } finally {
         if (reading !== undefined) cache.end(reading, context.token, response);
@@ -46,25 +46,25 @@ export function createKvProxy({ upstream, namespace, cache, reads }: KvParts): S
     },
     async *rangeStream(request, context) {
       for await (const part of upstream.stream(api.KvService.rangeStream, namespace.request(request), context)) {
-        if (part.rangeResponse !== undefined) namespace.rangeAnswer(part.rangeResponse);
+        if (part.rangeResponse !== undefined) namespace.rangeResponse(part.rangeResponse);
         yield part;
       }
     },
     async put(request, context) {
       const inside = namespace.request(request);
       const write = (): Promise<api.PutResponse> => upstream.call(api.KvService.put, inside, context, "write");
-      return namespace.putAnswer(await writing([{ key: inside.key, rangeEnd: EMPTY_BYTES }], write));
+      return namespace.putResponse(await writing([{ key: inside.key, rangeEnd: EMPTY_BYTES }], write));
     },
     async deleteRange(request, context) {
       const inside = namespace.request(request);
       const write = (): Promise<api.DeleteRangeResponse> => upstream.call(api.KvService.deleteRange, inside, context, "write");
-      return namespace.deleteAnswer(await writing([inside], write));
+      return namespace.deleteResponse(await writing([inside], write));
     },
     async txn(request, context) {
       const inside = namespace.txn(request);
       const keys = [...writtenBy(inside)];
       const write = (): Promise<api.TxnResponse> => upstream.call(api.KvService.txn, inside, context, keys.length === 0 ? "read" : "write");
-      return namespace.txnAnswer(await writing(keys, write));
+      return namespace.txnResponse(await writing(keys, write));
     },
     async compact(request, context) {
       try {

@@ -65,30 +65,30 @@ export class Namespace {
 
   // The proxy owns these responses, so it strips their keys in place.
 
-  rangeAnswer(answer: api.RangeResponse): api.RangeResponse {
-    this.#stripPrefix(answer.kvs);
-    return answer;
+  rangeResponse(response: api.RangeResponse): api.RangeResponse {
+    this.#stripPrefix(response.kvs);
+    return response;
   }
 
-  putAnswer(answer: api.PutResponse): api.PutResponse {
-    if (answer.prevKv !== undefined) this.#stripPrefix([answer.prevKv]);
-    return answer;
+  putResponse(response: api.PutResponse): api.PutResponse {
+    if (response.prevKv !== undefined) this.#stripPrefix([response.prevKv]);
+    return response;
   }
 
-  deleteAnswer(answer: api.DeleteRangeResponse): api.DeleteRangeResponse {
-    this.#stripPrefix(answer.prevKvs);
-    return answer;
+  deleteResponse(response: api.DeleteRangeResponse): api.DeleteRangeResponse {
+    this.#stripPrefix(response.prevKvs);
+    return response;
   }
 
-  txnAnswer(answer: api.TxnResponse): api.TxnResponse {
-    if (this.empty) return answer;
-    for (const { responseRange, responsePut, responseDeleteRange, responseTxn } of answer.responses) {
-      if (responseRange !== undefined) this.rangeAnswer(responseRange);
-      if (responsePut !== undefined) this.putAnswer(responsePut);
-      if (responseDeleteRange !== undefined) this.deleteAnswer(responseDeleteRange);
-      if (responseTxn !== undefined) this.txnAnswer(responseTxn);
+  txnResponse(response: api.TxnResponse): api.TxnResponse {
+    if (this.empty) return response;
+    for (const { responseRange, responsePut, responseDeleteRange, responseTxn } of response.responses) {
+      if (responseRange !== undefined) this.rangeResponse(responseRange);
+      if (responsePut !== undefined) this.putResponse(responsePut);
+      if (responseDeleteRange !== undefined) this.deleteResponse(responseDeleteRange);
+      if (responseTxn !== undefined) this.txnResponse(responseTxn);
     }
-    return answer;
+    return response;
   }
 
   #stripPrefix(pairs: readonly api.KeyValue[]): void {

@@ -55,8 +55,8 @@ function createLeaseProxy({ namespace, keepAlives }: ProxyParts, forwarded: Serv
     ...forwarded,
     leaseKeepAlive: ({ id }, { token }) => keepAlives.renew(id, token),
     async leaseTimeToLive(request, context) {
-      const answer = await forwarded.leaseTimeToLive(request, context);
-      return { ...answer, keys: answer.keys.flatMap((key) => namespace.keyIn(key) ?? []) };
+      const response = await forwarded.leaseTimeToLive(request, context);
+      return { ...response, keys: response.keys.flatMap((key) => namespace.keyIn(key) ?? []) };
     },
   };
 }

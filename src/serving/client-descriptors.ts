@@ -93,7 +93,7 @@ export class ClientDescriptors {
 
   #clientsWait(): void {
     const { clock } = this.#options;
-    this.#tell(clock.monotonicMs());
+    this.#logState(clock.monotonicMs());
     // If other code has lowered the limit by using many descriptors, it may release some, so count
     // again.
     if (this.#recount !== undefined || this.#closed || this.connections.max === this.#maxBeside(0)) return;
@@ -103,7 +103,7 @@ export class ClientDescriptors {
     });
   }
 
-  #tell(nowMs: number): void {
+  #logState(nowMs: number): void {
     if (nowMs - this.#loggedMs < LOG_MS) return;
     this.#loggedMs = nowMs;
     const { limit, logger } = this.#options;

@@ -50,7 +50,7 @@ export interface ClientPortOptions {
 
 /**
  * How every HTTP/2 connection with prior knowledge begins (RFC 9113 section 3.4); three bytes are
- * enough to tell it from any HTTP/1 method.
+ * enough to distinguish it from any HTTP/1 method.
  */
 const HTTP2_PREFACE = Buffer.from("PRI * HTTP/2.0");
 const SNIFF_BYTES = 3;
@@ -180,15 +180,15 @@ export class ClientPort {
   #peek(socket: Socket, decide: (head: Buffer) => (() => void) | undefined): void {
     const { clock, connections } = this.#options;
     let timer: Timer;
-    const look = (ms: number): void => {
+    const checkAfter = (ms: number): void => {
       const dueMs = clock.monotonicMs() + ms;
       timer = clock.timer(ms, () => {
-        if (!connections.full) look(FIRST_BYTES_MS);
+        if (!connections.full) checkAfter(FIRST_BYTES_MS);
         else if (clock.monotonicMs() - dueMs < SECOND_CHANCE_MS) socket.destroy();
-        else look(SECOND_CHANCE_MS);
+        else checkAfter(SECOND_CHANCE_MS);
       });
     };
-    look(FIRST_BYTES_MS);
+    checkAfter(FIRST_BYTES_MS);
     const onClose = (): void => timer.cancel();
     socket.once("close", onClose);
     let head = Buffer.alloc(0);

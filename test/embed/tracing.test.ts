@@ -196,7 +196,7 @@ describe("a collector", () => {
       distributedTracingSamplingRate: 1_000_000,
     };
     await using member = await testMember(port + 1, { ...config, logger });
-    const failed = "failed to export traces; they are dropped until it works again";
+    const failed = "failed to export traces; spans are dropped until an export succeeds";
     const putMany = async (): Promise<void> => {
       await Promise.all(Array.from({ length: 300 }, () => post(member.url, "/v3/kv/put", { key: "YQ==" })));
     };
@@ -206,7 +206,7 @@ describe("a collector", () => {
     const collector = await OtlpCollector.start(port);
     collectors.push(collector);
     while (collector.spans.length === 0) await putMany();
-    await eventually(() => logged.includes("traces are exported again"));
+    await eventually(() => logged.includes("trace export has resumed"));
     expect(logged.filter((message) => message === failed)).toHaveLength(1);
   });
 

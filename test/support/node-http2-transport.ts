@@ -117,7 +117,7 @@ class Stream implements GrpcCall {
     });
   }
 
-  setAnswer(contentType: string, encoding: string | undefined): void {
+  setResponseFormat(contentType: string, encoding: string | undefined): void {
     this.#contentType = contentType;
     this.#encoding = encoding;
   }
@@ -147,7 +147,7 @@ class Stream implements GrpcCall {
     this.#end(200, code, message, http2.constants.NGHTTP2_NO_ERROR);
   }
 
-  refuse(httpStatus: number, code: number, message: string): void {
+  reject(httpStatus: number, code: number, message: string): void {
     this.#end(httpStatus, code, message, http2.constants.NGHTTP2_NO_ERROR);
   }
 
@@ -155,7 +155,7 @@ class Stream implements GrpcCall {
     this.#end(200, code, message, http2.constants.NGHTTP2_CANCEL);
   }
 
-  answer(status: number, fields: readonly (readonly [string, string])[]): void {
+  sendHttpHeaders(status: number, fields: readonly (readonly [string, string])[]): void {
     if (status < 200) this.#stream.additionalHeaders({ ":status": status });
     else this.#stream.respond({ ":status": status, ...Object.fromEntries(fields) });
   }

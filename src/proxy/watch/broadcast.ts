@@ -81,7 +81,7 @@ export class Broadcast implements WatchSink {
   }
 
   /** Sends a progress request upstream. */
-  askProgress(): void {
+  requestProgress(): void {
     this.#handle.requestProgress();
   }
 

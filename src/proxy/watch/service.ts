@@ -44,7 +44,7 @@ export function createWatchProxy({ upstream, namespace, reads, onShared, streamB
   });
   const sessions = new Set<ProxiedWatch>();
   const wantLeader = new Set<ProxiedWatch>();
-  let asking: Timer | undefined;
+  let leaderCheck: Timer | undefined;
 
   /**
    * Checks the client's read permission with a count-only read, and learns the current revision.
@@ -60,7 +60,7 @@ export function createWatchProxy({ upstream, namespace, reads, onShared, streamB
     return api.ResponseHeader.create({ ...header, revision: reads.header.revision });
   };
   const scheduleLeaderCheck = (): void => {
-    asking ??= upstream.clock.timer(LEADER_MS, async () => {
+    leaderCheck ??= upstream.clock.timer(LEADER_MS, async () => {
       const range = api.RangeRequest.create({ key: FIRST_KEY, serializable: true, countOnly: true });
       try {
         await upstream.call(api.KvService.range, range, { requireLeader: true }, "read", LEADERLESS_MS);
@@ -68,7 +68,7 @@ export function createWatchProxy({ upstream, namespace, reads, onShared, streamB
         // Any error other than a timeout or "no leader" comes from a member that has a leader.
         if (isLeaderless(error)) for (const session of [...wantLeader]) session.fail(api.rpcError("no-leader"));
       }
-      asking = undefined;
+      leaderCheck = undefined;
       if (wantLeader.size > 0) scheduleLeaderCheck();
     });
   };
@@ -97,7 +97,7 @@ export function createWatchProxy({ upstream, namespace, reads, onShared, streamB
       return coalescer.coalesced;
     },
     close(error) {
-      asking?.cancel();
+      leaderCheck?.cancel();
       for (const session of [...sessions]) session.fail(error);
       coalescer.close();
     },

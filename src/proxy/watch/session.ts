@@ -42,10 +42,10 @@ const FIRST_KEY = new Uint8Array(1);
 interface Waiting {
   readonly request: api.WatchRequest;
   /** For a create request, the result of the permission check. */
-  answer: Answer | undefined;
+  outcome: Outcome | undefined;
 }
 
-type Answer = { readonly header: api.ResponseHeader; readonly held: SharedRange | undefined } | { readonly refusal: EtcdError };
+type Outcome = { readonly header: api.ResponseHeader; readonly held: SharedRange | undefined } | { readonly rejection: EtcdError };
 
 export class ProxiedWatch implements WatchSession, WatcherOwner {
   readonly token: string | undefined;
@@ -80,11 +80,11 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     if (this.#reader.ended) return;
     if (this.#requests.length >= REQUESTS_MAX) throw api.rpcError("too-many-requests");
     const { createRequest } = request;
-    if (createRequest === undefined) this.#requests.push({ request, answer: undefined });
+    if (createRequest === undefined) this.#requests.push({ request, outcome: undefined });
     else {
       // Copy the keys: the request is kept, and its buffer will be reused.
       const own = { ...createRequest, key: copyBytes(createRequest.key), rangeEnd: copyBytes(createRequest.rangeEnd) };
-      const waiting: Waiting = { request: { ...request, createRequest: own }, answer: undefined };
+      const waiting: Waiting = { request: { ...request, createRequest: own }, outcome: undefined };
       this.#requests.push(waiting);
       void this.#checkCreate(waiting, own);
     }
@@ -114,14 +114,14 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     const range = request.startRevision === 0 ? this.#rangeOf(request) : undefined;
     try {
       const [header] = await Promise.all([this.#parts.checkAccess(request, this.#context), range?.hold(this.token)]);
-      waiting.answer = { header, held: range };
+      waiting.outcome = { header, held: range };
     } catch (error) {
       range?.release();
       if (!EtcdError.is(error)) throw error;
-      waiting.answer = { refusal: error };
+      waiting.outcome = { rejection: error };
     }
     if (!this.#reader.ended) this.#serveRequests();
-    else if ("header" in waiting.answer) waiting.answer.held?.release();
+    else if ("header" in waiting.outcome) waiting.outcome.held?.release();
   }
 
   /** Undefined for an empty range, which the stream rejects. */
@@ -135,23 +135,23 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     for (let first = this.#requests[0]; first !== undefined && !this.#reader.ended; first = this.#requests[0]) {
       const { createRequest, cancelRequest, progressRequest } = first.request;
       if (createRequest !== undefined) {
-        if (first.answer === undefined) return;
+        if (first.outcome === undefined) return;
         this.#requests.shift();
-        this.#create(createRequest, first.answer);
+        this.#create(createRequest, first.outcome);
       } else {
         this.#requests.shift();
         if (cancelRequest !== undefined) this.#stream.cancel(cancelRequest.watchId);
-        else if (progressRequest !== undefined) this.#askProgress();
+        else if (progressRequest !== undefined) this.#requestProgress();
       }
     }
   }
 
-  #create(request: api.WatchCreateRequest, answer: Answer): void {
-    if ("refusal" in answer) {
-      this.#refuse(answer.refusal);
+  #create(request: api.WatchCreateRequest, outcome: Outcome): void {
+    if ("rejection" in outcome) {
+      this.#reject(outcome.rejection);
       return;
     }
-    const { header, held } = answer;
+    const { header, held } = outcome;
     this.#header = header;
     // A watcher that starts now must start after the events already delivered to others.
     this.#present = Math.max(header.revision, held?.presentThrough ?? 0);
@@ -163,7 +163,7 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
    * Rejects the watcher as the cluster would. If the cluster was unreachable, fails the stream so
    * that the client retries.
    */
-  #refuse(error: EtcdError): void {
+  #reject(error: EtcdError): void {
     const { grpcCode, message } = error;
     if (grpcCode === GrpcCode.Unavailable || grpcCode === GrpcCode.DeadlineExceeded || grpcCode === GrpcCode.Canceled) this.fail(error);
     else this.#stream.refuse(`rpc error: code = ${codeName(grpcCode)} desc = ${message}`);
@@ -171,11 +171,11 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
 
   // -- Progress --
 
-  #askProgress(): void {
+  #requestProgress(): void {
     const broadcasts = this.#broadcasts();
     if (broadcasts.length === 0) return;
     this.#progressBaseline ??= new Map(broadcasts.map((broadcast) => [broadcast, broadcast.progresses]));
-    this.#parts.coalescer.askProgress(this, broadcasts);
+    this.#parts.coalescer.requestProgress(this, broadcasts);
   }
 
   /**
@@ -183,9 +183,9 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
    * made.
    */
   onMoved(): void {
-    const asked = this.#progressBaseline;
+    const baseline = this.#progressBaseline;
     const broadcasts = this.#broadcasts();
-    if (asked === undefined || broadcasts.some((one) => one.progresses <= (asked.get(one) ?? -1))) return;
+    if (baseline === undefined || broadcasts.some((one) => one.progresses <= (baseline.get(one) ?? -1))) return;
     this.#progressBaseline = undefined;
     this.#parts.coalescer.awaitingProgress.delete(this);
     if (broadcasts.length === 0) return;
@@ -225,7 +225,7 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
   #end(how: EtcdError | "closed"): void {
     if (!this.#reader.end(how)) return;
     removeAbortListener(this.#context.signal, this.#onAbort);
-    for (const { answer } of this.#requests) if (answer !== undefined && "header" in answer) answer.held?.release();
+    for (const { outcome } of this.#requests) if (outcome !== undefined && "header" in outcome) outcome.held?.release();
     this.#requests = [];
     this.#parts.coalescer.awaitingProgress.delete(this);
     this.#stream.close();

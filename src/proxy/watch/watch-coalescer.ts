@@ -232,15 +232,15 @@ export class WatchCoalescer {
 
   /** Requests progress for these broadcasts, with one request per upstream stream. */
   #requestProgress(broadcasts: readonly Broadcast[]): void {
-    const asked = new Set<string | undefined>();
+    const requested = new Set<string | undefined>();
     for (const broadcast of broadcasts) {
-      if (asked.has(broadcast.token)) continue;
-      asked.add(broadcast.token);
-      broadcast.askProgress();
+      if (requested.has(broadcast.token)) continue;
+      requested.add(broadcast.token);
+      broadcast.requestProgress();
     }
   }
 
-  askProgress(owner: WatcherOwner, broadcasts: readonly Broadcast[]): void {
+  requestProgress(owner: WatcherOwner, broadcasts: readonly Broadcast[]): void {
     this.awaitingProgress.add(owner);
     this.#requestProgress(broadcasts);
   }

@@ -46,7 +46,7 @@ export class DeadlineWheel {
     entry.wheelIndex = slot.length;
     slot.push(entry);
     this.#size += 1;
-    this.#timer ??= this.#clock.timer(SLOT_MS, this.#turn);
+    this.#timer ??= this.#clock.timer(SLOT_MS, this.#advance);
   }
 
   /** Does nothing if the entry is not in the wheel. */
@@ -72,7 +72,7 @@ export class DeadlineWheel {
     this.#size = 0;
   }
 
-  readonly #turn = (): void => {
+  readonly #advance = (): void => {
     this.#timer = undefined;
     const nowMs = this.#clock.monotonicMs();
     const tick = Math.floor(nowMs / SLOT_MS);
@@ -89,6 +89,6 @@ export class DeadlineWheel {
     }
     this.#tick = Math.max(this.#tick, tick);
     for (const entry of due) entry.deadlinePassed();
-    if (this.#size > 0) this.#timer ??= this.#clock.timer(SLOT_MS, this.#turn);
+    if (this.#size > 0) this.#timer ??= this.#clock.timer(SLOT_MS, this.#advance);
   };
 }

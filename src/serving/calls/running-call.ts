@@ -50,8 +50,8 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
   /** How much of the time since then was intentional waiting. */
   private waitedMs = 0;
   /** The request and response of a unary call, for the request log. */
-  protected asked: object | undefined;
-  protected answered: object | undefined;
+  protected loggedRequest: object | undefined;
+  protected loggedResponse: object | undefined;
   private requestBytes = 0;
   private responseBytes = 0;
   private readonly knownRemote: string | undefined;
@@ -135,11 +135,11 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
   /** Releases the call's resources. Called once, when the call is over. */
   protected abstract release(): void;
   /** Sends the error to the client. */
-  protected abstract answerError(reason: EtcdError): void;
+  protected abstract sendError(reason: EtcdError): void;
 
-  /** Like {@link answerError}, for an expired deadline. */
-  protected answerExpired(reason: EtcdError): void {
-    this.answerError(reason);
+  /** Like {@link sendError}, for an expired deadline. */
+  protected sendExpired(reason: EtcdError): void {
+    this.sendError(reason);
   }
 
   /** Fails the call after `timeoutMs`. */
@@ -151,7 +151,7 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
 
   deadlinePassed(): void {
     const reason = rpcError("deadline-exceeded");
-    if (this.end(reason.grpcCode, reason)) this.answerExpired(reason);
+    if (this.end(reason.grpcCode, reason)) this.sendExpired(reason);
   }
 
   /** The client cancelled the call or disconnected. Nothing is sent to it. */
@@ -196,7 +196,7 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     if (this.over) return;
     const reason = this.parts.asEtcdError(error);
     this.end(reason.grpcCode, reason);
-    this.answerError(reason);
+    this.sendError(reason);
   }
 
   /** Ends the call, or returns false if it was already over. A reason aborts the service's work. */
@@ -209,7 +209,8 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
       rpc.finish(code);
       if (rpc.seconds !== undefined) rpc.seconds.observe((this.parts.clock.monotonicMs() - this.startedMs) / 1000);
     }
-    if (this.asked !== undefined && this.parts.requestLog?.wants(this.startedMs + this.waitedMs) === true) this.tellRequest(this.asked);
+    if (this.loggedRequest !== undefined && this.parts.requestLog?.wants(this.startedMs + this.waitedMs) === true)
+      this.logRequest(this.loggedRequest);
     this.span?.end(code, reason?.message ?? "");
     if (reason !== undefined) {
       this.abortReason = reason;
@@ -221,8 +222,8 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     return true;
   }
 
-  private tellRequest(request: object): void {
-    const { answered: response, requestBytes, responseBytes } = this;
+  private logRequest(request: object): void {
+    const { loggedResponse: response, requestBytes, responseBytes } = this;
     const { path } = this.method.descriptor;
     this.parts.requestLog?.ended({ path, remote: this.remote(), request, response, requestBytes, responseBytes }, this.startedMs);
   }

@@ -7,9 +7,9 @@ import { type LeaseKeepAliveRequest, rpcError, type WatchRequest } from "../../a
 import { type EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { WatchSession } from "../../server/services/services.contract.ts";
 import type { CallSpan } from "../tracing/tracer.ts";
-import { AnswersInOrder } from "./answers-in-order.ts";
 import type { CallParts } from "./call-parts.ts";
 import type { Method } from "./methods.ts";
+import { OrderedResponses } from "./ordered-responses.ts";
 import { type Caller, RunningCall } from "./running-call.ts";
 
 /** The approximate number of bytes taken from a watch at a time. */
@@ -17,7 +17,7 @@ const WATCH_BATCH_BYTES = 256 * 1024;
 /** The number of pending keep-alives at which a stream stops reading. */
 const KEEPALIVES_MAX = 64;
 /** How long one stream's requests are processed before yielding. One chunk may hold thousands. */
-export const REQUESTS_TURN_MS = 5;
+export const REQUESTS_SLICE_MS = 5;
 
 /**
  * The transport of a streaming call. It reads requests and passes them to the call, and pauses
@@ -83,11 +83,11 @@ export abstract class StreamingCall extends RunningCall {
     if (this.end(GrpcCode.OK, undefined)) this.carrier.finish(undefined);
   }
 
-  protected override answerError(reason: EtcdError): void {
+  protected override sendError(reason: EtcdError): void {
     this.carrier.finish(reason);
   }
 
-  protected override answerExpired(reason: EtcdError): void {
+  protected override sendExpired(reason: EtcdError): void {
     this.carrier.expire(reason);
   }
 
@@ -146,7 +146,7 @@ class WatchCall extends StreamingCall {
  * it and all responses are sent.
  */
 class KeepAliveCall extends StreamingCall {
-  private readonly answers = new AnswersInOrder<object>(
+  private readonly responses = new OrderedResponses<object>(
     (response) => this.send([response]),
     (error) => {
       if (error !== undefined) this.fail(error);
@@ -156,16 +156,16 @@ class KeepAliveCall extends StreamingCall {
   private noMore = false;
 
   get full(): boolean {
-    return this.answers.size >= KEEPALIVES_MAX;
+    return this.responses.size >= KEEPALIVES_MAX;
   }
 
   override request(message: object): void {
-    this.answers.add(() => this.method.unary(message as LeaseKeepAliveRequest, this));
+    this.responses.add(() => this.method.unary(message as LeaseKeepAliveRequest, this));
   }
 
   override inputEnded(): void {
     this.noMore = true;
-    this.answers.run();
+    this.responses.run();
   }
 
   protected override opened(): void {
@@ -174,7 +174,7 @@ class KeepAliveCall extends StreamingCall {
 
   protected override release(): void {
     super.release();
-    this.answers.clear();
+    this.responses.clear();
   }
 }
 

@@ -52,7 +52,7 @@ const inPool = new Places(2, (leave) => leave());
 /**
  * Limits the small messages per event-loop iteration, because thousands of calls may finish in one.
  */
-const atOnce = new Places(64, (leave) => void setImmediate(leave));
+const inline = new Places(64, (leave) => void setImmediate(leave));
 
 /** Bytes of a gzip header without its optional parts. */
 const HEADER_BYTES = 10;
@@ -67,14 +67,14 @@ export async function decompress(bytes: Uint8Array, limit: number): Promise<Uint
   if (bytes.byteLength < HEADER_BYTES) throw decompressionFailed(new Error("unexpected EOF"));
   if (bytes[0] !== 0x1f || bytes[1] !== 0x8b || bytes[2] !== 8) throw decompressionFailed(new Error("gzip: invalid header"));
   try {
-    return inflatedAtOnce(bytes, limit) ?? (await inPool.run(() => gunzipAsync(bytes, { maxOutputLength: Math.max(limit, 1) })));
+    return inflatedInline(bytes, limit) ?? (await inPool.run(() => gunzipAsync(bytes, { maxOutputLength: Math.max(limit, 1) })));
   } catch (error) {
     throw asTransportError(error, limit);
   }
 }
 
 /** Decompresses synchronously. Returns undefined if that would take too long. */
-function inflatedAtOnce(bytes: Uint8Array, limit: number): Uint8Array | undefined {
+function inflatedInline(bytes: Uint8Array, limit: number): Uint8Array | undefined {
   if (bytes.byteLength > SMALL_BYTES || limit < INFLATED_SMALL_BYTES) return undefined;
   try {
     return gunzipSync(bytes, { maxOutputLength: INFLATED_SMALL_BYTES });
@@ -85,7 +85,7 @@ function inflatedAtOnce(bytes: Uint8Array, limit: number): Uint8Array | undefine
 }
 
 export function compress(bytes: Uint8Array): Promise<Uint8Array> {
-  return bytes.byteLength <= SMALL_BYTES ? atOnce.run(() => gzipSync(bytes)) : inPool.run(() => gzipAsync(bytes));
+  return bytes.byteLength <= SMALL_BYTES ? inline.run(() => gzipSync(bytes)) : inPool.run(() => gzipAsync(bytes));
 }
 
 function asTransportError(error: unknown, limit: number): EtcdError {

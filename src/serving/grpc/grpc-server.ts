@@ -106,7 +106,7 @@ export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
 /** The handler for calls that were rejected before they started. */
 const OVER: CallHandler = {
   incomplete: false,
-  answersAtOnce: false,
+  respondsImmediately: false,
   data: nothing,
   ended: nothing,
   gone: nothing,
@@ -125,21 +125,21 @@ function openCall(parts: GrpcParts, methods: MethodTable, call: GrpcCall, head: 
   let method: Method | undefined;
   let gzip = false;
   try {
-    const contentType = answerTypeOf(head.contentType);
-    if (contentType === undefined) return refuse(call, 415, invalidContentType(head.contentType ?? ""));
+    const contentType = responseTypeOf(head.contentType);
+    if (contentType === undefined) return reject(call, 415, invalidContentType(head.contentType ?? ""));
     try {
       if (head.timeout !== undefined) timeoutMs = timeoutMsOf(head.timeout);
     } catch (error) {
-      return refuse(call, 400, parts.asEtcdError(error));
+      return reject(call, 400, parts.asEtcdError(error));
     }
-    if (head.method !== "POST") return refuse(call, 405, wrongHttpMethod(head.method));
+    if (head.method !== "POST") return reject(call, 405, wrongHttpMethod(head.method));
     const { encoding } = head;
     gzip = encoding === GZIP;
-    if (gzip || contentType !== GRPC_CONTENT_TYPE) call.setAnswer(contentType, undefined);
+    if (gzip || contentType !== GRPC_CONTENT_TYPE) call.setResponseFormat(contentType, undefined);
     method = methods.get(head.path);
     if (method === undefined) throw methods.errorFor(head.path);
     if (encoding !== undefined && !gzip && encoding !== "" && encoding !== "identity") throw noDecompressor(encoding);
-    if (gzip) call.setAnswer(contentType, GZIP);
+    if (gzip) call.setResponseFormat(contentType, GZIP);
   } catch (error) {
     const reason = parts.asEtcdError(error);
     call.finish(reason.grpcCode, reason.message);
@@ -155,13 +155,13 @@ function openCall(parts: GrpcParts, methods: MethodTable, call: GrpcCall, head: 
   return stream;
 }
 
-function refuse(call: GrpcCall, httpStatus: number, error: EtcdError): CallHandler {
-  call.refuse(httpStatus, error.grpcCode, error.message);
+function reject(call: GrpcCall, httpStatus: number, error: EtcdError): CallHandler {
+  call.reject(httpStatus, error.grpcCode, error.message);
   return OVER;
 }
 
 /** The response's content type: the request's, normalized. Undefined if the request is not gRPC. */
-function answerTypeOf(contentType: string | undefined): string | undefined {
+function responseTypeOf(contentType: string | undefined): string | undefined {
   if (contentType === GRPC_CONTENT_TYPE) return GRPC_CONTENT_TYPE;
   if (contentType?.startsWith(GRPC_CONTENT_TYPE) !== true) return undefined;
   const next = contentType.charAt(GRPC_CONTENT_TYPE.length);

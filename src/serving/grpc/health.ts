@@ -47,11 +47,11 @@ export function createGrpcHealth(
     },
     async *watch(request, context) {
       admit(context);
-      let told: number | undefined;
+      let lastSent: number | undefined;
       for (;;) {
         const status = request.service === "" ? present() : ServingStatus.SERVICE_UNKNOWN;
-        if (status !== told) yield HealthCheckResponse.create({ status });
-        told = status;
+        if (status !== lastSent) yield HealthCheckResponse.create({ status });
+        lastSent = status;
         await pause(clock, WATCH_MS, context.signal, abortError);
       }
     },

@@ -111,9 +111,9 @@ export class MessageReader {
     const need = this.#filled + to - from;
     const memory = this.#memory;
     if (need > memory.byteLength) {
-      const room = Math.min(this.#length, Math.max(need * 2, Math.min(need * 8, FAST_GROWTH_BYTES_MAX), FIRST_BYTES));
-      if (!this.#budget.take(room - memory.byteLength)) throw rpcError("too-many-requests");
-      const grown = allocateBytes(room);
+      const capacity = Math.min(this.#length, Math.max(need * 2, Math.min(need * 8, FAST_GROWTH_BYTES_MAX), FIRST_BYTES));
+      if (!this.#budget.take(capacity - memory.byteLength)) throw rpcError("too-many-requests");
+      const grown = allocateBytes(capacity);
       grown.set(memory.subarray(0, this.#filled));
       this.#memory = grown;
     }

@@ -5,7 +5,7 @@
 import { rpcError, undecodableStreamMessage, type WatchResponse } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Method } from "../calls/methods.ts";
-import { REQUESTS_TURN_MS, type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
+import { REQUESTS_SLICE_MS, type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
 import { compress, decompress } from "./compression.ts";
 import { framed, MessageReader } from "./message-reader.ts";
 import type { GrpcParts } from "./parts.ts";
@@ -14,13 +14,13 @@ import type { CallHandler, GrpcCall, RequestHead } from "./transport.ts";
 /** The number of requests between two clock checks. */
 const REQUESTS_PER_CLOCK_CHECK = 16;
 /** More events than this are encoded in pieces: one revision can have a million. */
-const EVENTS_AT_ONCE = 2000;
+const EVENTS_UNSLICED_MAX = 2000;
 
 export class MessageStream implements CallHandler, StreamCarrier {
   readonly #parts: GrpcParts;
   readonly #method: Method;
   readonly #transport: GrpcCall;
-  /** Compresses its answers. */
+  /** Compresses its responses. */
   readonly #gzip: boolean;
   readonly #call: StreamingCall;
   readonly #reader: MessageReader;
@@ -32,7 +32,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
   #whenWritable: (() => void) | undefined;
   /** The request of a server-streaming call. Work starts when the client half-closes the stream. */
   #only: object | undefined;
-  readonly answersAtOnce = false;
+  readonly respondsImmediately = false;
 
   constructor(parts: GrpcParts, method: Method, transport: GrpcCall, head: RequestHead, gzip: boolean) {
     this.#parts = parts;
@@ -183,7 +183,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
         }
         requests += 1;
         // Nearly always there is one.
-        if (requests === 2) untilMs = clock.monotonicMs() + REQUESTS_TURN_MS;
+        if (requests === 2) untilMs = clock.monotonicMs() + REQUESTS_SLICE_MS;
         const late = requests % REQUESTS_PER_CLOCK_CHECK === 0 && clock.monotonicMs() >= untilMs;
         if (this.#call.full || late) {
           this.#hold(bytes, at, to);
@@ -229,5 +229,5 @@ export class MessageStream implements CallHandler, StreamCarrier {
 }
 
 function hasManyEvents(response: object): boolean {
-  return "events" in response && (response as WatchResponse).events.length > EVENTS_AT_ONCE;
+  return "events" in response && (response as WatchResponse).events.length > EVENTS_UNSLICED_MAX;
 }

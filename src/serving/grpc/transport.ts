@@ -1,8 +1,8 @@
 /**
  * The interface between the gRPC layer and its transport. A transport turns sockets into calls: it
  * does framing, header compression, flow control and abuse protection, and knows nothing of
- * messages or methods. The gRPC layer knows nothing of connections. test/serving/grpc/transport.contract.ts
- * specifies what every transport must do.
+ * messages or methods. The gRPC layer knows nothing of connections.
+ * test/serving/grpc/transport.contract.ts specifies what every transport must do.
  */
 import type { Duplex } from "node:stream";
 import type { Clock } from "../../base/clock.ts";
@@ -42,7 +42,7 @@ export interface GrpcCall {
    * Sets the response's content type and compression (default: `application/grpc`, uncompressed).
    * Call it before sending anything.
    */
-  setAnswer(contentType: string, encoding: string | undefined): void;
+  setResponseFormat(contentType: string, encoding: string | undefined): void;
   /**
    * Sends a complete unary response: headers, one message, and OK trailers. `frame` is the
    * five-byte prefix followed by the message. Unless `owned` is set, the caller reuses its memory
@@ -70,14 +70,14 @@ export interface GrpcCall {
    */
   finish(code: number, message: string): void;
   /** Like {@link finish}, with an HTTP status other than 200. Nothing must have been sent. */
-  refuse(httpStatus: number, code: number, message: string): void;
+  reject(httpStatus: number, code: number, message: string): void;
   /** Like {@link finish}, for an expired deadline. Also signals the client to stop sending. */
   expire(code: number, message: string): void;
   /**
    * Starts a non-gRPC response, after which {@link send} takes arbitrary bytes. A status below 200
    * is informational.
    */
-  answer(status: number, fields: readonly (readonly [name: string, value: string])[]): void;
+  sendHttpHeaders(status: number, fields: readonly (readonly [name: string, value: string])[]): void;
   /** Ends a non-gRPC response. */
   end(): void;
   /** Aborts a non-gRPC response. */
@@ -103,7 +103,7 @@ export interface CallHandler {
    * True for a call with one request and one response that never waits for other calls. Under
    * backpressure, such calls can safely be started one after another.
    */
-  readonly answersAtOnce: boolean;
+  readonly respondsImmediately: boolean;
   /**
    * Delivers the next request bytes, `[from, to)`. The buffer is never reused, but may be much
    * larger than that range.

@@ -14,7 +14,7 @@ import type { CallHandler, GrpcCall, RequestHead } from "./transport.ts";
  */
 export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
   private readonly call: GrpcCall;
-  /** Compresses its answers. */
+  /** Compresses its responses. */
   private readonly gzip: boolean;
   /** Only for a message that comes in pieces. */
   private reader: MessageReader | undefined;
@@ -33,7 +33,7 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
     return !this.complete && !this.over;
   }
 
-  get answersAtOnce(): boolean {
+  get respondsImmediately(): boolean {
     return !this.method.waits;
   }
 
@@ -69,11 +69,11 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
     // A unary call finishes by itself.
   }
 
-  protected override answerError(reason: EtcdError): void {
+  protected override sendError(reason: EtcdError): void {
     this.call.finish(reason.grpcCode, reason.message);
   }
 
-  protected override answerExpired(reason: EtcdError): void {
+  protected override sendExpired(reason: EtcdError): void {
     this.call.expire(reason.grpcCode, reason.message);
   }
 
@@ -128,7 +128,7 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
     try {
       this.begin(false);
       this.received(message.length);
-      this.asked = request;
+      this.loggedRequest = request;
       this.span?.called(request);
       method.unary(request, this).then(this.succeed, this.reject);
     } catch (error) {
@@ -141,7 +141,7 @@ export class UnaryCall extends RunningCall<GrpcParts> implements CallHandler {
       if (response instanceof EncodedRange) response.release();
       return;
     }
-    this.answered = response;
+    this.loggedResponse = response;
     try {
       if (this.gzip) {
         void this.respondCompressed(response);

@@ -35,15 +35,15 @@ describe("hosts", () => {
   });
 
   test("a list without a star is a list, an empty one allows all", () => {
-    expect(access({ hostWhitelist: [] }).refusal(request({ host: "any" }), true)).toBeUndefined();
-    expect(access({ hostWhitelist: ["a", "*"] }).refusal(request({ host: "any" }), true)).toBeUndefined();
-    expect(access({ hostWhitelist: ["a"] }).refusal(request({ host: "any" }), true)?.status).toBe(421);
-    expect(access({ hostWhitelist: ["a"] }).refusal(request({}), true)?.status).toBe(421);
-    expect(access({ hostWhitelist: ["a"] }).refusal(request({ host: "any" }), true, "a:80")).toBeUndefined();
+    expect(access({ hostWhitelist: [] }).rejection(request({ host: "any" }), true)).toBeUndefined();
+    expect(access({ hostWhitelist: ["a", "*"] }).rejection(request({ host: "any" }), true)).toBeUndefined();
+    expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any" }), true)?.status).toBe(421);
+    expect(access({ hostWhitelist: ["a"] }).rejection(request({}), true)?.status).toBe(421);
+    expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any" }), true, "a:80")).toBeUndefined();
   });
 
   test("only plain text is checked", () => {
-    expect(access({ hostWhitelist: ["a"] }).refusal(request({ host: "any", tls: { authorized: false } }), true)).toBeUndefined();
+    expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any", tls: { authorized: false } }), true)).toBeUndefined();
   });
 });
 
@@ -56,7 +56,7 @@ describe("client certificates with a name, on the gateway", () => {
   const strict = { clientCertAuth: true, authEnabled: (): boolean => true };
 
   test("are refused while users are authenticated", () => {
-    expect(access(strict).refusal(request({ tls: named }), true)).toEqual(refused);
+    expect(access(strict).rejection(request({ tls: named }), true)).toEqual(refused);
   });
 
   test.each([
@@ -67,6 +67,6 @@ describe("client certificates with a name, on the gateway", () => {
     ["it has an empty name", strict, { authorized: true, commonName: "" }, true],
     ["it has no name", strict, { authorized: true }, true],
   ])("but not if: %s", (_what, options, tls, gatewayPath) => {
-    expect(access(options).refusal(request({ tls }), gatewayPath)).toBeUndefined();
+    expect(access(options).rejection(request({ tls }), gatewayPath)).toBeUndefined();
   });
 });

@@ -74,7 +74,7 @@ export class AccessControl {
    * The reason to reject the request, or undefined if it is allowed. `host` overrides the Host
    * header.
    */
-  refusal(req: IncomingMessage, gatewayPath: boolean, host?: string): Refusal | undefined {
+  rejection(req: IncomingMessage, gatewayPath: boolean, host?: string): Rejection | undefined {
     if (!isTls(req.socket)) {
       if (this.#hosts === undefined) return undefined;
       const name = withoutPort(host ?? req.headers.host ?? "");
@@ -86,7 +86,7 @@ export class AccessControl {
   }
 }
 
-interface Refusal {
+interface Rejection {
   readonly status: number;
   readonly text: string;
 }

@@ -19,7 +19,7 @@ export class BodyReader {
   readonly #req: IncomingMessage;
   readonly #connection: Connection;
   readonly #limits: GatewayLimits;
-  readonly #done: (body: Uint8Array | undefined, refusal: EtcdError | undefined) => void;
+  readonly #done: (body: Uint8Array | undefined, rejection: EtcdError | undefined) => void;
   #first: Buffer | undefined;
   #more: Buffer[] | undefined;
   #bytes = 0;
@@ -33,7 +33,7 @@ export class BodyReader {
     connection: Connection,
     req: IncomingMessage,
     limits: GatewayLimits,
-    done: (body: Uint8Array | undefined, refusal: EtcdError | undefined) => void,
+    done: (body: Uint8Array | undefined, rejection: EtcdError | undefined) => void,
   ) {
     this.#req = req;
     this.#connection = connection;
@@ -43,7 +43,7 @@ export class BodyReader {
     connection.readingBody(true);
     req.on("data", (chunk: Buffer) => this.#data(chunk));
     req.on("end", () => this.#end());
-    if (announced > limits.jsonBytes) this.#refuse(messageTooLarge(announced, limits.messageBytes));
+    if (announced > limits.jsonBytes) this.#reject(messageTooLarge(announced, limits.messageBytes));
   }
 
   #data(chunk: Buffer): void {
@@ -51,14 +51,14 @@ export class BodyReader {
     if (this.#over) {
       if (this.#bytes > this.#limits.jsonBytes + DISCARD_BYTES_MAX) this.#connection.socket.destroy();
     } else if (this.#bytes > this.#limits.jsonBytes) {
-      this.#refuse(messageTooLarge(this.#bytes, this.#limits.messageBytes));
+      this.#reject(messageTooLarge(this.#bytes, this.#limits.messageBytes));
     } else if (this.#first === undefined) {
       this.#first = chunk;
     } else {
       this.#more ??= [this.#first];
       this.#more.push(chunk);
       // Nearly all bodies are a single chunk, which is no more than the socket buffers anyway.
-      if (!this.#connection.hold(this.#bytes)) this.#refuse(tooManyBytesHeld());
+      if (!this.#connection.hold(this.#bytes)) this.#reject(tooManyBytesHeld());
     }
   }
 
@@ -68,12 +68,12 @@ export class BodyReader {
     this.#done(this.#more === undefined ? (this.#first ?? NOTHING) : Buffer.concat(this.#more, this.#bytes), undefined);
   }
 
-  #refuse(refusal: EtcdError): void {
+  #reject(rejection: EtcdError): void {
     this.#over = true;
     this.#first = undefined;
     this.#more = undefined;
     this.#connection.hold(0);
-    this.#done(undefined, refusal);
+    this.#done(undefined, rejection);
     // Discard the rest. The connection's body timeouts still apply.
     this.#req.resume();
   }

@@ -24,7 +24,7 @@ export interface ConnectionLimits {
   /** Longest time for the whole body of a call, in ms. */
   readonly bodyMs: number;
   /** The longest pause while a client reads a non-streaming response, in ms. */
-  readonly answerPauseMs: number;
+  readonly responsePauseMs: number;
   /**
    * The limit on buffered request body bytes across all connections. Calls that would exceed it are
    * rejected.
@@ -36,7 +36,7 @@ export const DEFAULT_LIMITS: ConnectionLimits = {
   headersMs: 10_000,
   bodyPauseMs: 30_000,
   bodyMs: 300_000,
-  answerPauseMs: 60_000,
+  responsePauseMs: 60_000,
   heldBytes: 512 * 1024 * 1024,
 };
 
@@ -75,7 +75,7 @@ export class Connection {
   #bodySince: number | undefined;
   #progressAt = 0;
   #bytesRead = 0;
-  #answerTimed = false;
+  #responseTimed = false;
   #heldBytes = 0;
 
   constructor(table: ConnectionTable, socket: Socket) {
@@ -133,16 +133,16 @@ export class Connection {
   }
 
   /** The current response is complete (or will never be). */
-  answered(res: ServerResponse): void {
+  responseClosed(res: ServerResponse): void {
     if (this.#response !== res) return;
     this.hold(0);
     this.#response = undefined;
     this.#call = undefined;
     this.#bodySince = undefined;
     this.#bytesRead = this.socket.bytesRead;
-    if (this.#answerTimed) {
-      this.#answerTimed = false;
-      this.socket.setTimeout(0, onAnswerStalled);
+    if (this.#responseTimed) {
+      this.#responseTimed = false;
+      this.socket.setTimeout(0, onResponseStalled);
     }
     if (this.#gone) return;
     const next = this.#waiting.shift();
@@ -191,10 +191,10 @@ export class Connection {
    * Starts the timeout for the client to read a complete response. On expiry the connection is
    * closed.
    */
-  awaitTaken(): void {
-    if (this.#answerTimed || this.socket.writableLength === 0) return;
-    this.#answerTimed = true;
-    this.socket.setTimeout(this.#table.limits.answerPauseMs, onAnswerStalled);
+  startResponseTimeout(): void {
+    if (this.#responseTimed || this.socket.writableLength === 0) return;
+    this.#responseTimed = true;
+    this.socket.setTimeout(this.#table.limits.responsePauseMs, onResponseStalled);
   }
 
   /** Hands the connection to another protocol. `call` is notified when the client disconnects. */
@@ -205,7 +205,7 @@ export class Connection {
   }
 
   /** Makes the current response the last one on this connection. */
-  lastAnswer(): void {
+  closeAfterResponse(): void {
     if (this.#response !== undefined && !this.#response.headersSent) this.#response.shouldKeepAlive = false;
   }
 
@@ -215,7 +215,7 @@ export class Connection {
    */
   readEnded(): void {
     this.#readEnded = true;
-    this.lastAnswer();
+    this.closeAfterResponse();
     this.#endCall();
   }
 
@@ -250,10 +250,10 @@ export class Connection {
 }
 
 function onResponseClose(this: ServerResponse): void {
-  Connection.of(this.req.socket)?.answered(this);
+  Connection.of(this.req.socket)?.responseClosed(this);
 }
 
-function onAnswerStalled(this: Socket): void {
+function onResponseStalled(this: Socket): void {
   this.destroy();
 }
 
@@ -300,7 +300,7 @@ export class ConnectionTable {
     }
     socket.setNoDelay(true);
     socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
-    // A client may close its side and still wait for the answer.
+    // A client may close its side and still wait for the response.
     socket.allowHalfOpen = true;
     const connection = new Connection(this, socket);
     (socket as TrackedSocket)[CONNECTION] = connection;
@@ -323,7 +323,7 @@ export class ConnectionTable {
     this.#closing = true;
     for (const connection of this.#connections) {
       if (connection.idle) connection.socket.destroy();
-      else connection.lastAnswer();
+      else connection.closeAfterResponse();
     }
     if (this.#connections.size > 0) {
       const empty = new Promise<void>((resolve) => {

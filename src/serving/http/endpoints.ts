@@ -37,7 +37,7 @@ export async function metricsRoute(app: FastifyInstance, { path, metrics, logger
       return reply.send(body);
     } catch (error) {
       metrics.scrapes.series("500").inc();
-      logger.error({ error: String(error) }, "metrics cannot be read");
+      logger.error({ error: String(error) }, "failed to collect metrics");
       return sendError(reply, 500, "An error has occurred while serving metrics");
     } finally {
       metrics.scrapesInFlight.dec();

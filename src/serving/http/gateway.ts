@@ -14,7 +14,7 @@ import type { Connection, Disconnectable } from "./connections.ts";
 import { gatewayLimits } from "./gateway-limits.ts";
 import { GatewayParts } from "./gateway-parts.ts";
 import { serveStream } from "./http-stream.ts";
-import { answerGatewayError, HttpUnaryCall, type SpecialCall } from "./http-unary.ts";
+import { HttpUnaryCall, type SpecialCall, writeGatewayError } from "./http-unary.ts";
 import { BETA_PREFIX, GATEWAY_PREFIX } from "./request-path.ts";
 import type { FlatHeaders } from "./responses.ts";
 import { WebSocketGateway } from "./websocket.ts";
@@ -86,7 +86,7 @@ export class Gateway {
       if (override !== "" && req.headers["content-type"] === "application/x-www-form-urlencoded") {
         if (String(override).toUpperCase() !== "POST") {
           req.resume();
-          answerGatewayError(req, res, cors, rpcError("http-method-not-allowed"));
+          writeGatewayError(req, res, cors, rpcError("http-method-not-allowed"));
           return;
         }
         ignoreBody = true;

@@ -134,13 +134,18 @@ export class HttpServer implements HttpApp {
       request(req, res);
     });
     server.on("upgrade", (req: IncomingMessage, socket: Duplex, head: Buffer) => this.#upgrade(req, socket as Socket, head));
-    server.on("clientError", refuseUnreadable);
+    server.on("clientError", rejectUnreadable);
     return server;
   }
 
   #serve(connection: Connection, req: IncomingMessage, res: ServerResponse): void {
     const method = req.method === "POST" ? this.#directCalls?.get(req.url ?? "") : undefined;
-    if (method === undefined || this.#gateway === undefined || this.#access === undefined || this.#access.refusal(req, true) !== undefined)
+    if (
+      method === undefined ||
+      this.#gateway === undefined ||
+      this.#access === undefined ||
+      this.#access.rejection(req, true) !== undefined
+    )
       this.#serveOther(connection, req, res);
     else this.#gateway.call(method, connection, req, res, this.#access.corsHeaders(req));
   }
@@ -153,13 +158,13 @@ export class HttpServer implements HttpApp {
       return;
     }
     const { path, escapedPath } = target;
-    if (this.#console !== undefined && isWebSocket(req) && this.#access?.refusal(req, false, target.host) === undefined) {
+    if (this.#console !== undefined && isWebSocket(req) && this.#access?.rejection(req, false, target.host) === undefined) {
       const request = { path: escapedPath, query: target.query, req, socket, head };
       if (this.#console.upgrade(request, (call) => connection.detach(call))) return;
     }
     const forGateway = path.startsWith(GATEWAY_PREFIX) && isClean(target);
     if (!isWebSocket(req)) this.#withoutUpgrade(req, socket, head);
-    else if (forGateway && this.#gateway !== undefined && this.#access?.refusal(req, true, target.host) === undefined)
+    else if (forGateway && this.#gateway !== undefined && this.#access?.rejection(req, true, target.host) === undefined)
       this.#gateway.upgrade(path, req, socket, head, (call) => connection.detach(call));
     else if (this.#relay === undefined) this.#withoutUpgrade(req, socket, head);
     else {
@@ -206,7 +211,7 @@ function withoutOffers(connection: string): string {
 }
 
 /** Rejects a request that is not HTTP or is too long, and closes the connection. */
-function refuseUnreadable(error: Error & { readonly code?: string }, socket: Duplex): void {
+function rejectUnreadable(error: Error & { readonly code?: string }, socket: Duplex): void {
   const status = error.code === "HPE_HEADER_OVERFLOW" ? "431 Request Header Fields Too Large" : "400 Bad Request";
   // An error response cannot be written in the middle of another response.
   if (error.code === "ECONNRESET" || !socket.writable || Connection.of(socket as Socket)?.idle !== true) {

@@ -7,7 +7,7 @@ import { BodyReader, tooManyBytesHeld } from "./body-reader.ts";
 import type { Connection } from "./connections.ts";
 import { callerOf, timeoutMsOf } from "./gateway-headers.ts";
 import type { GatewayParts } from "./gateway-parts.ts";
-import { answerGatewayError } from "./http-unary.ts";
+import { writeGatewayError } from "./http-unary.ts";
 import { JsonStream, type StreamInput, type StreamSink } from "./json-stream.ts";
 import { type FlatHeaders, JSON_FROM_RPC, JSON_TYPE } from "./responses.ts";
 
@@ -24,7 +24,7 @@ class HttpSink implements StreamSink {
   #waiting: (() => void) | undefined;
   #ended = false;
 
-  /** With `hold`, nothing is sent until {@link HttpSink.letGo}. */
+  /** With `hold`, nothing is sent until {@link HttpSink.flush}. */
   constructor(connection: Connection, res: ServerResponse, cors: FlatHeaders, hold: boolean) {
     this.#connection = connection;
     this.#res = res;
@@ -47,7 +47,7 @@ class HttpSink implements StreamSink {
       this.#held.push(line);
       this.#heldBytes += line.length;
       if (this.#heldBytes < HOLD_BYTES_MAX) return true;
-      return this.letGo();
+      return this.flush();
     }
     this.#begin(200, JSON_FROM_RPC);
     return this.#res.write(`${line}\n`);
@@ -61,7 +61,7 @@ class HttpSink implements StreamSink {
   }
 
   /** Sends the buffered lines. Returns false if the caller should wait for the socket to drain. */
-  letGo(): boolean {
+  flush(): boolean {
     const held = this.#held;
     this.#held = undefined;
     let taken = true;
@@ -70,7 +70,7 @@ class HttpSink implements StreamSink {
   }
 
   fail(error: EtcdError): void {
-    this.letGo();
+    this.flush();
     if (this.closed || this.#ended) return;
     this.#begin(httpStatusOf(error.grpcCode), JSON_TYPE);
     this.#ended = true;
@@ -78,7 +78,7 @@ class HttpSink implements StreamSink {
   }
 
   end(): void {
-    this.letGo();
+    this.flush();
     if (this.closed || this.#ended) return;
     this.#begin(200, []);
     this.#ended = true;
@@ -112,7 +112,7 @@ export function serveStream(
     timeoutMs = timeoutMsOf(req.headers);
   } catch (error) {
     req.resume();
-    answerGatewayError(req, res, cors, parts.asEtcdError(error));
+    writeGatewayError(req, res, cors, parts.asEtcdError(error));
     return;
   }
   const begin = (sink: HttpSink, input: StreamInput): JsonStream => {
@@ -131,15 +131,15 @@ export function serveStream(
     stream.start(timeoutMs);
     return;
   }
-  new BodyReader(connection, req, parts.limits, (body, refusal) => {
+  new BodyReader(connection, req, parts.limits, (body, rejection) => {
     const sink = new HttpSink(connection, res, cors, false);
-    if (refusal !== undefined) sink.fail(refusal);
+    if (rejection !== undefined) sink.fail(rejection);
     if (body === undefined) return;
     try {
       // An unreadable request never becomes a stream, so its error has the unary format.
       parseJson(method.descriptor.request, body, parts.limits.jsonValues);
     } catch (error) {
-      answerGatewayError(req, res, cors, parts.asEtcdError(error));
+      writeGatewayError(req, res, cors, parts.asEtcdError(error));
       return;
     }
     const stream = begin(sink, NO_INPUT);
@@ -169,11 +169,11 @@ class StreamBody {
     this.#bytes += chunk.byteLength;
     this.#stream.push(chunk);
     if (!this.#connection.hold(this.#stream.pendingBytes)) this.#stream.fail(tooManyBytesHeld());
-    if (this.#bytes >= HOLD_BYTES_MAX) this.#sink.letGo();
+    if (this.#bytes >= HOLD_BYTES_MAX) this.#sink.flush();
   }
 
   #end(): void {
     this.#stream.end();
-    this.#sink.letGo();
+    this.#sink.flush();
   }
 }

@@ -10,7 +10,7 @@ import type { Connection } from "./connections.ts";
 import { callerOf, timeoutMsOf } from "./gateway-headers.ts";
 import type { GatewayParts } from "./gateway-parts.ts";
 import { JsonUnaryCall } from "./json-unary.ts";
-import { type PrintedPieces, writePieces } from "./large-answers.ts";
+import { type PrintedPieces, writePieces } from "./large-responses.ts";
 import { type FlatHeaders, JSON_FROM_RPC, JSON_TYPE } from "./responses.ts";
 
 /** Longer bodies are slow to parse, so each gets its own event-loop iteration. */
@@ -27,11 +27,11 @@ export function errorHeaders(error: EtcdError): FlatHeaders {
 }
 
 /** Sends a gateway error that does not belong to a call. */
-export function answerGatewayError(req: IncomingMessage, res: ServerResponse, cors: FlatHeaders, error: EtcdError): void {
+export function writeGatewayError(req: IncomingMessage, res: ServerResponse, cors: FlatHeaders, error: EtcdError): void {
   writeWhole(req, res, httpStatusOf(error.grpcCode), [...cors, ...errorHeaders(error)], printError(error), false);
 }
 
-/** Unary answers are chunked for clients that accept trailers, so that trailers may follow. */
+/** Unary responses are chunked for clients that accept trailers, so that trailers may follow. */
 export function acceptsTrailers(req: IncomingMessage): boolean {
   const te = req.headers.te;
   return te !== undefined && String(te).toLowerCase().includes("trailers");
@@ -88,8 +88,8 @@ export class HttpUnaryCall extends JsonUnaryCall {
 
   /** With `ignoreBody`, the body is discarded and the request message is empty. */
   start(ignoreBody: boolean): void {
-    new BodyReader(this.#connection, this.#req, this.parts.limits, (body, refusal) => {
-      if (refusal !== undefined) this.fail(refusal);
+    new BodyReader(this.#connection, this.#req, this.parts.limits, (body, rejection) => {
+      if (rejection !== undefined) this.fail(rejection);
       else if (body !== undefined && body.byteLength > HEAVY_BODY_BYTES)
         this.parts.heavyWork.add(() => this.#run(ignoreBody ? NOTHING : body));
       else this.#run(ignoreBody || body === undefined ? NOTHING : body);
@@ -117,27 +117,27 @@ export class HttpUnaryCall extends JsonUnaryCall {
     this.#connection.running(this);
   }
 
-  protected override answer(text: string): void {
+  protected override sendResponse(text: string): void {
     if (this.#connection.gone) return;
     writeWhole(this.#req, this.#res, 200, [...this.#cors, ...JSON_FROM_RPC], text, false);
-    this.#connection.awaitTaken();
+    this.#connection.startResponseTimeout();
   }
 
-  protected override async answerPieces({ pieces, bytes }: PrintedPieces): Promise<void> {
+  protected override async sendPieces({ pieces, bytes }: PrintedPieces): Promise<void> {
     if (this.#connection.gone) return;
     const length = acceptsTrailers(this.#req) ? [] : ["Content-Length", String(bytes)];
     this.#res.writeHead(200, [...this.#cors, ...JSON_FROM_RPC, ...length]);
-    await writePieces(this.#res, pieces, () => this.#connection.awaitTaken());
+    await writePieces(this.#res, pieces, () => this.#connection.startResponseTimeout());
   }
 
-  protected override answerError(reason: EtcdError): void {
+  protected override sendError(reason: EtcdError): void {
     if (this.#connection.gone) return;
     const headers = [...this.#cors, ...errorHeaders(reason)];
     writeWhole(this.#req, this.#res, httpStatusOf(reason.grpcCode), headers, printError(reason), this.counted);
   }
 
   protected override release(): void {
-    if (this.asked !== undefined) this.#special?.ended?.(this.asked, this.answered);
+    if (this.loggedRequest !== undefined) this.#special?.ended?.(this.loggedRequest, this.loggedResponse);
     this.#connection.finished();
   }
 }

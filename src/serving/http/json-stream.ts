@@ -7,7 +7,7 @@ import { isRpcError, JsonSplitter, messageTooLarge, printStreamResult, rpcError 
 import { EtcdError } from "../../base/errors.ts";
 import type { Method } from "../calls/methods.ts";
 import type { Caller } from "../calls/running-call.ts";
-import { REQUESTS_TURN_MS, type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
+import { REQUESTS_SLICE_MS, type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
 import type { CallSpan } from "../tracing/tracer.ts";
 import type { Disconnectable } from "./connections.ts";
 import type { GatewayParts } from "./gateway-parts.ts";
@@ -178,7 +178,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
   /** Parses requests, yielding periodically because one chunk may hold thousands. */
   #read(): void {
     const { clock } = this.#parts;
-    const untilMs = clock.monotonicMs() + REQUESTS_TURN_MS;
+    const untilMs = clock.monotonicMs() + REQUESTS_SLICE_MS;
     for (let piece = this.#unread[0]; piece !== undefined; piece = this.#unread[0]) {
       if (this.#backpressured) {
         this.#pause();

@@ -8,16 +8,16 @@ import { RunningCall } from "../calls/running-call.ts";
 import type { CallSpan } from "../tracing/tracer.ts";
 import type { Disconnectable } from "./connections.ts";
 import type { GatewayParts } from "./gateway-parts.ts";
-import { type PrintedPieces, printLarge } from "./large-answers.ts";
+import { type PrintedPieces, printLarge } from "./large-responses.ts";
 
 /** The size of a longer response is estimated for the metrics, instead of encoding it again. */
 const EXACT_COUNT_CHARS_MAX = 1 << 20;
 
 export abstract class JsonUnaryCall extends RunningCall<GatewayParts> implements Disconnectable {
   /** Sends the response of the finished call. */
-  protected abstract answer(text: string): void;
-  /** Like {@link answer}, for a large response. */
-  protected abstract answerPieces(printed: PrintedPieces): Promise<void>;
+  protected abstract sendResponse(text: string): void;
+  /** Like {@link sendResponse}, for a large response. */
+  protected abstract sendPieces(printed: PrintedPieces): Promise<void>;
   /** Returns the call's span if it is traced. */
   protected abstract trace(): CallSpan | undefined;
   /** The service is about to be called. */
@@ -36,7 +36,7 @@ export abstract class JsonUnaryCall extends RunningCall<GatewayParts> implements
     try {
       const request = this.parts.requestOf(this, this.method, json);
       this.begin(false);
-      this.asked = request;
+      this.loggedRequest = request;
       this.span = this.trace();
       this.span?.called(request);
       if (timeoutMs !== undefined) this.startDeadline(timeoutMs);
@@ -50,7 +50,7 @@ export abstract class JsonUnaryCall extends RunningCall<GatewayParts> implements
 
   readonly #succeed = (response: object): void => {
     if (this.over) return;
-    this.answered = response;
+    this.loggedResponse = response;
     const { response: type } = this.method.descriptor;
     if (isLarge(type, response)) {
       void this.#succeedInSlices(response);
@@ -65,7 +65,7 @@ export abstract class JsonUnaryCall extends RunningCall<GatewayParts> implements
     }
     this.sent(1, text.length <= EXACT_COUNT_CHARS_MAX ? type.byteLength(response) : Math.floor(text.length * 0.75));
     this.end(GrpcCode.OK, undefined);
-    this.answer(text);
+    this.sendResponse(text);
   };
 
   /** Serializes a large response in slices, so that it does not block the event loop. */
@@ -75,7 +75,7 @@ export abstract class JsonUnaryCall extends RunningCall<GatewayParts> implements
       if (printed === undefined || this.over) return;
       this.sent(1, Math.floor(printed.bytes * 0.75));
       this.end(GrpcCode.OK, undefined);
-      await this.answerPieces(printed);
+      await this.sendPieces(printed);
     } catch (error) {
       this.fail(error);
     }

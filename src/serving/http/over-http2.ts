@@ -53,7 +53,7 @@ export class HttpOverHttp2 {
         });
         this.#handle(server);
       } else {
-        call.answer(429, []);
+        call.sendHttpHeaders(429, []);
         call.end();
         client.destroy();
       }
@@ -82,7 +82,7 @@ export class HttpOverHttp2 {
 
 class Http2Request implements CallHandler {
   readonly incomplete = false;
-  readonly answersAtOnce = false;
+  readonly respondsImmediately = false;
   readonly #call: GrpcCall;
   readonly #client: Duplex;
   readonly #method: string;
@@ -110,7 +110,7 @@ class Http2Request implements CallHandler {
       ...(cookies.length === 0 ? [] : ["cookie", cookies.join("; ")]),
     ];
     this.#hasLength = others.some(({ name }) => name === "content-length");
-    if (fields.some(({ name, value }) => name === "expect" && value.toLowerCase() === "100-continue")) call.answer(100, []);
+    if (fields.some(({ name, value }) => name === "expect" && value.toLowerCase() === "100-continue")) call.sendHttpHeaders(100, []);
     if (WITH_BODY.has(method)) this.#begin(true);
   }
 
@@ -145,19 +145,19 @@ class Http2Request implements CallHandler {
       this.#request = request({ method: this.#method, path: this.#path, headers, createConnection: () => this.#client });
     } catch {
       // The request cannot be expressed in HTTP/1.1.
-      this.#call.answer(400, []);
+      this.#call.sendHttpHeaders(400, []);
       this.#call.end();
       this.#client.destroy();
       return;
     }
-    this.#request.on("response", (response) => this.#answer(response));
+    this.#request.on("response", (response) => this.#respond(response));
     this.#request.on("error", () => this.#call.abort());
   }
 
-  #answer(response: IncomingMessage): void {
+  #respond(response: IncomingMessage): void {
     this.#response = response;
     const fields = endToEndHeaders(response.rawHeaders).map(([name, value]): [string, string] => [name.toLowerCase(), value]);
-    this.#call.answer(response.statusCode ?? 500, fields);
+    this.#call.sendHttpHeaders(response.statusCode ?? 500, fields);
     response.on("data", (chunk: Buffer) => {
       if (!this.#call.send(chunk, true)) response.pause();
     });

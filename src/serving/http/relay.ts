@@ -34,9 +34,9 @@ export class Relay {
 
   request(connection: Connection, req: IncomingMessage, res: ServerResponse): void {
     const { client, server } = innerConnection(req.socket as TLSSocket, this.#clock);
-    let asked: ClientRequest;
+    let forwarded: ClientRequest;
     try {
-      asked = request({ method: req.method, path: req.url, headers: headersToAsk(req, res), createConnection: () => client });
+      forwarded = request({ method: req.method, path: req.url, headers: forwardedHeaders(req, res), createConnection: () => client });
     } catch {
       // Node parses some requests that it refuses to send.
       req.resume();
@@ -45,19 +45,19 @@ export class Relay {
       return;
     }
     this.connection(server);
-    asked.on("response", (answer) => passBack(answer, connection, res));
-    asked.on("error", () => void (res.writableEnded || res.destroy()));
+    forwarded.on("response", (response) => passBack(response, connection, res));
+    forwarded.on("error", () => void (res.writableEnded || res.destroy()));
     // Propagate a half-close: calls are cancelled, and any response is still returned.
-    connection.running({ disconnected: () => void (connection.gone ? client.destroy() : endAfter(asked, client)) });
+    connection.running({ disconnected: () => void (connection.gone ? client.destroy() : endAfter(forwarded, client)) });
     res.once("close", () => client.destroy());
     // Drain any body that the other thread did not read, because the client's next request follows
     // it.
-    asked.once("close", () => req.unpipe(asked).resume());
-    req.pipe(asked);
+    forwarded.once("close", () => req.unpipe(forwarded).resume());
+    req.pipe(forwarded);
   }
 }
 
-function headersToAsk(req: IncomingMessage, res: ServerResponse): string[] {
+function forwardedHeaders(req: IncomingMessage, res: ServerResponse): string[] {
   const { host, "transfer-encoding": encoding } = req.headers;
   return [
     // This header decides whether a stream is full duplex.
@@ -69,16 +69,16 @@ function headersToAsk(req: IncomingMessage, res: ServerResponse): string[] {
   ];
 }
 
-function endAfter(asked: ClientRequest, client: Duplex): void {
-  if (asked.writableFinished) client.end();
-  else asked.once("finish", () => client.end());
+function endAfter(forwarded: ClientRequest, client: Duplex): void {
+  if (forwarded.writableFinished) client.end();
+  else forwarded.once("finish", () => client.end());
 }
 
-function passBack(answer: IncomingMessage, connection: Connection, res: ServerResponse): void {
-  if (answer.headers.connection === "close") res.shouldKeepAlive = false;
-  res.writeHead(answer.statusCode ?? 500, endToEndHeaders(answer.rawHeaders).flat());
-  answer.on("error", () => res.destroy());
-  answer.pipe(res);
+function passBack(response: IncomingMessage, connection: Connection, res: ServerResponse): void {
+  if (response.headers.connection === "close") res.shouldKeepAlive = false;
+  res.writeHead(response.statusCode ?? 500, endToEndHeaders(response.rawHeaders).flat());
+  response.on("error", () => res.destroy());
+  response.pipe(res);
   // A stream may be idle indefinitely, but the client must read a complete response in time.
-  if (answer.headers["content-length"] !== undefined) answer.on("data", () => connection.awaitTaken());
+  if (response.headers["content-length"] !== undefined) response.on("data", () => connection.startResponseTimeout());
 }

@@ -95,7 +95,7 @@ function replyBeforeRoute(request: FastifyRequest, reply: FastifyReply, access: 
 
 /** Sets the CORS headers. Returns the reply if the request was rejected or was a preflight. */
 function checkAccess(request: FastifyRequest, reply: FastifyReply, access: AccessControl, target: Target): FastifyReply | undefined {
-  const rejection = access.refusal(request.raw, target.path.startsWith(GATEWAY_PREFIX), target.host);
+  const rejection = access.rejection(request.raw, target.path.startsWith(GATEWAY_PREFIX), target.host);
   if (rejection !== undefined) return sendError(reply, rejection.status, rejection.text);
   if (request.routeOptions.config.sameOrigin === true) return undefined;
   setHeaders(reply, access.corsHeaders(request.raw));

@@ -16,7 +16,7 @@ import type { Disconnectable } from "./connections.ts";
 import type { GatewayParts } from "./gateway-parts.ts";
 import { JsonStream, type StreamSink } from "./json-stream.ts";
 import { JsonUnaryCall } from "./json-unary.ts";
-import type { PrintedPieces } from "./large-answers.ts";
+import type { PrintedPieces } from "./large-responses.ts";
 
 /** The unsent bytes at which the sender must wait. */
 const BUFFERED_BYTES_MAX = 256 * 1024;
@@ -256,17 +256,17 @@ class UnaryOverWebSocket extends JsonUnaryCall {
     // The WebSocket reports when the client disconnects.
   }
 
-  protected override answer(text: string): void {
+  protected override sendResponse(text: string): void {
     this.#wire.send(text);
     this.#wire.end();
   }
 
-  protected override async answerPieces({ pieces }: PrintedPieces): Promise<void> {
-    this.answer(pieces.join(""));
+  protected override async sendPieces({ pieces }: PrintedPieces): Promise<void> {
+    this.sendResponse(pieces.join(""));
   }
 
-  protected override answerError(reason: EtcdError): void {
-    this.answer(printError(reason));
+  protected override sendError(reason: EtcdError): void {
+    this.sendResponse(printError(reason));
   }
 
   protected override release(): void {

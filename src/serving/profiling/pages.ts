@@ -38,7 +38,7 @@ const PAGES: Readonly<Record<string, { readonly is: string; readonly count?: () 
   profile: { is: `CPU time of the main thread for seconds=N, default ${CPU_SECONDS}` },
   symbol: { is: "Always empty: profiles already include function names" },
   threadcreate: { is: "Always empty: Node does not report thread creation" },
-  trace: { is: "Not available: execution traces are Go's" },
+  trace: { is: "Not available: execution traces exist only in Go" },
 };
 
 /** A request with invalid parameters. */
@@ -61,7 +61,8 @@ export class ProfilePages {
     if (page === "") return reply.headers(HTML).send(indexPage());
     if (page === "cmdline") return reply.headers(TEXT).send(process.argv.join("\0"));
     if (page === "symbol") return reply.headers(TEXT).send("num_symbols: 0\n");
-    if (page === "trace") return fail(reply, 501, "Could not enable tracing: execution traces are Go's; take a CPU profile instead");
+    if (page === "trace")
+      return fail(reply, 501, "Could not enable tracing: execution traces exist only in Go; take a CPU profile instead");
     if (!Object.hasOwn(PAGES, page)) return fail(reply, 404, "Unknown profile");
 
     const gone = new AbortController();

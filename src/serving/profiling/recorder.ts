@@ -18,7 +18,7 @@ const HEAP_INTERVAL_BYTES = 512 * 1024;
 /** Another profile is being recorded. */
 export class RecorderBusyError extends Error {}
 
-type Post = <Answer>(method: string, parameters?: object) => Promise<Answer>;
+type Post = <Result>(method: string, parameters?: object) => Promise<Result>;
 
 export class Recorder {
   readonly #clock: Clock;
@@ -75,9 +75,9 @@ export class Recorder {
         return await work(
           (method, parameters) =>
             new Promise((resolve, reject) => {
-              session.post(method, parameters, (error, answer) => {
+              session.post(method, parameters, (error, result) => {
                 // The inspector's errors are plain objects.
-                if (error === null) resolve(answer as never);
+                if (error === null) resolve(result as never);
                 else reject(new Error(`${method}: ${error.message}`));
               });
             }),

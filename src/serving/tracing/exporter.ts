@@ -11,7 +11,7 @@ const PATH = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 /** Requests are already encoded, and the content of responses is ignored. */
 const BYTES = { typeName: "message", encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
 /** The size limit of a response, which is normally a few bytes. */
-const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
+const RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
 /** The connect timeout. The next batch tries again. */
 const CONNECT_MS = 5000;
 const DEFAULT_PORT = 4317;
@@ -29,7 +29,7 @@ export class Exporter {
     this.#connection = new Connection(addressOf(`http://${address}`, DEFAULT_PORT) as Address, {
       clock,
       connectTimeoutMs: CONNECT_MS,
-      messageBytesMax: ANSWER_BYTES_MAX,
+      messageBytesMax: RESPONSE_BYTES_MAX,
       headers: { "user-agent": `holdfast/${SERVER_VERSION}` },
       failed: errorOfFailure,
     });

@@ -163,7 +163,7 @@ export class Tracer {
     if (Math.abs(epochMs - this.#epochMs) > EPOCH_TOLERANCE_MS) this.#epochMs = epochMs;
     try {
       await this.#exporter.send(encodeExport(this.#resource, batch, this.#epochMs), EXPORT_MS);
-      if (this.#failing) logger.info({ address, dropped: this.#dropped }, "traces are exported again");
+      if (this.#failing) logger.info({ address, dropped: this.#dropped }, "trace export has resumed");
       this.#failing = false;
       this.#dropped = 0;
     } catch (error) {
@@ -171,7 +171,7 @@ export class Tracer {
       if (!this.#failing)
         logger.warn(
           { address, error: error instanceof Error ? error.message : String(error) },
-          "failed to export traces; they are dropped until it works again",
+          "failed to export traces; spans are dropped until an export succeeds",
         );
       this.#failing = true;
     }

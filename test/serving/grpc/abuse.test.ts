@@ -395,7 +395,7 @@ describe("breaches of the protocol", () => {
     ],
     ["PUSH_PROMISE", Code.PROTOCOL, (client) => client.frame(Frame.PUSH_PROMISE, 4, 1, Buffer.alloc(4))],
     ["SETTINGS on a stream", Code.PROTOCOL, (client) => client.frame(Frame.SETTINGS, 0, 1)],
-    ["SETTINGS of an odd length", Code.FRAME_SIZE, (client) => client.frame(Frame.SETTINGS, 0, 0, Buffer.alloc(5))],
+    ["SETTINGS length must be a multiple of 6", Code.FRAME_SIZE, (client) => client.frame(Frame.SETTINGS, 0, 0, Buffer.alloc(5))],
     ["SETTINGS acknowledged with content", Code.FRAME_SIZE, (client) => client.frame(Frame.SETTINGS, 1, 0, Buffer.alloc(6))],
     ["a frame size out of range", Code.PROTOCOL, (client) => client.frame(Frame.SETTINGS, 0, 0, setting(5, 100))],
     ["a window out of range", Code.FLOW_CONTROL, (client) => client.frame(Frame.SETTINGS, 0, 0, setting(4, 0x80000000))],
@@ -408,7 +408,7 @@ describe("breaches of the protocol", () => {
     ["WINDOW_UPDATE on a stream that was not opened", Code.PROTOCOL, (client) => client.windowUpdate(9, 1)],
     ["GOAWAY on a stream", Code.PROTOCOL, (client) => client.frame(Frame.GOAWAY, 0, 1, Buffer.alloc(8))],
     ["a frame that is too large", Code.FRAME_SIZE, (client) => client.frame(Frame.DATA, 0, 1, Buffer.alloc(16_385))],
-    ["more padding than frame", Code.PROTOCOL, (client) => client.frame(Frame.HEADERS, 12, 1, Buffer.from([200, 0x83]))],
+    ["padding is longer than the frame", Code.PROTOCOL, (client) => client.frame(Frame.HEADERS, 12, 1, Buffer.from([200, 0x83]))],
     ["an index beyond the table", Code.COMPRESSION, (client) => client.headers(1, Buffer.from([0xff, 0x10]))],
     ["a header block that is cut off", Code.COMPRESSION, (client) => client.headers(1, Buffer.from([0x00, 0x05, 0x61]))],
   ];

@@ -82,7 +82,7 @@ export class RawCall implements CallHandler {
   readonly head: RequestHead;
   readonly pieces: Uint8Array[] = [];
   incomplete = false;
-  answersAtOnce = true;
+  respondsImmediately = true;
   hasEnded = false;
   isGone = false;
   drains = 0;

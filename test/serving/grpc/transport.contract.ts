@@ -143,7 +143,7 @@ export function transportContract(name: string, make: MakeTransport): void {
     });
 
     it("may have another HTTP status", async () => {
-      await using server = await testTransport(make, { onOpen: (call) => call.call.refuse(415, 3, "no") });
+      await using server = await testTransport(make, { onOpen: (call) => call.call.reject(415, 3, "no") });
       await using client = new H2Client(server.port);
       const answer = await client.unary("/a.B/C", Buffer.alloc(0));
       expect(answer.headers).toMatchObject({ ":status": "415", "grpc-status": "3", "grpc-message": "no" });
@@ -152,7 +152,7 @@ export function transportContract(name: string, make: MakeTransport): void {
     it("takes the content type and the encoding that were set", async () => {
       await using server = await testTransport(make, {
         onEnded: (call) => {
-          call.call.setAnswer("application/grpc+proto", "gzip");
+          call.call.setResponseFormat("application/grpc+proto", "gzip");
           if (call.bytes.byteLength > 5) call.call.respond(call.bytes, false);
           else call.call.finish(3, "bad");
         },
@@ -191,7 +191,7 @@ export function transportContract(name: string, make: MakeTransport): void {
           expect(call.send(grpcFrame(Buffer.from("three")), false)).toBe(true);
           call.finish(3, "four");
           call.expire(4, "five");
-          call.refuse(415, 6, "six");
+          call.reject(415, 6, "six");
           call.pause();
           call.resume();
           call.expect(1_000_000);

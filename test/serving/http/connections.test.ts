@@ -157,7 +157,7 @@ describe("slow clients", () => {
   const put = async (): Promise<api.PutResponse> => api.PutResponse.create({ prevKv: kv });
 
   test.each(["range", "put"])("an answer (of %s) that nobody takes is given up", async (what) => {
-    await using app = await testApp({ limits: { answerPauseMs: 200 }, overrides: { kv: { range, put } } });
+    await using app = await testApp({ limits: { responsePauseMs: 200 }, overrides: { kv: { range, put } } });
     const socket = connect({ port: app.port, host: "127.0.0.1" });
     socket.on("error", () => undefined);
     socket.pause();
@@ -170,7 +170,7 @@ describe("slow clients", () => {
   test("an answer that is taken slowly is not", async () => {
     const kv = api.KeyValue.create({ key: Buffer.from("a"), value: Buffer.alloc(15_000_000) });
     const range = async (): Promise<api.RangeResponse> => api.RangeResponse.create({ kvs: [kv] });
-    await using app = await testApp({ limits: { answerPauseMs: 1000 }, overrides: { kv: { range } } });
+    await using app = await testApp({ limits: { responsePauseMs: 1000 }, overrides: { kv: { range } } });
     await using client = new RawClient(app.port);
     client.request("POST /v3/kv/range", "{}");
     const pauses = setInterval(() => (client.socket.isPaused() ? client.socket.resume() : client.socket.pause()), 20);

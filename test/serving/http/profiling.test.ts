@@ -98,7 +98,7 @@ describe("pages", () => {
     ["block?seconds=-3", 400, 'invalid value for "seconds" - must be a positive integer\n'],
     ["heap?debug=1&seconds=1", 400, "seconds and debug params are incompatible\n"],
     ["profile?seconds=601", 400, "a profile takes at most 600 seconds\n"],
-    ["trace?seconds=1", 501, "Could not enable tracing: execution traces are Go's; take a CPU profile instead\n"],
+    ["trace?seconds=1", 501, "Could not enable tracing: execution traces exist only in Go; take a CPU profile instead\n"],
   ])("%s is refused with %i", async (page, status, text) => {
     const answer = await ask(app.port, { method: "GET", path: `/debug/pprof/${page}` });
     expect([answer.status, answer.text]).toEqual([status, text]);

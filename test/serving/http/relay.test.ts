@@ -77,7 +77,7 @@ test("the connection to the member ends with its answer, also where the client's
 
 test("an answer of the member that nobody takes is given up", async () => {
   const call = async (): Promise<object> => ({ long: "x".repeat(40_000_000) });
-  await using app = await served({ limits: { answerPauseMs: 200 } }, { ...ECHO, call });
+  await using app = await served({ limits: { responsePauseMs: 200 } }, { ...ECHO, call });
   await using client = new RawClient(app.port);
   client.socket.pause();
   client.request("POST /console/api/long", "{}", PAGE);

@@ -102,7 +102,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
 
   // Keepalive.
   #lastReadMs: number;
-  #askedMs: number | undefined;
+  #pingSentMs: number | undefined;
 
   constructor(options: ConnectionOptions, socket: Duplex, peer: PeerIdentity) {
     const { limits, clock } = options;
@@ -182,13 +182,13 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
   #keepAlive(nowMs: number): void {
     const { keepaliveIntervalMs, keepaliveTimeoutMs } = this.#options.limits;
     if (keepaliveIntervalMs <= 0) return;
-    if (this.#askedMs !== undefined) {
-      if (this.#lastReadMs >= this.#askedMs) this.#askedMs = undefined;
-      else if (keepaliveTimeoutMs > 0 && nowMs - this.#askedMs >= keepaliveTimeoutMs) this.destroy();
+    if (this.#pingSentMs !== undefined) {
+      if (this.#lastReadMs >= this.#pingSentMs) this.#pingSentMs = undefined;
+      else if (keepaliveTimeoutMs > 0 && nowMs - this.#pingSentMs >= keepaliveTimeoutMs) this.destroy();
       return;
     }
     if (nowMs - this.#lastReadMs < keepaliveIntervalMs) return;
-    this.#askedMs = nowMs;
+    this.#pingSentMs = nowMs;
     this.#sender.frame(FrameType.PING, 0, 0, new Uint8Array(PING_BYTES));
   }
 
@@ -358,7 +358,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
         this.#rateLimiter.spend(Cost.frame);
         return;
       case FrameType.PUSH_PROMISE:
-        throw protocolError("clients do not push");
+        throw protocolError("a client must not send PUSH_PROMISE");
       default:
         this.#rateLimiter.spend(Cost.frame);
     }
@@ -379,7 +379,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
       const padding = length > 0 ? (bytes[at] as number) : 0;
       at += 1;
       to -= padding;
-      if (at > to) throw protocolError("more padding than frame");
+      if (at > to) throw protocolError("padding is longer than the frame");
     }
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
@@ -422,7 +422,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
       if (to - at >= 5 && uint31(bytes, at) === streamId) throw protocolError("a stream that depends on itself");
       at += 5;
     }
-    if (at > to) throw protocolError("more padding than frame");
+    if (at > to) throw protocolError("padding is longer than the frame");
     this.#fields.reset();
     if ((flags & FrameFlag.END_HEADERS) !== 0) {
       // Always decode the block, to keep the HPACK tables of both sides in sync.
@@ -521,14 +521,14 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
    * Passes request data to its call, or defers it while the client is not reading its responses.
    */
   #handOver(stream: Stream, bytes: Uint8Array, at: number, to: number, end: boolean): void {
-    const hold = this.#sender.congested || (this.#deferred.calls > 0 && stream.handler?.answersAtOnce === true);
+    const hold = this.#sender.congested || (this.#deferred.calls > 0 && stream.handler?.respondsImmediately === true);
     const first = hold && !stream.holds;
     if (!stream.receive(bytes, at, to, end, hold)) this.#resetStream(stream, H2Code.ENHANCE_YOUR_CALM);
     else if (first) this.#deferred.add(stream);
   }
 
   #onReset(length: number, streamId: number): void {
-    if (length !== 4) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "RST_STREAM of another length than 4");
+    if (length !== 4) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "RST_STREAM length must be 4");
     if (this.#isIdle(streamId)) throw protocolError("RST_STREAM on a stream that was not opened");
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
@@ -540,7 +540,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
   }
 
   #onWindowUpdate(bytes: Uint8Array, at: number, length: number, streamId: number): void {
-    if (length !== 4) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "WINDOW_UPDATE of another length than 4");
+    if (length !== 4) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "WINDOW_UPDATE length must be 4");
     const more = uint31(bytes, at);
     this.#rateLimiter.spend(Cost.frame);
     if (streamId === 0) {
@@ -569,7 +569,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
       this.#rateLimiter.spend(Cost.frame);
       return;
     }
-    if (length % 6 !== 0) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "SETTINGS of an odd length");
+    if (length % 6 !== 0) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "SETTINGS length must be a multiple of 6");
     this.#rateLimiter.spend(Cost.settings + this.#streams.size / STREAMS_PER_COST);
     // Of several values for one thing only the last has an effect, which may concern every stream.
     let initialWindow = this.#sender.initialWindow;
@@ -587,7 +587,7 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
 
   #onSetting(setting: number, value: number): void {
     if (setting === Setting.HEADER_TABLE_SIZE) this.#sender.setTableSize(value);
-    else if (setting === Setting.ENABLE_PUSH && value > 1) throw protocolError("ENABLE_PUSH is 0 or 1");
+    else if (setting === Setting.ENABLE_PUSH && value > 1) throw protocolError("ENABLE_PUSH must be 0 or 1");
     else if (setting === Setting.MAX_FRAME_SIZE && (value < FRAME_BYTES_MAX || value > 0xffffff)) {
       // The value is only validated. Our frames never exceed the minimum that all peers accept.
       throw protocolError("MAX_FRAME_SIZE out of range");
@@ -596,12 +596,12 @@ export class Connection implements StreamHost, SenderOwner, FrameSink, Scheduled
 
   #onPing(bytes: Uint8Array, at: number, length: number, flags: number, streamId: number): void {
     if (streamId !== 0) throw protocolError("PING on a stream");
-    if (length !== PING_BYTES) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "PING of another length than 8");
+    if (length !== PING_BYTES) throw new ConnectionError(H2Code.FRAME_SIZE_ERROR, "PING length must be 8");
     this.#rateLimiter.spend(Cost.ping);
     if ((flags & FrameFlag.ACK) !== 0) return;
-    this.#sender.answerPing(bytes.subarray(at, at + PING_BYTES));
-    const sentSince = this.#sender.answered;
-    this.#sender.answered = false;
+    this.#sender.ackPing(bytes.subarray(at, at + PING_BYTES));
+    const sentSince = this.#sender.responded;
+    this.#sender.responded = false;
     if (this.#pings?.allows(this.nowMs, this.#streams.size > 0, sentSince) === false) {
       throw new ConnectionError(H2Code.ENHANCE_YOUR_CALM, "too_many_pings");
     }

@@ -50,7 +50,7 @@ export class DeferredRequests implements ScheduledReader {
 
   /** Adds a stream that has buffered request data. */
   add(stream: Stream): void {
-    (stream.handler?.answersAtOnce === true ? this.#calls : this.#others).push(stream);
+    (stream.handler?.respondsImmediately === true ? this.#calls : this.#others).push(stream);
   }
 
   /** Schedules more calls if they can start now. */

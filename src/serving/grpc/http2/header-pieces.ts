@@ -1,6 +1,6 @@
 import { keyStringIn as latin1TextIn } from "../../../base/bytes/bytes.ts";
 import { broken, type HpackDecoder } from "./hpack.ts";
-import { HuffmanText, huffmanRoom } from "./huffman.ts";
+import { HuffmanText, huffmanDecodedMax } from "./huffman.ts";
 
 const NOTHING = new Uint8Array(0);
 /**
@@ -104,7 +104,7 @@ export class HeaderPieces {
   /** Returns the offset at which the string or the input ends. */
   #take(bytes: Uint8Array, from: number, end: number): number {
     const to = Math.min(end, from + this.#missing);
-    this.#grow(this.#isHuffman ? huffmanRoom(to - from) : to - from);
+    this.#grow(this.#isHuffman ? huffmanDecodedMax(to - from) : to - from);
     if (this.#isHuffman) {
       this.#length = this.#huffman.push(bytes, from, to, this.#text, this.#length);
       if (this.#length < 0) throw broken("Huffman code");

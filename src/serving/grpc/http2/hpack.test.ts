@@ -2,11 +2,11 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { amount } from "../../../../test/support/amounts.ts";
 import { latin1Bytes } from "../../../base/bytes/bytes.ts";
-import { AnswerHeaders } from "./answer-headers.ts";
 import { ConnectionError } from "./errors.ts";
 import { HeaderPieces } from "./header-pieces.ts";
 import { HpackDecoder } from "./hpack.ts";
 import { HuffmanText } from "./huffman.ts";
+import { ResponseHeaders } from "./response-headers.ts";
 
 class Reader {
   fields: [string, string][] = [];
@@ -270,7 +270,7 @@ describe("headers of answers", () => {
 
   it("are short when they are the usual ones, and always say the same", () => {
     const reader = new Reader();
-    const answers = new AnswerHeaders();
+    const answers = new ResponseHeaders();
     for (let i = 0; i < 4; i++) {
       expect(reader.read(answers.headers("application/grpc", undefined))).toEqual(PLAIN);
       expect(reader.read(answers.okTrailers())).toEqual(OK);
@@ -291,7 +291,7 @@ describe("headers of answers", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const reader = new Reader();
-        const answers = new AnswerHeaders();
+        const answers = new ResponseHeaders();
         for (const what of steps) {
           if (typeof what === "number") answers.setTableSize(what);
           else if (what === "headers") expect(reader.read(answers.headers("application/grpc", undefined))).toEqual(PLAIN);

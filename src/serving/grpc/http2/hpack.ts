@@ -1,7 +1,7 @@
 /** Header compression (RFC 7541), the receiving side. */
 import { keyStringIn as latin1TextIn } from "../../../base/bytes/bytes.ts";
 import { ConnectionError, H2Code } from "./errors.ts";
-import { HuffmanText, huffmanRoom } from "./huffman.ts";
+import { HuffmanText, huffmanDecodedMax } from "./huffman.ts";
 
 /** The size of a table entry in addition to its strings (RFC 7541 section 4.1). */
 const ENTRY_OVERHEAD_BYTES = 32;
@@ -189,12 +189,12 @@ export class HpackDecoder {
     if (length > this.#end - from) throw broken("cut off");
     this.#at = from + length;
     if (!huffman) return latin1TextIn(this.#block, from, from + length);
-    const room = huffmanRoom(length);
+    const capacity = huffmanDecodedMax(length);
     let scratch = this.#scratch;
-    if (scratch.byteLength < room) {
-      scratch = new Uint8Array(Math.max(256, room));
+    if (scratch.byteLength < capacity) {
+      scratch = new Uint8Array(Math.max(256, capacity));
       // Do not keep a large buffer.
-      if (room <= TABLE_BYTES_MAX) this.#scratch = scratch;
+      if (capacity <= TABLE_BYTES_MAX) this.#scratch = scratch;
     }
     let decoded = this.#huffman.push(this.#block, from, from + length, scratch, 0);
     if (decoded >= 0) decoded = this.#huffman.end(scratch, decoded);

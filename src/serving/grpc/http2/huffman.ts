@@ -134,6 +134,6 @@ export class HuffmanText {
 }
 
 /** The most space that decoding `bytes` bytes can need. */
-export function huffmanRoom(bytes: number): number {
+export function huffmanDecodedMax(bytes: number): number {
   return Math.ceil((bytes * 8) / 5) + 2;
 }

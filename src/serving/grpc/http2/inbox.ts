@@ -26,10 +26,10 @@ export class Inbox {
     let last = this.#pieces.at(-1);
     if (last === undefined || length > last.memory.byteLength - last.filled) {
       // The first buffer fits the data exactly. Later buffers grow geometrically.
-      const room = last === undefined ? length : Math.max(length, Math.min(SHARED_BYTES_MAX, 2 * last.memory.byteLength));
-      last = { memory: new Uint8Array(room), filled: 0 };
+      const capacity = last === undefined ? length : Math.max(length, Math.min(SHARED_BYTES_MAX, 2 * last.memory.byteLength));
+      last = { memory: new Uint8Array(capacity), filled: 0 };
       this.#pieces.push(last);
-      this.bytes += room;
+      this.bytes += capacity;
     }
     last.memory.set(bytes.subarray(from, to), last.filled);
     last.filled += length;

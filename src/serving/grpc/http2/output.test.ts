@@ -19,7 +19,7 @@ const TURNS = 100;
 async function send(output: Output, random: Random): Promise<Buffer> {
   const sent: Buffer[] = [];
   for (let turn = 0; turn < TURNS; turn += 1) {
-    for (let frames = random.below(40); frames > 0 && output.room > 0; frames -= 1) {
+    for (let frames = random.below(40); frames > 0 && output.freeBytes > 0; frames -= 1) {
       const length = random.below(3) > 0 ? FRAME_BYTES_MAX : random.below(300);
       const at = output.header(length, FrameType.DATA, 0, turn);
       output.slab.fill(random.below(256), at, at + length);

@@ -15,7 +15,7 @@ const LARGE_FRAME_BYTES = 4096;
  * The unsent bytes at which streams must wait. It is small because buffered frames cannot be
  * reordered, and a watch event must not wait for megabytes of another call's range response.
  */
-const ROOM_BYTES = 256 * 1024;
+const BUFFERED_BYTES_MAX = 256 * 1024;
 
 /** A full slab from the pool, and the number of the last write that uses it. */
 interface Leaving {
@@ -65,8 +65,8 @@ export class Output {
    * The bytes that may be added before streams must wait. May be negative. Control frames ignore
    * it.
    */
-  get room(): number {
-    return ROOM_BYTES - this.#fullBytes - (this.#at - this.#from) - this.#socket.writableLength;
+  get freeBytes(): number {
+    return BUFFERED_BYTES_MAX - this.#fullBytes - (this.#at - this.#from) - this.#socket.writableLength;
   }
 
   /** Bytes not yet handed to the kernel. */
@@ -78,7 +78,7 @@ export class Output {
   frame(type: number, flags: number, streamId: number, payload: Uint8Array): void {
     const at = this.header(payload.length, type, flags, streamId);
     const { slab } = this;
-    // Headers and trailers of most answers.
+    // Headers and trailers of most responses.
     if (payload.length <= SHORT_BYTES) for (let i = 0; i < payload.length; i += 1) slab[at + i] = payload[i] as number;
     else slab.set(payload, at);
   }

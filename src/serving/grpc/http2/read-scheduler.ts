@@ -4,7 +4,7 @@ import type { Clock } from "../../../base/clock.ts";
  * How long requests are read per event-loop iteration, across all connections. Timers, peer
  * messages and responses run in between.
  */
-const TURN_MS = 20;
+const SLICE_MS = 20;
 /** The time slice of one connection. */
 const SHARE_MS = 5;
 /**
@@ -29,7 +29,7 @@ export class ReadScheduler {
   #waiting: ScheduledReader[] = [];
   /** The end of the read budget of this event-loop iteration, in monotonic ms. */
   #endsMs = 0;
-  #underWay = false;
+  #running = false;
   /** The start of the untracked interval, in monotonic ms. */
   #uncountedFromMs = 0;
 
@@ -42,7 +42,7 @@ export class ReadScheduler {
    * caller must {@link wait}.
    */
   untilMs(nowMs: number): number {
-    if (!this.#underWay) {
+    if (!this.#running) {
       if (nowMs - this.#uncountedFromMs < UNCOUNTED_MS) return nowMs + SHARE_MS;
       this.#uncountedFromMs = nowMs;
       this.#begin(nowMs);
@@ -53,17 +53,17 @@ export class ReadScheduler {
   /** Queues the reader for one time slice. */
   wait(reader: ScheduledReader): void {
     this.#waiting.push(reader);
-    if (!this.#underWay) this.#begin(this.#clock.monotonicMs());
+    if (!this.#running) this.#begin(this.#clock.monotonicMs());
   }
 
   #begin(nowMs: number): void {
-    this.#underWay = true;
-    this.#endsMs = nowMs + TURN_MS;
+    this.#running = true;
+    this.#endsMs = nowMs + SLICE_MS;
     setImmediate(this.#next);
   }
 
   readonly #next = (): void => {
-    this.#underWay = false;
+    this.#running = false;
     if (this.#waiting.length === 0) return;
     let nowMs = this.#clock.monotonicMs();
     this.#begin(nowMs);

@@ -3,11 +3,11 @@ import { writeUint32 } from "../../../base/bytes/big-endian.ts";
 import type { Clock } from "../../../base/clock.ts";
 import type { TransportLimits } from "../transport.ts";
 import { UNLIMITED_STREAMS } from "../transport.ts";
-import { AnswerHeaders } from "./answer-headers.ts";
 import { ConnectionError, H2Code } from "./errors.ts";
 import { FRAME_BYTES_MAX, FrameFlag, FrameType, Setting, WINDOW_BYTES_DEFAULT, WINDOW_BYTES_MAX } from "./frame.ts";
 import { Output } from "./output.ts";
-import { PingAnswers } from "./ping-answers.ts";
+import { PingAcks } from "./ping-acks.ts";
+import { ResponseHeaders } from "./response-headers.ts";
 import type { SlabPool } from "./slab-pool.ts";
 import type { Stream } from "./stream.ts";
 
@@ -36,8 +36,8 @@ export interface SenderOwner {
 export class Sender {
   readonly #owner: SenderOwner;
   readonly #output: Output;
-  readonly #pings: PingAnswers;
-  readonly #answers = new AnswerHeaders();
+  readonly #pings: PingAcks;
+  readonly #responseHeaders = new ResponseHeaders();
   /** The connection's send window. */
   window = WINDOW_BYTES_DEFAULT;
   /** The initial send window of a new stream. */
@@ -47,7 +47,7 @@ export class Sender {
   /** True while so much response data is queued that no more requests should start. */
   congested = false;
   /** Headers or data were sent since this was last reset. */
-  answered = false;
+  responded = false;
   /** The number of DATA frames sent since this was last reset. */
   dataFrames = 0;
   /** The head of the circular list of streams that have data to send. */
@@ -59,7 +59,7 @@ export class Sender {
   constructor(socket: Duplex, slabs: SlabPool, clock: Clock, owner: SenderOwner) {
     this.#owner = owner;
     this.#output = new Output(socket, slabs, () => this.#afterFlush());
-    this.#pings = new PingAnswers(this.#output, clock);
+    this.#pings = new PingAcks(this.#output, clock);
     socket.on("drain", () => this.pump());
   }
 
@@ -69,13 +69,13 @@ export class Sender {
   }
 
   /** The bytes that the output buffer accepts now. */
-  get room(): number {
-    return this.#output.room;
+  get freeBytes(): number {
+    return this.#output.freeBytes;
   }
 
   /** True when data can be sent immediately and no stream is waiting. */
   get free(): boolean {
-    return !this.#closed && this.#firstWaiting === undefined && this.window > 0 && this.#output.room > 0;
+    return !this.#closed && this.#firstWaiting === undefined && this.window > 0 && this.#output.freeBytes > 0;
   }
 
   flush(): void {
@@ -100,11 +100,11 @@ export class Sender {
   unary(stream: Stream, frame: Uint8Array): void {
     this.headers(stream);
     this.data(stream.id, frame);
-    this.#block(stream.id, this.#answers.okTrailers(), FrameFlag.END_STREAM);
+    this.#block(stream.id, this.#responseHeaders.okTrailers(), FrameFlag.END_STREAM);
   }
 
   headers(stream: Stream): void {
-    this.#block(stream.id, this.#answers.headers(stream.contentType, stream.encoding), 0);
+    this.#block(stream.id, this.#responseHeaders.headers(stream.contentType, stream.encoding), 0);
   }
 
   /** Sends a DATA frame. */
@@ -115,7 +115,7 @@ export class Sender {
 
   /** Starts a DATA frame. Returns the payload's offset in {@link slab}. */
   beginData(streamId: number, length: number): number {
-    this.answered = true;
+    this.responded = true;
     this.dataFrames += 1;
     this.#pings.beforeData(length);
     return this.#output.header(length, FrameType.DATA, 0, streamId);
@@ -126,26 +126,26 @@ export class Sender {
   }
 
   trailers(stream: Stream, code: number, message: string): void {
-    this.#block(stream.id, this.#answers.trailers(code, message), FrameFlag.END_STREAM);
+    this.#block(stream.id, this.#responseHeaders.trailers(code, message), FrameFlag.END_STREAM);
   }
 
   trailersOnly(stream: Stream, httpStatus: number, code: number, message: string): void {
-    this.#block(stream.id, this.#answers.trailersOnly(httpStatus, stream.contentType, code, message), FrameFlag.END_STREAM);
+    this.#block(stream.id, this.#responseHeaders.trailersOnly(httpStatus, stream.contentType, code, message), FrameFlag.END_STREAM);
   }
 
   /** Sends the headers of a non-gRPC response. */
   othersHeaders(streamId: number, status: number, fields: readonly (readonly [name: string, value: string])[]): void {
-    this.#block(streamId, this.#answers.others(status, fields), 0);
+    this.#block(streamId, this.#responseHeaders.others(status, fields), 0);
   }
 
   /** Ends a stream without trailers. */
   endData(streamId: number): void {
-    this.answered = true;
+    this.responded = true;
     this.#output.header(0, FrameType.DATA, FrameFlag.END_STREAM, streamId);
   }
 
   #block(streamId: number, block: Uint8Array, flags: number): void {
-    this.answered = true;
+    this.responded = true;
     if (block.length <= FRAME_BYTES_MAX) {
       this.#output.frame(FrameType.HEADERS, flags | FrameFlag.END_HEADERS, streamId, block);
       return;
@@ -163,8 +163,8 @@ export class Sender {
     this.#output.frame(type, flags, streamId, payload);
   }
 
-  answerPing(payload: Uint8Array): void {
-    this.#pings.answer(payload);
+  ackPing(payload: Uint8Array): void {
+    this.#pings.ack(payload);
   }
 
   reset(streamId: number, code: H2Code): void {
@@ -223,7 +223,7 @@ export class Sender {
 
   /** Applies the client's HPACK table size. */
   setTableSize(bytes: number): void {
-    this.#answers.setTableSize(bytes);
+    this.#responseHeaders.setTableSize(bytes);
   }
 
   // -- round-robin scheduling --
@@ -253,7 +253,7 @@ export class Sender {
   pump(): void {
     if (this.#pumping || this.#closed) return;
     this.#pumping = true;
-    while (this.#firstWaiting !== undefined && this.window > 0 && this.#output.room > 0) {
+    while (this.#firstWaiting !== undefined && this.window > 0 && this.#output.freeBytes > 0) {
       const stream = this.#firstWaiting;
       this.forget(stream);
       if (!stream.sendable) continue;

@@ -90,7 +90,7 @@ export class Stream implements GrpcCall {
 
   // -- called by the call --
 
-  setAnswer(contentType: string, encoding: string | undefined): void {
+  setResponseFormat(contentType: string, encoding: string | undefined): void {
     this.contentType = contentType;
     this.encoding = encoding;
   }
@@ -177,7 +177,7 @@ export class Stream implements GrpcCall {
   /** Whether `bytes` can be sent immediately in one frame. If so, deducts them from the windows. */
   private fits(bytes: number): boolean {
     const { sender } = this;
-    if (this.queuedBytes > 0 || bytes > FRAME_BYTES_MAX || bytes > this.sendWindow || bytes > sender.window || sender.room <= 0)
+    if (this.queuedBytes > 0 || bytes > FRAME_BYTES_MAX || bytes > this.sendWindow || bytes > sender.window || sender.freeBytes <= 0)
       return false;
     this.sendWindow -= bytes;
     sender.window -= bytes;
@@ -188,7 +188,7 @@ export class Stream implements GrpcCall {
     this.endWith(200, code, message, H2Code.NO_ERROR);
   }
 
-  refuse(httpStatus: number, code: number, message: string): void {
+  reject(httpStatus: number, code: number, message: string): void {
     this.endWith(httpStatus, code, message, H2Code.NO_ERROR);
   }
 
@@ -196,7 +196,7 @@ export class Stream implements GrpcCall {
     this.endWith(200, code, message, H2Code.CANCEL);
   }
 
-  answer(status: number, fields: readonly (readonly [name: string, value: string])[]): void {
+  sendHttpHeaders(status: number, fields: readonly (readonly [name: string, value: string])[]): void {
     if (this.localClosed || this.headersSent) return;
     this.headersSent = status >= 200;
     this.sender.othersHeaders(this.id, status, fields);
@@ -286,11 +286,11 @@ export class Stream implements GrpcCall {
 
   /** The client has reset the stream, or the connection is gone. */
   drop(): void {
-    const told = this.localClosed || this.ending !== undefined;
+    const notified = this.localClosed || this.ending !== undefined;
     this.localClosed = true;
     this.remoteClosed = true;
     this.forget();
-    if (!told) this.handler?.gone();
+    if (!notified) this.handler?.gone();
   }
 
   // -- called by the connection: sending --

@@ -86,7 +86,7 @@ export class ConsoleCalls {
     if (name.startsWith(CALL)) return this.#forward(name.slice(CALL.length), reply);
     new BodyReader(Connection.ofRequest(req), req, LIMITS, (body, tooLong) => {
       if (body === undefined) sendFailure(reply, tooLong ?? rpcError("request-too-large"));
-      else void this.#answer(name, body, reply);
+      else void this.#dispatch(name, body, reply);
     });
     return reply;
   }
@@ -119,15 +119,15 @@ export class ConsoleCalls {
     };
   }
 
-  async #answer(name: string, body: Uint8Array, reply: FastifyReply): Promise<void> {
+  async #dispatch(name: string, body: Uint8Array, reply: FastifyReply): Promise<void> {
     const { raw: req } = reply.request;
     const connection = Connection.ofRequest(req);
     const call = new RunningCall(callerOf(req));
     connection.running({ disconnected: () => call.abort(rpcError("canceled")) });
     try {
-      const text = await this.#dispatcher.answer(name, parse(body), call);
+      const text = await this.#dispatcher.dispatch(name, parse(body), call);
       sendJson(reply, text);
-      connection.awaitTaken();
+      connection.startResponseTimeout();
     } catch (error) {
       sendFailure(reply, this.#parts.gateway.asEtcdError(error));
     } finally {

@@ -36,14 +36,14 @@ export class CallDispatcher {
    * Resolves to the JSON response, in an event-loop iteration reserved for sending it.
    * @throws EtcdError
    */
-  async answer(name: string, request: unknown, call: RunningCall): Promise<string> {
+  async dispatch(name: string, request: unknown, call: RunningCall): Promise<string> {
     const deadline = this.#parts.clock.timer(CALL_MS, () => call.abort(rpcError("timeout")));
     try {
       await this.#nextSlot();
       if (call.aborted) throw call.reason;
-      const answered = await this.#answerOf(name, request, call);
+      const result = await this.#resultOf(name, request, call);
       await this.#nextSlot();
-      return name === "about" ? JSON.stringify({ ...answered, ...this.#port }) : textOf(answered);
+      return name === "about" ? JSON.stringify({ ...result, ...this.#port }) : textOf(result);
     } catch (error) {
       throw call.aborted ? abortError(call) : this.#parts.gateway.asEtcdError(error);
     } finally {
@@ -68,7 +68,7 @@ export class CallDispatcher {
     return { readOnly: mode === "read-only", openToPages: anyOrigin && !authEnabled(), now: clock.wallMs() };
   }
 
-  async #answerOf(name: string, request: unknown, context: ConsoleContext): Promise<object> {
+  async #resultOf(name: string, request: unknown, context: ConsoleContext): Promise<object> {
     if (name === "ticket") return this.#tickets.give(context);
     if (name === "writes") return this.#writesOf(context);
     return (await this.#parts.service()).call(name, request, context);
@@ -95,7 +95,7 @@ export class CallDispatcher {
  */
 const TEXT = Symbol("text");
 
-function textOf(answered: { [TEXT]?: string }): string {
-  answered[TEXT] ??= JSON.stringify(answered);
-  return answered[TEXT];
+function textOf(result: { [TEXT]?: string }): string {
+  result[TEXT] ??= JSON.stringify(result);
+  return result[TEXT];
 }

@@ -16,7 +16,7 @@ import type { ConsoleParts } from "./gate.ts";
 const WATCHES_MAX = 64;
 const VALUE_BYTES_MAX = 4096;
 /** Errors that reconnecting would not fix. */
-const REFUSALS: ReadonlySet<GrpcCode> = new Set([GrpcCode.InvalidArgument, GrpcCode.PermissionDenied, GrpcCode.Unauthenticated]);
+const REJECTIONS: ReadonlySet<GrpcCode> = new Set([GrpcCode.InvalidArgument, GrpcCode.PermissionDenied, GrpcCode.Unauthenticated]);
 const CANCELED = rpcError("canceled");
 
 /** Shared by the views of all pages. */
@@ -79,7 +79,7 @@ export class LiveViews {
       if (ending.signal.aborted) return;
       this.end(id, error);
       // This member can no longer deliver changes.
-      if (!EtcdError.is(error) || !REFUSALS.has(error.grpcCode)) this.#page.close();
+      if (!EtcdError.is(error) || !REJECTIONS.has(error.grpcCode)) this.#page.close();
     }
   }
 

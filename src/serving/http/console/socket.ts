@@ -139,7 +139,7 @@ class PageSocket implements Disconnectable {
       // Otherwise a page could open new sockets without passing the checks on HTTP requests.
       if (name === "ticket")
         throw new EtcdError("console-unknown-call", GrpcCode.Unimplemented, "tickets cannot be requested over a WebSocket");
-      const answer = await this.#parts.dispatcher.answer(name, request, call);
+      const answer = await this.#parts.dispatcher.dispatch(name, request, call);
       text = `{"type":"answer","id":${id},"answer":${answer}}`;
     } catch (error) {
       text = JSON.stringify({ type: "failure", id, error: errorAnswerOf(error as EtcdError) } satisfies SocketAnswer);

@@ -2,7 +2,7 @@ import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
 import { ManualClock } from "../../../../test/support/manual-clock.ts";
 import { Output } from "./output.ts";
-import { PingAnswers } from "./ping-answers.ts";
+import { PingAcks } from "./ping-acks.ts";
 import { SlabPool } from "./slab-pool.ts";
 
 const PROBE = "02041010090e0707";
@@ -13,8 +13,8 @@ function connection() {
   const socket = new PassThrough({ encoding: "hex" });
   const clock = new ManualClock();
   const output = new Output(socket, new SlabPool(), () => undefined);
-  const pings = new PingAnswers(output, clock);
-  const ping = (payload: string): void => pings.answer(Buffer.from(payload, "hex"));
+  const pings = new PingAcks(output, clock);
+  const ping = (payload: string): void => pings.ack(Buffer.from(payload, "hex"));
   /** What goes along with the next write. */
   const sent = (): string => {
     output.flush();

@@ -22,7 +22,7 @@ const GO_PROBE = Uint8Array.of(2, 4, 16, 16, 9, 14, 7, 7);
 const PROBE_MS = 100;
 const PROBE_BYTES = 32_768;
 
-export class PingAnswers {
+export class PingAcks {
   readonly #output: Output;
   readonly #clock: Clock;
   #companyTimer: Timer | undefined;
@@ -36,7 +36,7 @@ export class PingAnswers {
     this.#clock = clock;
   }
 
-  answer(payload: Uint8Array): void {
+  ack(payload: Uint8Array): void {
     if (this.#probeTimer !== undefined) this.#releaseProbe();
     else if (this.#sentBytes < PROBE_BYTES && equalBytes(payload, GO_PROBE)) {
       this.#probeTimer = this.#clock.timer(PROBE_MS, () => this.#releaseProbe());

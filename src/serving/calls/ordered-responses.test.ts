@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { AnswersInOrder } from "./answers-in-order.ts";
+import { OrderedResponses } from "./ordered-responses.ts";
 
 interface Call {
   readonly number: number;
@@ -7,10 +7,10 @@ interface Call {
   reject(error: Error): void;
 }
 
-function calls(count: number): { begun: Call[]; sent: (number | string)[]; answers: AnswersInOrder<number> } {
+function calls(count: number): { begun: Call[]; sent: (number | string)[]; answers: OrderedResponses<number> } {
   const begun: Call[] = [];
   const sent: (number | string)[] = [];
-  const answers = new AnswersInOrder<number>(
+  const answers = new OrderedResponses<number>(
     async (answer) => {
       sent.push(answer);
       return true;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { KeyValue, MemberListResponse, printJson, RangeResponse } from "../../api/index.ts";
-import { printLarge } from "./large-answers.ts";
+import { printLarge } from "./large-responses.ts";
 
 const kv = KeyValue.create({ key: Buffer.from("k"), value: Buffer.alloc(100_000) });
 const response = RangeResponse.create({ kvs: Array(100).fill(kv), count: 100 });

@@ -22,7 +22,7 @@ const TABLE_BYTES_DEFAULT = 4096;
  * One per connection. Blocks must be sent in the order in which they were created. Returned buffers
  * are never modified.
  */
-export class AnswerHeaders {
+export class ResponseHeaders {
   /**
    * How many of our fields are in the table: 0, 1 (content type) or 3 (and the trailers of a
    * success).

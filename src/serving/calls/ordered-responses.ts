@@ -5,19 +5,19 @@
  */
 const SIDE_BY_SIDE = 16;
 
-export class AnswersInOrder<Answer> {
-  readonly #send: (answer: Answer) => Promise<boolean>;
+export class OrderedResponses<Response> {
+  readonly #send: (response: Response) => Promise<boolean>;
   readonly #done: (error?: unknown) => void;
-  readonly #requests: (() => Promise<Answer>)[] = [];
+  readonly #requests: (() => Promise<Response>)[] = [];
   /** The pending responses of the requests that have started. */
-  readonly #begun: Promise<Answer>[] = [];
+  readonly #begun: Promise<Response>[] = [];
   #sending = false;
 
   /**
    * `send` returns false when the call is over. `done` is called whenever all responses have been
    * sent, and with the first error. Nothing is sent after either a false or an error.
    */
-  constructor(send: (answer: Answer) => Promise<boolean>, done: (error?: unknown) => void) {
+  constructor(send: (response: Response) => Promise<boolean>, done: (error?: unknown) => void) {
     this.#send = send;
     this.#done = done;
   }
@@ -27,7 +27,7 @@ export class AnswersInOrder<Answer> {
     return this.#requests.length;
   }
 
-  add(request: () => Promise<Answer>): void {
+  add(request: () => Promise<Response>): void {
     this.#requests.push(request);
     this.run();
   }
@@ -47,21 +47,21 @@ export class AnswersInOrder<Answer> {
 
   #beginMore(): void {
     while (this.#begun.length < Math.min(SIDE_BY_SIDE, this.#requests.length)) {
-      const answer = (this.#requests[this.#begun.length] as () => Promise<Answer>)();
+      const response = (this.#requests[this.#begun.length] as () => Promise<Response>)();
       // The error is handled in order, or ignored if an earlier one has ended the call.
-      answer.catch(() => undefined);
-      this.#begun.push(answer);
+      response.catch(() => undefined);
+      this.#begun.push(response);
     }
   }
 
   async #work(): Promise<void> {
     try {
       for (let next = this.#begun[0]; next !== undefined; next = this.#begun[0]) {
-        const answer = await next;
+        const response = await next;
         this.#begun.shift();
         this.#requests.shift();
         this.#beginMore();
-        if (!(await this.#send(answer))) return;
+        if (!(await this.#send(response))) return;
       }
       this.#sending = false;
       this.#done();
