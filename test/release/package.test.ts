@@ -151,6 +151,21 @@ describe("the packed package", () => {
     expect(JSON.parse(stdout)).toEqual(EXPECTED);
   }, 60_000);
 
+  inFull(
+    "survives an HTTP request when Node forbids the code generation that fastify needs",
+    async () => {
+      const program = `import { startEtcd } from "holdfast";
+      const server = await startEtcd({ inMemory: true, listenClientUrls: ["http://127.0.0.1:0"], listenPeerUrls: [] });
+      await server.ready;
+      const statusOf = (path, init) => fetch(server.clientUrls[0] + path, init).then(({ status }) => status, () => "closed");
+      console.log(await statusOf("/health"), await statusOf("/v3/kv/range", { method: "POST", body: '{"key":"YQ=="}' }));
+      await server.close();`;
+      const { code, stdout } = await node(["--disallow-code-generation-from-strings", "--input-type=module", "-e", program], scratch);
+      expect({ code, stdout }).toEqual({ code: 0, stdout: "closed 200\n" });
+    },
+    60_000,
+  );
+
   it("works in a CommonJS project", async () => {
     const directory = project("cjs", "commonjs");
     writeFileSync(
