@@ -8,7 +8,7 @@ const IS_FULL = process.env.HOLDFAST_TESTS === "full";
  * share a few processes, because importing the sources again takes longer than most tests. They
  * must close what they open and undo what they change.
  */
-const ALONE = ["src/backend/level-slice.test.ts", "test/serving/http/profiling.test.ts", "test/server/turn-work.test.ts"];
+const ALONE = ["src/backend/level/slice.test.ts", "test/serving/http/profiling.test.ts", "test/server/turn-work.test.ts"];
 
 /** In a full run, these files take minutes each. */
 const SLOWEST = /\/test\/(backup\/takeover\/|peer\/etcd-|console\/page\.)/;

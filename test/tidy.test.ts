@@ -1,4 +1,7 @@
-/** The rules of the house that a machine can hold: who may import whom, what the pure parts may touch, names, marks, and what the package must contain. */
+/**
+ * The rules of the house that a machine can hold: who may import whom, what the pure parts may
+ * touch, names, marks, and what the package must contain.
+ */
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
@@ -46,7 +49,10 @@ const isForeign = (path: string): boolean => path.startsWith("test/conformance/"
 const sources = files.filter((path) => /^src\/.*\.(c?ts|tsx)$/.test(path));
 const code = sources.filter((path) => !isTest(path));
 
-/** Without comments and the insides of strings, so that words in them do not count. Lines stay where they are. */
+/**
+ * Without comments and the insides of strings, so that words in them do not count. Lines stay where
+ * they are.
+ */
 function bare(text: string): string {
   const pieces = /\/\*[\s\S]*?\*\/|\/\/[^\n]*|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\.)*`/g;
   return text.replace(pieces, (piece) => (piece.startsWith("/") ? piece.replace(/[^\n]/g, " ") : `""${piece.replace(/[^\n]/g, "")}`));
@@ -97,7 +103,10 @@ const ROWS = ["src/backend/row-spaces.ts"];
 /** What the console's page and the member say to each other. */
 const CONSOLE = ["src/console/contract.ts"];
 
-/** Imports in one direction. "types": only types. A path: only that file. "entry": only what the root shows (its index, its contracts). */
+/**
+ * Imports in one direction. "types": only types. A path: only that file. "entry": only what the
+ * root shows (its index, its contracts).
+ */
 const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "entry" | readonly string[]>>>> = {
   base: {},
   raft: { base: "all" },
@@ -196,8 +205,9 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
 };
 
 /**
- * `start-etcd.ts` and the offline tools are loaded by themselves, so that reading a configuration does not load the server; and gRPC, so that the client runs where there
- * is no Node, and what it needs for TLS; and the version strings, which `--version` prints without anything else.
+ * `start-etcd.ts` and the offline tools are loaded by themselves, so that reading a configuration
+ * does not load the server; and gRPC, so that the client runs where there is no Node, and what it
+ * needs for TLS; and the version strings, which `--version` prints without anything else.
  */
 const ENTRY_POINT =
   /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|console\/url)\.ts$|^src\/(backup\/tools|tls\/files)\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
@@ -206,7 +216,7 @@ const ENTRY_POINT =
 const PACKAGES: Readonly<Record<string, RegExp>> = {
   bcryptjs: /^src\/auth\//,
   jose: /^src\/auth\//,
-  level: /^src\/backend\/level(-slice)?\.ts$/,
+  level: /^src\/backend\/level\/(level|slice)\.ts$/,
   ws: /^src\/(serving\/http|client)\//,
   "prom-client": /^src\/metrics\//,
   pino: /^src\/cli\//,
@@ -435,7 +445,8 @@ describe("the package", () => {
     expect(manifest.files).toContain("dist");
   });
 
-  // `light-my-request` is fastify's, and named among our own dependencies for its version: the next ones bring a `cookie` that wants Node 22.
+  // `light-my-request` is fastify's, and named among our own dependencies for its version: the next
+  // ones bring a `cookie` that wants Node 22.
   it("depends on nothing that wants a newer Node, of which npm would warn everybody who installs it", () => {
     const { packages } = JSON.parse(textOf("package-lock.json")) as {
       packages: Record<string, { dev?: boolean; engines?: { node?: string } }>;

@@ -1,36 +1,43 @@
 /**
  * The backend interface: an ordered, atomic key-value store that holds the state machine's rows as
- * a rebuildable view of the WAL. Keys compare as unsigned bytes. Two implementations, `level.ts`
- * and `memory.ts`, pass one contract suite (test/support/backend.contract.ts).
+ * a rebuildable view of the WAL. Keys compare as unsigned bytes. Rows with `SEGMENT_KEYS` must be
+ * put in ascending order, and never replaced. All implementations pass one contract suite
+ * (test/support/backend.contract.ts).
  *
  * Durability: batches are atomic and ordered (a crash keeps a prefix of them), but nothing is
- * fsynced until `checkpoint`. After any write error the backend is poisoned: every call fails with
+ * durable until `checkpoint`. After any write error the backend is poisoned: every call fails with
  * BackendFailedError until it is closed and reopened (catalogue BW14, BW15).
  */
 export interface Backend {
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
-  /** Blocks the thread (about 9 us in level). For a few keys on the synchronous apply path only. */
+  /**
+   * Blocks the thread for a read from the disk. For a few keys on the synchronous apply path only.
+   */
   getSync(key: Uint8Array): Uint8Array | undefined;
   /** Returns the values in the order of `keys`, each as of some moment during the call. */
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
+  /** The length of a row's value. A store of segments knows it without reading the row. */
+  valueBytes(key: Uint8Array): number | undefined;
+  /** Shows the key and length of each row in order, and yields after each slice of them. */
+  visitRows(range: BackendRange, visitor: RowVisitor): AsyncIterable<void>;
   /**
-   * An optional fast path for reading many put rows by main and sub revision. It may miss rows or
-   * return removed ones. The caller verifies the checksums and reads the rest with `getMany`.
-   */
-  findPuts?(mains: readonly number[], subs: readonly number[]): Promise<(Uint8Array | undefined)[]>;
-  /**
-   * Iterates over [gte, lt) in slices. Concurrent writes and deletions may or may not be seen,
-   * because there are no long-lived snapshots (`views.ts` explains why). Revisions are immutable,
-   * so a caller that needs a stable view only has to block their removal (`StateCopy`).
+   * Iterates over [gte, lt) in slices. Concurrent writes and deletions may or may not be seen.
+   * Revisions are immutable, so a caller that needs a stable view only has to block their removal
+   * (`StateCopy`).
    */
   iterate(range: BackendRange): BackendIterator;
   /**
-   * Atomic. Resolves when the write is in the store (in the OS for `level`), not when it is on
+   * Atomic. Resolves when the write is in the store (in the page cache), not when it is on
    * disk. Calls must not overlap.
    */
   write(batch: BackendBatch): Promise<void>;
   /** Resolves when everything written before the call survives power loss. */
   checkpoint(): Promise<void>;
+  /**
+   * Returns the disk space of deleted rows where that is worth the copying. Reads and writes
+   * continue. Left out where the backend does this by itself.
+   */
+  reclaim?(): Promise<void>;
   /** Rewrites the store compactly without changing its content. Reads and writes continue. */
   defragment(): Promise<void>;
   /**
@@ -49,10 +56,10 @@ export interface BackendRange {
   readonly gte: Uint8Array;
   /** Exclusive; undefined = to the end. */
   readonly lt?: Uint8Array | undefined;
-  readonly reverse?: boolean | undefined;
-  /** Leave the values out (they come as empty bytes). */
-  readonly keysOnly?: boolean | undefined;
 }
+
+/** The key is `bytes[from, to)`, and is valid only during the call. */
+export type RowVisitor = (bytes: Uint8Array, from: number, to: number, valueBytes: number) => void;
 
 export interface BackendIterator {
   /** The next rows, at most `limit` and about `bytesMax` bytes; an empty list means the end. */

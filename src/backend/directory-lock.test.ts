@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type DirectoryLock, lockDirectories } from "./directory-lock.ts";
 import { DataDirectoryLockedError, DirectoryLostError } from "./errors.ts";
 import { systemFileLocks } from "./file-lock.ts";
-import { LevelBackend } from "./level.ts";
+import { LevelBackend } from "./level/level.ts";
 import { lockByLevel } from "./level-lock.ts";
 
 let root: string;

@@ -1,4 +1,4 @@
-export type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, BackendRow } from "./backend.ts";
+export type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, BackendRow, RowVisitor } from "./backend.ts";
 export { createBatch } from "./batch.ts";
 export { type DirectoryLock, lockDirectories, lockForReading, type MemberDirectories } from "./directory-lock.ts";
 export {
@@ -10,7 +10,7 @@ export {
   DirectoryLostError,
 } from "./errors.ts";
 export { type FileLocks, systemFileLocks } from "./file-lock.ts";
-export { LevelBackend, type LevelBackendOptions } from "./level.ts";
-export { openCopy, recoverCopy } from "./level-copy.ts";
 export { MemoryBackend, MemoryStorage } from "./memory.ts";
 export { isLinkKey, isWrittenOnce, linkKey, RowSpace, sequenceOfLink } from "./row-spaces.ts";
+export { slicesOf } from "./slices.ts";
+export { downgradeStoreDirectory, openCopy, openScratchStore, openStoreDirectory, recoverCopy } from "./store-directory.ts";

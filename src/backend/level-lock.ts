@@ -9,7 +9,7 @@ import { join } from "node:path";
 import type { DirectoryLock } from "./directory-lock.ts";
 import { BackendCorruptError, DataDirectoryLockedError, DirectoryLostError } from "./errors.ts";
 import { LOCK_FILE } from "./file-lock.ts";
-import { LevelBackend } from "./level.ts";
+import { LevelBackend } from "./level/level.ts";
 
 /**
  * The real paths of held locks. LevelDB tracks them too, but its check opens and closes the file,

@@ -4,12 +4,13 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { bytesOfKey, copyBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
+import { bytesOfKey, copyBytes, type KeyString, keyStringOf } from "../base/bytes/bytes.ts";
 import type { Random } from "../base/random.ts";
 import { nextTurn } from "../base/system/next-turn.ts";
-import type { Backend, BackendBatch, BackendIterator, BackendRange, BackendRow } from "./backend.ts";
+import type { Backend, BackendBatch, BackendIterator, BackendRange, BackendRow, RowVisitor } from "./backend.ts";
 import { BackendClosedError, BackendFailedError } from "./errors.ts";
 import { MemoryTree, TreeCursor, type TreeSnapshot } from "./memory-tree.ts";
+import { visitByReading } from "./slices.ts";
 
 interface Version {
   readonly snapshot: TreeSnapshot;
@@ -32,8 +33,7 @@ const WRITE_SLICE_ROWS = 2000;
 
 /**
  * The simulated disk of a {@link MemoryBackend}: open another backend on it after a crash. A
- * process crash loses nothing. `powerLoss` keeps a prefix of the batches since the last checkpoint,
- * as LevelDB guarantees.
+ * process crash loses nothing. `powerLoss` keeps a prefix of the batches since the last checkpoint.
  */
 export class MemoryStorage {
   /** @internal */ tree = new MemoryTree();
@@ -153,6 +153,14 @@ export class MemoryBackend implements Backend {
     return keys.map((key) => this.#tree.get(keyStringOf(key)));
   }
 
+  valueBytes(key: Uint8Array): number | undefined {
+    return this.getSync(key)?.length;
+  }
+
+  visitRows(range: BackendRange, visitor: RowVisitor): AsyncIterable<void> {
+    return visitByReading(this, range, visitor);
+  }
+
   iterate(range: BackendRange): BackendIterator {
     this.#assertUsable();
     return new MemoryBackendIterator(range, () => {
@@ -235,24 +243,22 @@ class MemoryBackendIterator implements BackendIterator {
   async next(limit: number, bytesMax = Number.POSITIVE_INFINITY): Promise<readonly BackendRow[]> {
     const tree = this.#tree();
     assert(limit > 0 && !this.#closed, "iterator is closed, or the limit is not positive");
-    const { gte, lt, reverse = false, keysOnly = false } = this.#range;
+    const { gte, lt } = this.#range;
     const from = keyStringOf(gte);
     const to = lt === undefined ? undefined : keyStringOf(lt);
     const cursor = new TreeCursor(tree.now);
-    if (reverse) cursor.seekBelow(this.#last ?? to);
-    else cursor.seek(this.#last ?? from);
-    if (!reverse && this.#last !== undefined && cursor.key === this.#last) cursor.next();
+    cursor.seek(this.#last ?? from);
+    if (this.#last !== undefined && cursor.key === this.#last) cursor.next();
     const rows: BackendRow[] = [];
     let bytes = 0;
     while (rows.length < limit && bytes < bytesMax) {
       const { key } = cursor;
-      if (key === undefined || (reverse ? key < from : to !== undefined && key >= to)) break;
-      const value = keysOnly ? EMPTY_BYTES : cursor.value;
+      if (key === undefined || (to !== undefined && key >= to)) break;
+      const { value } = cursor;
       rows.push([bytesOfKey(key), value]);
       bytes += key.length + value.length;
       this.#last = key;
-      if (reverse) cursor.previous();
-      else cursor.next();
+      cursor.next();
     }
     return rows;
   }

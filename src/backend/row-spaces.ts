@@ -2,13 +2,9 @@
  * The first byte of a row's key selects its part of the state. The bytes are defined in one place
  * so that parts cannot collide and a snapshot can be read by ranges. For the rest of the layout,
  * see docs/internals/formats.md.
- *
- * The order matters. LevelDB merges a new table with every older table that its keys overlap, and
- * rewrites them all. New revisions always sort last in their space, so tables that hold only
- * revisions never overlap. Rarely written rows therefore sort before the revisions, and the link
- * row of each batch sorts among them.
  */
 import { readUint64, writeUint32, writeUint64 } from "../base/bytes/big-endian.ts";
+import { compareBytes } from "../base/bytes/bytes-portable.ts";
 import type { Revision } from "../base/ids.ts";
 
 export const RowSpace = {
@@ -17,7 +13,7 @@ export const RowSpace = {
    * src/server/state/backend-writer.ts.
    */
   revision: 0x6b, // "k"
-  /** Leases: src/lease. After the revisions, because they change constantly. */
+  /** Leases: src/lease. */
   lease: 0x6c, // "l"
   /** Members, removed members: src/server/state/membership.ts. */
   member: 0x50, // "P", peers
@@ -28,6 +24,19 @@ export const RowSpace = {
   /** Conf state, compaction marks, versions, size. */
   meta: 0x4d, // "M"
 } as const;
+
+/**
+ * The keys of revisions and of the links between them, which arrive in ascending order. A new
+ * store's first link, at revision 0, is written last and is therefore not among them.
+ */
+export const SEGMENT_KEYS: { readonly gte: Uint8Array; readonly lt: Uint8Array } = {
+  gte: Uint8Array.of(RowSpace.revision, 0, 0, 0, 0, 0, 0, 0, 1),
+  lt: Uint8Array.of(RowSpace.revision + 1),
+};
+
+export function isSegmentKey(key: Uint8Array): boolean {
+  return key[0] === RowSpace.revision && compareBytes(key, SEGMENT_KEYS.gte) >= 0;
+}
 
 const LINK_KEY_BYTES = 22;
 const LINK_MARK = 0x78; // "x"

@@ -7,6 +7,7 @@ export {
   describeEntry,
   inspectWal,
   type OfflineStoreOptions,
+  requireStore,
   StoreUnusableError,
   storeBackup,
   storeHashKv,

@@ -39,20 +39,23 @@ export class StoreUnusableError extends EtcdError {
 }
 
 /**
- * What LevelDB's directory always holds. Looked for first, because opening makes a store where
+ * What a store's directory always holds. Looked for first, because opening makes a store where
  * there is none.
  */
 const STORE_MARK = "CURRENT";
 
-/**
- * @throws StoreUnusableError; DataDirectoryLockedError while somebody uses it; the backend's error
- */
-async function openStore({ directory, disk, openBackend }: OfflineStoreOptions): Promise<Backend> {
+/** @throws StoreUnusableError unless the directory holds a store that a member would use */
+export async function requireStore({ directory, disk }: OfflineStoreOptions): Promise<void> {
   if (!(await disk.exists(`${directory}/${STORE_MARK}`))) throw new StoreUnusableError(`${directory} holds no store`);
   if (await disk.exists(`${directory}/../${SWITCH_MARKER}`)) {
     throw new StoreUnusableError(`${directory} is about to be replaced by a snapshot of the leader; start the member once`);
   }
-  return openBackend(directory);
+}
+
+/** @throws StoreUnusableError, DataDirectoryLockedError, the backend's error */
+async function openStore(options: OfflineStoreOptions): Promise<Backend> {
+  await requireStore(options);
+  return options.openBackend(options.directory);
 }
 
 async function withState<T>(options: OfflineStoreOptions, work: (state: State) => Promise<T>): Promise<T> {

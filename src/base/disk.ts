@@ -18,9 +18,9 @@ export interface Disk {
   list(path: string): Promise<string[] | undefined>;
   /**
    * Opens for reading and writing; `create` makes an absent file with mode 0600 (fails with ENOENT
-   * otherwise).
+   * otherwise). With `readOnly` the file needs no write permission.
    */
-  open(path: string, options?: { create?: boolean }): Promise<DiskFile>;
+  open(path: string, options?: { create?: boolean; readOnly?: boolean }): Promise<DiskFile>;
   rename(from: string, to: string): Promise<void>;
   /**
    * Creates a hard link. Absent if the implementation has none. Fails with EXDEV, EPERM or similar

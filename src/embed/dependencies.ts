@@ -2,7 +2,7 @@
  * Supplies a server instance with the system's clock, disk, locks and store, or the injected ones.
  */
 
-import { LevelBackend, MemoryBackend, systemFileLocks } from "../backend/index.ts";
+import { MemoryBackend, openStoreDirectory } from "../backend/index.ts";
 import { lockForMember } from "../backend/lock-wait.ts";
 import type { Disk } from "../base/disk.ts";
 import { systemClock } from "../base/system/clock.ts";
@@ -24,9 +24,9 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number,
     logger: context.logger,
     lockDirectories: (directories) =>
       lockForMember(directories, context.logger, { clock: context.clock, timeoutMs: lockTimeoutMs, signal: context.signal }),
-    openBackend: async (directory) => {
+    openBackend: async (directory, guard) => {
       if (config.inMemory) return new MemoryBackend();
-      const backend = await LevelBackend.open({ directory, files: systemFileLocks() });
+      const backend = await openStoreDirectory(directory, { guard, upgrade: context.logger });
       await closeFilesToOthers(directory);
       return backend;
     },

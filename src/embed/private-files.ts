@@ -26,7 +26,7 @@ export async function warnOfOpenDirectories(paths: readonly string[], logger: Lo
  */
 export async function closeFilesToOthers(directory: string): Promise<void> {
   if (process.platform === "win32") return;
-  for (const name of await readdir(directory).catch(() => [])) {
+  for (const name of await readdir(directory, { recursive: true }).catch(() => [])) {
     const path = join(directory, name);
     const mode = await modeOf(path);
     // A file may go away meanwhile, and another user's file cannot be changed.

@@ -18,9 +18,8 @@ export type LinkVisitor = (key: Uint8Array, value: Uint8Array) => void;
 export function walkChanges(
   { backend, list }: Pick<Rows, "backend" | "list">,
   range: { readonly gte: Uint8Array; readonly lt: Uint8Array },
-  onLink?: LinkVisitor,
 ): BackendIterator {
-  const rows = walkUnchecked(backend, range, onLink);
+  const rows = walkUnchecked(backend, range);
   // The first position that was not seen yet.
   let main = mainOf(range.gte);
   let sub = subOf(range.gte);

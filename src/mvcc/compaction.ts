@@ -1,9 +1,15 @@
 /**
  * Compaction (docs/reference/semantics.md). The logical part, `MvccStore.compact`, takes effect
  * immediately: reads below the revision fail. The physical part, here, removes the rows and index
- * entries that no read can see. It works in slices in revision order, and hashes all rows as it
- * goes, as etcd does. It may lag, stop and resume after a restart. Only the store's size depends on
- * its progress.
+ * entries that no read can see. It may lag, stop and resume after a restart. Only the store's size
+ * depends on its progress.
+ *
+ * It finds those rows in the index and reads none of them, so it costs what it removes. It works in
+ * slices, in key order. The rows of one key go oldest first, so that a crash never leaves a put
+ * without the deletion that hides it.
+ *
+ * etcd also hashes the whole store during a compaction, and returns that hash for HashKV at exactly
+ * the compacted revision. Here that is an optional pass before the removal.
  *
  * Two stored marks record the newest requested and the newest finished compaction. If they differ
  * after a restart, the work resumes. The first mark also keeps the store's revision from
@@ -14,16 +20,19 @@ import { RowSpace } from "../backend/row-spaces.ts";
 import { assert } from "../base/assert.ts";
 import { Slicer } from "../base/async/slicer.ts";
 import { readUint32, readUint64, writeUint64 } from "../base/bytes/big-endian.ts";
+import { ByteArena } from "../base/bytes/byte-arena.ts";
 import { concatBytes, crc32, type KeyString, utf8Bytes } from "../base/bytes/bytes.ts";
 import type { Revision } from "../base/ids.ts";
 import { walkChanges } from "./change-walk.ts";
 import { RowCorruptError } from "./errors.ts";
 import { type CompactionHashes, HistoryHash } from "./hash.ts";
 import type { Readers } from "./readers.ts";
-import { isTombstoneKey, mainOf, rowKey, rowKeyFrom, subOf } from "./revision.ts";
+import { isTombstoneKey, mainOf, rowKey, rowKeyFrom, rowKeyIn, subOf, tombstoneKeyIn } from "./revision.ts";
 import { CHECKSUM_BYTES } from "./row.ts";
-import type { Rows } from "./rows.ts";
+import { missing, type Rows } from "./rows.ts";
+import { findGarbage } from "./tree-garbage.ts";
 import type { TreeIndex } from "./tree-index.ts";
+import type { MvccOptions } from "./types.ts";
 import { rowBytes } from "./write-txn.ts";
 
 function markKey(name: string): Uint8Array {
@@ -65,20 +74,13 @@ interface Job {
   readonly revision: Revision;
   /** The compaction before; -1 for none. */
   readonly previous: Revision;
-  /**
-   * Undefined for a job resumed after a restart, because it cannot hash the rows already removed.
-   */
+  /** Undefined if no hash is wanted. A job that is resumed after a restart cannot have one. */
   readonly hash: HistoryHash | undefined;
-  /** The next row to look at. */
-  main: number;
-  sub: number;
-}
-
-/** A row to be removed. */
-interface Doomed {
-  readonly rowKey: Uint8Array;
-  readonly name: KeyString;
-  readonly bytes: number;
+  /** The next row to hash. Undefined once there is none. */
+  unhashed: { main: number; sub: number } | undefined;
+  /** The next key to examine. Undefined once there is none. */
+  next: KeyString | undefined;
+  hasBegun: boolean;
 }
 
 export interface CompactorOptions {
@@ -90,8 +92,7 @@ export interface CompactorOptions {
   readonly bump: Revision;
   readonly nowMs: () => number;
   readonly yieldNow: () => Promise<void>;
-  /** True for a batch link that is no longer needed. */
-  readonly isSpent: (linkKey: Uint8Array) => boolean;
+  readonly removeLinks: MvccOptions["removeLinks"];
 }
 
 export class Compactor {
@@ -99,6 +100,7 @@ export class Compactor {
   readonly last = { rows: 0, pauseMs: 0 };
   readonly #options: CompactorOptions;
   readonly #jobs: Job[] = [];
+  readonly #keys = new ByteArena();
   #running = false;
 
   constructor(options: CompactorOptions) {
@@ -117,11 +119,11 @@ export class Compactor {
   }
 
   /** Notes the physical part of a compaction that has been recorded. */
-  add(revision: Revision, previous: Revision, resumed: boolean): void {
-    this.#jobs.push({ revision, previous, hash: resumed ? undefined : new HistoryHash(this.#options.bump), main: 0, sub: 0 });
-    if (this.#jobs.length <= WAITING_MAX) return;
-    const begun = this.#running || (this.#jobs[0] as Job).main > 0;
-    this.#jobs.splice(begun ? 1 : 0, 1);
+  add(revision: Revision, previous: Revision, isHashed: boolean): void {
+    const hash = isHashed ? new HistoryHash(this.#options.bump) : undefined;
+    const unhashed = isHashed ? { main: 0, sub: 0 } : undefined;
+    this.#jobs.push({ revision, previous, hash, unhashed, next: "" as KeyString, hasBegun: false });
+    if (this.#jobs.length > WAITING_MAX) this.#jobs.splice((this.#jobs[0] as Job).hasBegun ? 1 : 0, 1);
   }
 
   /** See `MvccStore.compactSlice`. Returns the bytes of the rows removed. */
@@ -130,6 +132,7 @@ export class Compactor {
     if (job === undefined) return 0;
     assert(!this.#running, "compaction slices overlap");
     this.#running = true;
+    job.hasBegun = true;
     this.last.rows = 0;
     this.last.pauseMs = 0;
     try {
@@ -140,67 +143,74 @@ export class Compactor {
   }
 
   async #slice(job: Job, batch: () => BackendBatch, rowsMax: number): Promise<number> {
-    const { rows, readers, nowMs, yieldNow, isSpent } = this.#options;
+    const { rows, readers, nowMs, yieldNow, removeLinks } = this.#options;
     if (rows.recent.writtenUpTo < job.revision) {
-      // What is to be scanned is not in the backend yet. Waiting here could wait for the caller
-      // itself.
+      // The rows are not in the backend yet. Waiting here could wait for the caller itself.
       await yieldNow();
       return 0;
     }
     await readers.noneBelow(job.revision);
-    const slicer = new Slicer({ nowMs, yieldNow });
-    const spent: Uint8Array[] = [];
-    const walk = walkChanges(rows, { gte: rowKey(job.main, job.sub), lt: rowKeyFrom(job.revision + 1) }, (key) => {
-      if (isSpent(key)) spent.push(key);
-    });
-    const doomed: Doomed[] = [];
-    let left = rowsMax;
-    let atEnd = false;
+    await this.#hashRows(job, rowsMax);
+    if (job.unhashed !== undefined) return 0;
+    // No awaits from here on, so that the batch and the index change atomically.
+    const startMs = nowMs();
+    const target = batch();
+    const removedBytes = this.#removeRows(job, target, rowsMax);
+    if (job.next === undefined && removeLinks?.(target, job.revision, rowsMax) !== false) this.#finish(job, target);
+    this.last.pauseMs = nowMs() - startMs;
+    return removedBytes;
+  }
+
+  async #hashRows(job: Job, rowsMax: number): Promise<void> {
+    const { index, rows } = this.#options;
+    const { hash, unhashed } = job;
+    if (hash === undefined || unhashed === undefined) return;
+    const slicer = new Slicer(this.#options);
+    const walk = walkChanges(rows, { gte: rowKey(unhashed.main, unhashed.sub), lt: rowKeyFrom(job.revision + 1) });
     try {
-      while (left > 0 && !atEnd) {
+      for (let left = rowsMax; left > 0 && job.unhashed !== undefined; ) {
         const chunk = await walk.next(Math.min(left, READ_ROWS), READ_BYTES);
-        atEnd = chunk.length === 0;
-        for (const [key, value] of chunk) this.#visitRow(job, key, value, doomed);
+        if (chunk.length === 0) job.unhashed = undefined;
+        for (const [key, value] of chunk) {
+          const main = mainOf(key);
+          const sub = subOf(key);
+          const tombstone = isTombstoneKey(key);
+          rows.reader.read(value, main, sub, tombstone);
+          // Hash all changes after the previous compaction, and older ones only if this one keeps
+          // them.
+          if (main > job.previous || index.isKept(rows.reader.keyString(value), main, sub, job.revision)) {
+            hash.add(main, sub, tombstone, value, CHECKSUM_BYTES);
+          }
+          unhashed.main = main;
+          unhashed.sub = sub + 1;
+        }
         left -= chunk.length;
         if (slicer.due) await slicer.pause();
       }
     } finally {
       await walk.close();
     }
-    // No awaits from here on, so that the batch and the index change atomically.
-    const startMs = nowMs();
-    const target = batch();
-    let removedBytes = 0;
-    for (const key of spent) target.delete(key);
-    for (const { rowKey: key, name, bytes } of doomed) {
-      target.delete(key);
-      rows.list.remove(mainOf(key), subOf(key));
-      this.#options.index.prune(name, job.revision);
-      removedBytes += bytes;
-    }
-    if (atEnd) this.#finish(job, target);
-    this.last.rows = doomed.length;
-    this.last.pauseMs = nowMs() - startMs;
-    return removedBytes;
   }
 
-  /** Hashes one row and records whether to remove it. */
-  #visitRow(job: Job, key: Uint8Array, value: Uint8Array, doomed: Doomed[]): void {
+  /** Returns the bytes of the rows removed. */
+  #removeRows(job: Job, batch: BackendBatch, rowsMax: number): number {
     const { index, rows } = this.#options;
-    const { reader } = rows;
-    const main = mainOf(key);
-    const sub = subOf(key);
-    const tombstone = isTombstoneKey(key);
-    reader.read(value, main, sub, tombstone);
-    const name = reader.keyString(value);
-    const kept = index.isKept(name, main, sub, job.revision);
-    // Hash all changes after the previous compaction, and older ones only if this one keeps them.
-    if (job.hash !== undefined && (kept || main > job.previous)) {
-      job.hash.add(main, sub, tombstone, value, CHECKSUM_BYTES);
-    }
-    job.main = main;
-    job.sub = sub + 1;
-    if (!kept) doomed.push({ rowKey: key, name, bytes: rowBytes(key.length, value.length) });
+    if (job.next === undefined) return 0;
+    const garbage = findGarbage(index.root, job.next, job.revision, rowsMax);
+    let bytes = 0;
+    // This may throw, so it comes before any change.
+    const keys = garbage.rows.map(({ main, sub, isDeletion }) => {
+      const key = (isDeletion ? tombstoneKeyIn : rowKeyIn)(this.#keys, main, sub);
+      bytes += rowBytes(key.length, rows.backend.valueBytes(key) ?? missing(main, sub));
+      return key;
+    });
+    for (const key of keys) batch.delete(key);
+    for (const { main, sub } of garbage.rows) rows.list.remove(main, sub);
+    for (const key of garbage.keys) index.prune(key, job.revision);
+    if (garbage.partial !== undefined) index.dropOldest(garbage.partial.key, garbage.partial.count);
+    job.next = garbage.next;
+    this.last.rows = keys.length;
+    return bytes;
   }
 
   #finish(job: Job, batch: BackendBatch): void {

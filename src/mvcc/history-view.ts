@@ -6,11 +6,13 @@
  */
 import type { BackendIterator, BackendRow } from "../backend/backend.ts";
 import { assert } from "../base/assert.ts";
+import type { Slicer } from "../base/async/slicer.ts";
 import type { Revision } from "../base/ids.ts";
 import { walkChanges } from "./change-walk.ts";
 import type { HistoryParts } from "./history.ts";
+import type { RowTotals } from "./open.ts";
 import type { Readers } from "./readers.ts";
-import { isTombstoneKey, mainOf, rowKeyFrom, subOf } from "./revision.ts";
+import { isTombstoneKey, mainOf, rowKeyFrom, subOf, TOMBSTONE_KEY_BYTES } from "./revision.ts";
 import { keyIn, RowReader } from "./row.ts";
 
 export class HistoryView {
@@ -82,6 +84,22 @@ export class HistoryView {
       },
       close: () => walk.close(),
     };
+  }
+
+  /**
+   * The number of rows and the size of their values, without reading them. Rows that a compaction
+   * has yet to remove count too.
+   */
+  async measure(slicer: Slicer): Promise<RowTotals> {
+    const totals = { rows: 0, bytes: 0 };
+    const range = { gte: rowKeyFrom(0), lt: rowKeyFrom(this.#revision + 1) };
+    const visits = this.#parts.rows.backend.visitRows(range, (_keys, from, to, valueBytes) => {
+      if (to - from > TOMBSTONE_KEY_BYTES) return;
+      totals.rows += 1;
+      totals.bytes += valueBytes;
+    });
+    for await (const _ of visits) if (slicer.due) await slicer.pause();
+    return totals;
   }
 
   /** Idempotent. */

@@ -8,6 +8,7 @@ export { HistoryHash, type RevisionHash } from "./hash.ts";
 export type { HistoryLimits, HistoryPage } from "./history.ts";
 export type { HistoryView } from "./history-view.ts";
 export type { ChangedTogether, DeletedKey, KnownChange } from "./known-changes.ts";
+export type { RowTotals } from "./open.ts";
 export type { Prefetched } from "./prefetch.ts";
 export type { RevisionPosition } from "./revision.ts";
 export { isStoredPair, plainPair } from "./row.ts";

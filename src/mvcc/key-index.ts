@@ -29,7 +29,7 @@ export type KeyHistory = number[];
 export const QUAD = 4;
 
 /** Offset of the newest change at or below `revision`, or -1. */
-export function findChange(history: KeyHistory, revision: number): number {
+export function findChange(history: Readonly<KeyHistory>, revision: number): number {
   let low = 0;
   let high = history.length / QUAD;
   while (low < high) {

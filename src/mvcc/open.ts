@@ -4,6 +4,7 @@
  */
 
 import { Slicer } from "../base/async/slicer.ts";
+import { readUint32, readUint64 } from "../base/bytes/big-endian.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import { hashOfText, LargeMap } from "../base/collections/large-map.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
@@ -13,11 +14,11 @@ import { COMPACT_ASKED_KEY, COMPACT_FINISHED_KEY, decodeMark } from "./compactio
 import { RowCorruptError } from "./errors.ts";
 import { REVISION_ROWS } from "./etcd-form.ts";
 import { RecentChanges } from "./recent-changes.ts";
-import { isRowKey, isTombstoneKey, mainOf, subOf } from "./revision.ts";
+import { isRowKey, isTombstoneKey, mainOf, subOf, TOMBSTONE_KEY_BYTES } from "./revision.ts";
 import { CHECKSUM_BYTES } from "./row.ts";
 import { RowList } from "./row-list.ts";
 import { Rows } from "./rows.ts";
-import { type RestoredIndex, restoreIndex, SavedIndexError } from "./saved-index.ts";
+import { type RestoredIndex, restoreIndex } from "./saved-index.ts";
 import { TreeIndex } from "./tree-index.ts";
 import type { MvccOptions } from "./types.ts";
 import { ValueCache } from "./value-cache.ts";
@@ -32,6 +33,11 @@ const OPEN_BYTES = 4 * 1024 * 1024;
 /** Rows processed between two clock checks. */
 const OPEN_SLICE_ROWS = 128;
 
+export interface RowTotals {
+  readonly rows: number;
+  readonly bytes: number;
+}
+
 /** The state rebuilt from the rows. */
 export interface Opened {
   readonly index: TreeIndex;
@@ -43,6 +49,8 @@ export interface Opened {
   readonly bump: Revision;
   readonly bytesInUse: number;
   readonly list: RowList;
+  /** The rows that a saved index did not cover. */
+  readonly read: RowTotals;
   /** The rows up to this revision were not read, because the index was saved. */
   readonly unreadUpTo: Revision | undefined;
 }
@@ -58,11 +66,12 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   const bump = bumpMark.decode(await backend.get(bumpMark.key));
   const slicer = new Slicer(options);
   const { saved } = options;
-  // The saved index would still list rows that have been removed.
-  if (saved !== undefined && (saved.compacted !== compactRevision || saved.compacted !== compactFinished))
-    throw new SavedIndexError("is from before a compaction");
   const list = new RowList();
-  const restored = saved === undefined ? undefined : await restoreIndex(saved.blocks, list, slicer, (keys) => onProgress?.(keys));
+  const savedBytes = saved === undefined ? 0 : await listRows(options, saved.rowsFrom, list, slicer);
+  const savedRows = list.size;
+  const removedUpTo = savedBytes === saved?.bytesInUse ? -1 : compactRevision;
+  const restored =
+    saved === undefined ? undefined : await restoreIndex(saved.blocks, { list, removedUpTo }, slicer, (keys) => onProgress?.(keys));
   const index = new TreeIndex(restored?.tree);
   const wire = new WireCache(options.rangeCacheBytesMax ?? options.cacheBytesMax, index);
   const rows = new Rows({
@@ -76,9 +85,12 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   const attachments = onAttachment === undefined ? undefined : attachmentsOf(restored);
   let revision = saved?.revision ?? FIRST_REVISION;
   let isCompacted = true;
-  let bytesInUse = saved?.bytesInUse ?? 0;
+  let bytesInUse = savedBytes;
   let count = restored?.tree.size ?? 0;
-  const walk = walkUnchecked(backend, { ...REVISION_ROWS, gte: saved?.rowsFrom ?? REVISION_ROWS.gte }, options.onLink);
+  const walk = walkUnchecked(backend, { ...REVISION_ROWS, gte: saved?.rowsFrom ?? REVISION_ROWS.gte }, (key, value) => {
+    options.onLinkKey?.(key);
+    options.onLink?.(key, value);
+  });
   // The backend reads the next rows while these are looked at.
   let reading = walk.next(OPEN_ROWS, OPEN_BYTES);
   try {
@@ -120,8 +132,8 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   }
   // A compaction may have removed the newest rows; its revision was reached all the same (BV1).
   revision = Math.max(revision, compactRevision);
-  // In a store written by an earlier build, removed rows can reappear (src/backend/views.ts). Mark
-  // the compaction as unfinished so that they are removed again.
+  // In a store written by an earlier build, removed rows can reappear (src/backend/level/level.ts).
+  // Mark the compaction as unfinished so that they are removed again.
   return {
     index,
     wire,
@@ -131,8 +143,21 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
     bump,
     bytesInUse,
     list,
+    read: { rows: list.size - savedRows, bytes: bytesInUse - savedBytes },
     unreadUpTo: saved?.revision,
   };
+}
+
+/** Lists the rows before the key `lt` without reading them. Returns their size. */
+async function listRows({ backend, onLinkKey }: MvccOptions, lt: Uint8Array, list: RowList, slicer: Slicer): Promise<number> {
+  let bytes = 0;
+  const visits = backend.visitRows({ gte: REVISION_ROWS.gte, lt }, (keys, from, to, valueBytes) => {
+    if (to - from > TOMBSTONE_KEY_BYTES) return onLinkKey?.(keys.subarray(from, to));
+    list.add(readUint64(keys, from + 1), readUint32(keys, from + 9));
+    bytes += rowBytes(to - from, valueBytes);
+  });
+  for await (const _ of visits) if (slicer.due) await slicer.pause();
+  return bytes;
 }
 
 function attachmentsOf(restored: RestoredIndex | undefined): LargeMap<KeyString, LeaseId> {

@@ -28,6 +28,7 @@ export class RowList {
   /** What `seek` found. */
   main = 0;
   sub = 0;
+  size = 0;
   /** In order of revisions. */
   readonly #pages: Page[] = [];
   #digest = 0;
@@ -44,7 +45,8 @@ export class RowList {
     const entry = entryOf(page, main, sub);
     if (entries.length > 0 && entry < (entries[entries.length - 1] as number)) page.isSorted = false;
     entries.push(entry);
-    this.#digest = (this.#digest + hashOf(main, sub)) | 0;
+    this.size += 1;
+    this.#digest = (this.#digest + positionHash(main, sub)) | 0;
   }
 
   /**
@@ -58,12 +60,13 @@ export class RowList {
     for (let sub = 0; sub < count; sub += 1) {
       if (sub > 0 && sub % STEP_ITEMS === 0) yield;
       entries.push(first + sub);
-      digest = (digest + hashOf(main, sub)) | 0;
+      digest = (digest + positionHash(main, sub)) | 0;
     }
     return () => {
       if (count === 0) return;
       const page = this.#pageFor(main);
       page.entries = page.entries.concat(entries);
+      this.size += count;
       this.#digest = (this.#digest + digest) | 0;
     };
   }
@@ -76,7 +79,8 @@ export class RowList {
     const entry = entryOf(page, main, sub);
     page.entries[entryFrom(page, entry)] = entry + REMOVED;
     page.removed += 1;
-    this.#digest = (this.#digest - hashOf(main, sub)) | 0;
+    this.size -= 1;
+    this.#digest = (this.#digest - positionHash(main, sub)) | 0;
     if (page.removed === page.entries.length) this.#pages.splice(at, 1);
     else if (2 * page.removed > page.entries.length) {
       page.entries = page.entries.filter(Number.isInteger);
@@ -109,6 +113,8 @@ export class RowList {
 
   /** Creates the page if necessary. */
   #pageFor(main: number): Page {
+    const last = this.#pages[this.#pages.length - 1];
+    if (last !== undefined && main >= last.firstMain && main < last.firstMain + PAGE_REVISIONS) return last;
     const at = this.#pageFrom(main);
     const found = this.#pages[at];
     if (found !== undefined && found.firstMain <= main) return found;
@@ -153,7 +159,7 @@ function entryFrom(page: Page, entry: number): number {
   return low;
 }
 
-/** Part of the stored format. */
-function hashOf(main: number, sub: number): number {
+/** A position's term in `digest`. Part of the stored format. */
+export function positionHash(main: number, sub: number): number {
   return scramble(scramble(main | 0) + sub + 1);
 }

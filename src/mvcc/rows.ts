@@ -19,11 +19,6 @@ import type { WireCache } from "./wire-cache.ts";
  */
 export const LOAD_CHUNK_ROWS = 512;
 
-/** Fewer are not worth opening a table for. */
-const FOUND_ROWS_MIN = 16;
-
-type RowSource = NonNullable<Backend["findPuts"]>;
-
 /** Rows that a prefetch holds, by main and sub revision. */
 export type PinnedRows = Map<number, Map<number, StoredPair>>;
 
@@ -44,13 +39,9 @@ export class Rows {
   /** For pairs out of the range cache. */
   readonly #arena = new ByteArena();
   readonly #keys = new ByteArena();
-  readonly #getMany: RowSource = (mains, subs) =>
-    this.backend.getMany(mains.map((main, i) => rowKeyIn(this.#keys, main, subs[i] as number)));
-  readonly #findPuts: RowSource | undefined;
 
   constructor(options: { backend: Backend; list: RowList; cache: ValueCache; recent: RecentChanges; wire: WireCache }) {
     this.backend = options.backend;
-    this.#findPuts = options.backend.findPuts?.bind(options.backend);
     this.list = options.list;
     this.cache = options.cache;
     this.recent = options.recent;
@@ -118,7 +109,7 @@ export class Rows {
     places?: readonly number[],
   ): Promise<(StoredPair | undefined)[]> {
     const pairs = this.#peekMany(mains, subs, places);
-    await this.#fill(pairs, mains, subs, keep, this.#getMany);
+    await this.#fill(pairs, mains, subs, keep);
     for (let i = pairs.indexOf(undefined); i >= 0; i = pairs.indexOf(undefined, i + 1)) {
       if (this.list.has(mains[i] as number, subs[i] as number)) missing(mains[i] as number, subs[i] as number);
     }
@@ -128,8 +119,7 @@ export class Rows {
   /** As `tryLoadMany`, for rows that the index knows. @throws RowCorruptError */
   async loadMany(mains: readonly number[], subs: readonly number[], keep: boolean, places?: readonly number[]): Promise<StoredPair[]> {
     const pairs = this.#peekMany(mains, subs, places);
-    if (this.#findPuts !== undefined && pairs.length >= FOUND_ROWS_MIN) await this.#fill(pairs, mains, subs, keep, this.#findPuts);
-    await this.#fill(pairs, mains, subs, keep, this.#getMany);
+    await this.#fill(pairs, mains, subs, keep);
     const lost = pairs.indexOf(undefined);
     if (lost >= 0) missing(mains[lost] as number, subs[lost] as number);
     return pairs as StoredPair[];
@@ -140,20 +130,11 @@ export class Rows {
   }
 
   /** Reads the key-values that are still missing from `pairs`. */
-  async #fill(
-    pairs: (StoredPair | undefined)[],
-    mains: readonly number[],
-    subs: readonly number[],
-    keep: boolean,
-    read: RowSource,
-  ): Promise<void> {
+  async #fill(pairs: (StoredPair | undefined)[], mains: readonly number[], subs: readonly number[], keep: boolean): Promise<void> {
     const absent: number[] = [];
     for (let i = 0; i < pairs.length; i += 1) if (pairs[i] === undefined) absent.push(i);
     if (absent.length === 0) return;
-    const rows = await read(
-      absent.map((i) => mains[i] as number),
-      absent.map((i) => subs[i] as number),
-    );
+    const rows = await this.backend.getMany(absent.map((i) => rowKeyIn(this.#keys, mains[i] as number, subs[i] as number)));
     for (let n = 0; n < absent.length; n += 1) {
       const i = absent[n] as number;
       const row = rows[n];

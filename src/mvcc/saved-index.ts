@@ -2,6 +2,9 @@
  * Serializes the index into blocks, so that opening a store need not read every row. The blocks are
  * in key order and use the layout of the tree's leaves (docs/internals/formats.md, "Saved index").
  * The caller must ensure that they are read back intact and in order.
+ *
+ * A saved index outlives compactions. It may then list changes whose rows are gone, and those are
+ * dropped when it is restored. What remains must be exactly the rows that the store has.
  */
 
 import type { Slicer } from "../base/async/slicer.ts";
@@ -9,7 +12,7 @@ import { allocateBytes, type KeyString, keyStringIn, latin1Bytes } from "../base
 import { undoubled } from "../base/collections/undoubled.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
 import { findChange, type KeyHistory, QUAD } from "./key-index.ts";
-import type { RowList } from "./row-list.ts";
+import { positionHash, type RowList } from "./row-list.ts";
 import type { Rows } from "./rows.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 import type { TreeIndex } from "./tree-index.ts";
@@ -37,8 +40,6 @@ export interface SavedIndex {
   readonly revision: Revision;
   /** Of all rows up to there. */
   readonly bytesInUse: number;
-  /** The compaction that was finished then; -1 for none. */
-  readonly compacted: Revision;
   /** Key of the first row that it does not know. */
   readonly rowsFrom: Uint8Array;
   readonly blocks: AsyncIterable<Uint8Array>;
@@ -132,8 +133,8 @@ function placesOf(keys: number, earlier: number, leases: number, keyBytes: numbe
 }
 
 /**
- * Yields the blocks of the index as of `revision`. Concurrent writes are safe, but a concurrent
- * compaction is not, and the caller must check for one. `leaseOf` returns a key's current lease.
+ * Yields the blocks of the index as of `revision`. Concurrent writes and compactions are safe.
+ * `leaseOf` returns a key's current lease.
  */
 export async function* saveIndex(
   { index, rows }: { readonly index: TreeIndex; readonly rows: Rows },
@@ -156,40 +157,55 @@ export async function* saveIndex(
 }
 
 async function findLeases({ changed, leases }: Block, rows: Rows): Promise<void> {
-  const pairs = await rows.loadMany(
+  const pairs = await rows.tryLoadMany(
     changed.map(({ main }) => main),
     changed.map(({ sub }) => sub),
     false,
   );
-  for (const [i, { lease }] of pairs.entries()) {
+  for (const [i, pair] of pairs.entries()) {
+    const lease = pair?.lease ?? NO_LEASE;
     if (lease !== NO_LEASE) leases.push({ key: (changed[i] as { key: number }).key, id: lease as LeaseId });
   }
 }
 
 // -- restoring --
 
-/** Adds all positions to `list`. @throws SavedIndexError, and what the blocks throw */
+/**
+ * `list` holds the store's rows up to the saved revision. Changes up to `removedUpTo` may be
+ * missing from it. @throws SavedIndexError, and what the blocks throw
+ */
 export async function restoreIndex(
   blocks: AsyncIterable<Uint8Array>,
-  list: RowList,
+  { list, removedUpTo }: { readonly list: RowList; readonly removedUpTo: Revision },
   slicer: Slicer,
   onKeys: (keys: number) => void,
 ): Promise<RestoredIndex> {
   const builder = new TreeBuilder();
   const leases: (readonly [KeyString, LeaseId])[] = [];
   let keys = 0;
+  let rows = 0;
+  let digest = 0;
+  const takes: TakesChange = (quads, at) => {
+    const main = quads[at] as number;
+    const sub = quads[at + 1] as number;
+    if (main <= removedUpTo && !list.has(main, sub)) return false;
+    rows += 1;
+    digest = (digest + positionHash(main, sub)) | 0;
+    return true;
+  };
   for await (const block of blocks) {
     const parts = partsOf(block);
-    takeKeys(parts, builder, leases);
+    takeKeys(parts, takes, builder, leases);
     keys += parts.lengths.length;
-    for (const changes of [parts.earlier, parts.quads]) {
-      for (let at = 0; at < changes.length; at += QUAD) list.add(changes[at] as number, changes[at + 1] as number);
-    }
     onKeys(keys);
     if (slicer.due) await slicer.pause();
   }
+  if (rows !== list.size || (digest & 0x7fffffff) !== list.digest) throw new SavedIndexError("does not match the rows of the store");
   return { tree: builder.end(), leases };
 }
+
+/** Called once for each change, unless a later one of its key was not taken. */
+type TakesChange = (quads: Float64Array, at: number) => boolean;
 
 type Parts = ReturnType<typeof partsOf>;
 
@@ -213,7 +229,7 @@ function partsOf(block: Uint8Array) {
   };
 }
 
-function takeKeys(parts: Parts, builder: TreeBuilder, leases: (readonly [KeyString, LeaseId])[]): void {
+function takeKeys(parts: Parts, takes: TakesChange, builder: TreeBuilder, leases: (readonly [KeyString, LeaseId])[]): void {
   const { bytes, quads, earlier, lengths, counts, leaseKeys } = parts;
   const leased = new Map<number, LeaseId>();
   for (let i = 0; i < leaseKeys.length; i += 1) leased.set(leaseKeys[i] as number, BigInt.asIntN(64, parts.leases[i] as bigint) as LeaseId);
@@ -221,13 +237,18 @@ function takeKeys(parts: Parts, builder: TreeBuilder, leases: (readonly [KeyStri
   let past = 0;
   for (let n = 0; n < lengths.length; n += 1) {
     const to = from + (lengths[n] as number);
-    const key = keyStringIn(bytes, from, to);
+    const end = past + (counts[n] as number) * QUAD;
+    // A compaction removes a key's changes oldest first, so its newest one is the last to go.
+    if (takes(quads, n * QUAD)) {
+      const key = keyStringIn(bytes, from, to);
+      let first = end;
+      while (first > past && takes(earlier, first - QUAD)) first -= QUAD;
+      builder.add(key, quads, n * QUAD, first === end ? undefined : historyIn(earlier, first, end));
+      const lease = leased.size === 0 ? undefined : leased.get(n);
+      if (lease !== undefined) leases.push([key, lease]);
+    }
     from = to;
-    const count = (counts[n] as number) * QUAD;
-    builder.add(key, quads, n * QUAD, count === 0 ? undefined : historyIn(earlier, past, past + count));
-    past += count;
-    const lease = leased.size === 0 ? undefined : leased.get(n);
-    if (lease !== undefined) leases.push([key, lease]);
+    past = end;
   }
 }
 

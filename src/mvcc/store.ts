@@ -47,7 +47,7 @@ import { CompactionHashes, HistoryHash, type RevisionHash } from "./hash.ts";
 import { type HistoryLimits, type HistoryPage, type HistoryParts, hashHistory, readHistory } from "./history.ts";
 import { HistoryView } from "./history-view.ts";
 import { LongTxn } from "./long-txn.ts";
-import { FIRST_REVISION, type Opened, readAll } from "./open.ts";
+import { FIRST_REVISION, type Opened, type RowTotals, readAll } from "./open.ts";
 import { PlaceList } from "./place-list.ts";
 import { Needs, type Prefetched } from "./prefetch.ts";
 import { RangeRead, rangeSingle, responseHeader } from "./range.ts";
@@ -71,6 +71,8 @@ import { checkTxnRevision, WriteTxn, type WriteTxnParts } from "./write-txn.ts";
  */
 const RECENT_REVISIONS_MAX = 256;
 const RECENT_SHARE = 8;
+/** Hashing this much takes a fraction of a second. */
+const HASHED_BYTES_MAX = 64 << 20;
 
 export class MvccStore {
   readonly #index: TreeIndex;
@@ -95,7 +97,9 @@ export class MvccStore {
    */
   #halfWay: { readonly keyCount: number } | undefined;
   #unreadUpTo: Revision | undefined;
-  readonly #compactedAtOpen: Revision;
+  readonly #hashedBytesMax: number;
+  #appendedRows: number;
+  #appendedBytes: number;
   /**
    * True once a watcher has requested `prev_kv`. New values then also go into the value cache,
    * because the range cache drops a value when it is replaced. Otherwise that would only store them
@@ -118,7 +122,9 @@ export class MvccStore {
     this.#compactRevision = opened.compactRevision;
     this.#bytesInUse = opened.bytesInUse;
     this.#unreadUpTo = opened.unreadUpTo;
-    this.#compactedAtOpen = opened.compactRevision;
+    this.#hashedBytesMax = options.hashedBytesMax ?? HASHED_BYTES_MAX;
+    this.#appendedRows = opened.read.rows;
+    this.#appendedBytes = opened.read.bytes;
     this.#nowMs = options.nowMs;
     this.#yieldNow = options.yieldNow;
     this.#answerBytesMax = options.answerBytesMax;
@@ -147,9 +153,9 @@ export class MvccStore {
       bump: opened.bump,
       nowMs: options.nowMs,
       yieldNow: options.yieldNow,
-      isSpent: options.isSpent ?? (() => false),
+      removeLinks: options.removeLinks,
     });
-    if (opened.compactRevision > opened.compactFinished) this.#compactor.add(opened.compactRevision, opened.compactFinished, true);
+    if (opened.compactRevision > opened.compactFinished) this.#compactor.add(opened.compactRevision, opened.compactFinished, false);
   }
 
   /** 1 for an empty store. */
@@ -179,6 +185,16 @@ export class MvccStore {
    */
   get bytesInUse(): number {
     return this.#bytesInUse;
+  }
+
+  /** All changes that no compaction has removed yet. */
+  get rowCount(): number {
+    return this.#rows.list.size;
+  }
+
+  /** The rows that `open` had to read, plus all that were written since. It only grows. */
+  get appended(): RowTotals {
+    return { rows: this.#appendedRows, bytes: this.#appendedBytes };
   }
 
   /** Reads under way; 0 when idle. */
@@ -532,7 +548,7 @@ export class MvccStore {
     const previous = this.#compactRevision;
     this.#compactRevision = revision;
     batch.put(COMPACT_ASKED_KEY, encodeMark(revision));
-    this.#compactor.add(revision, previous, false);
+    this.#compactor.add(revision, previous, this.#bytesInUse <= this.#hashedBytesMax);
   }
 
   /** True while rows of a recorded compaction are still to be removed (also after a restart). */
@@ -549,7 +565,7 @@ export class MvccStore {
   }
 
   /**
-   * Runs one slice of the oldest pending physical compaction, examining up to `revisionsMax` rows.
+   * Runs one slice of the oldest pending physical compaction, removing up to `revisionsMax` rows.
    * Returns true when no compaction is pending. The caller pauses between slices and never runs two
    * concurrently.
    *
@@ -557,7 +573,7 @@ export class MvccStore {
    * once, after the last await, so that it returns the batch open at that time. Deletions and marks
    * must reach the backend in order, or a deleted key could reappear.
    *
-   * Waits for reads below the compacted revision. Does nothing until the rows to scan are written.
+   * Waits for reads below the compacted revision. Does nothing until its rows are written.
    * @throws RowCorruptError
    */
   async compactSlice(batch: () => BackendBatch, revisionsMax: number): Promise<boolean> {
@@ -575,25 +591,23 @@ export class MvccStore {
   // -- saved index --
 
   /**
-   * Serializes the index as of `revision` for a later `open`, in slices, while writes continue. The
-   * result is valid only if no compaction ran, so the caller compares `compactRevision` before and
-   * after. @throws RowCorruptError, the signal's reason
+   * Serializes the index as of `revision` for a later `open`, in slices, while writes continue.
+   * Compactions may continue too. The result is usable once their removals so far are durable.
+   * @throws RowCorruptError, the signal's reason
    */
   saveIndex(revision: Revision, leases: Pick<LeaseView, "leaseOf">, options: ReadOptions = {}): AsyncIterable<Uint8Array> {
     return saveIndex(this.#history, revision, (key) => leases.leaseOf(key), this.#slicer(options));
   }
 
   /**
-   * Verifies the rows that `open` skipped because of a saved index, and fills the range cache with
-   * those that fit. `turn` resolves when the next slice may be read. @throws RowCorruptError, the
-   * signal's reason
+   * Fills the range cache with the newest rows that `open` skipped because of a saved index. `turn`
+   * resolves when the next slice may be read. @throws RowCorruptError, the signal's reason
    */
   async readUnread(options: ReadOptions & { readonly turn: () => Promise<void> }): Promise<void> {
     const upTo = this.#unreadUpTo;
     if (upTo === undefined) return;
     const slicer = new Slicer({ nowMs: this.#nowMs, yieldNow: options.turn, signal: options.signal });
-    const isCompactedSince = (): boolean => this.#compactRevision !== this.#compactedAtOpen;
-    await readUnread(this.#history, upTo, { isCompactedSince, bytesInUse: this.#bytesInUse }, slicer);
+    await readUnread(this.#history, upTo, this.#bytesInUse, slicer);
     this.#unreadUpTo = undefined;
   }
 
@@ -695,6 +709,8 @@ export class MvccStore {
     if (events.length === 0) return;
     this.#revision += 1;
     this.#bytesInUse += bytes;
+    this.#appendedRows += events.length;
+    this.#appendedBytes += bytes;
     this.#recent.push(this.#revision, events, batch);
   }
 

@@ -211,16 +211,6 @@ export class TreeIndex {
     leaf.columns[leaf.base + PLACE + this.#slotFound] = place;
   }
 
-  /** Call directly after a failed `seek`. True if the change is in the key's earlier history. */
-  isEarlier(key: KeyString, main: number, sub: number): boolean {
-    const leaf = this.#leafFound;
-    const history = isFound(leaf, key) ? leaf.histories?.[this.#slotFound] : undefined;
-    if (history === undefined) return false;
-    let at = findChange(history, main);
-    while (at >= 0 && history[at] === main && (history[at + 1] as number) > sub) at -= QUAD;
-    return at >= 0 && history[at] === main && history[at + 1] === sub;
-  }
-
   /**
    * Call directly after a successful `seek`. True if the change has a place at or above `floor`.
    */
@@ -459,6 +449,19 @@ export class TreeIndex {
       return;
     }
     if (history !== undefined && leaf.histories?.[slot] === undefined) forgetHistories(leaf);
+  }
+
+  /** Drops the `count` oldest changes from the key's history, as the first part of a `prune`. */
+  dropOldest(key: KeyString, count: number): void {
+    const leaf = this.#leafOf(key);
+    const slot = searchLeaf(leaf, key);
+    const { histories } = leaf;
+    const history = isFound(leaf, key) ? histories?.[slot] : undefined;
+    if (histories === undefined || history === undefined) return;
+    history.splice(0, count * QUAD);
+    if (history.length > 0) return;
+    histories[slot] = undefined;
+    forgetHistories(leaf);
   }
 
   /** Recomputes every count and bound. For tests, through `verify`. */

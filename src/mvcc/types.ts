@@ -108,10 +108,15 @@ export interface MvccOptions {
    * attachments back.
    */
   readonly onAttachment?: ((key: KeyString, lease: LeaseId) => void) | undefined;
-  /** While opening: the links of the server's batches, in order. */
+  /** While opening: the links of the server's batches that a saved index does not cover. */
   readonly onLink?: ((key: Uint8Array, value: Uint8Array) => void) | undefined;
+  /** While opening: the keys of all links, in order. */
+  readonly onLinkKey?: ((key: Uint8Array) => void) | undefined;
   /**
-   * True for a batch link that is no longer needed, which compaction then removes. Default: never.
+   * At the end of a compaction: deletes up to `max` links that are no longer needed. False if more
+   * are left.
    */
-  readonly isSpent?: ((linkKey: Uint8Array) => boolean) | undefined;
+  readonly removeLinks?: ((batch: BackendBatch, revision: Revision, max: number) => boolean) | undefined;
+  /** A compaction of a store up to this size also computes its hash. Default: 64 MiB. */
+  readonly hashedBytesMax?: number | undefined;
 }

@@ -122,8 +122,11 @@ export interface ServerDependencies {
    * DataDirectoryLockedError if they are already locked.
    */
   readonly lockDirectories: (directories: MemberDirectories) => Promise<DirectoryLock>;
-  /** Opens (creating it when absent) the store in that directory; one opener at a time. */
-  readonly openBackend: (directory: string) => Promise<Backend>;
+  /**
+   * Opens the store in that directory, or creates it. One opener at a time. `guard` wraps the disk
+   * that the store writes through.
+   */
+  readonly openBackend: (directory: string, guard?: (disk: Disk) => Disk) => Promise<Backend>;
   /**
    * Calls `fn` in a later event-loop iteration, after pending I/O (setImmediate). Calls keep their
    * order.

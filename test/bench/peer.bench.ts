@@ -6,7 +6,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createBatch, LevelBackend, RowSpace } from "../../src/backend/index.ts";
+import { createBatch, openStoreDirectory, RowSpace } from "../../src/backend/index.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
 import { systemDisk } from "../../src/base/system/disk.ts";
@@ -116,7 +116,7 @@ async function messages(): Promise<void> {
 
 async function snapshot(): Promise<void> {
   const directory = await mkdtemp(join(tmpdir(), "holdfast-bench-"));
-  const from = await LevelBackend.open({ directory: join(directory, "a") });
+  const from = await openStoreDirectory(join(directory, "a"));
   const rows = 1_000_000;
   for (let done = 0; done < rows; ) {
     const batch = createBatch();
@@ -164,7 +164,7 @@ async function snapshot(): Promise<void> {
   const place = {
     disk: systemDisk(),
     directory: join(directory, "in"),
-    openBackend: (path: string) => LevelBackend.open({ directory: path }),
+    openBackend: (path: string) => openStoreDirectory(path),
   };
   const receiver = new StateReceiver({
     clusterId: CLUSTER,

@@ -36,7 +36,7 @@ it("keeps its files to its user, warns of a directory that is open to others, an
   });
   await commands.ready(member);
   const store = join(data, "member/snap/db");
-  const modes = readdirSync(store).map((name) => statSync(join(store, name)).mode & 0o077);
+  const modes = readdirSync(store, { recursive: true, encoding: "utf8" }).map((name) => statSync(join(store, name)).mode & 0o077);
   expect(modes.length).toBeGreaterThan(3);
   expect(new Set(modes)).toEqual(new Set([0]));
   const line = (msg: string): Record<string, unknown> | undefined => member.lines().find((one) => one.msg === msg);

@@ -214,6 +214,7 @@ describe("gRPC", () => {
 
   it("streams backups without holding them", async () => {
     const client = createClient({ endpoints: etcd().endpoints, transport: grpc() });
+    await client.put("backed-up", "x".repeat(1_000_000));
     let bytes = 0;
     for await (const piece of client.maintenance.snapshot()) bytes += piece.length;
     expect(bytes).toBeGreaterThan(1_000_000);

@@ -51,7 +51,7 @@ describe("a second opener of the data directory is refused, and nothing is lost"
     expect(await member.missing()).toEqual([]);
   });
 
-  test("after that also for the tools of the released build, which know only the store's own lock", async () => {
+  test("after that also for the tools of the released build, which would open the store as a LevelDB database", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a")));
     cpSync(join(directory, "a"), join(directory, "copy"), { recursive: true });
     // It writes until it is ended, if it is let in.
@@ -68,7 +68,7 @@ describe("a second opener of the data directory is refused, and nothing is lost"
       tool.on("close", () => resolve(errors));
     });
     tool.kill("SIGKILL");
-    expect(said).toContain("DataDirectoryLockedError");
+    expect(said).toContain("CURRENT");
     expect(await member.missing()).toEqual([]);
   });
 

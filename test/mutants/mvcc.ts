@@ -41,15 +41,11 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
   },
   {
     name: "saved-index-survives-compaction",
-    breaks: "an index that knows of removed rows is not used",
+    breaks: "rows that were removed after an index was saved are dropped from it",
     edits: [
-      {
-        file: "src/mvcc/open.ts",
-        from: "if (saved !== undefined && (saved.compacted !== compactRevision || saved.compacted !== compactFinished))",
-        to: "if (false)",
-      },
+      { file: "src/mvcc/saved-index.ts", from: "if (main <= removedUpTo && !list.has(main, sub)) return false;", to: "" },
       // The digest alone would reject such an index, too.
-      { file: "src/server/state/state.ts", from: "end.digests.revisions !== store.rowsDigest", to: "false" },
+      { file: "src/mvcc/saved-index.ts", from: "rows !== list.size || (digest & 0x7fffffff) !== list.digest", to: "false" },
     ],
   },
   {

@@ -2,11 +2,13 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { LevelBackend, MemoryBackend } from "../../src/backend/index.ts";
+import { MemoryBackend, openStoreDirectory } from "../../src/backend/index.ts";
 import { amount, someOf } from "../support/amounts.ts";
 import { MvccTwin } from "../support/mvcc-twin.ts";
 
-/** For a long search HOLDFAST_MVCC_STEPS multiplies the work; HOLDFAST_MVCC_SEED moves the seeds. */
+/**
+ * For a long search HOLDFAST_MVCC_STEPS multiplies the work; HOLDFAST_MVCC_SEED moves the seeds.
+ */
 const FACTOR = Number(process.env.HOLDFAST_MVCC_STEPS ?? 1);
 const SEED = Number(process.env.HOLDFAST_MVCC_SEED ?? 0);
 
@@ -43,9 +45,9 @@ describe("BV12: the store against the naive model", () => {
     await new MvccTwin({ seed: SEED + 9, steps: amount(6000) * FACTOR, backend: new MemoryBackend() }).run();
   });
 
-  it("on LevelDB", async () => {
+  it("on a real disk", async () => {
     const directory = await mkdtemp(join(tmpdir(), "holdfast-mvcc-"));
-    const backend = await LevelBackend.open({ directory: join(directory, "db") });
+    const backend = await openStoreDirectory(join(directory, "db"));
     try {
       await new MvccTwin({ seed: SEED + 10, steps: amount(6000) * FACTOR, backend }).run();
     } finally {

@@ -4,7 +4,7 @@ import { cp, mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Backend, createBatch, isLinkKey, LevelBackend, linkKey, MemoryBackend, RowSpace } from "../../src/backend/index.ts";
+import { type Backend, createBatch, isLinkKey, linkKey, MemoryBackend, openStoreDirectory, RowSpace } from "../../src/backend/index.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
@@ -50,7 +50,7 @@ async function hashOf(backend: Backend): Promise<string> {
 
 /** Makes the store of each state on the disk. */
 function receiverIn(into: string): StateReceiver {
-  const place = { disk: systemDisk(), directory: into, openBackend: (path: string) => LevelBackend.open({ directory: path }) };
+  const place = { disk: systemDisk(), directory: into, openBackend: (path: string) => openStoreDirectory(path) };
   return new StateReceiver({
     clusterId: CLUSTER,
     clock: systemClock(),
@@ -66,18 +66,18 @@ async function write(backend: Backend, rows: number, seed: number): Promise<void
     const batch = createBatch();
     for (let i = 0; i < 1000 && done < rows; i++, done++) {
       const key = Buffer.alloc(17, RowSpace.revision);
-      key.writeBigUInt64BE(random.bits64(), 1);
+      key.writeBigUInt64BE(BigInt(1000 + done), 1);
       // Hexadecimal text is compressed to about a half.
       const value = Buffer.from(randomBytes(random.below(600)).toString("hex"));
-      batch.put(random.chance({ of: 1, outOf: 20 }) ? linkKey(random.below(1000), done) : key, value);
+      batch.put(random.chance({ of: 1, outOf: 20 }) ? linkKey(1000 + done, done) : key, value);
     }
     await backend.write(batch);
   }
 }
 
 describe("a state on its way from store to store", () => {
-  test.each(["level", "memory"] as const)("%s to level, over a connection that breaks", async (kind) => {
-    const from: Backend = kind === "level" ? await LevelBackend.open({ directory: join(directory, "a") }) : new MemoryBackend();
+  test.each(["segments", "memory"] as const)("%s to segments, over a connection that breaks", async (kind) => {
+    const from: Backend = kind === "segments" ? await openStoreDirectory(join(directory, "a")) : new MemoryBackend();
     await write(from, 20_000, 1);
     const [a, b] = [await startMember(1), await startMember(2)];
     members.push(a, b);
@@ -117,7 +117,7 @@ describe("a state on its way from store to store", () => {
   });
 
   test("preparing and storing leave the event loop free", async () => {
-    const from = await LevelBackend.open({ directory: join(directory, "a") });
+    const from = await openStoreDirectory(join(directory, "a"));
     await write(from, amount(100_000), 5);
     let turns = 0;
     let running = true;
@@ -160,7 +160,7 @@ describe("BS5: a process that is killed while it replaces its store", () => {
   test("has the old store or the new one, as its log says, after a kill at every step", async () => {
     const program = await programOf("test/peer/swap-child.ts");
     const template = join(directory, "template");
-    const old = await LevelBackend.open({ directory: join(template, "db") });
+    const old = await openStoreDirectory(join(template, "db"));
     await fill(old, "old");
     await old.checkpoint();
     await old.close();
@@ -174,7 +174,7 @@ describe("BS5: a process that is killed while it replaces its store", () => {
       const wanted = await disk.exists(join(data, "wal-record"));
       await finishSwap(disk, data, { isWanted: () => wanted });
       await removeSpools(disk, data);
-      const backend = await LevelBackend.open({ directory: join(data, "db") });
+      const backend = await openStoreDirectory(join(data, "db"));
       expect(await wordOf(backend), `step ${step}`).toBe(wanted ? "new" : "old");
       await backend.close();
       expect(

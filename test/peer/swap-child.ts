@@ -2,7 +2,7 @@
  * A process that installs a snapshot into `<directory>` and dies by SIGKILL before disk operation
  * number `<step>` of it (0: never). Prints nothing; exit code 0 when it came to the end.
  */
-import { LevelBackend } from "../../src/backend/index.ts";
+import { openStoreDirectory } from "../../src/backend/index.ts";
 import type { Disk, DiskFile } from "../../src/base/disk.ts";
 import type { ClusterId } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
@@ -53,9 +53,9 @@ function deadly(disk: Disk): Disk {
 }
 
 const disk = deadly(systemDisk());
-const live = await LevelBackend.open({ directory: `${directory}/db` });
+const live = await openStoreDirectory(`${directory}/db`);
 const source = await snapshotOf("new");
-const place = { disk, directory, openBackend: (path: string) => LevelBackend.open({ directory: path }) };
+const place = { disk, directory, openBackend: (path: string) => openStoreDirectory(path) };
 const receiver = new StateReceiver({
   clusterId: 1n as ClusterId,
   clock: systemClock(),
@@ -78,7 +78,7 @@ await record.sync();
 await record.close();
 await live.close();
 await finishSwap(disk, directory);
-const opened = await LevelBackend.open({ directory: `${directory}/db` });
+const opened = await openStoreDirectory(`${directory}/db`);
 await opened.close();
 received.release();
 await source.close();

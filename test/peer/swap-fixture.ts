@@ -17,7 +17,7 @@ const ROWS = 500;
 /** Rows that all carry the same word. */
 export async function fill(backend: Backend, word: string): Promise<void> {
   const batch = createBatch();
-  for (let i = 0; i < ROWS; i++) batch.put(utf8Bytes(`k${i}`), utf8Bytes(`${word}:${"x".repeat(i)}`));
+  for (let i = 0; i < ROWS; i++) batch.put(utf8Bytes(`k${String(i).padStart(4, "0")}`), utf8Bytes(`${word}:${"x".repeat(i)}`));
   await backend.write(batch);
 }
 

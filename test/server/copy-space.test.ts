@@ -1,4 +1,5 @@
 /** Backups and states for other members on disks that have no room for a copy of the store. */
+import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -101,7 +102,6 @@ inFull(
     expect(backup.length).toBeGreaterThan(STORE_BYTES);
     const { hash, hashRevision } = await backupHashKv(sourceOf(backup), 0);
     expect(hash).toBe(await hashOf(leader, hashRevision));
-    // Reads have LevelDB merge its tables, which takes room, too.
     for (let i = 0; i < 2 * KEYS; i++) expect(await get(leader, `large/${i % KEYS}`)).toHaveLength(VALUE.length);
 
     // Less room than the state needs: it is refused with the numbers, and nothing else happens to
@@ -137,7 +137,7 @@ test("a backup whose reader stands still ends when a compaction has waited for i
   const clock = new VirtualClock();
   cluster = await startCluster(["a"], { valueCacheBytes: 0, clock });
   const member = cluster.member("a");
-  for (let i = 0; i < 20; i++) await put(member, "key", `${i}`.repeat(100_000));
+  for (let i = 0; i < 20; i++) await put(member, "key", randomBytes(50_000).toString("hex"));
   const { maintenance, kv } = member.services;
   const backup = maintenance.snapshot(api.SnapshotRequest.create(), {})[Symbol.asyncIterator]();
   const first = await backup.next();

@@ -1,5 +1,5 @@
 /** What a member does when it finds damage while it runs. */
-import { existsSync, readdirSync, readFileSync, renameSync, statSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import * as api from "../../src/api/index.ts";
@@ -30,15 +30,15 @@ test("the scrub finds silent damage, and a single member rebuilds its store with
   const member = cluster.member("a");
   await member.services.maintenance.defragment(api.DefragmentRequest.create(), {});
   const { metrics } = member;
-  // The first pass may end before the store has a table.
-  await eventually("a pass of the scrub reads a table", () => metrics.scrubPasses.value > 0 && metrics.scrubBytes.value > 0);
+  // The first pass may end before the store has a sealed segment.
+  await eventually("a pass of the scrub reads it", () => metrics.scrubPasses.value > 0 && metrics.scrubBytes.value > 0);
   const before = member.server;
   const store = join(cluster.directory("a"), "member/snap/db");
-  const table = join(store, readdirSync(store).find((name) => name.endsWith(".ldb")) as string);
-  // The checksum of the index, which only the scrub reads.
-  const at = statSync(table).size - 49;
-  overwrite(table, at, Uint8Array.of((readFileSync(table)[at] as number) ^ 1), `${store}.link`);
-  expect((await before.failed).message).toMatch(/the table \d+\.ldb has a damaged index/);
+  const segment = join(store, "format-2/00000001.seg");
+  // In the row table, which only the scrub and a start read.
+  const at = statSync(segment).size - 1;
+  overwrite(segment, at, Uint8Array.of((readFileSync(segment)[at] as number) ^ 1), `${store}.link`);
+  expect((await before.failed).message).toMatch(/the segment 00000001\.seg has a damaged row table/);
   await expect(before.services.kv.range(api.RangeRequest.create({ key: Uint8Array.of(1) }), {})).rejects.toMatchObject({
     reason: "restarting",
   });

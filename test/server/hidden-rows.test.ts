@@ -1,5 +1,5 @@
 /**
- * Damage that LevelDB has copied into a table with good checksums: a row is gone, or an older one
+ * Damage that was written to the store with good checksums: a row is gone, or an older one
  * is back. The tests make it through the backend, behind the member's back.
  */
 import { mkdtempSync, rmSync } from "node:fs";
@@ -7,8 +7,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { type Backend, type BackendRow, createBatch, isLinkKey, LevelBackend, MemoryBackend } from "../../src/backend/index.ts";
-import { ALL_ROWS, slicesOf } from "../../src/backup/salvage/rows.ts";
+import {
+  type Backend,
+  type BackendRow,
+  createBatch,
+  isLinkKey,
+  MemoryBackend,
+  openStoreDirectory,
+  slicesOf,
+} from "../../src/backend/index.ts";
+import { ALL_ROWS } from "../../src/backup/salvage/rows.ts";
 import { salvageMember } from "../../src/backup/tools/salvage.ts";
 import { latin1Text } from "../../src/base/bytes/bytes.ts";
 import { silentLogger } from "../../src/base/logger.ts";
@@ -46,7 +54,7 @@ beforeAll(async () => {
   };
   const span = await fill(() => services, 0, look);
   await cluster.stop("a");
-  const backend = await LevelBackend.open({ directory: join(cluster.directory("a"), "member/snap/db") });
+  const backend = await openStoreDirectory(join(cluster.directory("a"), "member/snap/db"));
   const rows = await rowsOf(backend);
   await backend.close();
   const present = new Set(rows.map(String));
@@ -124,7 +132,7 @@ test("salvage reports that the row which enables authentication is gone", async 
   const { directory } = sample;
   const work = mkdtempSync(join(tmpdir(), "holdfast-hidden-"));
   onTestFinished(() => rmSync(work, { recursive: true }));
-  const backend = await LevelBackend.open({ directory: join(directory, "member/snap/db") });
+  const backend = await openStoreDirectory(join(directory, "member/snap/db"));
   await write(backend, [[text("Us")]]);
   await backend.close();
   // A complete log would make up for the loss.

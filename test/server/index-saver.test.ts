@@ -34,11 +34,11 @@ it("a damaged row among those that the start did not read stops the member", asy
 });
 
 it("saves the index again when much was written since, in however few requests", async () => {
-  const saves = async (revision: number, bytesInUse: number): Promise<boolean> => {
+  const saves = async (rows: number, bytes: number): Promise<boolean> => {
     let saved = false;
     const state = {
-      savedIndex: { revision: 1000, compacted: -1, bytesInUse: 1e6 },
-      store: { revision, keyCount: 1e5, compactRevision: -1, compactionPending: false, bytesInUse },
+      savedIndex: { appended: { rows: 1000, bytes: 1e6 } },
+      store: { rowCount: 1e5, bytesInUse: bytes, appended: { rows, bytes } },
       writer: {
         failed: undefined,
         checkpoint: () => {
@@ -50,11 +50,9 @@ it("saves the index again when much was written since, in however few requests",
     const keeper = keeperOf(state);
     keeper.consider();
     await new Promise((resolve) => setImmediate(resolve));
-    await keeper.close(false);
     // What could not be saved is not tried again before as much has been written once more.
     if (saved) {
       saved = false;
-      keeper.resume();
       keeper.consider();
       await keeper.pause();
       expect(saved).toBe(false);
@@ -64,17 +62,17 @@ it("saves the index again when much was written since, in however few requests",
   };
   expect(await saves(1100, 1.1e6)).toBe(false);
   expect(await saves(1000 + 6e4, 1.9e6)).toBe(true);
-  expect(await saves(1100, 3e6)).toBe(true);
+  expect(await saves(1100, 1e8)).toBe(true);
 });
 
 it.each([
   ["the first", undefined],
-  ["a later one", { revision: 1000, compacted: -1, bytesInUse: 1e6 }],
+  ["a later one", { appended: { rows: 1000, bytes: 1e6 } }],
 ])("a saving that the end interrupts, %s, is made up for at the end", async (_which, savedIndex) => {
   let begun = 0;
   const state = {
     savedIndex,
-    store: { revision: 1e5, keyCount: 1e5, compactRevision: -1, compactionPending: false, bytesInUse: 3e6 },
+    store: { rowCount: 1e5, bytesInUse: 3e6, appended: { rows: 1e5, bytes: 3e6 } },
     writer: {
       failed: undefined,
       checkpoint: () => {

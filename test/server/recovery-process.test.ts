@@ -208,14 +208,14 @@ describe("three processes", () => {
   );
 
   inFull(
-    "a store over which LevelDB would abort the process is rebuilt from the log (BW18)",
+    "a store with a zeroed block is rebuilt from the log (BW18)",
     async () => {
       const [member] = members as [MemberSpec, ...MemberSpec[]];
       for (let i = 0; i < 100; i += 1) await put(member, `stored/${i}`, "v".repeat(200));
       await call(member, "maintenance/defragment", {});
       await processOf(member).kill();
       const store = join(member.dataDir, "member", "snap", "db");
-      const table = join(store, readdirSync(store).find((name) => name.endsWith(".ldb")) as string);
+      const table = join(store, "format-2/00000001.seg");
       writeFileSync(table, readFileSync(table).fill(0, 9000, 9512));
       const again = launch(member);
       await untilServing(again, member.clientUrl);

@@ -1,15 +1,11 @@
-/**
- * What compactions remove stays removed on a real store, whatever copies of the state are made
- * meanwhile. LevelDB can bring back what is removed while a snapshot of it is open
- * (src/backend/views.ts), which a member would notice at its next start: it would answer a deleted
- * key, and have another hash than the others.
- */
+/** What compactions remove stays removed on a real store, whatever is copied meanwhile. */
+import { randomBytes } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { LevelBackend } from "../../src/backend/index.ts";
+import { openStoreDirectory } from "../../src/backend/index.ts";
 import type { ClusterId, LeaseId } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
@@ -25,13 +21,9 @@ import { MemoryWal } from "../../src/server/start/memory-wal.ts";
 import { State } from "../../src/server/state/state.ts";
 import { inFull } from "../support/amounts.ts";
 
-/** Fill LevelDB's second level, so that what is written behind them pushes tables on one by one. */
-const KEYS = 22_500;
-const LATER_KEYS = 15_000;
-/**
- * With the rest of a row it makes LevelDB's tables end as often behind a deletion as behind a
- * value.
- */
+/** Several segments. */
+const KEYS = 5000;
+const LATER_KEYS = 3000;
 const VALUE_BYTES = 4020;
 
 let directory: string;
@@ -50,7 +42,7 @@ const fail = (error: Error): never => {
 
 async function open(): Promise<State> {
   return State.open({
-    backend: await LevelBackend.open({ directory: join(directory, "db"), tableBytes: 1 << 20 }),
+    backend: await openStoreDirectory(join(directory, "db")),
     valueCacheBytes: 0,
     learnersMax: 1,
     yieldNow: turn,
@@ -89,7 +81,7 @@ inFull(
     const noLeases = { exists: () => false, leaseOf: () => 0n as LeaseId };
     const put = async (from: number, to: number): Promise<void> => {
       for (let key = from; key < to; key++) {
-        const value = Buffer.alloc(VALUE_BYTES + (key % 12), 7);
+        const value = randomBytes(VALUE_BYTES + (key % 12));
         apply(() => store.put(api.PutRequest.create({ key: Buffer.from(`k${key}`), value }), noLeases, writer.batch));
         if (key % 250 === 0) await writer.idle();
       }

@@ -6,7 +6,8 @@
  */
 import { createHash } from "node:crypto";
 import { writeSync } from "node:fs";
-import { createBatch, LevelBackend } from "../../src/backend/index.ts";
+import { createBatch } from "../../src/backend/index.ts";
+import { LevelBackend } from "../../src/backend/level/level.ts";
 
 const [directory = "", mode = ""] = process.argv.slice(2);
 const print = (line: string): void => {

@@ -2,8 +2,9 @@
  * What every backend must do. Run it with a factory in a test file: `describeBackend("memory",
  * async () => new MemoryBackend())`.
  */
+import { randomBytes } from "node:crypto";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Backend, BackendClosedError, type BackendRange, type BackendRow, createBatch } from "../../src/backend/index.ts";
+import { type Backend, BackendClosedError, type BackendRange, type BackendRow, createBatch, linkKey } from "../../src/backend/index.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { IS_FULL } from "./amounts.ts";
 
@@ -82,9 +83,9 @@ export function describeBackend(name: string, open: () => Promise<Backend>): voi
 
     test("getMany answers in the order of the keys, also many of them", async () => {
       const batch = createBatch();
-      for (let i = 0; i < 3000; i++) batch.put(key(`k${i}`), key(`v${i}`));
+      for (let i = 0; i < 3000; i++) batch.put(key(`m${i}`), key(`v${i}`));
       await backend.write(batch);
-      const asked = Array.from({ length: 5000 }, (_, i) => key(`k${(i * 7919) % 6000}`));
+      const asked = Array.from({ length: 5000 }, (_, i) => key(`m${(i * 7919) % 6000}`));
       const values = await backend.getMany(asked);
       expect(values).toHaveLength(5000);
       values.forEach((value, i) => {
@@ -113,23 +114,20 @@ export function describeBackend(name: string, open: () => Promise<Backend>): voi
       for (const bytes of [...keys].reverse()) batch.put(Uint8Array.from(bytes), key("x"));
       await backend.write(batch);
       const iterator = backend.iterate({ gte: Uint8Array.of(0) });
-      const found = await iterator.next(100);
+      const found = [...(await iterator.next(100)), ...(await iterator.next(100))];
       await iterator.close();
       expect(found.map(([bytes]) => [...bytes])).toEqual(keys);
     });
 
-    test("ranges: from, below, both, reversed, in slices by rows and by bytes, keys only", async () => {
+    test("ranges: from, below, both, in slices by rows and by bytes", async () => {
       await put(backend, { a: "1", b: "2", c: "3", d: "4", e: "5" });
       expect(await rowsOf(backend, { gte: key("b"), lt: key("d") })).toEqual(["b=2", "c=3"]);
       expect(await rowsOf(backend, { gte: key("bb") })).toEqual(["c=3", "d=4", "e=5"]);
       expect(await rowsOf(backend, { lt: key("b") })).toEqual(["a=1"]);
       expect(await rowsOf(backend, { gte: key("d"), lt: key("b") })).toEqual([]);
       expect(await rowsOf(backend, { gte: key("f") })).toEqual([]);
-      expect(await rowsOf(backend, { gte: key("b"), lt: key("d"), reverse: true })).toEqual(["c=3", "b=2"]);
-      expect(await rowsOf(backend, { reverse: true }, 2)).toEqual(["e=5", "d=4", "c=3", "b=2", "a=1"]);
       expect(await rowsOf(backend, {}, 1)).toEqual(["a=1", "b=2", "c=3", "d=4", "e=5"]);
       expect(await rowsOf(backend, {}, 100, 1)).toEqual(["a=1", "b=2", "c=3", "d=4", "e=5"]);
-      expect(await rowsOf(backend, { keysOnly: true })).toEqual(["a=", "b=", "c=", "d=", "e="]);
       const iterator = backend.iterate({ gte: key("") });
       expect((await iterator.next(100, 4)).length).toBe(2);
       expect((await iterator.next(2)).length).toBe(2);
@@ -139,50 +137,96 @@ export function describeBackend(name: string, open: () => Promise<Backend>): voi
 
     test("a large walk in slices of some bytes", async () => {
       const batch = createBatch();
-      for (let i = 0; i < 5000; i++) batch.put(key(`k${String(i).padStart(5, "0")}`), Buffer.alloc(500, i % 251));
+      for (let i = 0; i < 5000; i++) batch.put(key(`m${String(i).padStart(5, "0")}`), Buffer.alloc(500, i % 251));
       await backend.write(batch);
-      for (const reverse of [false, true]) {
-        const iterator = backend.iterate({ gte: key("k"), reverse });
-        let seen = 0;
-        for (let slice = await iterator.next(10_000, 64 << 10); slice.length > 0; slice = await iterator.next(10_000, 64 << 10)) {
-          expect(slice.length).toBeLessThan(200);
-          for (const [name, value] of slice) {
-            const i = reverse ? 4999 - seen : seen;
-            expect(text(name)).toBe(`k${String(i).padStart(5, "0")}`);
-            expect(value[0]).toBe(i % 251);
-            seen += 1;
-          }
+      const iterator = backend.iterate({ gte: key("m") });
+      let seen = 0;
+      for (let slice = await iterator.next(10_000, 64 << 10); slice.length > 0; slice = await iterator.next(10_000, 64 << 10)) {
+        expect(slice.length).toBeLessThan(200);
+        for (const [name, value] of slice) {
+          const i = seen;
+          expect(text(name)).toBe(`m${String(i).padStart(5, "0")}`);
+          expect(value[0]).toBe(i % 251);
+          seen += 1;
         }
-        expect(seen).toBe(5000);
-        await iterator.close();
       }
-      const all = backend.iterate({ gte: key("k") });
+      expect(seen).toBe(5000);
+      await iterator.close();
+      const all = backend.iterate({ gte: key("m") });
       expect((await all.next(100_000)).length).toBe(5000);
       await all.close();
     });
 
     test("an iterator gives what stays exactly once, in order, whatever is written or removed meanwhile", async () => {
-      const name = (i: number): string => `k${String(i).padStart(4, "0")}`;
+      const name = (i: number): string => `m${String(i).padStart(4, "0")}`;
       const fill = createBatch();
       for (let i = 0; i < 2000; i++) fill.put(key(name(i)), Buffer.alloc(600, i));
       await backend.write(fill);
-      for (const reverse of [false, true]) {
-        const iterator = backend.iterate({ gte: key("k"), lt: key("l"), reverse });
-        const seen: string[] = [];
-        for (let round = 0; ; round++) {
-          const rows = await iterator.next(90);
-          if (rows.length === 0) break;
-          seen.push(...rows.map(([row]) => text(row)));
-          // Rows with odd numbers go and come, also where the iterator stands.
-          const last = Number(text((rows.at(-1) as BackendRow)[0]).slice(1, 5));
-          const odd = last % 2 === 0 ? last + 1 : last;
-          await put(backend, { [name(odd)]: undefined, [`${name(odd)}x`]: "new", [name((round * 2 + 1) % 2000)]: undefined });
-        }
-        await iterator.close();
-        const even = seen.filter((row) => row.length === 5 && Number(row.slice(1)) % 2 === 0);
-        expect(even).toEqual(Array.from({ length: 1000 }, (_, i) => name(reverse ? 1998 - 2 * i : 2 * i)));
-        expect(seen).toEqual(reverse ? [...new Set(seen)].sort().reverse() : [...new Set(seen)].sort());
+      const iterator = backend.iterate({ gte: key("m"), lt: key("n") });
+      const seen: string[] = [];
+      for (let round = 0; ; round++) {
+        const rows = await iterator.next(90);
+        if (rows.length === 0) break;
+        seen.push(...rows.map(([row]) => text(row)));
+        // Rows with odd numbers go and come, also where the iterator stands.
+        const last = Number(text((rows.at(-1) as BackendRow)[0]).slice(1, 5));
+        const odd = last % 2 === 0 ? last + 1 : last;
+        await put(backend, { [name(odd)]: undefined, [`${name(odd)}x`]: "new", [name((round * 2 + 1) % 2000)]: undefined });
       }
+      await iterator.close();
+      const even = seen.filter((row) => row.length === 5 && Number(row.slice(1)) % 2 === 0);
+      expect(even).toEqual(Array.from({ length: 1000 }, (_, i) => name(2 * i)));
+      expect(seen).toEqual([...new Set(seen)].sort());
+    });
+
+    test("revisions, large and small, between other rows: every way of reading agrees", async () => {
+      const random = seededRandom(7);
+      const model = new Map<string, string>([
+        ["Ms", "before"],
+        ["l1", "after"],
+      ]);
+      await put(backend, Object.fromEntries(model));
+      for (let round = 1; round <= 12; round++) {
+        const rows: Record<string, string | undefined> = {};
+        // One batch takes several frames.
+        for (let i = round === 5 ? 5000 : 40; i > 0; i--) {
+          const length = round === 5 ? random.below(9) : random.below(random.below(4) === 0 ? 30_000 : 900);
+          rows[text(linkKey(round, 10_000 - i))] = round % 2 === 0 ? String(i).padEnd(length, "x") : text(randomBytes(length));
+        }
+        for (const old of model.keys()) if (old.startsWith("k") && random.below(7) === 0) rows[old] = undefined;
+        // A new store's first link comes after its revisions.
+        if (round === 3) rows[text(linkKey(0, 1))] = "first";
+        await put(backend, rows);
+        for (const [name, value] of Object.entries(rows)) value === undefined ? model.delete(name) : model.set(name, value);
+        if (round % 4 === 0) await backend.defragment();
+      }
+      const names = [...model.keys()].sort();
+      const line = (name: string): string => `${name}=${model.get(name)}`;
+      const same = (found: readonly unknown[], expected: readonly unknown[]): void => expect(found.join() === expected.join()).toBe(true);
+      same(await rowsOf(backend, {}, 33, 50_000), names.map(line));
+      same(await rowsOf(backend, { gte: key(names[9] as string), lt: key(names[1500] as string) }), names.slice(9, 1500).map(line));
+      const asked = [...names].reverse();
+      const values = asked.map((name) => model.get(name));
+      same(
+        (await backend.getMany([...asked.map(key), linkKey(3, 1)])).map((value) => value && text(value)),
+        [...values, undefined],
+      );
+      same(
+        asked.map((name) => text(backend.getSync(key(name)) as Uint8Array)),
+        values,
+      );
+      same(
+        asked.map((name) => backend.valueBytes(key(name))),
+        values.map((value) => value?.length),
+      );
+      const visited: string[] = [];
+      for await (const _ of backend.visitRows({ gte: key("") }, (keys, from, to, bytes) =>
+        visited.push(text(keys.subarray(from, to)) + bytes),
+      ));
+      same(
+        visited,
+        names.map((name) => name + model.get(name)?.length),
+      );
     });
 
     test("bytes handed in may be reused once the write has resolved", async () => {
@@ -207,7 +251,7 @@ export function describeBackend(name: string, open: () => Promise<Backend>): voi
 
     test("checkpoint, defragment and size change nothing that can be read", async () => {
       const batch = createBatch();
-      for (let i = 0; i < 2000; i++) batch.put(key(`k${i}`), Buffer.alloc(200, 1));
+      for (let i = 0; i < 2000; i++) batch.put(key(`m${i}`), Buffer.alloc(200, 1));
       await backend.write(batch);
       const before = await rowsOf(backend, {}, 1000);
       await backend.checkpoint();
@@ -242,12 +286,12 @@ export function describeBackend(name: string, open: () => Promise<Backend>): voi
 
     test("close while reads, a write and a defragmentation run does no harm", async () => {
       const batch = createBatch();
-      for (let i = 0; i < 3000; i++) batch.put(key(`k${i}`), Buffer.alloc(300, 2));
+      for (let i = 0; i < 3000; i++) batch.put(key(`m${i}`), Buffer.alloc(300, 2));
       await backend.write(batch);
       const iterators = Array.from({ length: 20 }, () => backend.iterate({ gte: key("") }));
       const running: Promise<unknown>[] = iterators.map((iterator) => iterator.next(1000));
       running.push(
-        backend.getMany(Array.from({ length: 3000 }, (_, i) => key(`k${i}`))),
+        backend.getMany(Array.from({ length: 3000 }, (_, i) => key(`m${i}`))),
         backend.write(batch),
         backend.defragment(),
         backend.checkpoint(),
@@ -265,12 +309,12 @@ export function describeBackend(name: string, open: () => Promise<Backend>): voi
       const name = (): string => {
         const length = 1 + random.below(4);
         return Array.from({ length }, () =>
-          String.fromCharCode(random.chance({ of: 1, outOf: 5 }) ? random.below(256) : 97 + random.below(4)),
+          String.fromCharCode(random.chance({ of: 1, outOf: 5 }) ? 108 + random.below(148) : 97 + random.below(4)),
         ).join("");
       };
-      const inRange = (from: Map<string, string>, gte: string, lt: string | undefined, reverse: boolean): string[] => {
+      const inRange = (from: Map<string, string>, gte: string, lt: string | undefined): string[] => {
         const rows = [...from].filter(([k]) => k >= gte && (lt === undefined || k < lt)).sort(([a], [b]) => (a < b ? -1 : 1));
-        return (reverse ? rows.reverse() : rows).map(([k, v]) => `${k}=${v}`);
+        return rows.map(([k, v]) => `${k}=${v}`);
       };
       for (let round = 0; round < ROUNDS; round++) {
         const batch = createBatch();
@@ -288,14 +332,13 @@ export function describeBackend(name: string, open: () => Promise<Backend>): voi
         await backend.write(batch);
         const gte = random.chance({ of: 1, outOf: 4 }) ? "" : name();
         const lt = random.chance({ of: 1, outOf: 2 }) ? name() : undefined;
-        const reverse = random.chance({ of: 1, outOf: 2 });
         const found = await rowsOf(
           backend,
-          { gte: key(gte), lt: lt === undefined ? undefined : key(lt), reverse },
+          { gte: key(gte), lt: lt === undefined ? undefined : key(lt) },
           1 + random.below(40),
           random.chance({ of: 1, outOf: 3 }) ? 1 + random.below(100) : undefined,
         );
-        expect(found).toEqual(inRange(model, gte, lt, reverse));
+        expect(found).toEqual(inRange(model, gte, lt));
         if (random.chance({ of: 1, outOf: 40 })) await (random.chance({ of: 1, outOf: 2 }) ? backend.checkpoint() : backend.defragment());
       }
     });

@@ -1,4 +1,4 @@
-/** The system's disk, which fails when it is told to. LevelDB does not write through it. */
+/** The system's disk, which fails when it is told to. The store does not write through it. */
 import type { Disk, DiskFile } from "../../src/base/disk.ts";
 import { systemDisk } from "../../src/base/system/disk.ts";
 

@@ -2,7 +2,8 @@
  * The smallest backend that can hold a store under test: rows in a map, nothing on disk. Counts
  * what is asked of it.
  */
-import type { Backend, BackendBatch, BackendIterator, BackendRange, BackendRow } from "../../src/backend/backend.ts";
+import type { Backend, BackendBatch, BackendIterator, BackendRange, BackendRow, RowVisitor } from "../../src/backend/backend.ts";
+import { visitByReading } from "../../src/backend/slices.ts";
 
 function name(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString("latin1");
@@ -32,9 +33,17 @@ export class FakeBackend implements Backend {
     return answer;
   }
 
+  valueBytes(key: Uint8Array): number | undefined {
+    return this.rows.get(name(key))?.[1].length;
+  }
+
+  visitRows(range: BackendRange, visitor: RowVisitor): AsyncIterable<void> {
+    return visitByReading(this, range, visitor);
+  }
+
   /** As of each slice, like a real one. */
   iterate(range: BackendRange): BackendIterator {
-    const { lt, reverse = false } = range;
+    const { lt } = range;
     let from = name(range.gte);
     let to = lt === undefined ? undefined : name(lt);
     return {
@@ -43,12 +52,9 @@ export class FakeBackend implements Backend {
         const sorted = this.#sorted;
         const first = lowerBound(sorted, from);
         const end = Math.max(first, to === undefined ? sorted.length : lowerBound(sorted, to));
-        const keys = reverse
-          ? sorted.slice(Math.max(first, end - limit), end).reverse()
-          : sorted.slice(first, Math.min(first + limit, end));
+        const keys = sorted.slice(first, Math.min(first + limit, end));
         const last = keys.at(-1);
-        if (last !== undefined && reverse) to = last;
-        else if (last !== undefined) from = `${last}\0`;
+        if (last !== undefined) from = `${last}\0`;
         return keys.map((key) => this.rows.get(key) as BackendRow);
       },
       async close() {

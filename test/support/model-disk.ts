@@ -607,6 +607,12 @@ export class ModelDisk implements Disk {
         check("read", length);
         return file.read(position, length);
       },
+      readNow: (position, into) => {
+        check("read", into.length);
+        const bytes = file.read(position, into.length);
+        into.set(bytes);
+        return bytes.length;
+      },
       write: async (position, bytes) => write(position, bytes),
       writeNow: write,
       sync: async () => {

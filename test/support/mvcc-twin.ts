@@ -10,15 +10,7 @@ import type { KeyString } from "../../src/base/bytes/bytes.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import type { LeaseId } from "../../src/base/ids.ts";
 import { type Random, seededRandom } from "../../src/base/random.ts";
-import {
-  type LeaseView,
-  type MvccEvent,
-  MvccStore,
-  type Prepared,
-  type SavedIndex,
-  SavedIndexError,
-  type WriteOutcome,
-} from "../../src/mvcc/index.ts";
+import { type LeaseView, type MvccEvent, MvccStore, type Prepared, type SavedIndex, type WriteOutcome } from "../../src/mvcc/index.ts";
 import { rowKeyFrom } from "../../src/mvcc/revision.ts";
 import { WirePair } from "../../src/mvcc/wire-pair.ts";
 import { FakeBackend } from "./fake-backend.ts";
@@ -607,34 +599,23 @@ export class MvccTwin {
   async #openAgain(): Promise<void> {
     const saved = this.#saved;
     if (saved === undefined) return this.#open();
-    const isUsable = this.#isUsable(saved.compacted);
-    try {
-      await this.#open(saved);
-    } catch (error) {
-      if (isUsable || !(error instanceof SavedIndexError)) throw error;
-      return this.#open();
-    }
-    if (!isUsable) throw new Mismatch("an index was used that was saved before a compaction");
+    await this.#open(saved);
     this.counts.savedIndex = (this.counts.savedIndex ?? 0) + 1;
-  }
-
-  #isUsable(compacted: number): boolean {
-    return !this.store.compactionPending && this.store.compactRevision === compacted;
   }
 
   async #saveIndex(): Promise<void> {
     const { store } = this;
     const saving = this.#saving;
     this.#saving = undefined;
-    if (saving?.of === store && this.#isUsable(saving.compacted)) {
+    if (saving?.of === store) {
       const blocks: Uint8Array[] = [];
       for await (const block of saving.blocks) blocks.push(block);
-      const { revision, bytesInUse, compacted } = saving;
-      this.#saved = { revision, bytesInUse, compacted, rowsFrom: rowKeyFrom(revision + 1), blocks: replay(blocks) };
-    } else if (!store.compactionPending) {
-      const { revision, bytesInUse, compactRevision } = store;
+      const { revision, bytesInUse } = saving;
+      this.#saved = { revision, bytesInUse, rowsFrom: rowKeyFrom(revision + 1), blocks: replay(blocks) };
+    } else {
+      const { revision, bytesInUse } = store;
       const leaseOf = (key: KeyString): LeaseId => (this.#attachments.get(key) ?? 0n) as LeaseId;
-      this.#saving = { of: store, revision, bytesInUse, compacted: compactRevision, blocks: store.saveIndex(revision, { leaseOf }) };
+      this.#saving = { of: store, revision, bytesInUse, blocks: store.saveIndex(revision, { leaseOf }) };
     }
   }
 }

@@ -1,21 +1,10 @@
 /** Rows of stores in slices, out and in. */
-import { type Backend, type BackendRange, type BackendRow, createBatch } from "../../backend/index.ts";
+import { type Backend, type BackendRange, createBatch } from "../../backend/index.ts";
 
 export const ALL_ROWS: BackendRange = { gte: Uint8Array.of(0) };
 
 const SLICE_ROWS = 4096;
 const SLICE_BYTES = 1024 * 1024;
-
-/** @throws the store's error */
-export async function* slicesOf(backend: Backend, range: BackendRange): AsyncGenerator<readonly BackendRow[], void, undefined> {
-  const rows = backend.iterate(range);
-  try {
-    for (let slice = await rows.next(SLICE_ROWS, SLICE_BYTES); slice.length > 0; slice = await rows.next(SLICE_ROWS, SLICE_BYTES))
-      yield slice;
-  } finally {
-    await rows.close();
-  }
-}
 
 /** Collects rows and writes them when there are enough. */
 export class RowWriter {

@@ -31,10 +31,10 @@ export interface Survey {
   readonly space: readonly SpaceNeed[];
 }
 
-/** The store takes about as much as its rows, and more for a moment while LevelDB merges tables. */
-const STORE_FACTOR = 1.5;
-/** The key of a row, and what LevelDB adds to it. */
-const ROW_OVERHEAD_BYTES = 32;
+/** For values that do not compress. The rest is for the saved key index. */
+const STORE_FACTOR = 1.25;
+/** A row's entries in its frame and in its segment's row table. */
+const ROW_OVERHEAD_BYTES = 48;
 /** The first file of our log, and the next one, which a member prepares. */
 const LOG_BYTES = 2 * 64_000_000;
 const MAKE_SPACE = "Free some disk space, or copy the data directory to a larger disk and start there";

@@ -157,7 +157,6 @@ async function prepare(
     skipIndex: true,
   });
   signal.throwIfAborted();
-  await syncFiles(disk, storeOf(paths));
   await writeLog(options, paths, member);
   await complete(disk, paths);
 }
@@ -180,21 +179,6 @@ async function writeLog(
   } finally {
     await wal.close();
   }
-}
-
-/**
- * The store's checkpoint covers its rows. This also covers its directory entries and later writes.
- */
-async function syncFiles(disk: Disk, directory: string): Promise<void> {
-  for (const name of (await disk.list(directory)) ?? []) {
-    const file = await disk.open(`${directory}/${name}`);
-    try {
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-  }
-  await disk.syncDirectory(directory);
 }
 
 /** A fingerprint of the end of the WAL, which changes if etcd is still writing. */

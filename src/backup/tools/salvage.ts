@@ -5,7 +5,7 @@
 import type { Stats } from "node:fs";
 import { mkdtemp, readdir, realpath, rm, stat } from "node:fs/promises";
 import { dirname, join, resolve, sep } from "node:path";
-import { type DirectoryLock, LevelBackend, lockForReading, openCopy, recoverCopy, systemFileLocks } from "../../backend/index.ts";
+import { type DirectoryLock, lockForReading, openCopy, openScratchStore, recoverCopy, systemFileLocks } from "../../backend/index.ts";
 import type { Logger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { readOnlyDisk, systemDisk } from "../../base/system/disk.ts";
@@ -64,7 +64,7 @@ async function salvageInto(path: string, data: string, log: string, logger: Logg
       scratch: {
         copyOf: (directory) => openCopy(directory, next()),
         recoveredFrom: (directory) => recoverCopy(directory, next()),
-        empty: () => LevelBackend.open({ directory: next() }),
+        empty: () => openScratchStore(next()),
       },
     });
     if ((await fingerprint([data, log])) === before) return report;

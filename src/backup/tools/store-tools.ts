@@ -4,7 +4,14 @@
  * member runs (`<data-dir>/member/snap/db`).
  */
 import { open, realpath, stat } from "node:fs/promises";
-import { type DirectoryLock, LevelBackend, lockDirectories, lockForReading, systemFileLocks } from "../../backend/index.ts";
+import {
+  type DirectoryLock,
+  downgradeStoreDirectory,
+  lockDirectories,
+  lockForReading,
+  openStoreDirectory,
+  systemFileLocks,
+} from "../../backend/index.ts";
 import { whenUnlocked } from "../../backend/lock-wait.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -23,6 +30,7 @@ import {
   inspectWal,
   type OfflineStoreOptions,
   type Restored,
+  requireStore,
   restoreBackup,
   StoreUnusableError,
   storeBackup,
@@ -105,7 +113,7 @@ export function restoreSnapshot(path: string, settings: RestoreSettings, patienc
       disk: systemDisk(),
       lockDirectories: (directories) => patiently(() => lockDirectories(directories, systemFileLocks()), patience),
       clock: systemClock(),
-      openBackend: (directory) => LevelBackend.open({ directory }),
+      openBackend: (directory) => openStoreDirectory(directory),
       defer: setImmediate,
     }),
   );
@@ -119,6 +127,19 @@ export async function defragmentOffline(dataDir: string, patience: Patience): Pr
   const directory = storeOf(dataDir);
   if (!(await stat(directory)).isDirectory()) throw new StoreUnusableError(`${directory} is a database of etcd, not a store of holdfast`);
   return withStore(directory, patience, defragmentStore);
+}
+
+/**
+ * Converts the store of a stopped member to the format of release 0.2.0. False if it has that
+ * format already. @throws EtcdError when there is no store or it is in use for too long
+ */
+export async function downgradeStore(dataDir: string, patience: Patience): Promise<boolean> {
+  const directory = storeOf(dataDir);
+  if (!(await stat(directory)).isDirectory()) throw new StoreUnusableError(`${directory} is a database of etcd, not a store of holdfast`);
+  return withStore(directory, patience, async (store) => {
+    await requireStore(store);
+    return downgradeStoreDirectory(directory);
+  });
 }
 
 /**
@@ -183,7 +204,7 @@ async function withStore<T>(path: string, patience: Patience, work: (store: Offl
     disk: systemDisk(),
     clock: systemClock(),
     defer: setImmediate,
-    openBackend: (directory) => patiently(() => LevelBackend.open({ directory }), patience),
+    openBackend: (directory) => patiently(() => openStoreDirectory(directory), patience),
   };
   const data = STORE_PLACE.exec(await realpath(path))?.[1];
   if (data === undefined) return work(store);

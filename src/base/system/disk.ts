@@ -35,7 +35,8 @@ export function systemDisk(): Disk {
       }
     },
     async open(path, options = {}) {
-      const flags = fs.constants.O_RDWR | (options.create === true ? fs.constants.O_CREAT : 0);
+      const { O_RDONLY, O_RDWR, O_CREAT } = fs.constants;
+      const flags = options.readOnly === true ? O_RDONLY : O_RDWR | (options.create === true ? O_CREAT : 0);
       return new SystemFile(await open(path, flags, 0o600));
     },
     async rename(from, to) {

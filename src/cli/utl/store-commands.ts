@@ -2,7 +2,7 @@
 import { stat } from "node:fs/promises";
 import { SERVER_VERSION, STORAGE_VERSION } from "../../api/versions.ts";
 import { migrateMember } from "../../backup/tools/migrate.ts";
-import { defragmentOffline, offlineHashKv, storeOf } from "../../backup/tools/store-tools.ts";
+import { defragmentOffline, downgradeStore, offlineHashKv, storeOf } from "../../backup/tools/store-tools.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { siBytes } from "../cobra/go-format.ts";
@@ -59,6 +59,22 @@ export const defrag: Command<ToolIo> = {
       },
       "finished defragmenting directory",
     );
+  },
+};
+
+export const downgrade: Command<ToolIo> = {
+  use: "downgrade-store",
+  short: "Converts the store of a stopped member for holdfast 0.2.0",
+  long: [
+    "Converts the store of a stopped member, in place, to the format that holdfast 0.2.0 reads. It needs free disk space for",
+    "an uncompressed copy of the store, and can be interrupted and repeated. A member of this release converts the store back.",
+  ].join("\n"),
+  flags: [{ name: "data-dir", kind: "string", help: "Required. The data directory of a stopped member." }],
+  required: ["data-dir"],
+  run: async (call) => {
+    const dataDir = call.flags.string("data-dir");
+    const converted = await orFail("stat", () => downgradeStore(dataDir, patienceOf(call)));
+    call.context.stdout(`${storeOf(dataDir)} ${converted ? "now" : "already"} has the format of holdfast 0.2.0\n`);
   },
 };
 

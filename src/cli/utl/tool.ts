@@ -7,7 +7,7 @@ import { checkMigration } from "./check-migration-command.ts";
 import { GLOBAL_FLAGS } from "./context.ts";
 import { salvage } from "./salvage-command.ts";
 import { snapshot } from "./snapshot-commands.ts";
-import { defrag, hashKv, migrate } from "./store-commands.ts";
+import { defrag, downgrade, hashKv, migrate } from "./store-commands.ts";
 import { wal } from "./wal-commands.ts";
 
 const NAME = "holdfastutl";
@@ -18,7 +18,7 @@ const version: Command<ToolIo> = {
   run: ({ context }) => context.stdout(versionText("etcdutl")),
 };
 
-const commands: readonly Command<ToolIo>[] = [checkMigration, defrag, hashKv, migrate, salvage, snapshot, version, wal];
+const commands: readonly Command<ToolIo>[] = [checkMigration, defrag, downgrade, hashKv, migrate, salvage, snapshot, version, wal];
 
 export const utlTool: Tool<ToolIo> = {
   use: NAME,

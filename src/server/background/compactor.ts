@@ -19,8 +19,6 @@ export interface CompactionRunnerOptions {
   readonly batchRevisions: number;
   readonly sleepMs: number;
   onFatal(error: Error): void;
-  /** Nothing is left to remove. */
-  onFinished?(): void;
   /** For metrics: the duration of a slice, and of the whole compaction including pauses. */
   onTimed?(work: "compaction-slice" | "compaction-pause" | "compaction", milliseconds: number): void;
   /** For metrics: the number of revisions removed. */
@@ -33,6 +31,8 @@ export class CompactionRunner {
   #running = false;
   #stopped = false;
   #paused = false;
+  #isReclaiming = false;
+  #reclaimsAgain = false;
   /** The slice under way; never rejects. */
   #current: Promise<void> = Promise.resolve();
   #timer: Timer | undefined;
@@ -64,7 +64,7 @@ export class CompactionRunner {
   finished(signal: AbortSignal | undefined): Promise<void> {
     if (this.#stopped) return Promise.reject(rpcError("server-stopped"));
     // While the state is replaced the new one is waited for.
-    if (!this.#running && !this.#paused && !this.#options.state().store.compactionPending) return this.#options.state().writer.idle();
+    if (!this.#running && !this.#paused && !this.#options.state().store.compactionPending) return this.#options.state().writer.flushed();
     return new Promise((resolve, reject) => {
       const waiter = {
         resolve: (): void => {
@@ -140,8 +140,11 @@ export class CompactionRunner {
             return;
           }
           this.#running = false;
-          state.writer.idle().then(
-            () => this.kick(),
+          state.writer.flushed().then(
+            () => {
+              if (!this.#stopped && !this.#paused && state.store.compactionPending) this.#reclaim();
+              this.kick();
+            },
             // The writer has already reported the failure.
             () => undefined,
           );
@@ -156,7 +159,30 @@ export class CompactionRunner {
     const waiters = this.#waiters;
     this.#waiters = [];
     for (const waiter of waiters) waiter.resolve();
-    this.#options.onFinished?.();
+    this.#reclaim();
+  }
+
+  /** Only now, because a segment that is rewritten during a compaction would need it again. */
+  #reclaim(): void {
+    if (this.#isReclaiming) {
+      this.#reclaimsAgain = true;
+      return;
+    }
+    const { backend, writer } = this.#options.state();
+    if (backend.reclaim === undefined) return;
+    this.#isReclaiming = true;
+    this.#reclaimsAgain = false;
+    void backend
+      .reclaim()
+      .catch((error: unknown) => {
+        // The store reports damage by itself, and the next write reports a failed one.
+        if (this.#stopped || this.#paused || writer.failed !== undefined) return;
+        this.#options.logger.warn({ error: String(error) }, "failed to return the disk space of compacted revisions");
+      })
+      .then(() => {
+        this.#isReclaiming = false;
+        if (this.#reclaimsAgain && !this.#stopped && !this.#paused) this.#reclaim();
+      });
   }
 }
 

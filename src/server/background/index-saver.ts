@@ -1,39 +1,36 @@
 /**
  * Saves the key index periodically and at shutdown, so that the next start need not read every row.
- * After a start from a saved index, it verifies the skipped rows in the background. The file is
+ * After a start from a saved index, it warms the range cache in the background. The file is
  * only a cache, so a failed save is just logged.
  */
 import { linkKey } from "../../backend/index.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { hexText } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
-import type { Revision } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { RowTotals } from "../../mvcc/index.ts";
 import { isDamage } from "../start/bootstrap-error.ts";
 import { type IndexPlace, writeIndex } from "../state/index-file.ts";
 import type { State } from "../state/state.ts";
 
 /** Reading this many rows takes about 100 ms. */
-const KEYS_MIN = 20_000;
+const ROWS_MIN = 20_000;
+/** So many bytes count as one more row. */
+const ROW_BYTES = 3200;
 /**
- * Save again when the new revisions exceed the key count divided by this, or the new bytes exceed
- * the store's size divided by this. That limits write amplification. Bytes count too, because one
- * request can change a thousand keys.
+ * Save again when the new rows exceed all rows divided by this. A start then spends about as long
+ * on them as on the file, and the file adds about a tenth to the bytes written for large values.
  */
-const KEYS_PER_CHANGE = 2;
-/** Each save includes all history. This many revisions count as one key. */
-const REVISIONS_PER_KEY = 4;
+const ROWS_PER_NEW_ROW = 4;
 /** A lower threshold for a graceful shutdown, because a restart is likely to follow. */
-const KEYS_PER_CHANGE_AT_END = 50;
-/** The minimum interval between saves after compactions, each of which invalidates the file. */
-const COMPACTED_MS = 60_000;
+const ROWS_PER_NEW_ROW_AT_END = 50;
 /** The time limit for the save at shutdown. */
 const END_MS = 5000;
 /** The pause between slices of the background read. */
 const REST_MS = 5;
 /**
- * Disk space to leave for the WAL and the store. KEY_BYTES is the approximate size of a key in the
- * file.
+ * Disk space to leave for the WAL and the store. KEY_BYTES is the approximate size of a change in
+ * the file.
  */
 const FREE_BYTES = 256 << 20;
 const KEY_BYTES = 100;
@@ -56,19 +53,19 @@ export class IndexSaver {
   /** Never rejects. */
   #saving: Promise<void> | undefined;
   #reading: Promise<void> | undefined;
-  #savedMs = Number.NEGATIVE_INFINITY;
-  /** The position of the last failed save. */
-  #failedAt: { readonly revision: Revision; readonly bytesInUse: number } = { revision: 0, bytesInUse: 0 };
+  /** `MvccStore.appended` at the last failed save, as a number of rows. */
+  #failedAt = 0;
 
   constructor(options: IndexSaverOptions) {
     this.#options = options;
-    this.#keysMin = options.keysMin ?? KEYS_MIN;
+    this.#keysMin = options.keysMin ?? ROWS_MIN;
   }
 
   /** Called at startup and after the state is replaced. */
   resume(): void {
     if (this.#options.place === undefined) return;
     this.#abort = new AbortController();
+    this.#failedAt = 0;
     this.#reading = this.#readUnread(this.#options.state(), this.#abort.signal);
   }
 
@@ -78,9 +75,9 @@ export class IndexSaver {
     await Promise.all([this.#saving, this.#reading]);
   }
 
-  /** Saves the index if it is due. Called after applying entries and after a compaction. */
+  /** Saves the index if it is due. Called after applying entries. */
   consider(): void {
-    if (this.#saving !== undefined || this.#abort.signal.aborted || !this.#isDue(KEYS_PER_CHANGE)) return;
+    if (this.#saving !== undefined || this.#abort.signal.aborted || !this.#isDue(ROWS_PER_NEW_ROW, this.#keysMin)) return;
     this.#saving = this.#save(this.#abort.signal).finally(() => {
       this.#saving = undefined;
     });
@@ -90,49 +87,45 @@ export class IndexSaver {
   async close(save: boolean): Promise<void> {
     const { clock } = this.#options;
     await this.pause();
-    if (!save || !this.#isDue(KEYS_PER_CHANGE_AT_END)) return;
+    if (!save || !this.#isDue(ROWS_PER_NEW_ROW_AT_END, 0)) return;
     const tooLate = new AbortController();
     const timer = clock.timer(END_MS, () => tooLate.abort(new Error("it took too long")));
     await this.#save(tooLate.signal);
     timer.cancel();
   }
 
-  #isDue(keysPerChange: number): boolean {
-    const { place, clock, state } = this.#options;
+  #isDue(rowsPerNewRow: number, newRowsMin: number): boolean {
+    const { place, state } = this.#options;
     const { store, savedIndex, writer } = state();
-    const { revision, keyCount, compactRevision, bytesInUse } = store;
-    if (place === undefined || keyCount < this.#keysMin || store.compactionPending || writer.failed !== undefined) return false;
-    if (savedIndex === undefined || savedIndex.compacted !== compactRevision)
-      return (
-        revision !== this.#failedAt.revision &&
-        (keysPerChange === KEYS_PER_CHANGE_AT_END || clock.monotonicMs() - this.#savedMs > COMPACTED_MS)
-      );
-    const revisions = revision - Math.max(savedIndex.revision, this.#failedAt.revision);
-    const bytes = bytesInUse - Math.max(savedIndex.bytesInUse, this.#failedAt.bytesInUse);
-    const size = Math.max(keyCount, (revision - compactRevision) / REVISIONS_PER_KEY);
-    return revisions * keysPerChange > size || bytes * keysPerChange > bytesInUse;
+    if (place === undefined || writer.failed !== undefined) return false;
+    const newRows = rowsIn(store.appended) - Math.max(this.#failedAt, savedIndex === undefined ? 0 : rowsIn(savedIndex.appended));
+    const isLarge = rowsIn({ rows: store.rowCount, bytes: store.bytesInUse }) >= this.#keysMin;
+    return isLarge && newRows >= newRowsMin && newRows * rowsPerNewRow > store.rowCount;
   }
 
   async #save(signal: AbortSignal): Promise<void> {
     const { place, clock, logger } = this.#options;
     const state = this.#options.state();
     const { store, writer, lessor, backend } = state;
-    const { revision, compactRevision: compacted, keyCount, bytesInUse } = store;
+    const { keyCount, rowCount, appended } = store;
     const startMs = clock.monotonicMs();
     try {
-      if (place === undefined || (await lacksRoom(place, keyCount))) throw new Error("there is too little room on the disk");
-      // What the last compaction removed is gone before anything is counted.
+      if (place === undefined || (await lacksRoom(place, rowCount))) throw new Error("there is too little room on the disk");
       const { position, contents } = await writer.checkpoint();
+      state.savingSequence = position.sequence;
       const link = await backend.get(linkKey(contents.revision, position.sequence));
       // A newly built store has its first link under another key. The next batch writes a usable
       // one.
       if (link === undefined) throw new Error("the store has not been written to yet");
-      const head = { ...contents, compacted, sequence: position.sequence, link: hexText(link) };
-      const blocks = whileSame(store.saveIndex(contents.revision, lessor, { signal }), () => {
-        if (store.compactRevision !== compacted) throw new Error("it was compacted meanwhile");
-      });
-      await writeIndex(place, head, blocks);
-      state.savedIndex = head;
+      const head = { ...contents, sequence: position.sequence, link: hexText(link) };
+      const blocks = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
+        yield* store.saveIndex(contents.revision, lessor, { signal });
+        // The index lacks the rows that compactions removed meanwhile. No crash may bring them
+        // back.
+        await writer.checkpoint();
+      };
+      await writeIndex(place, head, blocks());
+      state.savedIndex = { sequence: position.sequence, appended };
       logger.info(
         { revision: contents.revision, keys: keyCount, "took-ms": Math.round(clock.monotonicMs() - startMs) },
         "saved the key index",
@@ -140,10 +133,10 @@ export class IndexSaver {
     } catch (error) {
       if (isDamage(error)) this.#options.onFatal(error);
       // An interrupted save is still due, in particular at shutdown.
-      if (!signal.aborted) this.#failedAt = { revision, bytesInUse };
+      if (!signal.aborted) this.#failedAt = rowsIn(appended);
       logger.info({ reason: error instanceof Error ? error.message : String(error) }, "the key index is not saved now");
     } finally {
-      this.#savedMs = clock.monotonicMs();
+      state.savingSequence = undefined;
     }
   }
 
@@ -162,10 +155,6 @@ async function lacksRoom({ disk, directory }: IndexPlace, keys: number): Promise
   return disk.freeBytes !== undefined && (await disk.freeBytes(directory)) < FREE_BYTES + keys * KEY_BYTES;
 }
 
-async function* whileSame<T>(items: AsyncIterable<T>, check: () => void): AsyncGenerator<T, void, undefined> {
-  for await (const item of items) {
-    check();
-    yield item;
-  }
-  check();
+function rowsIn({ rows, bytes }: RowTotals): number {
+  return rows + bytes / ROW_BYTES;
 }

@@ -1,6 +1,6 @@
 /**
  * Reads the whole store in the background, at a bounded rate, so that damage is found before a
- * client or a compaction of LevelDB needs the data (docs/internals/adr/0008-store-integrity.md).
+ * client needs the data (docs/internals/adr/0008-store-integrity.md).
  */
 
 import { pauseUnlessAborted } from "../../base/async/waiting.ts";
@@ -9,7 +9,7 @@ import type { Logger } from "../../base/logger.ts";
 import type { State } from "../state/state.ts";
 import { damageIn } from "../store-damage.ts";
 
-/** Before each pass. Opening the store has just checked its files, so also before the first. */
+/** Before each pass, so that a start does not compete with it. */
 const PAUSE_MS = 10 * 60_000;
 /** 8 MiB per second. */
 const BYTES_PER_MS = (8 << 20) / 1000;
@@ -71,7 +71,7 @@ export class Scrubber {
   }
 }
 
-/** Files first: LevelDB must not read a damaged block. Then rows, for damage that it has copied. */
+/** The files, and then the rows, which may have been damaged before they were written there. */
 async function* scrub({ backend, writer, store }: State): AsyncGenerator<number, void, undefined> {
   yield* backend.checkFiles?.() ?? [];
   await writer.atBoundary(() => writer.readSmallRows());

@@ -34,6 +34,8 @@ import type { StateCopy } from "./state-copy.ts";
 const META_ROWS: BackendRange = { gte: Uint8Array.of(RowSpace.meta), lt: Uint8Array.of(RowSpace.meta + 1) };
 
 const LEASE_PAIR_BYTES_MAX = LEAF_ELEMENT_BYTES + 8 + 40;
+/** A record has an element and a key of up to 18 bytes, and lacks the row's checksum. */
+const REVISION_OVERHEAD_BYTES = LEAF_ELEMENT_BYTES + 18 - 4;
 const BUMP_PAIR_BYTES = LEAF_ELEMENT_BYTES + 17;
 
 /**
@@ -44,20 +46,10 @@ function bumpRecordOf(copy: StateCopy): Uint8Array | undefined {
   return bump === NO_BUMP ? undefined : revisionKey(bump, 0, false);
 }
 
-/**
- * The size of all revision records. This costs an extra pass over them, because the member's own
- * count is the logical size, which differs while compaction work is pending.
- */
+/** At least the size of all revision records. */
 async function revisionBytes(copy: StateCopy): Promise<number> {
-  const rows = new EtcdRows();
-  let bytes = bumpRecordOf(copy) === undefined ? 0 : BUMP_PAIR_BYTES;
-  for await (const slice of copy.slices({ space: RowSpace.revision, verify: false })) {
-    for (const row of slice) {
-      const [key, value] = rows.toEtcd(...row);
-      bytes += LEAF_ELEMENT_BYTES + key.length + value.length;
-    }
-  }
-  return bytes;
+  const { rows, bytes } = await copy.measureRevisions();
+  return bytes + rows * REVISION_OVERHEAD_BYTES + (bumpRecordOf(copy) === undefined ? 0 : BUMP_PAIR_BYTES);
 }
 
 /**

@@ -16,7 +16,7 @@ export interface IncomingStoreOptions {
   readonly openBackend: (directory: string) => Promise<Backend>;
 }
 
-/** The store's overhead beyond its rows: LevelDB's log and unfinished tables. */
+/** An estimate of the store's overhead. The free space is also checked while it is written. */
 const OVERHEAD_BYTES = 8 * 1024 * 1024;
 const OVERHEAD_SHARE = 0.02;
 /** Disk space reserved for the member's own WAL. */

@@ -6,7 +6,7 @@
 import { type BackendRange, type BackendRow, RowSpace } from "../../backend/index.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes/bytes.ts";
 import { decodeLeaseRow } from "../../lease/index.ts";
-import { compactionMarks, EtcdRows, type HistoryView, REVISION_ROWS } from "../../mvcc/index.ts";
+import { compactionMarks, EtcdRows, type HistoryView, REVISION_ROWS, type RowTotals } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";
 import type { BackendPosition } from "../state/backend-writer.ts";
 import { openRow } from "../state/checked-row.ts";
@@ -21,6 +21,8 @@ const SLICE_BYTES = 64 * 1024;
 export class StateCopy {
   readonly position: BackendPosition;
   readonly confState: ConfState;
+  readonly #state: State;
+  readonly #isCompacting: boolean;
   readonly #history: HistoryView;
   /** Rows that sort before the revisions: marks, members, users and alarms. */
   readonly #front: PackedRows;
@@ -50,7 +52,7 @@ export class StateCopy {
           front.push(compactionMarks.finishedKey, value);
         });
         history.settle(compacted);
-        return new StateCopy(position, history, front, back);
+        return new StateCopy(state, position, history, front, back);
       });
     } catch (error) {
       history.close();
@@ -58,7 +60,9 @@ export class StateCopy {
     }
   }
 
-  private constructor(position: BackendPosition, history: HistoryView, front: PackedRows, back: PackedRows) {
+  private constructor(state: State, position: BackendPosition, history: HistoryView, front: PackedRows, back: PackedRows) {
+    this.#state = state;
+    this.#isCompacting = state.store.compactionPending;
     this.position = position;
     this.#history = history;
     this.#front = front;
@@ -69,6 +73,18 @@ export class StateCopy {
   /** True while a compaction waits for the end of this copy. */
   get holdsUp(): boolean {
     return this.#history.holdsUp;
+  }
+
+  /** At least the number of revision rows, and the size of their values. */
+  async measureRevisions(): Promise<RowTotals> {
+    if (!this.#isCompacting) return this.#history.measure(this.#state.slicer());
+    // The rows that are about to be removed may be most of the store.
+    const totals = { rows: 0, bytes: 0 };
+    for await (const slice of this.slices({ space: RowSpace.revision, verify: false })) {
+      totals.rows += slice.length;
+      for (const [, value] of slice) totals.bytes += value.length;
+    }
+    return totals;
   }
 
   get leaseCount(): number {

@@ -56,22 +56,13 @@ export async function prepareIncoming(disk: Disk, directory: string, index: LogI
 }
 
 /**
- * Fsyncs the complete, closed incoming store, and writes the decision file under a temporary name.
+ * Writes the decision file under a temporary name. The incoming store must be complete, closed, and
+ * durable through its own checkpoint.
  */
 export async function prepareSwap(disk: Disk, directory: string, index: LogIndex): Promise<void> {
   const incoming = `${directory}/${incomingName(index)}`;
   const names = await disk.list(incoming);
   assert(names !== undefined && names.length > 0, "the incoming store is there");
-  // The store's checkpoint covers its rows. This also covers its directory entries and files
-  // written since.
-  for (const name of names) {
-    const file = await disk.open(`${incoming}/${name}`);
-    try {
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-  }
   await disk.syncDirectory(incoming);
   const file = await disk.open(`${directory}/${MARKER_TMP}`, { create: true });
   try {

@@ -17,7 +17,7 @@ export function lockGuarded(deps: ServerDependencies, lock: DirectoryLock): Serv
     openBackend: async (directory) => {
       // Opening creates the store if it is missing.
       hold.confirm();
-      return heldBackend(await deps.openBackend(directory), hold);
+      return heldBackend(await deps.openBackend(directory, (disk) => heldDisk(disk, hold)), hold);
     },
   };
 }
@@ -102,13 +102,14 @@ function heldFile(file: DiskFile, lock: Hold): DiskFile {
   };
 }
 
-/** LevelDB makes and deletes files by their paths, when it is written to. */
+/** The catalog's LevelDB makes and deletes files by their paths, past the guarded disk. */
 function heldBackend(backend: Backend, lock: Hold): Backend {
   return {
     get: (key) => backend.get(key),
     getSync: (key) => backend.getSync(key),
     getMany: (keys) => backend.getMany(keys),
-    ...(backend.findPuts === undefined ? {} : { findPuts: backend.findPuts.bind(backend) }),
+    valueBytes: (key) => backend.valueBytes(key),
+    visitRows: (range, visitor) => backend.visitRows(range, visitor),
     ...(backend.checkFiles === undefined ? {} : { checkFiles: backend.checkFiles.bind(backend) }),
     onDamage: (listener) => backend.onDamage?.(listener),
     iterate: (range) => backend.iterate(range),
@@ -119,6 +120,10 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
     checkpoint: async () => {
       lock.confirm();
       await backend.checkpoint();
+    },
+    reclaim: async () => {
+      lock.confirm();
+      await backend.reclaim?.();
     },
     defragment: async () => {
       lock.confirm();

@@ -6,8 +6,8 @@
  * more than the rows do.
  *
  * Every batch ends with a link: its applied index, chained by checksum to the previous link.
- * LevelDB can silently lose a batch in the middle (docs/internals/failure-catalogue.md: BW13). A
- * missing link reveals that at the next open.
+ * If a backend loses a batch in the middle (docs/internals/failure-catalogue.md: BW13), the missing
+ * link reveals that at the next open.
  *
  * Durability does not depend on these writes. The WAL is the source of truth, and is truncated only
  * up to a checkpoint.
@@ -27,6 +27,7 @@ import { crc32, crc32In } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { LogIndex, Revision, Term } from "../../base/ids.ts";
 import { BackendBrokenError } from "./checked-row.ts";
+import type { LinkList } from "./link-list.ts";
 import { CONF_STATE_KEY } from "./meta-rows.ts";
 import { checkSmallRows, readSmallRows, type SmallRowHashes } from "./small-rows.ts";
 
@@ -59,7 +60,7 @@ const DIGESTS_FLAG = 2 ** 31;
 const GATHER_MS = 100;
 /** A batch of this size is written immediately. */
 const GATHERED_BYTES = 1024 * 1024;
-/** So is a batch with this many rows, because passing them to LevelDB blocks the event loop. */
+/** So is a batch with this many rows, because encoding them blocks the event loop. */
 const GATHERED_ROWS = 256;
 
 /**
@@ -179,6 +180,8 @@ export interface BackendWriterOptions {
   readonly rowsDigest: () => number;
   /** Of the store as it is; the writer keeps them up to date. */
   readonly smallRows: SmallRowHashes;
+  /** The links in the store; the writer adds its own. */
+  readonly links?: LinkList | undefined;
   /** The batch is in the store now. */
   readonly onWritten: (batch: BackendBatch) => void;
   /** The backend is poisoned; called once. */
@@ -496,6 +499,7 @@ export class BackendWriter {
       const link = encodeLink(position, index, term, note);
       position = { index, term, sequence: position.sequence + 1, link: readUint32(link, 28) };
       batch.put(linkKey(contents.revision, position.sequence), link);
+      this.#options.links?.add(contents.revision, position.sequence);
     }
     this.#inFlight = batch;
     const started = this.#options.nowMs();

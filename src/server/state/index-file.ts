@@ -11,13 +11,12 @@ import { concatBytes, crc32, crc32In, hexText, utf8Bytes, utf8Text } from "../..
 import type { Disk, DiskFile } from "../../base/disk.ts";
 import type { Revision } from "../../base/ids.ts";
 import { type SavedIndex, SavedIndexError } from "../../mvcc/index.ts";
-import { digestsIn } from "./backend-writer.ts";
 
 /**
- * Stored in the store's directory so that it moves with the store. LevelDB ignores unknown files.
+ * Stored in the store's directory so that it moves with the store.
  */
 const FILE = "saved-index";
-const VERSION = 1;
+const VERSION = 2;
 /**
  * The frame header: kind, length, 0, and a checksum of these and the body, chained from the
  * previous frame.
@@ -40,7 +39,6 @@ export interface IndexPlace {
 export interface IndexHead {
   readonly revision: Revision;
   readonly bytesInUse: number;
-  readonly compacted: Revision;
   /** Number of the batch up to which it goes. */
   readonly sequence: number;
   /** The link of that batch, in hexadecimal. */
@@ -50,6 +48,8 @@ export interface IndexHead {
 /** What is found of a saved index that belongs to the store. */
 export interface FoundIndex {
   readonly saved: SavedIndex;
+  /** The number of its link. */
+  readonly sequence: number;
   /** The links from which on the chain of batches is to be checked. */
   readonly links: readonly BackendRow[];
   close(): Promise<void>;
@@ -130,12 +130,12 @@ export async function findIndex({ disk, directory }: IndexPlace, backend: Backen
     if (value === undefined || hexText(value) !== head.link) throw new SavedIndexError("is not of this store");
     const digestsKey = linkKey(head.revision, head.sequence - 1);
     const digests = await backend.get(digestsKey);
-    // It may not know all rows, and the digests must cover all.
-    if (digests === undefined || digestsIn(digests) === undefined) throw new SavedIndexError("is of an earlier build");
-    const { revision, bytesInUse, compacted } = head;
-    const saved = { revision, bytesInUse, compacted, rowsFrom: concatBytes([key, new Uint8Array(1)]), blocks: blocksOf(frames) };
+    if (digests === undefined) throw new SavedIndexError("is not of this store");
+    const { revision, bytesInUse } = head;
+    const saved = { revision, bytesInUse, rowsFrom: concatBytes([key, new Uint8Array(1)]), blocks: blocksOf(frames) };
     return {
       saved,
+      sequence: head.sequence,
       links: [
         [digestsKey, digests],
         [key, value],

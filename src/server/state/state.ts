@@ -6,17 +6,18 @@ import { AUTH_ROWS, AuthStore, CorruptAuthRowError } from "../../auth/index.ts";
 import { type Backend, type BackendBatch, type BackendRange, type BackendRow, sequenceOfLink } from "../../backend/index.ts";
 import { type CancelSignal, Slicer } from "../../base/async/slicer.ts";
 import { inSlices } from "../../base/async/steps.ts";
+import { readUint64 } from "../../base/bytes/big-endian.ts";
 import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes, type KeyString, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { LeaseId, LogIndex, MemberId, Term } from "../../base/ids.ts";
 import { CorruptLeaseRowError, decodeLeaseRow, LEASE_ROWS, type LeaseRow, Lessor } from "../../lease/index.ts";
-import { type MvccOptions, MvccStore, type SavedIndex } from "../../mvcc/index.ts";
+import { type MvccOptions, MvccStore, type RowTotals } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";
 import { ALARM_ROWS, Alarms } from "./alarms.ts";
 import { type BackendPosition, BackendWriter, ChainReader } from "./backend-writer.ts";
 import { BackendBrokenError, openRow, sealRow } from "./checked-row.ts";
-import { moveFormerRows } from "./former-rows.ts";
 import { type FoundIndex, findIndex, type IndexPlace, removeIndex } from "./index-file.ts";
+import { LinkList } from "./link-list.ts";
 import { MEMBER_ROWS, Membership } from "./membership.ts";
 import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY, ETCD_RULES_KEY, SIZE_KEY } from "./meta-rows.ts";
 import { checkSmallRows, readSmallRows, SmallRowHashes } from "./small-rows.ts";
@@ -29,6 +30,13 @@ export interface DowngradeInfo {
 
 export { BackendBrokenError } from "./checked-row.ts";
 
+export interface SavedIndexMark {
+  /** The link that ties the index to this store. */
+  readonly sequence: number;
+  /** `MvccStore.appended` as of the index. */
+  readonly appended: RowTotals;
+}
+
 export interface StateOptions {
   readonly backend: Backend;
   readonly valueCacheBytes: number;
@@ -37,6 +45,8 @@ export interface StateOptions {
   readonly indexPlace?: IndexPlace | undefined;
   /** Reports why a saved index could not be used. */
   readonly onIndexRefused?: (problem: string) => void;
+  /** See `MvccOptions`. */
+  readonly hashedBytesMax?: number | undefined;
   readonly learnersMax: number;
   readonly pendingBytesMax?: number | undefined;
   readonly yieldNow: () => Promise<void>;
@@ -77,8 +87,10 @@ export class State {
    * etcd applies identically.
    */
   etcdRules: boolean;
-  /** The position of the saved key index. Undefined if there is no usable one. */
-  savedIndex: Pick<SavedIndex, "revision" | "compacted" | "bytesInUse"> | undefined;
+  /** Undefined if there is no usable saved key index. */
+  savedIndex: SavedIndexMark | undefined;
+  /** The link of the index that is being saved. */
+  savingSequence: number | undefined;
   readonly #turns: Pick<StateOptions, "nowMs" | "yieldNow">;
   #sizeHighWater: number;
   /** The size recorded in the store, or 0. */
@@ -130,11 +142,8 @@ export class State {
   static async open(options: StateOptions): Promise<State> {
     const { backend } = options;
     backend.onDamage?.(options.onBackendFailed);
-    await moveFormerRows(backend);
-    let writer: BackendWriter | undefined;
-    const { store, attachments, end, savedIndex } = await openStore(
-      options,
-      (key) => writer !== undefined && sequenceOfLink(key) < writer.checkpointSequence,
+    const { store, attachments, end, savedIndex, links } = await openStore(options, (batch, revision, max) =>
+      links.remove(batch, { revision, sequence: writer.checkpointSequence }, (sequence) => state.#keepsLink(sequence), max),
     );
     const rows: BackendRow[] = [];
     const smallRows = new SmallRowHashes();
@@ -158,7 +167,7 @@ export class State {
     const confState = decodeConfState(rowAt(CONF_STATE_KEY));
     const versionBytes = rowAt(CLUSTER_VERSION_KEY);
     const sizeBytes = rowAt(SIZE_KEY);
-    writer = new BackendWriter({
+    const writer: BackendWriter = new BackendWriter({
       backend,
       position: end.position,
       checkpointSequence: end.checkpointSequence,
@@ -166,6 +175,7 @@ export class State {
       bytesInUse: () => store.bytesInUse,
       rowsDigest: () => store.rowsDigest,
       smallRows,
+      links,
       onWritten: (batch) => store.written(batch),
       onFailed: options.onBackendFailed,
       pendingBytesMax: options.pendingBytesMax ?? PENDING_BYTES_MAX,
@@ -173,7 +183,7 @@ export class State {
       timer: options.timer,
       ...(options.onCommitMs === undefined ? {} : { onCommitMs: options.onCommitMs }),
     });
-    return new State(backend, writer, store, lessor, membership, alarms, auth, end.position, options, {
+    const state: State = new State(backend, writer, store, lessor, membership, alarms, auth, end.position, options, {
       confState,
       clusterVersion: decodeClusterVersion(versionBytes),
       savedIndex,
@@ -181,6 +191,12 @@ export class State {
       etcdRules: rowAt(ETCD_RULES_KEY) !== undefined,
       sizeHighWater: sizeBytes === undefined ? 0 : Number(utf8Text(openRow(SIZE_KEY, sizeBytes, "the size"))),
     });
+    return state;
+  }
+
+  /** A saved index needs both links of its batch. */
+  #keepsLink(sequence: number): boolean {
+    return [this.savedIndex?.sequence, this.savingSequence].some((kept) => kept === sequence || kept === sequence + 1);
   }
 
   /** For work that is cut into slices. */
@@ -261,17 +277,18 @@ interface OpenedStore {
   readonly store: MvccStore;
   readonly attachments: readonly (readonly [KeyString, LeaseId])[];
   readonly end: ReturnType<ChainReader["end"]>;
-  readonly savedIndex: SavedIndex | undefined;
+  readonly savedIndex: SavedIndexMark | undefined;
+  readonly links: LinkList;
 }
 
 /** Uses the saved index if possible. After any problem with it, reads all rows instead. */
-async function openStore(options: StateOptions, isSpent: MvccOptions["isSpent"]): Promise<OpenedStore> {
+async function openStore(options: StateOptions, removeLinks: MvccOptions["removeLinks"]): Promise<OpenedStore> {
   const { indexPlace, backend, onIndexRefused } = options;
   let found: FoundIndex | undefined;
   if (indexPlace !== undefined) {
     try {
       found = await findIndex(indexPlace, backend);
-      if (found !== undefined) return await readStore(options, isSpent, found);
+      if (found !== undefined) return await readStore(options, removeLinks, found);
     } catch (error) {
       onIndexRefused?.(error instanceof Error ? error.message : String(error));
       await removeIndex(indexPlace);
@@ -279,10 +296,15 @@ async function openStore(options: StateOptions, isSpent: MvccOptions["isSpent"])
       await found?.close();
     }
   }
-  return readStore(options, isSpent, undefined);
+  return readStore(options, removeLinks, undefined);
 }
 
-async function readStore(options: StateOptions, isSpent: MvccOptions["isSpent"], found: FoundIndex | undefined): Promise<OpenedStore> {
+async function readStore(
+  options: StateOptions,
+  removeLinks: MvccOptions["removeLinks"],
+  found: FoundIndex | undefined,
+): Promise<OpenedStore> {
+  const links = new LinkList();
   const chain = new ChainReader(found?.links);
   const attachments: (readonly [KeyString, LeaseId])[] = [];
   const store = await MvccStore.open({
@@ -295,13 +317,16 @@ async function readStore(options: StateOptions, isSpent: MvccOptions["isSpent"],
     nowMs: options.nowMs,
     ...(options.onProgress === undefined ? {} : { onProgress: options.onProgress }),
     onLink: (key, value) => chain.add(key, value),
-    isSpent,
+    onLinkKey: (key) => links.add(readUint64(key, 1), sequenceOfLink(key)),
+    removeLinks,
+    hashedBytesMax: options.hashedBytesMax,
   });
   const end = chain.end();
   if (end.digests !== undefined && end.digests.revisions !== store.rowsDigest) {
     throw new BackendBrokenError(`its revisions are not those that were written up to batch ${end.position.sequence}`);
   }
-  return { store, attachments, end, savedIndex: found?.saved };
+  const savedIndex = found === undefined ? undefined : { sequence: found.sequence, appended: { rows: 0, bytes: 0 } };
+  return { store, attachments, end, savedIndex, links };
 }
 
 /**

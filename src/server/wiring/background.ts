@@ -48,7 +48,6 @@ export function createBackground(member: Member): Background {
     batchRevisions: config.compactionBatchLimit,
     sleepMs: config.compactionSleepMs,
     onFatal: (error) => member.shutdown.onError(error),
-    onFinished: () => index.consider(),
     onRemoved: (rows) => observer.onCompacted?.(rows),
     onTimed: (work, milliseconds) => observer.onTimed?.(work, milliseconds),
   });

@@ -22,6 +22,8 @@ export function stateOptionsOf(
     valueCacheBytes: config.valueCacheBytes,
     rangeCacheBytes: config.rangeCacheBytes,
     onIndexRefused: (reason) => deps.logger.info({ reason }, "cannot use the saved key index; reading all rows"),
+    // CompactHashCheck compares the hashes that compactions have computed.
+    hashedBytesMax: config.compactHashCheckMs > 0 ? Number.POSITIVE_INFINITY : undefined,
     learnersMax: config.maxLearners,
     pendingBytesMax: config.limits?.pendingBytesMax,
     yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),

@@ -38,7 +38,7 @@ export async function memory({ member, fill, visits, durationMs }: MemoryOptions
     for (const one of all) await one.startAll();
     const browsing = companies.map((some, n) => visitors[n]?.come({ url: filled[n]?.urls[0] as string, visits: some, durationMs }));
     await Promise.all([sleep(durationMs), ...browsing]);
-    // The rest is mapped files: LevelDB's tables, which stay resident for as long as the system has
+    // The rest is mapped files, which stay resident for as long as the system has
     // no other use for the memory.
     const table = report.table(`Memory after ${durationMs / 60_000} minutes, MB`, ["", "resident", "more", "not of files", "more"]);
     const row = (name: string, some: readonly Target[], others: readonly Target[]): void =>

@@ -1,13 +1,15 @@
 /**
- * The store of a simulated machine: the memory backend, whose writes take time, on directories of
- * the model disk. Each store directory holds one file that names the storage, so that renaming,
- * removing and losing the directory does to the store what it does to a real one.
+ * The store of a simulated machine, whose operations take time. It is either the real segment store
+ * on the model disk, with its catalog in memory, or wholly in memory. Each store directory holds
+ * one file that names that memory, so that renaming, removing and losing the directory does to the
+ * store what it does to a real one.
  */
-import type { Backend, BackendBatch, BackendIterator, BackendRange } from "../../../src/backend/backend.ts";
+import type { Backend, BackendBatch, BackendIterator, BackendRange, RowVisitor } from "../../../src/backend/backend.ts";
 import { MemoryBackend, MemoryStorage } from "../../../src/backend/memory.ts";
 import { utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import type { Random } from "../../../src/base/random.ts";
+import { openModelStore } from "../../support/model-store.ts";
 
 const NAME = "STORE";
 
@@ -43,7 +45,16 @@ export class StoreRack {
     for (const [id, storage] of copies) this.#stores.set(id, storage);
   }
 
-  async open(disk: Disk, directory: string, delay: BackendDelay): Promise<SimBackend> {
+  async open(disk: Disk, directory: string, delay: BackendDelay, segmentBytes: number | undefined): Promise<SimBackend> {
+    const storage = await this.#storageIn(disk, directory);
+    const inner =
+      segmentBytes === undefined
+        ? new MemoryBackend(storage, () => Promise.resolve())
+        : await openModelStore(disk, directory, storage, segmentBytes);
+    return new SimBackend(inner, disk, directory, delay);
+  }
+
+  async #storageIn(disk: Disk, directory: string): Promise<MemoryStorage> {
     await disk.makeDirectory(directory);
     const path = `${directory}/${NAME}`;
     const storage = await this.#find(disk, path);
@@ -51,14 +62,14 @@ export class StoreRack {
       // The life before may have ended in the middle of this, or with a failed sync; LevelDB, too,
       // writes its current file anew at every start.
       await this.#name(disk, path, directory, storage.id);
-      return new SimBackend(storage.storage, disk, directory, delay);
+      return storage.storage;
     }
     this.#made += 1;
     const id = `store-${String(this.#made).padStart(8, "0")}`;
     const made = new MemoryStorage();
     this.#stores.set(id, made);
     await this.#name(disk, path, directory, id);
-    return new SimBackend(made, disk, directory, delay);
+    return made;
   }
 
   async #name(disk: Disk, path: string, directory: string, id: string): Promise<void> {
@@ -91,13 +102,13 @@ export class StoreRack {
 export type BackendDelay = (what: "write" | "checkpoint" | "read", bytes: number) => Promise<void> | undefined;
 
 export class SimBackend implements Backend {
-  readonly #inner: MemoryBackend;
+  readonly #inner: Backend;
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #delay: BackendDelay;
 
-  constructor(storage: MemoryStorage, disk: Disk, directory: string, delay: BackendDelay) {
-    this.#inner = new MemoryBackend(storage, () => Promise.resolve());
+  constructor(inner: Backend, disk: Disk, directory: string, delay: BackendDelay) {
+    this.#inner = inner;
     this.#disk = disk;
     this.#directory = directory;
     this.#delay = delay;
@@ -116,6 +127,22 @@ export class SimBackend implements Backend {
     const wait = this.#delay("read", 0);
     if (wait !== undefined) await wait;
     return values;
+  }
+
+  valueBytes(key: Uint8Array): number | undefined {
+    return this.#inner.valueBytes(key);
+  }
+
+  visitRows(range: BackendRange, visitor: RowVisitor): AsyncIterable<void> {
+    return this.#inner.visitRows(range, visitor);
+  }
+
+  async reclaim(): Promise<void> {
+    await this.#inner.reclaim?.();
+  }
+
+  onDamage(listener: (error: Error) => void): void {
+    this.#inner.onDamage?.(listener);
   }
 
   iterate(range: BackendRange): BackendIterator {

@@ -324,6 +324,12 @@ function flipBit(world: World, machine: Machine, fault: Fault & { kind: "bit-fli
     markDamaged(machine);
     return true;
   }
+  const segments = machine.disk.filesBelow(SNAPSHOTS).filter((path) => path.endsWith(".seg"));
+  if (segments.length > 0 && dice.percent(70)) {
+    if (!flipInFile(world, machine, dice.pick(segments), dice)) return false;
+    markDamaged(machine);
+    return true;
+  }
   const stores = machine.stores.all.filter((one) => one.tree.size > 0);
   const storage = stores.find((one) => one.holder !== undefined) ?? stores[stores.length - 1];
   if (storage === undefined) return false;

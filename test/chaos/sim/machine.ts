@@ -211,7 +211,11 @@ export class Machine {
       logger: ports.logger,
       lockDirectories: async () => this.lock.take(life),
       resolveHost: (host) => Promise.reject(new Error(`no such host: ${host}`)),
-      openBackend: (directory) => this.stores.open(disk, directory, /\/db\.incoming-/.test(directory) ? limited : delay),
+      openBackend: (directory, guard) => {
+        const { storeSegmentBytes } = settings;
+        const guarded = storeSegmentBytes === undefined ? undefined : guard?.(disk);
+        return this.stores.open(guarded ?? disk, directory, /\/db\.incoming-/.test(directory) ? limited : delay, storeSegmentBytes);
+      },
       defer: (fn) => {
         scheduler.after(0, fn, life, Phase.deferred);
       },
@@ -347,7 +351,7 @@ export class Machine {
       clock: new ProcessClock(scheduler, this.clock, tool, tool.random),
       logger: silentLogger,
       lockDirectories: async () => this.lock.take(tool),
-      openBackend: (directory) => this.stores.open(this.disk, directory, () => undefined),
+      openBackend: (directory) => this.stores.open(this.disk, directory, () => undefined, this.#options.settings.storeSegmentBytes),
       defer: queueMicrotask,
     });
   }

@@ -146,6 +146,8 @@ export interface MemberSettings {
   readonly maxLearners: number;
   readonly walInlineSyncMs?: number;
   readonly walSegmentBytes: number;
+  /** Without it the store is wholly in memory, as in plans that were stored before. */
+  readonly storeSegmentBytes?: number;
   readonly appendBytesMax: number;
   readonly inflightMessagesMax: number;
   readonly committedBytesMax: number;
@@ -281,7 +283,10 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
   const reorder = dice.percent(40);
   const rate = options.rate ?? (seed % 4 === 0 ? RATE_USUAL : 0);
   const etcd = etcdMachines(seed, count, options.etcd);
+  // A quarter of the seeds keep the store in memory, as members without a data directory do.
+  const storeSegmentBytes = new Dice(seedFor(seed, 71)).pick([0, 2000, 10_000, 100_000]);
   const settingsBy = (by: Dice): MemberSettings => ({
+    ...(storeSegmentBytes === 0 ? {} : { storeSegmentBytes }),
     ...forLoad(makeSettings(by, heartbeatMs, heartbeatMs * electionTicks, reorder), rate),
     // Such syncs take no simulated time, in which nothing can go wrong: most seeds do without.
     ...(seed % 7 === 6 ? { walInlineSyncMs: 20 } : {}),

@@ -1,7 +1,8 @@
 /**
- * Damage to what a member has on its disk: bits flipped, bytes zeroed, files cut, removed and mixed up. A member may refuse to start, naming what is wrong; or
- * have everything, because the damaged bytes meant nothing; it must never come up with another state than the one it had. Likewise for a state snapshot on its way
- * to another member, and for a backup.
+ * Damage to what a member has on its disk: bits flipped, bytes zeroed, files cut, removed and mixed
+ * up. A member may refuse to start, naming what is wrong; or have everything, because the damaged
+ * bytes meant nothing; it must never come up with another state than the one it had. Likewise for a
+ * state snapshot on its way to another member, and for a backup.
  */
 
 import * as api from "../../../src/api/index.ts";
@@ -25,7 +26,10 @@ import { makeWorkload, stateOf, type Workload } from "./workload.ts";
 
 export interface DamageOptions {
   readonly operations: number;
-  /** With them the log is cut now and then; without, all of it is needed, and the store is nothing but a view of it. */
+  /**
+   * With them the log is cut now and then; without, all of it is needed, and the store is nothing
+   * but a view of it.
+   */
   readonly checkpoints: boolean;
   /** Flips a bit in every so-many-th byte of the log; 1 for all. */
   readonly every: number;
@@ -54,7 +58,10 @@ export interface DamageCount {
   readonly refused: number;
   /** Came up, or was read, with everything. */
   readonly whole: number;
-  /** Came up without the newest operations, where docs/internals/formats.md says that nothing could tell. */
+  /**
+   * Came up without the newest operations, where docs/internals/formats.md says that nothing could
+   * tell.
+   */
   readonly hidden: number;
 }
 
@@ -200,7 +207,10 @@ class Damage {
     }
   }
 
-  /** A segment in the place of another, a sector in the place of another (docs/internals/failure-catalogue.md: BW21). */
+  /**
+   * A segment in the place of another, a sector in the place of another
+   * (docs/internals/failure-catalogue.md: BW21).
+   */
   async #mixUps(how: string, image: Image): Promise<void> {
     const paths = logFiles(image);
     for (const path of paths) {
@@ -244,7 +254,10 @@ class Damage {
     }
   }
 
-  /** The store gives back something else than was written: nothing below it checks that (docs/internals/failure-catalogue.md: BW16). */
+  /**
+   * The store gives back something else than was written: nothing below it checks that
+   * (docs/internals/failure-catalogue.md: BW16).
+   */
   async #store(image: Image): Promise<void> {
     const rows = image.clone().stores.rows();
     for (const [key, value] of rows) {
@@ -338,12 +351,15 @@ class Damage {
     } catch (error) {
       const damage = damageIn(error);
       if (damage !== undefined && damage.message !== "")
-        this.#note(what, await this.#afterRefusal(detail, copy, damage, what.includes("row of the store")));
+        this.#note(what, await this.#afterRefusal(detail, copy, damage, /row of the store|\.seg$/.test(what)));
       else this.#note(what, `${detail}: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`);
     }
   }
 
-  /** Whoever is refused gets back what the log had before the damage, and more where the store knows it. */
+  /**
+   * Whoever is refused gets back what the log had before the damage, and more where the store knows
+   * it.
+   */
   async #afterRefusal(detail: string, copy: Image, error: Error, oneRow: boolean): Promise<string> {
     const readable = lastGoodIndexOf(error);
     const atLeast = this.#reached.findLast(({ index }) => index <= readable)?.operations ?? 0;
@@ -358,7 +374,10 @@ class Damage {
     else this.#note(what, `${detail}: came up with ${state}`);
   }
 
-  /** What a start with a saved index has not looked at is read behind it. A member that finds damage there ends, and the next start judges it. */
+  /**
+   * What a start with a saved index has not looked at is read behind it. A member that finds damage
+   * there ends, and the next start judges it.
+   */
   async #stateOf(copy: Image): Promise<string> {
     try {
       return await this.#bootedState(copy);
@@ -442,8 +461,9 @@ function lastGoodIndexOf(error: Error): number {
 }
 
 /**
- * Whether that sector holds the head of the newest group, or all that claims that it was on disk: then nothing inside the log can tell that it is gone. (After a
- * kill the store tells; a power loss may take the store back too.)
+ * Whether that sector holds the head of the newest group, or all that claims that it was on disk:
+ * then nothing inside the log can tell that it is gone. (After a kill the store tells; a power loss
+ * may take the store back too.)
  */
 function coversTheEnd(image: Image, path: string, at: number): boolean {
   if (path !== logFiles(image).at(-1)) return false;

@@ -1,4 +1,7 @@
-/** A modelled machine: disk and stores, which can be copied as they are at any instant, and the boot of a whole member on them. */
+/**
+ * A modelled machine: disk and stores, which can be copied as they are at any instant, and the boot
+ * of a whole member on them.
+ */
 import { crc32, utf8Bytes } from "../../../src/base/bytes/bytes.ts";
 import type { Disk, DiskFile } from "../../../src/base/disk.ts";
 import type { Logger } from "../../../src/base/logger.ts";
@@ -68,6 +71,7 @@ export function liveImage(loop: Loop, onEvent: (event: MachineEvent, image: Imag
   const image = new Image(model);
   const noting = (file: DiskFile): DiskFile => ({
     read: (position, length) => file.read(position, length),
+    readNow: file.readNow,
     write: (position, bytes) => {
       write = { position, bytes };
       return file.write(position, bytes);

@@ -1,6 +1,10 @@
-/** A backup out of a damaged image, in the words of the workload's model; proof that the image was only read comes with it. */
+/**
+ * A backup out of a damaged image, in the words of the workload's model; proof that the image was
+ * only read comes with it.
+ */
 import * as api from "../../../src/api/index.ts";
-import type { Backend } from "../../../src/backend/index.ts";
+import { type Backend, MemoryBackend } from "../../../src/backend/index.ts";
+import { recoverSegments } from "../../../src/backend/segments/recover.ts";
 import type { SalvageReport } from "../../../src/backup/index.ts";
 import { salvage } from "../../../src/backup/index.ts";
 import { keyStringOf, utf8Text } from "../../../src/base/bytes/bytes.ts";
@@ -26,7 +30,6 @@ export async function salvageImage(image: Image): Promise<SalvagedImage> {
   const before = image.signature();
   const work = new Image();
   await work.disk.makeDirectory("/out");
-  let stores = 0;
   const copyOf = (directory: string): Promise<Backend> => {
     const copy = image.clone();
     return copy.stores.open(copy.disk, directory, () => undefined);
@@ -42,9 +45,14 @@ export async function salvageImage(image: Image): Promise<SalvagedImage> {
     defer: (fn) => setImmediate(fn),
     scratch: {
       copyOf,
-      // Stores in memory lose no files.
-      recoveredFrom: copyOf,
-      empty: () => work.stores.open(work.disk, `/scratch/${stores++}`, () => undefined),
+      recoveredFrom: async (directory) => {
+        const copy = image.clone();
+        const target = new MemoryBackend();
+        const catalog = await copy.stores.catalogIn(copy.disk, directory);
+        await recoverSegments({ disk: copy.disk, directory, catalog, isCatalogWhole: true }, target);
+        return target;
+      },
+      empty: async () => new MemoryBackend(),
     },
   });
   if (image.signature() !== before) throw new Error("the image was changed");
@@ -61,7 +69,10 @@ export interface SalvageExpectation {
   readonly oneRow: boolean;
 }
 
-/** What is wrong with what salvage makes of an image; undefined when nothing is. Whatever is missing must be told. */
+/**
+ * What is wrong with what salvage makes of an image; undefined when nothing is. Whatever is missing
+ * must be told.
+ */
 export async function salvageProblem(image: Image, { states, atLeast, oneRow }: SalvageExpectation): Promise<string | undefined> {
   const { report, state } = await salvageImage(image);
   const expected = states[states.length - 1] as string;
@@ -73,7 +84,9 @@ export async function salvageProblem(image: Image, { states, atLeast, oneRow }: 
   const [has, wanted] = [partsOf(state), partsOf(expected)];
   const missing = [...wanted].filter((part) => !has.has(part));
   const more = [...has].filter((part) => !wanted.has(part));
-  return missing.length <= 1 && more.length <= 1 ? undefined : `${told}; missing ${missing.join(" ")}, too much ${more.join(" ")}`;
+  // A compressed block takes all of its rows with it.
+  const lost = Number(/lost changes of (\d+) revisions/.exec(told)?.[1] ?? 1);
+  return missing.length <= lost && more.length <= lost ? undefined : `${told}; missing ${missing.join(" ")}, too much ${more.join(" ")}`;
 }
 
 function onlyRead(disk: Disk): Disk {

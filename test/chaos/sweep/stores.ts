@@ -1,15 +1,19 @@
 /**
- * The stores of a modelled machine: memory backends on directories of the model disk. Each directory holds one file that names its store, so that renaming,
- * removing and losing the directory does to the store what it does to a real one; and all of them can be copied as they are at an instant.
+ * The stores of a modelled machine: real segments on the model disk, with catalogs in memory. Each
+ * directory holds one file that names its catalog, so that renaming, removing and losing the
+ * directory does to the catalog what it does to a real one.
  */
-import type { Backend, BackendBatch, BackendIterator, BackendRange } from "../../../src/backend/backend.ts";
+import type { Backend, BackendBatch, BackendIterator, BackendRange, RowVisitor } from "../../../src/backend/backend.ts";
 import { MemoryBackend, MemoryStorage } from "../../../src/backend/memory.ts";
 import { TreeCursor } from "../../../src/backend/memory-tree.ts";
 import { bytesOfKey, keyStringOf, utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { Disk } from "../../../src/base/disk.ts";
 import type { Random } from "../../../src/base/random.ts";
+import { openModelStore } from "../../support/model-store.ts";
 
 const NAME = "STORE";
+/** A short workload then seals and merges several segments. */
+const SEGMENT_BYTES = 1500;
 
 /** Told before a batch is written or a checkpoint made; what it gives is waited for. */
 export type StoreHook = (kind: "batch" | "checkpoint" | "defragment", path: string) => Promise<void> | undefined;
@@ -32,7 +36,7 @@ export class Stores {
     return largest;
   }
 
-  /** All rows, in order. */
+  /** All records of the catalog, in order. */
   rows(): [Uint8Array, Uint8Array][] {
     const { tree } = this.#main;
     const cursor = new TreeCursor(tree.snapshot());
@@ -63,7 +67,7 @@ export class Stores {
     await disk.makeDirectory(directory);
     const path = `${directory}/${NAME}`;
     const found = await this.#find(disk, path);
-    if (found !== undefined) return new HookedBackend(found, directory, hook);
+    if (found !== undefined) return new HookedBackend(await openModelStore(disk, directory, found, SEGMENT_BYTES), directory, hook);
     const id = `store-${this.#made}`;
     this.#made += 1;
     const storage = new MemoryStorage();
@@ -75,7 +79,11 @@ export class Stores {
     await file.close();
     await disk.syncDirectory(directory);
     await disk.syncDirectory(directory.slice(0, directory.lastIndexOf("/")));
-    return new HookedBackend(storage, directory, hook);
+    return new HookedBackend(await openModelStore(disk, directory, storage, SEGMENT_BYTES), directory, hook);
+  }
+
+  async catalogIn(disk: Disk, directory: string): Promise<Backend> {
+    return new MemoryBackend(await this.#find(disk, `${directory}/${NAME}`));
   }
 
   async #find(disk: Disk, path: string): Promise<MemoryStorage | undefined> {
@@ -103,12 +111,12 @@ function identityOf(root: object): number {
 }
 
 class HookedBackend implements Backend {
-  readonly #inner: MemoryBackend;
+  readonly #inner: Backend;
   readonly #directory: string;
   readonly #hook: StoreHook;
 
-  constructor(storage: MemoryStorage, directory: string, hook: StoreHook) {
-    this.#inner = new MemoryBackend(storage);
+  constructor(inner: Backend, directory: string, hook: StoreHook) {
+    this.#inner = inner;
     this.#directory = directory;
     this.#hook = hook;
   }
@@ -123,6 +131,22 @@ class HookedBackend implements Backend {
 
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     return this.#inner.getMany(keys);
+  }
+
+  valueBytes(key: Uint8Array): number | undefined {
+    return this.#inner.valueBytes(key);
+  }
+
+  visitRows(range: BackendRange, visitor: RowVisitor): AsyncIterable<void> {
+    return this.#inner.visitRows(range, visitor);
+  }
+
+  async reclaim(): Promise<void> {
+    await this.#inner.reclaim?.();
+  }
+
+  onDamage(listener: (error: Error) => void): void {
+    this.#inner.onDamage?.(listener);
   }
 
   iterate(range: BackendRange): BackendIterator {

@@ -8,7 +8,7 @@ import { importFaulty } from "../../support/faulty-code.ts";
 import { type SweepOptions, sweepCrashPoints } from "./crash-points.ts";
 import { sweepDamage } from "./damage.ts";
 import { Loop } from "./loop.ts";
-import { bootMember, Image } from "./machine.ts";
+import { bootMember, DATA, Image } from "./machine.ts";
 
 // Much computing, which takes its time on a busy machine.
 vi.setConfig({ testTimeout: 120_000 });
@@ -96,9 +96,10 @@ test("a lone member whose store is behind the arrival of a second one waits for 
   const put = api.PutRequest.create({ key, value: key });
   await first.finish(services.kv.put(put, {}));
   await first.finish(first.after(100));
-  const behind = image.stores.clone();
+  const behind = image.clone();
   const compare = [api.Compare.create({ key, target: api.CompareTarget.VALUE, value: key })];
-  // All in one piece of the log, which it commits alone. The puts are as many as are applied in one go.
+  // All in one piece of the log, which it commits alone. The puts are as many as are applied in one
+  // go.
   const work: Promise<unknown>[] = [services.cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: ["http://b.test:2380"] }), {})];
   await new Promise((resolve) => setImmediate(resolve));
   const other = api.PutRequest.create({ key: utf8Bytes("other"), value: key });
@@ -106,8 +107,13 @@ test("a lone member whose store is behind the arrival of a second one waits for 
   work.push(services.kv.txn(api.TxnRequest.create({ compare, success: [api.RequestOp.create({ requestPut: put })] }), {}));
   await first.finish(Promise.all(work));
 
-  const left = new Image(image.disk.clone(), behind);
+  const left = new Image(image.disk.clone(), behind.stores);
   left.crash("kill", { below: () => 0, chance: () => false, bits64: () => 0n });
+  const isSegment = (path: string): boolean => path.endsWith(".seg");
+  for (const path of left.disk.filesBelow(DATA).filter(isSegment)) await left.disk.remove(path);
+  for (const path of behind.disk.filesBelow(DATA).filter(isSegment)) {
+    await (await left.disk.open(path, { create: true })).write(0, behind.disk.peek(path));
+  }
   const loop = new Loop();
   // The comparison has to read what it compares with, and the disk is slow.
   let reads = 0;

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import * as api from "../../../src/api/index.ts";
-import { createBatch, isLinkKey, LevelBackend } from "../../../src/backend/index.ts";
-import { ALL_ROWS, slicesOf } from "../../../src/backup/salvage/rows.ts";
+import { type BackendRow, createBatch, isLinkKey, openStoreDirectory, slicesOf } from "../../../src/backend/index.ts";
+import { ALL_ROWS } from "../../../src/backup/salvage/rows.ts";
 import { readUint64 } from "../../../src/base/bytes/big-endian.ts";
 import { EtcdError } from "../../../src/base/errors.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
@@ -130,24 +130,20 @@ describe("a store that does not say any more where it stands", () => {
  * bits on the disk would.
  */
 async function damageNewestLinks(store: string): Promise<void> {
-  const backend = await LevelBackend.open({ directory: store });
-  try {
-    const links: (readonly [Uint8Array, Uint8Array])[] = [];
-    for await (const rows of slicesOf(backend, ALL_ROWS)) links.push(...rows.filter(([key]) => isLinkKey(key)));
-    const newest = Math.max(...links.map(([key]) => readUint64(key, 1)));
-    const batch = createBatch();
-    for (const [key, value] of links) {
-      if (readUint64(key, 1) === newest)
-        batch.put(
-          key,
-          Uint8Array.from(value, (byte, at) => (at === 0 ? byte ^ 1 : byte)),
-        );
-    }
-    await backend.write(batch);
-    await backend.checkpoint();
-  } finally {
-    await backend.close();
+  const backend = await openStoreDirectory(store);
+  const rows: BackendRow[] = [];
+  for await (const slice of slicesOf(backend, ALL_ROWS)) rows.push(...slice);
+  await backend.close();
+  const newest = Math.max(...rows.filter(([key]) => isLinkKey(key)).map(([key]) => readUint64(key, 1)));
+  const batch = createBatch();
+  for (const [key, value] of rows) {
+    const isDamaged = isLinkKey(key) && readUint64(key, 1) === newest;
+    batch.put(key, isDamaged ? Uint8Array.from(value, (byte, at) => (at === 0 ? byte ^ 1 : byte)) : value);
   }
+  rmSync(store, { recursive: true });
+  const damaged = await openStoreDirectory(store);
+  await damaged.write(batch);
+  await damaged.close();
 }
 
 describe("a directory that two processes have written into at a time", () => {
@@ -254,8 +250,7 @@ describe("salvage", () => {
     await stop(server);
     rmSync(join(dataDir, "member/wal"), { recursive: true });
     const store = join(dataDir, "member/snap/db");
-    const table = join(store, readdirSync(store).find((name) => name.endsWith(".ldb")) as string);
-    // LevelDB would end the process over such a block.
+    const table = join(store, "format-2/00000001.seg");
     writeFileSync(table, readFileSync(table).fill(0, 20_000, 20_512));
     const backup = join(directory, "out.db");
     const { status, stdout } = await utl("salvage", backup, "--data-dir", dataDir, "-w", "json");

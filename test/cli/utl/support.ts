@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as api from "../../../src/api/index.ts";
-import { LevelBackend, lockDirectories, systemFileLocks } from "../../../src/backend/index.ts";
+import { lockDirectories, openStoreDirectory, systemFileLocks } from "../../../src/backend/index.ts";
 import { type Restored, type RestoreOptions, restoreBackup } from "../../../src/backup/restore.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { systemClock } from "../../../src/base/system/clock.ts";
@@ -106,7 +106,7 @@ export class Bench {
       lockDirectories: (directories) => lockDirectories(directories, systemFileLocks()),
       clock: systemClock(),
       logger: silentLogger,
-      openBackend: (directory) => LevelBackend.open({ directory }),
+      openBackend: (directory) => openStoreDirectory(directory),
       defer: setImmediate,
       ...more,
     });

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { LevelBackend } from "../../../src/backend/index.ts";
+import { openStoreDirectory } from "../../../src/backend/index.ts";
 import { runTool } from "../../../src/cli/cobra/command.ts";
 import { utlTool } from "../../../src/cli/utl/tool.ts";
 import { type RunResult, recordingIo, runProgram } from "../ctl/support.ts";
@@ -241,7 +241,7 @@ describe("the tool for files", () => {
     makeFiles(place);
     expect(await runUtl(["snapshot", "restore", join(place, "plain.db"), "--data-dir", join(place, "r")])).toMatchObject({ status: 0 });
     const store = join(place, "r/member/snap/db");
-    const used = await LevelBackend.open({ directory: store });
+    const used = await openStoreDirectory(store);
     try {
       for (const words of [
         ["defrag", "--data-dir", join(place, "r")],

@@ -18,7 +18,10 @@ import { damageFile } from "./damage-file.ts";
 import { backupContents, fill, login, type Responses, responsesOf, type Span } from "./responses.ts";
 
 export interface Trials {
-  /** Calls `onDamage` before the member sees the damage. Returns how it ended. @throws what went wrong */
+  /**
+   * Calls `onDamage` before the member sees the damage. Returns how it ended. @throws what went
+   * wrong
+   */
   run(seed: number, onDamage: (what: string) => void): Promise<string>;
   close(): Promise<void>;
 }
@@ -41,7 +44,9 @@ function startAlone(dataDir: string, shape: Shape): Promise<EtcdServer> {
   return startEtcd({ ...CONFIG, dataDir, listenClientUrls: [], listenPeerUrls: [], snapshotCount: SHAPES[shape].snapshotCount });
 }
 
-/** A single member, on a fresh copy of its data each time. `shapes` are picked with equal chances. */
+/**
+ * A single member, on a fresh copy of its data each time. `shapes` are picked with equal chances.
+ */
 export function singleTrials(work: string, silently: boolean, shapes: readonly Shape[]): Trials {
   const samples = new Map<Shape, Expected>();
   const data = join(work, "data");
@@ -90,6 +95,8 @@ async function makeSample(directory: string, shape: Shape): Promise<Expected> {
   try {
     await member.ready;
     const restart = async (): Promise<void> => {
+      // Seals the segment, so that a small store also has several, and tables in its catalog.
+      await member.server.state.defragment();
       await member.close();
       member = await startAlone(directory, shape);
       await member.ready;

@@ -1,0 +1,78 @@
+/**
+ * Returns the disk space of deleted rows, by copying the remaining rows of adjacent sealed segments
+ * into one new segment.
+ *
+ * A segment is rewritten when at most half of it is still needed. The store thus takes at most
+ * twice the space of its rows, and copies at most one byte for each byte that it frees.
+ */
+import type { BackendOperation } from "../backend.ts";
+import type { Segment } from "./segment.ts";
+import { addFrames, type SegmentWriter } from "./segment-writer.ts";
+
+/** The share of a segment that must be needed for it to stay. */
+export const KEPT_SHARE = 0.5;
+/** What a row costs in a segment besides its value and one copy of its key. */
+const ROW_OVERHEAD_BYTES = 30;
+/** Keeps the offsets in a row table within 32 bits, however well the values compress. */
+export const PLAIN_BYTES_MAX = 1 << 30;
+const STEP_BYTES = 512 << 10;
+const STEP_ROWS = 2048;
+
+/** An estimate of the size that the segment would have after being rewritten. */
+export function neededBytes({ table, sizeBytes }: Segment): number {
+  if (table.liveRows === 0) return 0;
+  const { rows, liveRows, liveBytes, bytes } = table;
+  const stored = table.blockBytes + table.keyStart(rows);
+  return Math.min(sizeBytes, (stored * liveBytes) / bytes + liveRows * ROW_OVERHEAD_BYTES);
+}
+
+/**
+ * The first run of segments to merge: a sparse one, and those of its neighbours that are sparse or
+ * small, up to `bytesMax` of needed data. Empty if no segment is sparse.
+ */
+export function chooseRun(sealed: readonly Segment[], isSparse: (segment: Segment) => boolean, bytesMax: number): Segment[] {
+  let from = sealed.findIndex(isSparse);
+  if (from < 0) return [];
+  let to = from + 1;
+  let bytes = neededBytes(sealed[from] as Segment);
+  let plainBytes = (sealed[from] as Segment).table.liveBytes;
+  const joins = (segment: Segment | undefined): boolean => {
+    if (segment === undefined) return false;
+    const more = neededBytes(segment);
+    // A dense neighbour joins only if it is tiny, so that it is not copied again and again.
+    if (!isSparse(segment) && more > bytesMax / 16) return false;
+    if (bytes + more > bytesMax || plainBytes + segment.table.liveBytes > PLAIN_BYTES_MAX) return false;
+    bytes += more;
+    plainBytes += segment.table.liveBytes;
+    return true;
+  };
+  while (joins(sealed[from - 1])) from -= 1;
+  while (joins(sealed[to])) to += 1;
+  return sealed.slice(from, to);
+}
+
+/** Copies the rows that are not deleted, and seals the target. `pause` runs between the steps. */
+export async function copyRows(sources: readonly Segment[], target: SegmentWriter, pause: () => Promise<void>): Promise<void> {
+  let operations: BackendOperation[] = [];
+  let bytes = 0;
+  const flush = async (): Promise<void> => {
+    addFrames(target.segment, await target.append(operations));
+    operations = [];
+    bytes = 0;
+  };
+  for (const source of sources) {
+    for (let row = 0; row < source.table.rows && source.table.liveRows > 0; ) {
+      await pause();
+      const { rows, next } = await source.rows(row, source.table.rows, STEP_ROWS, STEP_BYTES);
+      row = next;
+      for (const [key, value] of rows) {
+        operations.push({ type: "put", key, value });
+        bytes += value.length;
+      }
+      // The values are views of blocks that may be mostly deleted, so few are held at a time.
+      if (bytes >= STEP_BYTES / 16 || operations.length >= STEP_ROWS / 16) await flush();
+    }
+  }
+  if (operations.length > 0) await flush();
+  await target.seal();
+}

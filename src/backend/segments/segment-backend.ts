@@ -1,0 +1,473 @@
+/**
+ * The store on disk (docs/internals/adr/0014-segment-store.md).
+ *
+ * Revisions are only ever appended and later deleted, so they are written once, to segment files.
+ * All other rows are few, and are held in memory. Each batch is appended to the **active** segment,
+ * with its deletions and its other rows. A full segment is **sealed**, and the catalog then takes
+ * over what it says about those. Opening the store reads the catalog, the row table of each sealed
+ * segment, and the active segment.
+ *
+ * Invariants:
+ * 1. The catalog plus the complete batches of the active segment are the state after some batch,
+ *    which is not before the last checkpoint.
+ * 2. The catalog reflects only batches that are durable, and names only files that are durable.
+ *    Replaying batches that it already reflects leads to the same state.
+ * 3. A file is deleted only when a durable catalog does not name it.
+ * 4. No byte is returned, or copied into another segment, unless it has matched its checksum.
+ * 5. Opening the store changes no segment. Repairs wait for the first write, so that a member which
+ *    rejects its data leaves it as it was.
+ */
+import { assert } from "../../base/assert.ts";
+import { bytesOfKey, compareBytes, copyBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
+import { compareBytes as compareShort } from "../../base/bytes/bytes-portable.ts";
+import type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, RowVisitor } from "../backend.ts";
+import { createBatch } from "../batch.ts";
+import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError } from "../errors.ts";
+import { MemoryBackend } from "../memory.ts";
+import { isSegmentKey, SEGMENT_KEYS } from "../row-spaces.ts";
+import { Serializer } from "../serializer.ts";
+import { concatenated } from "../slices.ts";
+import { type CatalogHead, encodeChanges, loadCatalog } from "./catalog.ts";
+import type { Frame } from "./frame.ts";
+import { readJournal } from "./journal.ts";
+import { chooseRun, copyRows, KEPT_SHARE, neededBytes, PLAIN_BYTES_MAX } from "./merge.ts";
+import { RowReader, type RowReaderOptions } from "./row-reader.ts";
+import { rethrowFor, Segment, type SegmentDirectory, segmentId, segmentName } from "./segment.ts";
+import { SegmentIterator } from "./segment-iterator.ts";
+import { SegmentList } from "./segment-list.ts";
+import { addFrames, SegmentWriter } from "./segment-writer.ts";
+
+export interface SegmentBackendOptions extends SegmentDirectory, RowReaderOptions {
+  /** Open. The store closes it, also when it fails to open. */
+  readonly catalog: Backend;
+  /** The size at which a segment is sealed. The default grows with the store. */
+  readonly segmentBytes?: number | undefined;
+}
+
+/** A store needs one segment of spare disk space, and a start reads one. Each is an open file. */
+const SEGMENT_BYTES_MIN = 4 << 20;
+const SEGMENT_BYTES_MAX = 64 << 20;
+const SEGMENTS_PER_STORE = 32;
+/** Disk space that a merge leaves to the WAL. */
+const FREE_BYTES_MIN = 4 << 20;
+const NEW_HEAD: CatalogHead = { activeId: 1, syncedBytes: 0, nextId: 2 };
+
+export class SegmentBackend implements Backend {
+  readonly #options: SegmentBackendOptions;
+  readonly #segments = new SegmentList();
+  readonly #otherRows: MemoryBackend;
+  readonly #reader: RowReader;
+  /** Everything that changes the active segment or the catalog. */
+  readonly #changes = new Serializer();
+  readonly #merges = new Serializer();
+  #active!: Segment;
+  /** Undefined until the first change. */
+  #writer: SegmentWriter | undefined;
+  /** So much of the active segment was known to be durable when the store was opened. */
+  #syncedAtOpen = 0;
+  #nextId = 0;
+  /** What the catalog lacks. */
+  readonly #unsavedRows = new Set<KeyString>();
+  readonly #unsavedSegments = new Set<Segment>();
+  /** Set during a merge, whose copy may have been made before these deletions. */
+  #deletedMeanwhile: Uint8Array[] | undefined;
+  #isWriting = false;
+  #failure: BackendFailedError | BackendCorruptError | undefined;
+  #onDamage: ((error: Error) => void) | undefined;
+  #closing: Promise<void> | undefined;
+
+  /** The directory must exist. @throws BackendCorruptError, the system's error */
+  static async open(options: SegmentBackendOptions): Promise<SegmentBackend> {
+    const backend = new SegmentBackend(options);
+    try {
+      await backend.#load();
+      return backend;
+    } catch (error) {
+      await backend.close();
+      throw error;
+    }
+  }
+
+  private constructor(options: SegmentBackendOptions) {
+    this.#options = options;
+    this.#otherRows = new MemoryBackend(undefined, options.yieldNow);
+    this.#reader = new RowReader(options);
+  }
+
+  async #load(): Promise<void> {
+    const options = this.#options;
+    const { disk, directory } = options;
+    const { head, sealed, rows } = await loadCatalog(options.catalog);
+    const { activeId, syncedBytes, nextId } = head ?? NEW_HEAD;
+    // A crash while the first segment is sealed leaves the second, but never a third.
+    if (head === undefined && (await disk.list(directory))?.some((name) => (segmentId(name) ?? 0) > nextId) === true) {
+      throw new BackendCorruptError(new Error("the catalog is missing"));
+    }
+    this.#nextId = nextId;
+    for (const { id, footer, deletions } of sealed) {
+      const segment = await Segment.openSealed(options, id, footer);
+      segment.table.deleteAll(deletions);
+      this.#segments.add(segment);
+    }
+    const batch = createBatch();
+    for (const [key, value] of rows) batch.put(key, value);
+    await this.#otherRows.write(batch);
+    const opening = disk.open(`${directory}/${segmentName(activeId)}`, { create: head === undefined });
+    const file = await opening.catch((error: unknown) => rethrowFor(activeId, error));
+    this.#active = new Segment(options, activeId, file);
+    const bytes = await file.read(0, await file.sizeBytes()).catch((error: unknown) => rethrowFor(activeId, error));
+    const journal = readJournal(bytes, activeId, syncedBytes);
+    this.#syncedAtOpen = journal.syncedBytes;
+    for (const frames of journal.batches) await this.#apply(frames);
+  }
+
+  // -- reading --
+
+  async get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    return (await this.getMany([key]))[0];
+  }
+
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    this.#assertUsable();
+    if (!isSegmentKey(key)) return this.#otherRows.getSync(key);
+    const place = this.#segments.find(key);
+    try {
+      return place === undefined ? undefined : this.#reader.readNow(place);
+    } catch (error) {
+      throw this.#readError(error);
+    }
+  }
+
+  async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+    const values = await this.#read(() => this.#reader.read(keys.map((key) => this.#segments.find(key))));
+    this.#assertUsable();
+    return values.map((value, i) => value ?? this.#otherRows.getSync(keys[i] as Uint8Array));
+  }
+
+  valueBytes(key: Uint8Array): number | undefined {
+    this.#assertUsable();
+    const place = this.#segments.find(key);
+    return place?.segment.table.valueBytes(place.row) ?? this.#otherRows.valueBytes(key);
+  }
+
+  iterate(range: BackendRange): BackendIterator {
+    this.#assertUsable();
+    const { before, inside, after } = split(range);
+    const segments = new SegmentIterator(inside.gte, (gte, rowsMax, bytesMax) =>
+      this.#read(() => this.#segments.read(gte, inside.lt, rowsMax, bytesMax)),
+    );
+    return concatenated([this.#otherRows.iterate(before), segments, this.#otherRows.iterate(after)], () => this.#assertUsable());
+  }
+
+  async *visitRows(range: BackendRange, visitor: RowVisitor): AsyncGenerator<void, void, undefined> {
+    this.#assertUsable();
+    const { before, inside, after } = split(range);
+    yield* this.#otherRows.visitRows(before, visitor);
+    yield* this.#segments.visit(inside.gte, inside.lt, visitor);
+    yield* this.#otherRows.visitRows(after, visitor);
+  }
+
+  async sizeBytes(): Promise<number> {
+    this.#assertUsable();
+    return this.#fileBytes + (await this.#options.catalog.sizeBytes());
+  }
+
+  get #sealed(): Segment[] {
+    return this.#segments.all.filter((segment) => segment !== this.#active);
+  }
+
+  get #fileBytes(): number {
+    return this.#sealed.reduce((bytes, segment) => bytes + segment.sizeBytes, this.#active.sizeBytes);
+  }
+
+  get #segmentBytes(): number {
+    return this.#options.segmentBytes ?? Math.min(SEGMENT_BYTES_MAX, Math.max(SEGMENT_BYTES_MIN, this.#fileBytes / SEGMENTS_PER_STORE));
+  }
+
+  // -- writing --
+
+  async write(batch: BackendBatch): Promise<void> {
+    this.#assertUsable();
+    assert(!this.#isWriting, "writes to the backend overlap");
+    if (batch.operations.length === 0) return;
+    this.#isWriting = true;
+    try {
+      await this.#change(async (writer) => {
+        await this.#apply(await writer.append(this.#ascending(batch.operations)));
+        const { sizeBytes, table } = this.#active;
+        if (sizeBytes >= this.#segmentBytes || table.bytes >= PLAIN_BYTES_MAX) await this.#sealActive(writer);
+      });
+    } finally {
+      this.#isWriting = false;
+    }
+  }
+
+  *#ascending(operations: Iterable<BackendOperation>): Generator<BackendOperation, void, undefined> {
+    let last = this.#segments.lastKey ?? EMPTY_BYTES;
+    for (const operation of operations) {
+      const { type, key } = operation;
+      if (isSegmentKey(key)) {
+        const isNew = compareShort(key, last) > 0;
+        assert(isNew || type === "del", "revision is not written in ascending order");
+        // Deletions are applied last, so one that precedes its row must not be recorded.
+        if (type === "del" && isNew) continue;
+        if (isNew) last = key;
+      }
+      yield operation;
+    }
+  }
+
+  /** Makes a batch of the active segment readable. */
+  async #apply(frames: readonly Frame[]): Promise<void> {
+    const others = createBatch();
+    const deleted: Uint8Array[] = [];
+    for (const { changes } of frames) {
+      for (const change of changes) {
+        if (isSegmentKey(change.key)) deleted.push(change.key);
+        else {
+          this.#unsavedRows.add(keyStringOf(change.key));
+          if (change.type === "put") others.put(change.key, change.value);
+          else others.delete(change.key);
+        }
+      }
+    }
+    if (others.operations.length > 0) await this.#otherRows.write(others);
+    addFrames(this.#active, frames);
+    this.#segments.add(this.#active);
+    for (const key of deleted) this.#delete(key);
+  }
+
+  #delete(key: Uint8Array): void {
+    const place = this.#segments.find(key);
+    if (place === undefined) return;
+    place.segment.table.delete(place.row);
+    if (place.segment === this.#active) return;
+    this.#unsavedSegments.add(place.segment);
+    this.#deletedMeanwhile?.push(copyBytes(key));
+  }
+
+  checkpoint(): Promise<void> {
+    return this.#change((writer) => writer.sync());
+  }
+
+  /** Runs `work` after all earlier changes. An error poisons the store. */
+  #change(work: (writer: SegmentWriter) => Promise<void>): Promise<void> {
+    return this.#changes.run(async () => {
+      this.#assertUsable();
+      try {
+        this.#writer ??= await this.#repair();
+        await work(this.#writer);
+      } catch (error) {
+        throw this.#poison(error);
+      }
+    });
+  }
+
+  /** Removes what a crash has left, and makes durable what was read when the store was opened. */
+  async #repair(): Promise<SegmentWriter> {
+    const { disk, directory, catalog } = this.#options;
+    const { file, sizeBytes } = this.#active;
+    // After a failed fsync, pages may be in the cache but marked as written (catalogue BW19).
+    const unsynced = await file.read(this.#syncedAtOpen, sizeBytes - this.#syncedAtOpen);
+    if (unsynced.length > 0) await file.write(this.#syncedAtOpen, unsynced);
+    const isTorn = (await file.sizeBytes()) > sizeBytes;
+    if (isTorn) await file.truncate(sizeBytes);
+    if (isTorn || unsynced.length > 0) await file.sync();
+    if (this.#active.id !== NEW_HEAD.activeId) await catalog.checkpoint();
+    const used = new Set([this.#active, ...this.#sealed].map(({ id }) => id));
+    for (const name of (await disk.list(directory)) ?? []) {
+      if (!used.has(segmentId(name) ?? this.#active.id)) await disk.remove(`${directory}/${name}`);
+    }
+    await disk.syncDirectory(directory);
+    return new SegmentWriter(this.#options, this.#active);
+  }
+
+  async #sealActive(writer: SegmentWriter): Promise<void> {
+    const full = this.#active;
+    await writer.seal();
+    this.#writer = await SegmentWriter.create(this.#options, this.#nextId++);
+    this.#active = this.#writer.segment;
+    const isEmpty = full.table.rows === 0;
+    if (!isEmpty) this.#unsavedSegments.add(full);
+    await this.#saveCatalog(this.#writer, isEmpty ? [full] : []);
+  }
+
+  /** Saves all that the catalog lacks, and then deletes the files of the dropped segments. */
+  async #saveCatalog(writer: SegmentWriter, dropped: readonly Segment[]): Promise<void> {
+    const { catalog, disk } = this.#options;
+    try {
+      await writer.sync();
+      const rows = Array.from(this.#unsavedRows, (name): BackendOperation => {
+        const key = bytesOfKey(name);
+        const value = this.#otherRows.getSync(key);
+        return value === undefined ? { type: "del", key } : { type: "put", key, value };
+      });
+      const head = { activeId: this.#active.id, syncedBytes: this.#active.sizeBytes, nextId: this.#nextId };
+      const batch = encodeChanges({ head, rows, sealed: this.#unsavedSegments, dropped });
+      this.#unsavedRows.clear();
+      this.#unsavedSegments.clear();
+      // A write may make LevelDB merge its tables, and it aborts the process on a damaged one.
+      for await (const _ of catalog.checkFiles?.() ?? []);
+      await catalog.write(batch);
+      await catalog.checkpoint();
+    } finally {
+      for (const segment of dropped) await segment.close();
+    }
+    for (const segment of dropped) await disk.remove(segment.path);
+  }
+
+  // -- returning disk space --
+
+  reclaim(): Promise<void> {
+    return this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * KEPT_SHARE);
+  }
+
+  async defragment(): Promise<void> {
+    await this.#change(async (writer) => {
+      if (this.#active.sizeBytes > 0) await this.#sealActive(writer);
+    });
+    await this.#mergeAll(
+      (segment) => segment.table.liveRows < segment.table.rows || neededBytes(segment) <= segment.sizeBytes * KEPT_SHARE,
+    );
+  }
+
+  /** Rewrites each of the present segments at most once, so that it ends under any load. */
+  #mergeAll(isSparse: (segment: Segment) => boolean): Promise<void> {
+    return this.#merges.run(async () => {
+      this.#assertUsable();
+      const { disk, directory } = this.#options;
+      const left = new Set(this.#sealed);
+      // Dropping these needs no disk space, and makes some for the others.
+      let run = this.#sealed.filter(({ table }) => table.liveRows === 0);
+      do {
+        for (const segment of run) left.delete(segment);
+        const bytes = run.reduce((sum, segment) => sum + neededBytes(segment), 0);
+        const fits = bytes === 0 || ((await disk.freeBytes?.(directory)) ?? Number.POSITIVE_INFINITY) >= 2 * bytes + FREE_BYTES_MIN;
+        if (run.length > 0 && fits) await this.#merge(run);
+        run = chooseRun(this.#sealed, (segment) => left.has(segment) && isSparse(segment), this.#segmentBytes);
+      } while (run.length > 0);
+    });
+  }
+
+  async #merge(run: readonly Segment[]): Promise<void> {
+    const deleted: Uint8Array[] = [];
+    this.#deletedMeanwhile = deleted;
+    let copy: Segment | undefined;
+    try {
+      if (run.some(({ table }) => table.liveRows > 0)) copy = await this.#copyOf(run);
+      await this.#change((writer) => {
+        this.#deletedMeanwhile = undefined;
+        this.#segments.remove(run);
+        for (const segment of run) this.#unsavedSegments.delete(segment);
+        const dropped = [...run];
+        if (copy?.table.rows === 0) dropped.push(copy);
+        else if (copy !== undefined) {
+          this.#segments.add(copy);
+          this.#unsavedSegments.add(copy);
+          for (const key of deleted) this.#delete(key);
+        }
+        copy = undefined;
+        return this.#saveCatalog(writer, dropped);
+      });
+    } finally {
+      this.#deletedMeanwhile = undefined;
+      await copy?.close();
+    }
+  }
+
+  /** A failure to write the copy, such as a full disk, leaves the store usable. */
+  async #copyOf(run: readonly Segment[]): Promise<Segment> {
+    // The repair deletes unknown files, and may free the name that the copy is about to take.
+    await this.#change(() => Promise.resolve());
+    const writer = await SegmentWriter.create(this.#options, this.#nextId++);
+    try {
+      await copyRows(run, writer, async () => {
+        await this.#options.yieldNow();
+        this.#assertUsable();
+      });
+      return writer.segment;
+    } catch (error) {
+      const failure = error instanceof BackendCorruptError ? this.#damaged(error) : error;
+      await writer.idle();
+      await writer.segment.close();
+      await this.#options.disk.remove(writer.segment.path);
+      throw failure;
+    }
+  }
+
+  // -- damage, errors and the end --
+
+  async *checkFiles(): AsyncGenerator<number, void, undefined> {
+    try {
+      this.#assertUsable();
+      yield* this.#options.catalog.checkFiles?.() ?? [];
+      for (const segment of [...this.#sealed, this.#active]) {
+        yield* segment.check(() => this.#closing === undefined && (segment === this.#active || this.#segments.all.includes(segment)));
+      }
+    } catch (error) {
+      throw this.#readError(error);
+    }
+    this.#assertUsable();
+  }
+
+  onDamage(listener: (error: Error) => void): void {
+    this.#onDamage = listener;
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= Promise.resolve().then(async () => {
+      await this.#merges.idle();
+      await this.#changes.idle();
+      await this.#writer?.idle();
+      const files = [...new Set([...this.#segments.all, this.#active])].map((segment) => segment?.close());
+      // Nothing is lost if a close fails: only what a checkpoint has fsynced is promised.
+      await Promise.allSettled(files);
+      await this.#options.catalog.close();
+    });
+    return this.#closing;
+  }
+
+  async #read<T>(read: () => Promise<T>): Promise<T> {
+    this.#assertUsable();
+    try {
+      return await read();
+    } catch (error) {
+      throw this.#readError(error);
+    }
+  }
+
+  #assertUsable(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#closing !== undefined) throw new BackendClosedError();
+  }
+
+  #poison(error: unknown): Error {
+    if (error instanceof BackendCorruptError) return this.#damaged(error);
+    this.#failure ??= error instanceof BackendFailedError ? error : new BackendFailedError(error);
+    return this.#failure;
+  }
+
+  #damaged(error: BackendCorruptError): Error {
+    if (this.#failure !== undefined) return this.#failure;
+    this.#failure = error;
+    this.#onDamage?.(error);
+    return error;
+  }
+
+  #readError(error: unknown): Error {
+    if (this.#failure !== undefined) return this.#failure;
+    if (this.#closing !== undefined) return new BackendClosedError();
+    return error instanceof BackendCorruptError ? this.#damaged(error) : new BackendReadError(error);
+  }
+}
+
+/** The parts of a range before, inside and after the keys of segments. Each may be empty. */
+function split({ gte, lt }: BackendRange): { before: BackendRange; inside: typeof SEGMENT_KEYS; after: BackendRange } {
+  const atLeast = (key: Uint8Array): Uint8Array => (compareBytes(gte, key) > 0 ? gte : key);
+  const atMost = (key: Uint8Array): Uint8Array => (lt !== undefined && compareBytes(lt, key) < 0 ? lt : key);
+  return {
+    before: { gte, lt: atMost(SEGMENT_KEYS.gte) },
+    inside: { gte: atLeast(SEGMENT_KEYS.gte), lt: atMost(SEGMENT_KEYS.lt) },
+    after: { gte: atLeast(SEGMENT_KEYS.lt), lt },
+  };
+}

@@ -1,0 +1,126 @@
+import { spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, watch, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Level } from "level";
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { inFull } from "../../test/support/amounts.ts";
+import { describeBackend } from "../../test/support/backend.contract.ts";
+import { programOf } from "../../test/support/built.ts";
+import { crc32 } from "../base/bytes/bytes.ts";
+import { silentLogger } from "../base/logger.ts";
+import type { Backend } from "./backend.ts";
+import { createBatch } from "./batch.ts";
+import { BackendCorruptError, DataDirectoryLockedError } from "./errors.ts";
+import { LevelBackend } from "./level/level.ts";
+import { linkKey } from "./row-spaces.ts";
+import { slicesOf } from "./slices.ts";
+import { downgradeStoreDirectory, openCopy, openStoreDirectory, recoverCopy } from "./store-directory.ts";
+
+let root: string;
+let store: string;
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), "holdfast-store-"));
+  store = join(root, "db");
+});
+afterEach(() => rmSync(root, { recursive: true, force: true }));
+
+describeBackend("a store's directory", () => openStoreDirectory(store, { segmentBytes: 200_000 }));
+
+/** Closes the backend. */
+async function digestOf(backend: Backend): Promise<number> {
+  let digest = 0;
+  try {
+    for await (const rows of slicesOf(backend, { gte: new Uint8Array(0) }))
+      for (const [key, value] of rows) digest = crc32(value, crc32(key, digest));
+  } finally {
+    await backend.close();
+  }
+  return digest;
+}
+
+async function fill(backend: Backend, batches = 10): Promise<number> {
+  for (let n = 0; n < batches; n += 1) {
+    const batch = createBatch();
+    for (let i = 0; i < 50; i += 1) batch.put(linkKey(n + 1, i), i < 25 ? randomBytes(3000) : Buffer.alloc(3000, i));
+    batch.put(Buffer.from(`l${n % 3}`), randomBytes(20));
+    batch.delete(linkKey(n, 7));
+    await backend.write(batch);
+  }
+  return digestOf(backend);
+}
+
+function filesOf(directory: string): Map<string, number> {
+  const files = readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  return new Map(files.map(({ parentPath, name }) => [join(parentPath, name), crc32(readFileSync(join(parentPath, name)))]));
+}
+
+it("a member converts a store of format 1, a tool leaves it, and it can be converted back", async () => {
+  const digest = await fill(await LevelBackend.open({ directory: store }));
+  expect(await digestOf(await openStoreDirectory(store))).toBe(digest);
+  expect(await downgradeStoreDirectory(store)).toBe(false);
+  expect(await digestOf(await openStoreDirectory(store, { upgrade: silentLogger }))).toBe(digest);
+  expect(readdirSync(store).sort()).toEqual(["CURRENT", "format-2"]);
+  expect(await downgradeStoreDirectory(store)).toBe(true);
+  expect(readdirSync(store)).not.toContain("format-2");
+  expect(await digestOf(await LevelBackend.open({ directory: store }))).toBe(digest);
+});
+
+it("an earlier release fails on format 2 with an I/O error, which it does not take for damage", async () => {
+  const digest = await fill(await openStoreDirectory(store));
+  const cause = { code: "LEVEL_IO_ERROR", message: expect.stringMatching(/format-2: Is a directory/) };
+  await expect(new Level(store).open()).rejects.toMatchObject({ cause });
+  expect(await digestOf(await openStoreDirectory(store))).toBe(digest);
+});
+
+inFull("a kill after any change of the directory leaves a whole store, in both directions", async () => {
+  const digest = await fill(await LevelBackend.open({ directory: store }), 40);
+  const program = await programOf("test/support/convert-store-child.ts");
+  const formats = new Set<string>();
+  for (let events = 1, isKilled = true; isKilled; events += 1) {
+    const copy = join(root, "copy");
+    rmSync(copy, { recursive: true, force: true });
+    cpSync(store, copy, { recursive: true });
+    let seen = 0;
+    const watcher = watch(copy, (event) => {
+      if (event === "rename") seen += 1;
+      if (seen === events) child.kill("SIGKILL");
+    });
+    const child = spawn(process.execPath, [program.path, copy], { stdio: "inherit" });
+    const [status] = await once(child, "exit");
+    watcher.close();
+    isKilled = status === null;
+    expect(status ?? 0).toBe(0);
+    formats.add(readFileSync(join(copy, "CURRENT"), "utf8").slice(0, 6));
+    expect(await digestOf(await openStoreDirectory(copy, { upgrade: silentLogger }))).toBe(digest);
+    expect(readdirSync(copy).sort()).toEqual(["CURRENT", "format-2"]);
+  }
+  expect([...formats].sort()).toEqual(["MANIFE", "format"]);
+});
+
+it("has one opener at a time, and survives the loss of CURRENT but not that of its data", async () => {
+  const first = await openStoreDirectory(store);
+  await expect(openStoreDirectory(store)).rejects.toThrow(DataDirectoryLockedError);
+  const digest = await fill(first);
+  writeFileSync(join(store, "CURRENT"), "gormat-2\n");
+  expect(await digestOf(await openStoreDirectory(store))).toBe(digest);
+  rmSync(join(store, "format-2"), { recursive: true });
+  await expect(openStoreDirectory(store)).rejects.toThrow(BackendCorruptError);
+});
+
+it("a copy takes writes and a recovery survives a lost catalog, and neither changes the store", async () => {
+  const digest = await fill(await openStoreDirectory(store, { segmentBytes: 200_000 }));
+  const before = filesOf(store);
+  const copy = await openCopy(store, join(root, "copy"));
+  const batch = createBatch();
+  batch.put(linkKey(1000, 1), randomBytes(10));
+  await copy.write(batch);
+  await copy.defragment();
+  expect(await digestOf(copy)).not.toBe(digest);
+  expect(filesOf(store)).toEqual(before);
+  rmSync(join(store, "format-2/catalog"), { recursive: true });
+  await expect(openCopy(store, join(root, "second"))).rejects.toThrow(BackendCorruptError);
+  expect(await digestOf(await recoverCopy(store, join(root, "recovered")))).toBe(digest);
+});

@@ -1,0 +1,21 @@
+/** The real segment store on a model disk. Only its catalog, LevelDB in production, is a fake. */
+import type { Backend } from "../../src/backend/backend.ts";
+import { MemoryBackend, type MemoryStorage } from "../../src/backend/memory.ts";
+import { inThreadCodec } from "../../src/backend/segments/codec.ts";
+import { SegmentBackend } from "../../src/backend/segments/segment-backend.ts";
+import type { Disk } from "../../src/base/disk.ts";
+
+const atOnce = (): Promise<void> => Promise.resolve();
+
+/** Deterministic: it uses no clock, thread or timer. */
+export function openModelStore(disk: Disk, directory: string, catalog: MemoryStorage, segmentBytes: number): Promise<Backend> {
+  return SegmentBackend.open({
+    disk,
+    directory,
+    catalog: new MemoryBackend(catalog, atOnce),
+    codec: inThreadCodec,
+    nowMs: () => 0,
+    yieldNow: atOnce,
+    segmentBytes,
+  });
+}
