@@ -75,7 +75,7 @@ function rowOf(
     isThis: record.id === member.memberId,
     ...(result.status === undefined ? {} : { status: toMemberStatus(result.status, result.tookMs, applied) }),
     ...(result.problem === undefined ? {} : { problem: result.problem }),
-    ...(lastResponse === undefined ? {} : { lastResponse }),
+    ...(lastResponse === undefined ? {} : { lastAnswer: lastResponse }),
   };
 }
 
