@@ -41,19 +41,19 @@ export interface HistoryPage {
 /** Collects complete revisions until a limit is reached. */
 class Page {
   readonly events: ChangeEvent[] = [];
-  readonly #limits: HistoryLimits;
+  readonly limits: HistoryLimits;
   #revisions = 0;
   #bytes = 0;
   #last = 0;
 
   constructor(limits: HistoryLimits) {
-    this.#limits = limits;
+    this.limits = limits;
   }
 
   /** True if the revision, of which nothing was added yet, does not fit any more. */
   isFullFor(main: number): boolean {
     return (
-      main !== this.#last && this.#revisions > 0 && (this.#revisions >= this.#limits.revisionsMax || this.#bytes >= this.#limits.bytesMax)
+      main !== this.#last && this.#revisions > 0 && (this.#revisions >= this.limits.revisionsMax || this.#bytes >= this.limits.bytesMax)
     );
   }
 
@@ -122,7 +122,8 @@ async function readRows(
   const walk = walkChanges(rows, { gte: rowKeyFrom(from), lt: rowKeyFrom(upTo + 1) });
   try {
     for (;;) {
-      const chunk = await walk.next(READ_ROWS, READ_BYTES);
+      // A small page does not pay for rows that it would discard.
+      const chunk = await walk.next(Math.min(READ_ROWS, page.limits.revisionsMax + 1), Math.min(READ_BYTES, page.limits.bytesMax / 4));
       if (chunk.length === 0) return upTo + 1;
       for (const [rowKey, value] of chunk) {
         const main = mainOf(rowKey);

@@ -23,6 +23,8 @@ export interface WatchHubOptions {
   readonly watchersPerStreamMax: number;
   /** Resolves in a later event-loop iteration. */
   readonly yieldNow: () => Promise<void>;
+  /** Resolves after a few milliseconds. Without it, catching up is never throttled. */
+  readonly pause?: (() => Promise<void>) | undefined;
   /**
    * Called from inside the hub when `lagging` becomes true. It must schedule `catchUp`, not call
    * it.

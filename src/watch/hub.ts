@@ -20,6 +20,7 @@ import type { Revision } from "../base/ids.ts";
 import type { ManyEvents, MvccEvent } from "../mvcc/index.ts";
 import { type Portion, portionOf } from "./backpressure.ts";
 import { HistoryBatch, previousMissing, RecentRevisions } from "./catch-up.ts";
+import { CatchUpThrottle } from "./catch-up-throttle.ts";
 import { DeliveryQueue } from "./delivery-queue.ts";
 import type { WatchHubInterface, WatchHubOptions, WatchSource } from "./hub.contract.ts";
 import { type Bucket, WatchIndex } from "./interval-tree.ts";
@@ -32,6 +33,8 @@ import { type Watcher, WatchOption } from "./watcher.ts";
 
 /** Reads of the store in one call of `catchUp`. */
 const READS_PER_ROUND = 16;
+/** A throttled read takes about a millisecond, and counts as a fraction of a read. */
+const THROTTLED = { revisionsMax: 100, bytesMax: 128 * 1024, reads: 1 / 16 };
 /**
  * The approximate size of one read from the store. With less, long histories would arrive in
  * smaller responses than etcd's.
@@ -64,6 +67,7 @@ const PREVIOUS_NOW_MAX = 32;
 
 export class WatchHub implements WatchHubInterface {
   readonly taps: Taps;
+  readonly #throttle = new CatchUpThrottle();
   readonly #options: WatchHubOptions;
   #source: WatchSource;
   readonly #streams = new Set<WatchStream>();
@@ -300,7 +304,8 @@ export class WatchHub implements WatchHubInterface {
   }
 
   async #round(): Promise<void> {
-    for (let reads = 0; reads < READS_PER_ROUND; reads += 1) {
+    const { yieldNow, pause } = this.#options;
+    for (let reads = 0; reads < READS_PER_ROUND; ) {
       const generation = this.#generation;
       // Serve watchers from the cache first. They need no read and should not wait for those far
       // behind.
@@ -309,14 +314,21 @@ export class WatchHub implements WatchHubInterface {
         if (this.#generation !== generation) return;
       }
       const head = this.#nextInTurn();
-      if (head === undefined) return;
+      if (head === undefined) {
+        this.#throttle.onIdle();
+        return;
+      }
+      let isThrottled = false;
       if (!this.#recent.covers(head.next)) {
-        const batch = await this.#read(head.next, head.stream.roomBytes);
+        isThrottled = pause !== undefined && this.#throttle.throttles(this.#notified, this.#lagging.size);
+        const batch = await this.#read(head.next, head.stream.roomBytes, isThrottled);
         if (this.#generation !== generation) return;
+        if (batch !== undefined) this.#throttle.onRead(batch.next - batch.from);
         if (batch !== undefined) await this.#serve(batch, generation, false);
         if (this.#generation !== generation) return;
       }
-      await this.#options.yieldNow();
+      reads += isThrottled ? THROTTLED.reads : 1;
+      await (isThrottled ? pause?.() : yieldNow());
     }
   }
 
@@ -343,14 +355,17 @@ export class WatchHub implements WatchHubInterface {
   }
 
   /** Reads a batch of history. Returns undefined if it was compacted meanwhile. */
-  async #read(from: Revision, roomBytes: number): Promise<HistoryBatch | undefined> {
+  async #read(from: Revision, roomBytes: number, isThrottled: boolean): Promise<HistoryBatch | undefined> {
     const source = this.#source;
     const generation = this.#generation;
     const upTo = this.#notified;
     try {
       const { events, next } = await source.history(from, upTo, {
-        revisionsMax: this.#options.catchUpRevisionsMax,
-        bytesMax: Math.min(HISTORY_BYTES, Math.max(HISTORY_BYTES_MIN, HISTORY_BYTES_PER_ROOM * roomBytes)),
+        revisionsMax: Math.min(this.#options.catchUpRevisionsMax, isThrottled ? THROTTLED.revisionsMax : Number.POSITIVE_INFINITY),
+        bytesMax: Math.min(
+          isThrottled ? THROTTLED.bytesMax : HISTORY_BYTES,
+          Math.max(HISTORY_BYTES_MIN, HISTORY_BYTES_PER_ROOM * roomBytes),
+        ),
       });
       assert(next <= upTo + 1, "a history read went past its last revision", { next, upTo });
       const changes = await inSteps(watchEventsOf(events), this.#options.yieldNow);

@@ -272,6 +272,31 @@ describe("history", () => {
     expect(t.check(t.history.revision)).toEqual([]);
   });
 
+  it.each([
+    ["without writes, history is read in full batches", 0, false],
+    ["between a few writes, history is read in small batches with pauses", 1, true],
+    ["throttling gives way when writes would outrun the watcher", 150, false],
+  ])("%s", async (_what, writesPerRead, isMostlyThrottled) => {
+    let pauses = 0;
+    const t = new HubHarness({ pause: async () => void pauses++ });
+    const s = t.open();
+    for (let n = 0; n < 5000; n += 1) t.put("k", `${n}`);
+    s.create({ key: "k", from: 2 });
+    let reads = 0;
+    t.member.gate = async () => {
+      s.drain();
+      if (++reads > 100) throw new Error("the watcher does not catch up");
+      for (let n = 0; n < writesPerRead; n += 1) t.put("k", "during");
+    };
+    while (t.hub.lagging) await t.hub.catchUp();
+    s.drain();
+    const large = s.taken.filter(({ events }) => events.length > 100).length;
+    if (isMostlyThrottled) expect([large, pauses >= 40]).toEqual([1, true]);
+    else expect(large).toBeGreaterThanOrEqual(4);
+    if (writesPerRead === 0) expect(pauses).toBe(0);
+    expect(t.check(t.history.revision)).toEqual([]);
+  });
+
   it("watchers of far apart positions take turns, and those near the present do not wait for them", async () => {
     const t = new HubHarness({ catchUpRevisionsMax: 10 });
     for (let n = 0; n < 2000; n += 1) t.put("k");

@@ -8,6 +8,8 @@ import type { Member } from "../member.ts";
 const WATCH_STREAM_BYTES_MAX = 16 * 1024 * 1024;
 const WATCHERS_PER_STREAM_MAX = 1_000_000;
 const CATCH_UP_REVISIONS_MAX = 1000;
+/** Between two throttled reads of history. */
+const CATCH_UP_PAUSE_MS = 3;
 
 export interface Watches {
   readonly hub: WatchHub;
@@ -24,6 +26,7 @@ export function createWatches(member: Member): Watches {
     catchUpRevisionsMax: limits.catchUpRevisionsMax ?? CATCH_UP_REVISIONS_MAX,
     watchersPerStreamMax: WATCHERS_PER_STREAM_MAX,
     yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),
+    pause: () => new Promise<void>((resolve) => member.timers.after(CATCH_UP_PAUSE_MS, resolve)),
     onLagging: () => deps.defer(() => catchUp.kick()),
   });
   const catchUp = new WatchCatchUp({
