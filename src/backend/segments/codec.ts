@@ -20,7 +20,7 @@ export interface BlockCodec {
   decompress(blocks: readonly Uint8Array[], sizes: readonly number[]): Promise<Uint8Array[]>;
 }
 
-const PARAMS = { [constants.BROTLI_PARAM_QUALITY]: 0, [constants.BROTLI_PARAM_LGWIN]: 18 };
+const PARAMS = { [constants.BROTLI_PARAM_QUALITY]: 0, [constants.BROTLI_PARAM_LGWIN]: 16 };
 /** Node's output buffer must exceed the result, or it allocates a second one. */
 const SPARE_BYTES = 64;
 /** Up to this many uncompressed bytes take about 0.2 ms, and are not worth a message. */

@@ -27,7 +27,7 @@ const DELETION = 0xffffffff;
 const FRAME_BYTES = 2 << 20;
 const FRAME_OPERATIONS = 4096;
 /** Reading one row costs a whole block, so blocks are only as large as compression needs. */
-const COMPRESSED_BLOCK_BYTES = 64 << 10;
+const COMPRESSED_BLOCK_BYTES = 32 << 10;
 const PLAIN_BLOCK_BYTES = 4 << 10;
 const BLOCK_ROWS = 32;
 /** Decompression would make a read of a smaller row ten times slower, to save little. */
