@@ -240,12 +240,11 @@ function takeKeys(parts: Parts, takes: TakesChange, builder: TreeBuilder, leases
     const end = past + (counts[n] as number) * QUAD;
     // A compaction removes a key's changes oldest first, so its newest one is the last to go.
     if (takes(quads, n * QUAD)) {
-      const key = keyStringIn(bytes, from, to);
       let first = end;
       while (first > past && takes(earlier, first - QUAD)) first -= QUAD;
-      builder.add(key, quads, n * QUAD, first === end ? undefined : historyIn(earlier, first, end));
+      builder.add(bytes, from, to, quads, n * QUAD, first === end ? undefined : historyIn(earlier, first, end));
       const lease = leased.size === 0 ? undefined : leased.get(n);
-      if (lease !== undefined) leases.push([key, lease]);
+      if (lease !== undefined) leases.push([keyStringIn(bytes, from, to), lease]);
     }
     from = to;
     past = end;

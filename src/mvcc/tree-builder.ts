@@ -6,18 +6,20 @@ import { assert } from "../base/assert.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import { type KeyHistory, QUAD } from "./key-index.ts";
 import {
+  beginAt,
   ColumnStore,
   INNER_CHILDREN_MAX,
   Inner,
+  keyBytesOf,
+  LEAF_BYTES_MAX,
   LEAF_KEYS_MAX,
-  LEAF_TEXT_MAX,
   Leaf,
   LIVE,
   MAIN,
   type Node,
   ownKeyAt,
+  setEnd,
   setHeads,
-  setKeys,
   VERSION,
 } from "./tree-node.ts";
 
@@ -42,24 +44,23 @@ export class TreeBuilder {
   readonly #memory = new ColumnStore();
   readonly #leaves: Leaf[] = [];
   #leaf: Leaf | undefined;
-  /** Of the last leaf. */
-  #keys: KeyString[] = [];
-  #keysLength = 0;
+  /** The keys of the last leaf. */
+  #keys = new Uint8Array(1024);
   #size = 0;
-  #last: KeyString | undefined;
 
-  /** Appends a key whose newest change is the quad at `at`. Keys must be strictly ascending. */
-  add(key: KeyString, quads: Float64Array, at: number, history: KeyHistory | undefined): void {
-    assert(this.#last === undefined || key > this.#last, "keys were added out of order");
-    this.#last = key;
+  /**
+   * Appends the key `bytes[from, to)`, whose newest change is the quad at `at`. Keys must be strictly
+   * ascending.
+   */
+  add(bytes: Uint8Array, from: number, to: number, quads: Float64Array, at: number, history: KeyHistory | undefined): void {
     let leaf = this.#leaf;
-    if (leaf === undefined || leaf.size === LEAF_KEYS || this.#keysLength + key.length > LEAF_TEXT_MAX) leaf = this.#begin();
+    assert(leaf === undefined || this.#followsLast(leaf, bytes, from, to), "keys were added out of order");
+    if (leaf === undefined || leaf.size === LEAF_KEYS || keyBytesOf(leaf) + to - from > LEAF_BYTES_MAX) leaf = this.#begin();
+    this.#addKey(leaf, bytes, from, to);
     const slot = leaf.size;
     const { columns } = leaf;
-    const to = leaf.base + MAIN + slot * QUAD;
-    for (let i = 0; i < QUAD; i += 1) columns[to + i] = quads[at + i] as number;
-    this.#keys.push(key);
-    this.#keysLength += key.length;
+    const target = leaf.base + MAIN + slot * QUAD;
+    for (let i = 0; i < QUAD; i += 1) columns[target + i] = quads[at + i] as number;
     leaf.size = slot + 1;
     leaf.lastMain = Math.max(leaf.lastMain, quads[at] as number);
     if (quads[at + VERSION - MAIN] !== 0) leaf.live += 1;
@@ -68,6 +69,28 @@ export class TreeBuilder {
       leaf.histories[slot] = history;
     }
     this.#size += 1;
+  }
+
+  #followsLast(leaf: Leaf, bytes: Uint8Array, from: number, to: number): boolean {
+    const keys = this.#keys;
+    const end = keyBytesOf(leaf);
+    let last = beginAt(leaf, leaf.size - 1);
+    let at = from;
+    for (; last < end && at < to && keys[last] === bytes[at]; at += 1) last += 1;
+    return at < to && (last === end || (bytes[at] as number) > (keys[last] as number));
+  }
+
+  #addKey(leaf: Leaf, bytes: Uint8Array, from: number, to: number): void {
+    const begin = keyBytesOf(leaf);
+    const end = begin + to - from;
+    if (end > this.#keys.length) {
+      const larger = new Uint8Array(2 * end);
+      larger.set(this.#keys);
+      this.#keys = larger;
+    }
+    const keys = this.#keys;
+    for (let i = from; i < to; i += 1) keys[begin + i - from] = bytes[i] as number;
+    setEnd(leaf, leaf.size, end);
   }
 
   end(): BuiltTree {
@@ -90,10 +113,8 @@ export class TreeBuilder {
   #close(): Leaf | undefined {
     const leaf = this.#leaf;
     if (leaf !== undefined) {
-      setKeys(leaf, this.#keys);
+      leaf.keys = this.#keys.slice(0, keyBytesOf(leaf));
       setHeads(leaf, leaf.size);
-      this.#keys = [];
-      this.#keysLength = 0;
     }
     return leaf;
   }

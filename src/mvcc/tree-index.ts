@@ -1,6 +1,6 @@
 /**
- * The ordered in-memory index of all keys and their changes. It is a B+tree over latin1 strings. A
- * leaf holds one string with all its keys, and seven numbers per key in a Float64Array: the key's
+ * The ordered in-memory index of all keys and their changes. It is a B+tree. A
+ * leaf holds one byte array with all its keys, and seven numbers per key in a Float64Array: the key's
  * head and end, and the main and sub revision, create revision, version and cache place of its
  * newest change. A million keys of 16 bytes cost about 100 bytes each. Only keys with earlier
  * changes also have a `KeyHistory` (see the example in `key-index.ts`).
@@ -53,9 +53,10 @@ import {
   insertKey,
   isFound,
   keyAt,
+  keyBytesOf,
+  LEAF_BYTES_MAX,
   LEAF_KEYS_LOW,
   LEAF_KEYS_MAX,
-  LEAF_TEXT_MAX,
   Leaf,
   LIVE,
   liveIn,
@@ -413,7 +414,7 @@ export class TreeIndex {
     if (to !== undefined && to <= from) return 0;
     let leaf: Leaf | undefined = this.#leafOf(from);
     let keys = 0;
-    while (leaf !== undefined && leaf.size > 0 && keys < max && (to === undefined || keyAt(leaf, 0) < to)) {
+    while (leaf !== undefined && leaf.size > 0 && keys < max && (to === undefined || ownKeyAt(leaf, 0) < to)) {
       keys += leaf.size;
       leaf = leaf.next;
     }
@@ -496,8 +497,8 @@ export class TreeIndex {
         for (let slot = node.size; slot < LEAF_KEYS_MAX; slot += 1) {
           assert(endAt(node, slot) === 0 && node.histories?.[slot] === undefined, "unused slot is not empty");
         }
-        assert(node.text.length === (node.size === 0 ? 0 : endAt(node, node.size - 1)), "leaf text length does not match its keys");
-        assert(node.text.length <= LEAF_TEXT_MAX || node.size <= 2, "leaf text exceeds its limit");
+        assert(node.keys.length >= keyBytesOf(node), "leaf lacks the bytes of its keys");
+        assert(keyBytesOf(node) <= LEAF_BYTES_MAX || node.size <= 2, "keys of a leaf exceed their limit");
         assert(live === node.live, "leaf has a wrong live key count");
         assert(node.size > 0 || node === this.#root, "leaf is empty");
         size += node.size;
@@ -687,7 +688,7 @@ export class TreeIndex {
     if (node.isLeaf) {
       const end = to === undefined ? node.size : lowerBound(node, to);
       const begin = lowerBound(node, from);
-      // Events retain these keys, and a substring would keep the whole leaf's text alive.
+      // Events retain these keys, and a substring would keep all keys of the leaf alive.
       const removedKey = end - begin < OWN_KEYS ? ownKeyAt : keyAt;
       for (let slot = begin; slot < end; slot += 1) {
         const at = node.base + slot * QUAD;
@@ -726,7 +727,7 @@ export class TreeIndex {
     let slot = searchLeaf(leaf, key);
     if (!isFound(leaf, key)) {
       if (!hasPrefix(key, leaf.prefix)) slot = key < leaf.prefix ? 0 : leaf.size;
-      while (leaf.size === LEAF_KEYS_MAX || (leaf.size > 1 && leaf.text.length + key.length > LEAF_TEXT_MAX)) {
+      while (leaf.size === LEAF_KEYS_MAX || (leaf.size > 1 && keyBytesOf(leaf) + key.length > LEAF_BYTES_MAX)) {
         this.#splitLeaf(leaf, slot);
         leaf = this.#descend(key);
         slot = lowerBound(leaf, key);

@@ -1,16 +1,16 @@
 /**
  * The nodes of the tree index, with search and key movement. `tree-index.ts` explains the tree.
  *
- * A leaf concatenates its keys into one string. A million separate strings would fill most of the
- * heap, and every full garbage collection would visit them all. It also makes a substring search
- * one call per leaf (`tree-search.ts`).
+ * A leaf concatenates its keys in one byte array, outside the JavaScript heap. As strings they
+ * would limit the index to the size of the heap, and each insertion would leave a copy of its leaf
+ * to the garbage collector.
  *
  * The "head" of a key is the six bytes after the node's common prefix, as a number. A search
  * compares the heads, which are contiguous in memory, and reads a key only when two heads are
  * equal. Each string comparison costs a cache miss and a call, and a lookup among a million keys
  * would need twenty.
  */
-import { bytesOfKey, type KeyString, keyStringIn } from "../base/bytes/bytes.ts";
+import { bytesOfKey, EMPTY_BYTES, type KeyString, keyStringIn } from "../base/bytes/bytes.ts";
 import { undoubled } from "../base/collections/undoubled.ts";
 import { type KeyHistory, QUAD } from "./key-index.ts";
 
@@ -23,10 +23,10 @@ export const INNER_CHILDREN_MAX = 128;
 export const LEAF_KEYS_LOW = LEAF_KEYS_MAX / 4;
 const LEAF_KEYS_JOINED = (LEAF_KEYS_MAX * 3) / 4;
 /**
- * Bounds a leaf's text, which every insertion copies. Only a leaf with one or two keys may exceed
+ * Bounds the bytes of a leaf's keys, which an insertion moves. Only a leaf with one or two keys may exceed
  * it.
  */
-export const LEAF_TEXT_MAX = 64 * 1024;
+export const LEAF_BYTES_MAX = 64 * 1024;
 export const INNER_CHILDREN_LOW = INNER_CHILDREN_MAX / 4;
 export const INNER_CHILDREN_JOINED = (INNER_CHILDREN_MAX * 3) / 4;
 
@@ -40,7 +40,7 @@ export const VERSION = LEAF_KEYS_MAX + 3;
  */
 export const PLACE = LEAF_KEYS_MAX * (1 + QUAD);
 /**
- * Offset of the number that says where slot 0's key ends in the leaf's text. The number before it
+ * Offset of the number that says where slot 0's key ends in the leaf's keys. The number before it
  * is always 0, the start of that key.
  */
 const END = PLACE + LEAF_KEYS_MAX + 1;
@@ -91,8 +91,10 @@ export class ColumnStore {
 
 export class Leaf {
   readonly isLeaf = true;
-  /** All keys, ascending; {@link keyAt} gives one. */
-  text = "";
+  /** All keys, ascending, and spare capacity. {@link keyAt} gives one. */
+  keys: Uint8Array = EMPTY_BYTES;
+  /** Names these keys for {@link textOf}; 0 after they have changed. */
+  textId = 0;
   /** The name of a substring that no key contains (`tree-search.ts`). Reset when a key is added. */
   lacks: string | undefined = undefined;
   /**
@@ -139,78 +141,99 @@ export class Inner {
 
 export type Node = Leaf | Inner;
 
-/**
- * The key at a used slot. It may reference the leaf's text, so use {@link ownKeyAt} to retain it.
- */
-export function keyAt({ text, columns, base }: Leaf, slot: number): KeyString {
-  const end = base + END + slot;
-  return text.slice(columns[end - 1], columns[end]) as KeyString;
+/** The last result of `textOf`. It names its leaf by a number, so as not to keep a tree alive. */
+let lastText = "";
+let lastTextId = 0;
+
+/** All keys as one string. Walks take many keys of a leaf, and slicing is faster than decoding. */
+export function textOf(leaf: Leaf): string {
+  if (leaf.textId !== lastTextId || leaf.textId === 0) {
+    lastText = keyStringIn(leaf.keys, 0, keyBytesOf(leaf));
+    lastTextId += 1;
+    leaf.textId = lastTextId;
+  }
+  return lastText;
 }
 
-/** As `keyAt`, but copied. */
+/** The key at a used slot. It may reference all keys, so use {@link ownKeyAt} to retain it. */
+export function keyAt(leaf: Leaf, slot: number): KeyString {
+  return textOf(leaf).slice(beginAt(leaf, slot), endAt(leaf, slot)) as KeyString;
+}
+
+/** As `keyAt`, but copied. It is also faster for a single key. */
 export function ownKeyAt(leaf: Leaf, slot: number): KeyString {
-  return compact(keyAt(leaf, slot));
+  return keyStringIn(leaf.keys, beginAt(leaf, slot), endAt(leaf, slot));
+}
+
+/** The length of all keys. */
+export function keyBytesOf(leaf: Leaf): number {
+  return beginAt(leaf, leaf.size);
 }
 
 /** The first key; undefined if there is none. */
 export function firstKey(leaf: Leaf): KeyString | undefined {
-  return leaf.size === 0 ? undefined : keyAt(leaf, 0);
+  return leaf.size === 0 ? undefined : ownKeyAt(leaf, 0);
 }
 
-/** Where in the text of its leaf the key at `slot` begins. */
+/** Where in the keys of its leaf the key at `slot` begins. */
 export function beginAt({ columns, base }: Leaf, slot: number): number {
-  return columns[base + END + slot - 1] as number;
+  return (columns[base + END + slot - 1] as number) | 0;
 }
 
 /** Where it ends. */
 export function endAt({ columns, base }: Leaf, slot: number): number {
-  return columns[base + END + slot] as number;
+  return (columns[base + END + slot] as number) | 0;
 }
 
-/** Copies a string. V8's slices and concatenations only point to their sources. */
-function compact<Text extends string>(text: Text): Text {
-  return keyStringIn(bytesOfKey(text as string as KeyString), 0, text.length) as string as Text;
-}
-
-/** Makes the keys of an empty leaf. */
-export function setKeys(leaf: Leaf, keys: readonly KeyString[]): void {
-  leaf.text = compact(keys.join(""));
-  let end = 0;
-  for (let slot = 0; slot < keys.length; slot += 1) {
-    end += (keys[slot] as KeyString).length;
-    leaf.columns[leaf.base + END + slot] = end;
+/** Prepares the leaf's keys for a change that makes them `length` bytes long. */
+function resizeKeys(leaf: Leaf, length: number): Uint8Array {
+  const { keys } = leaf;
+  leaf.textId = 0;
+  if (length > keys.length || 4 * length < keys.length) {
+    leaf.keys = new Uint8Array(Math.ceil(length * 1.5));
+    leaf.keys.set(keys.subarray(0, Math.min(length, keys.length)));
   }
+  return leaf.keys;
+}
+
+/** Sets where the key at `slot` ends, for a leaf that is being built. */
+export function setEnd(leaf: Leaf, slot: number, end: number): void {
+  leaf.columns[leaf.base + END + slot] = end;
 }
 
 /** Puts a key between the `size` others. */
 export function insertKey(leaf: Leaf, slot: number, size: number, key: KeyString): void {
-  const { text, columns } = leaf;
+  const { columns } = leaf;
   const { length } = key;
   const ends = leaf.base + END;
-  const begin = columns[ends + slot - 1] as number;
+  const begin = beginAt(leaf, slot);
+  const total = beginAt(leaf, size);
+  const keys = resizeKeys(leaf, total + length);
   leaf.lacks = undefined;
-  leaf.text = slot === size ? text + key : text.slice(0, begin) + key + text.slice(begin);
+  if (begin < total) keys.copyWithin(begin + length, begin, total);
+  for (let i = 0; i < length; i += 1) keys[begin + i] = key.charCodeAt(i);
   for (let i = size; i > slot; i -= 1) columns[ends + i] = (columns[ends + i - 1] as number) + length;
   columns[ends + slot] = begin + length;
 }
 
 /** Takes one of `size` keys out. */
 export function cutKey(leaf: Leaf, slot: number, size: number): void {
-  const { text, columns } = leaf;
+  const { columns } = leaf;
   const ends = leaf.base + END;
-  const begin = columns[ends + slot - 1] as number;
-  const end = columns[ends + slot] as number;
-  leaf.text = text.slice(0, begin) + text.slice(end);
+  const begin = beginAt(leaf, slot);
+  const end = endAt(leaf, slot);
+  const total = beginAt(leaf, size);
+  leaf.keys.copyWithin(begin, end, total);
+  resizeKeys(leaf, total - (end - begin));
   for (let i = slot; i < size - 1; i += 1) columns[ends + i] = (columns[ends + i + 1] as number) - (end - begin);
   columns[ends + size - 1] = 0;
 }
 
 const HEAD_BYTES = 6;
 
-/**
- * Six bytes of `text` from `from` on, as a number; bytes that do not come before `end` count as 0.
- */
-export function headOf(text: string, from: number, end = text.length): number {
+/** Six bytes of `text` from `from` on, as a number. Missing bytes count as 0. */
+export function headOf(text: string, from: number): number {
+  const end = text.length;
   // Two 24-bit halves: shifts work on 32 bits.
   let high = 0;
   let low = 0;
@@ -224,6 +247,13 @@ export function headOf(text: string, from: number, end = text.length): number {
     }
   }
   return high * 0x1000000 + low;
+}
+
+/** As `headOf`, for the key that ends at `end`. */
+function headIn(keys: Uint8Array, from: number, end: number): number {
+  let head = 0;
+  for (let at = from; at < from + HEAD_BYTES; at += 1) head = head * 256 + (at < end ? (keys[at] as number) : 0);
+  return head;
 }
 
 /** Three times as fast as `startsWith`, for which V8 checks the string types at every character. */
@@ -246,19 +276,18 @@ export function setHeads(node: Node, size: number): void {
   node.prefix = "";
   node.prefixLength = 0;
   if (size === 0) return;
-  const keyOf = (slot: number): KeyString => (node.isLeaf ? keyAt(node, slot) : (node.keys[slot] as KeyString));
+  const keyOf = (slot: number): KeyString => (node.isLeaf ? ownKeyAt(node, slot) : (node.keys[slot] as KeyString));
   const first = keyOf(0);
   const length = commonLength(first, keyOf(size - 1));
-  node.prefix = compact(first.slice(0, length));
+  // A slice would point to its source, and be slower to compare.
+  node.prefix = keyStringIn(bytesOfKey(first), 0, length);
   node.prefixLength = length;
   const { columns } = node;
   if (!node.isLeaf) {
     for (let i = 0; i < size; i += 1) columns[i] = headOf(node.keys[i] as KeyString, length);
     return;
   }
-  const { text, base } = node;
-  for (let i = 0; i < size; i += 1)
-    columns[base + i] = headOf(text, (columns[base + END + i - 1] as number) + length, columns[base + END + i]);
+  for (let i = 0; i < size; i += 1) columns[node.base + i] = headIn(node.keys, beginAt(node, i) + length, endAt(node, i));
 }
 
 /**
@@ -301,12 +330,12 @@ export function searchLeaf(leaf: Leaf, key: KeyString): number {
  * Negative if the key at `slot` is below `key`, which has the same prefix and head; 0 if they are
  * equal.
  */
-function compareTails({ text, columns, base, prefixLength }: Leaf, slot: number, key: KeyString): number {
+function compareTails({ keys, columns, base, prefixLength }: Leaf, slot: number, key: KeyString): number {
   const begin = (columns[base + END + slot - 1] as number) | 0;
   const length = ((columns[base + END + slot] as number) | 0) - begin;
   const common = Math.min(length, key.length);
   for (let i = prefixLength + HEAD_BYTES; i < common; i += 1) {
-    const difference = text.charCodeAt(begin + i) - key.charCodeAt(i);
+    const difference = (keys[begin + i] as number) - key.charCodeAt(i);
     if (difference !== 0) return difference;
   }
   return length - key.length;
@@ -342,7 +371,7 @@ export function childSlot(inner: Inner, key: KeyString): number {
 
 /** True if two leaves may become one. */
 export function fitTogether(left: Leaf, right: Leaf): boolean {
-  return left.size + right.size <= LEAF_KEYS_JOINED && left.text.length + right.text.length <= LEAF_TEXT_MAX / 2;
+  return left.size + right.size <= LEAF_KEYS_JOINED && keyBytesOf(left) + keyBytesOf(right) <= LEAF_BYTES_MAX / 2;
 }
 
 /** Living keys in the slots [from, to). */
@@ -377,11 +406,12 @@ export function moveSlots(source: Leaf, from: number, target: Leaf): void {
   const moved = to - from;
   const live = liveIn(source, from, to);
   const base = target.size;
-  const begin = source.columns[source.base + END + from - 1] as number;
-  const shift = target.text.length - begin;
+  const begin = beginAt(source, from);
+  const end = keyBytesOf(source);
+  const shift = keyBytesOf(target) - begin;
   target.lacks = undefined;
-  target.text = compact(target.text + source.text.slice(begin));
-  source.text = compact(source.text.slice(0, begin));
+  resizeKeys(target, end + shift).set(source.keys.subarray(begin, end), begin + shift);
+  resizeKeys(source, begin);
   const ends = source.base + END;
   for (let i = 0; i < moved; i += 1) target.columns[target.base + END + base + i] = (source.columns[ends + from + i] as number) + shift;
   source.columns.fill(0, ends + from, ends + to);

@@ -1,8 +1,8 @@
 /**
- * Substring search over keys. A leaf's keys are one string, so one call skips many non-matching
+ * Substring search over keys. A leaf's keys are searched as one string, so one call skips many non-matching
  * keys.
  */
-import { beginAt, endAt, type Leaf } from "./tree-node.ts";
+import { beginAt, endAt, type Leaf, textOf } from "./tree-node.ts";
 
 /** The substring to search for. */
 export interface Part {
@@ -22,7 +22,6 @@ type Visit = (leaf: Leaf, slot: number) => boolean;
 
 /**
  * Visits the slots of [begin, end) whose keys contain the part, until `visit` returns true.
- * Allocates nothing, because a search scans thousands of leaves.
  */
 export function eachWith(leaf: Leaf, begin: number, end: number, part: Part, visit: Visit): void {
   if (part.name !== undefined && leaf.lacks === part.name) return;
@@ -32,11 +31,12 @@ export function eachWith(leaf: Leaf, begin: number, end: number, part: Part, vis
 
 /** True if any key matches. */
 function scan(leaf: Leaf, begin: number, end: number, { find, length, behind = 0 }: Part, visit: Visit): boolean {
+  const text = textOf(leaf);
   let isThere = false;
   let slot = begin;
   let from = beginAt(leaf, slot) + behind;
   while (slot < end) {
-    const found = find(leaf.text, from);
+    const found = find(text, from);
     if (found < 0) break;
     while (slot < end && endAt(leaf, slot) <= found) slot += 1;
     if (slot === end) break;
