@@ -53,7 +53,7 @@ export interface BackupStatus {
   readonly totalKey: number;
   /** The database's size without the digest. */
   readonly totalSizeBytes: number;
-  /** Storage version; empty when the file does not tell. */
+  /** Storage version; empty when the file does not record it. */
   readonly version: string;
 }
 
@@ -120,7 +120,7 @@ function changeOf(revisionKey: Uint8Array, message: Uint8Array): Change {
 
 /**
  * HashKV of the file (docs/reference/semantics.md) as of a revision, 0 for the newest; what a
- * server that runs on it would answer.
+ * server that runs on it would return.
  * @throws BoltCorruptError; BackupRefusedError for a revision that is compacted or not reached, or
  * a malformed file
  */

@@ -65,7 +65,7 @@ export interface Restored {
   readonly keyCount: number;
 }
 
-/** The restore was refused; nothing was written. */
+/** The restore was rejected; nothing was written. */
 export class RestoreRefusedError extends EtcdError {
   constructor(message: string, options?: { cause?: unknown }) {
     super("restore-refused", GrpcCode.FailedPrecondition, message, options);

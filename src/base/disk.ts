@@ -39,7 +39,7 @@ export interface Disk {
 }
 
 export interface DiskFile {
-  /** Bytes at `position`; shorter than asked only at the end of the file. */
+  /** Bytes at `position`; shorter than requested only at the end of the file. */
   read(position: number, length: number): Promise<Uint8Array>;
   /**
    * Fills `into` on the calling thread and returns how many bytes it read: fewer only at the end of

@@ -117,7 +117,7 @@ export interface EnvironmentReading {
   readonly used: readonly { readonly variable: string; readonly value: string }[];
   /** `NAME=value` of variables that look like settings but are none. */
   readonly unknown: readonly string[];
-  /** Variables for settings that the command line gives, too: etcd refuses to choose. */
+  /** Variables for settings that the command line also gives, which etcd rejects. */
   readonly conflicts: readonly string[];
   /** Variables of etcd before 3.7 that were taken for their successors. */
   readonly outdated: readonly { readonly variable: string; readonly successor: string }[];

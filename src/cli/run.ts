@@ -256,7 +256,7 @@ async function serve(config: EtcdConfig, resolved: ResolvedConfig, log: ProcessL
     } else log.fatal({ error: startText(error, io) }, inDiscovery ? "discovery failed" : "failed to start");
     return { status: 1 };
   }
-  // A start that fails later is told by `failed`.
+  // A start that fails later is reported by `failed`.
   void server.ready.then(
     () => {
       void manager.ready();

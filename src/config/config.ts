@@ -129,7 +129,7 @@ export interface ResolvedConfig {
   readonly enableGrpcGateway: boolean;
   /** Default: `off` for an embedded member. The command passes its own default. */
   readonly console: SettingValues["console"];
-  /** Profiles over HTTP: asked for, or because the log level is debug. */
+  /** Serve profiles over HTTP. True if configured, or if the log level is debug. */
   readonly enableProfiling: boolean;
   readonly grpc: {
     readonly keepaliveMinTimeMs: number;
@@ -163,7 +163,7 @@ export interface ResolveOptions {
   /** Base of relative paths. Default: the working directory. */
   readonly workingDirectory?: string;
   /**
-   * Address of the interface with the default route, if it can be told. Default: asks the system.
+   * Address of the interface with the default route, if it is known. Default: queries the system.
    */
   readonly defaultHost?: () => string | undefined;
 }

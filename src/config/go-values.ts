@@ -45,7 +45,7 @@ export function parseInteger(text: string, type: GoInteger): number {
 const TRUE = new Set(["1", "t", "T", "TRUE", "true", "True"]);
 const FALSE = new Set(["0", "f", "F", "FALSE", "false", "False"]);
 
-/** Undefined for anything that Go's strconv would refuse. */
+/** Undefined for anything that Go's strconv would reject. */
 export function parseBoolean(text: string): boolean | undefined {
   if (TRUE.has(text)) return true;
   return FALSE.has(text) ? false : undefined;

@@ -107,7 +107,7 @@ export class Connection {
 
   /**
    * Starts a call on the established connection. Call {@link connect} first. Without a connection,
-   * this throws as if the server had refused the stream.
+   * this throws as if the server had rejected the stream.
    */
   call<Response>(path: string, response: Codec<Response>, options: CallOptions): GrpcCall<Response> {
     const { messageBytesMax, failed } = this.#options;

@@ -5,7 +5,7 @@ export type Failure =
    * closed without an error.
    */
   | { readonly kind: "unreachable"; readonly timedOut: boolean; readonly afterHandshake: boolean; readonly cause: Error | undefined }
-  /** The call was not processed: the server refused the stream, or the connection was closing. */
+  /** The call was not processed: the server rejected the stream, or the connection was closing. */
   | { readonly kind: "refused"; readonly cause: Error | undefined }
   /** The connection closed during the call. */
   | { readonly kind: "broken"; readonly cause: Error | undefined }

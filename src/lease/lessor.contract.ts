@@ -68,7 +68,7 @@ export interface LessorInterface {
   promote(nowMs: number, extendMs: number): void;
   demote(): void;
   /**
-   * `expired`: past its deadline, not yet revoked: the caller waits for the revoke and answers TTL
+   * `expired`: past its deadline, not yet revoked: the caller waits for the revoke and returns TTL
    * 0. `checkpointed`: a checkpoint must be cleared through the log first.
    */
   renew(

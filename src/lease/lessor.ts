@@ -421,7 +421,7 @@ export class Lessor implements LessorInterface {
   }
 
   /**
-   * May be too early (a renewal does not move it), never too late. Counts checkpoints from the
+   * May be too early (a keep-alive does not move it), never too late. Counts checkpoints from the
    * first `checkpointsDue` after a promotion on.
    */
   nextDeadlineMs(): number | undefined {

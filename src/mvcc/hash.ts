@@ -1,6 +1,6 @@
 /**
  * HashKV (docs/reference/semantics.md): CRC-32C over the bytes that etcd stores for every change.
- * What is hashed depends only on the history of the keys and on which compactions were asked for,
+ * What is hashed depends only on the history of the keys and on which compactions were requested,
  * never on how far their physical part has come.
  */
 import { EMPTY_BYTES, utf8Bytes } from "../base/bytes/bytes.ts";

@@ -38,9 +38,9 @@ export class LongTxn extends WriteTxn {
   /** True if a client is waiting for the response, so reads must be executed too. */
   #isAnswered: boolean;
   readonly #budget: AnswerBudget;
-  /** Why the answer is not complete. */
+  /** Why the response is incomplete. */
   refusal: EtcdError | undefined;
-  /** How much of the present list of deletions is counted. */
+  /** How much of the current list of deletions is counted. */
   #listed = 0;
 
   constructor(

@@ -80,7 +80,7 @@ export function rangeSingle(
   return { header, kvs: [request.keysOnly ? withoutValue(pair.keyValue) : pair.keyValue], more: false, count: 1 };
 }
 
-/** True if the answer needs no rows: without values, and then without leases either (quirk 8). */
+/** True if the response needs no rows: it has no values, and so no leases either (quirk 8). */
 function isFromIndex(request: RangeRequest): boolean {
   return request.keysOnly && request.sortTarget !== SortTarget.VALUE;
 }
@@ -99,14 +99,14 @@ export class RangeRead {
   readonly #from: KeyString;
   readonly #to: KeyString | undefined;
   readonly #filtered: boolean;
-  /** The answer needs no rows. */
+  /** The response needs no rows. */
   readonly #fromIndex: boolean;
-  /** Pairs to look at: all, unless a limit can cut before sorting. */
+  /** Key-values to examine: all, unless a limit can cut before sorting. */
   readonly #fetchMax: number;
 
   /** The key to resume from; undefined when the range is finished. */
   #next: KeyString | undefined;
-  /** Pairs met by the walk. */
+  /** Key-values visited by the walk. */
   #found = 0;
   /** Those of them that pass the filters. */
   readonly #positions = new PositionList();
@@ -124,9 +124,9 @@ export class RangeRead {
   /** Index of the first entry so far, used when the limit is 1. */
   #first = 0;
   #sort: MergeSort | undefined;
-  /** Pairs by index into `#positions`; only for a sort by value. */
+  /** Key-values by index into `#positions`; only for a sort by value. */
   #values: KeyValue[] | undefined;
-  /** How many pairs the limit leaves, once it has cut. */
+  /** The number of key-values left after the limit is applied. */
   #cutTo = ALL;
   #more = false;
 
@@ -174,7 +174,7 @@ export class RangeRead {
     return this.#response(headerRevision, count, kvs);
   }
 
-  /** The answer, however large, reading from the disk where needed: for transactions. */
+  /** Builds a response of any size for a transaction, reading from disk where needed. */
   now(headerRevision: number): RangeResponse {
     const rows = this.#rows;
     if (this.#request.countOnly) return this.#response(headerRevision, this.#countNow(), []);
@@ -238,8 +238,8 @@ export class RangeRead {
   // -- steps --
 
   /**
-   * Collects until `lengthMax` pairs are there, looking at about `keysMax` keys; true when they
-   * are, or the range is finished.
+   * Collects up to `lengthMax` key-values, examining about `keysMax` keys. True when they
+   * are collected, or the range is finished.
    */
   #walk(lengthMax: number, keysMax: number): boolean {
     if (this.#next === undefined || this.#found >= lengthMax) return true;
@@ -302,7 +302,7 @@ export class RangeRead {
     this.#runSort(ALL);
   }
 
-  /** False if the answer is in the order of the keys. */
+  /** False if the response is in key order. */
   #beginSort(): boolean {
     const { sortOrder, sortTarget } = this.#request;
     if (sortTarget === SortTarget.KEY && sortOrder !== SortOrder.DESCEND) return false;
@@ -320,7 +320,7 @@ export class RangeRead {
     const column = this.#column;
     const end = Math.min(positions.length, this.#filled + steps);
     for (let i = this.#filled; i < end; i += 1) {
-      // Backwards is all that a descending order of keys needs.
+      // Descending key order needs only a reversal.
       order[i] = sortTarget === SortTarget.KEY ? positions.length - 1 - i : i;
       if (sortTarget === SortTarget.VERSION) column[i] = positions.versionAt(i);
       else if (sortTarget === SortTarget.CREATE) column[i] = positions.createAt(i);
@@ -403,14 +403,14 @@ export class RangeRead {
     return kvs;
   }
 
-  // -- the answer --
+  // -- the response --
 
-  /** Pairs of the answer. */
+  /** The number of key-values in the response. */
   get #length(): number {
     return Math.min(this.#positions.length, this.#cutTo);
   }
 
-  /** Index into `#positions` of the nth of the answer. */
+  /** Index into `#positions` of the response's nth key-value. */
   #at(n: number): number {
     return this.#order === undefined ? n : (this.#order[n] as number);
   }

@@ -9,7 +9,7 @@ import { assert } from "../base/assert.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import { type ChangeList, ManyChanges } from "./changes.ts";
 
-/** What an event costs besides the bytes of its pair, if its message was asked for. */
+/** What an event costs besides the bytes of its key-value, if its message was requested. */
 const EVENT_OVERHEAD_BYTES = 800;
 /** Written revisions are dropped in lumps, because shifting an array costs its length. */
 const TRIM_LUMP = 256;

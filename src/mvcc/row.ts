@@ -1,7 +1,7 @@
 /**
  * Values of the rows: a checksum (4 bytes, big endian), then the KeyValue message exactly as etcd
  * stores it (fields in order of their numbers, zero fields left out; of a deletion only the key),
- * so that it can be copied into answers and HashKV is the same.
+ * so that it can be copied into responses and HashKV is the same.
  *
  * The checksum is CRC-32 over the message, seeded with the position of the row, so that a row that
  * came back from another place does not pass either (docs/internals/failure-catalogue.md: BW16,

@@ -210,8 +210,8 @@ export class MvccStore {
   }
 
   /**
-   * The answer if it needs no disk and little time (small, in memory); undefined: use `range`. The
-   * header has only `revision`. With `encoded` a range may be answered by an `EncodedRange`.
+   * The response, if it is small and all in memory. Otherwise undefined: use `range`. The
+   * header has only `revision`. With `encoded` the response to a range may be an `EncodedRange`.
    * @throws FutureRevisionError, CompactedError
    */
   rangeNow(request: RangeRequest, encoded = false): RangeResponse | undefined {
@@ -222,8 +222,8 @@ export class MvccStore {
   }
 
   /**
-   * The same answer in slices of a few ms, at one fixed revision, whatever is written or compacted
-   * meanwhile. The header has only `revision`: the current one when the read began.
+   * The same response in slices of a few ms, at one fixed revision, whatever is written or
+   * compacted meanwhile. The header has only `revision`: the current one when the read began.
    * @throws FutureRevisionError, CompactedError, RowCorruptError, the signal's reason
    */
   async range(request: RangeRequest, options: ReadOptions = {}): Promise<RangeResponse> {
@@ -275,7 +275,7 @@ export class MvccStore {
     const compacted = this.#compactRevision;
     const slicer = this.#slicer(options);
     slicer.throwIfAborted();
-    // Past revisions that the operations ask for are pinned too; which of them are read is not
+    // Past revisions that the operations request are pinned too; which of them are read is not
     // known before the compares.
     const lowest = Math.max(compacted, lowestRevision(request, revision));
     this.#readers.enter(lowest);
@@ -725,7 +725,7 @@ function rangeOp(response: RangeResponse): ResponseOp {
   return { responseRange: response, responsePut: undefined, responseDeleteRange: undefined, responseTxn: undefined };
 }
 
-/** The lowest past revision that an operation of either branch asks for, or `current`. */
+/** The lowest past revision that an operation of either branch requests, or `current`. */
 function lowestRevision(request: TxnRequest, current: Revision): Revision {
   let lowest = current;
   for (const ops of [request.success, request.failure]) {

@@ -532,7 +532,7 @@ export class TreeIndex {
 
   // -- finding --
 
-  /** The leaf that `#slotFor` found or made room in. */
+  /** The leaf that `#slotFor` found or made space in. */
   #leafFound!: Leaf;
   /** The slot there, after `put` and `restore`. */
   #slotFound = 0;

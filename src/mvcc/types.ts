@@ -83,7 +83,7 @@ export interface WriteOutcome<Response> {
 export interface ReadOptions {
   /** Ends a long read at its next slice; it then fails with the signal's reason. */
   readonly signal?: CancelSignal | undefined;
-  /** The answer to a range may be an `EncodedRange`. */
+  /** The response to a range may be an `EncodedRange`. */
   readonly encoded?: boolean | undefined;
 }
 

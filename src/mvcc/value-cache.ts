@@ -12,7 +12,7 @@ import type { StoredPair } from "./row.ts";
 
 /**
  * What a pair costs besides its bytes: the object, the map entry, and, about every other time, the
- * message made for answers.
+ * message made for responses.
  */
 export const CACHED_PAIR_OVERHEAD_BYTES = 400;
 /**

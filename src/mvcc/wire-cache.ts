@@ -78,7 +78,7 @@ export class WireCache {
   /** Scratch space for `read`: the first place and the length of each contiguous run. */
   readonly #runs = new Float64Array(2 * PLACES_MAX);
 
-  /** Holds nothing if there is no room for anything. */
+  /** Holds nothing if the cache is too small for any entry. */
   constructor(bytesMax: number, index: PlaceKeeper) {
     this.#index = index;
     this.#slabBytes = Math.min(SLAB_BYTES_MAX, Math.floor(bytesMax / SLABS_MIN));

@@ -57,7 +57,7 @@ export class WireRange {
     this.#next = this.#from;
   }
 
-  /** The answer if it is one stretch, and all in memory. `revision` must be the newest. */
+  /** The response, if it is one stretch and all in memory. `revision` must be the newest. */
   now(headerRevision: number): EncodedRange | undefined {
     const count = this.#index.count(this.#from, this.#to);
     if (Math.min(count, this.#limit) > PLACES_MAX) return undefined;
@@ -117,7 +117,7 @@ export class WireRange {
     this.#found += list.length;
   }
 
-  /** Adds the stretch to the answer, with what fills its gaps. Returns its length. */
+  /** Adds the stretch to the response, with the key-values for its gaps. Returns its length. */
   #take(pairs: readonly StoredPair[]): number {
     const gapsAt: number[] = [];
     const present = this.#rows.wire.read(this.#list, gapsAt, this.#held);

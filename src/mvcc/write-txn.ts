@@ -233,7 +233,7 @@ export class WriteTxn {
     return new RangeRead(index, rows, request, revision).now(this.revision);
   }
 
-  /** The past one that is asked for, or NEWEST: own changes included. */
+  /** The requested past revision, or NEWEST, which includes this transaction's changes. */
   protected readRevision({ revision }: RangeRequest): number {
     return revision > 0 && revision <= this.before ? revision : NEWEST;
   }

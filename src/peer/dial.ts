@@ -28,7 +28,7 @@ export interface DialledConnection {
   readonly protocol: string;
   /** Bytes that came together with the 101. */
   readonly head: Uint8Array;
-  /** Of the process that answered; undefined for earlier releases. */
+  /** Identifies the process that responded; undefined for earlier releases. */
   readonly instance: string | undefined;
 }
 

@@ -10,7 +10,7 @@ export class PeerFrameError extends EtcdError {
 }
 
 /**
- * The peer cannot be reached now, or the connection broke while the answer was awaited: whether the
+ * The peer cannot be reached now, or the connection broke before the response arrived: whether the
  * request took effect is unknown.
  */
 export class PeerUnavailableError extends EtcdError {
@@ -26,7 +26,7 @@ export class PeerUnavailableError extends EtcdError {
 /** The peer rejected the handshake. The status and text give the reason. */
 export class PeerRefusedError extends EtcdError {
   readonly status: number;
-  /** Body of the answer, cut and trimmed. */
+  /** The response body, truncated and trimmed. */
   readonly text: string;
   /** Cluster id the other side named; undefined when it named none. */
   readonly clusterId: string | undefined;
@@ -40,7 +40,7 @@ export class PeerRefusedError extends EtcdError {
   }
 }
 
-/** One snapshot is already under way to (or from) that peer. */
+/** One snapshot is already in flight to (or from) that peer. */
 export class SnapshotInProgressError extends EtcdError {
   constructor(peer: MemberId) {
     super("snapshot-in-progress", GrpcCode.ResourceExhausted, `a snapshot for peer ${hexId(peer)} is already in progress`);

@@ -24,7 +24,7 @@ export interface FetchedCluster {
   readonly appliedIndex: LogIndex;
 }
 
-/** The URL gave no usable answer. */
+/** The URL gave no usable response. */
 export class NoMembersError extends EtcdError {
   constructor(url: string, cause: unknown) {
     const why = cause instanceof Error ? cause.message : String(cause);

@@ -30,7 +30,7 @@ export const FrameKind = {
   alive: 4,
   /** Dialler to acceptor: a request record. */
   request: 5,
-  /** Acceptor to dialler: 8 bytes of sequence, then the answer. */
+  /** Acceptor to dialler: 8 bytes of sequence, then the response. */
   response: 6,
   /** Acceptor to dialler: an error record. */
   failure: 7,
@@ -148,7 +148,7 @@ export class FrameDecoder {
     const end = chunk.length;
     while (at < end && !this.#ended) {
       if (this.#held === 0) {
-        // The usual case: the frame lies in this chunk as a whole and is not copied.
+        // The usual case: the whole frame is in this chunk and is not copied.
         const rest = end - at;
         if (rest >= PREFIX_BYTES) {
           const size = PREFIX_BYTES + this.#bodyLength(chunk, at);

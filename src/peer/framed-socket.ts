@@ -90,7 +90,9 @@ export class FramedSocket {
     });
   }
 
-  /** As `write`, but `onFlushed` is only called for bytes that the kernel does not take at once. */
+  /**
+   * As `write`, but `onFlushed` is only called for bytes that the kernel does not take immediately.
+   */
   writeNow(bytes: Uint8Array, onFlushed: () => void): void {
     if (!this.#open) return;
     this.#flush();

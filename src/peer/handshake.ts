@@ -189,8 +189,8 @@ export const BAD_CERTIFICATE_ANSWER = [
 ].join("\r\n");
 
 /**
- * The error of a dialler that got that answer, in etcd's words; undefined for any other answer.
- * Members of release 0bc424f answer with 403.
+ * The error of a dialler that got that response, with etcd's text; undefined for any other.
+ * Members of release 0bc424f respond with 403.
  */
 export function remoteTlsError(status: number | undefined, text: string): Error | undefined {
   return (status === 401 || status === 403) && text === BAD_CERTIFICATE ? new Error(`remote error: ${text}`) : undefined;

@@ -71,7 +71,7 @@ export function requestPeer(options: PeerHttpRequest): Promise<http.IncomingMess
   });
 }
 
-/** The rest of an answer. Rejects when it breaks off, or is longer than `bytesMax`. */
+/** The rest of a response. Rejects when it breaks off, or is longer than `bytesMax`. */
 export async function readAnswer(response: http.IncomingMessage, bytesMax: number): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;

@@ -78,7 +78,7 @@ interface Sender {
 export interface HttpPeerTransport extends PeerTransport {
   /**
    * Binds the listeners before `start`, for those who must know their ports first. Connections are
-   * refused with 503 until `start`.
+   * rejected with 503 until `start`.
    */
   bind(): Promise<void>;
   /**
@@ -115,7 +115,7 @@ class HttpTransport implements HttpPeerTransport {
   readonly #snapshotsOut = new Map<MemberId, AbortController>();
   /** Handlers and sends under way, for `close` to wait for. */
   readonly #running = new Set<Promise<void>>();
-  /** When each refusal was last logged. */
+  /** When each rejection was last logged. */
   readonly #refusalsLogged = new Map<string, number>();
   /** The peers that reported this member as removed. */
   readonly #removedBy = new Set<MemberId>();
@@ -564,7 +564,7 @@ class HttpTransport implements HttpPeerTransport {
     const older = this.#snapshotsIn.get(from);
     older?.destroy(new Error("replaced by a newer connection"));
     const ready = async (): Promise<void> => {
-      // The older stream's bytes must be stored before the newer one asks how many there are.
+      // The older stream's bytes must be stored before the newer one reads their count.
       if (older !== undefined && !(await settlesWithin(this.#options.clock, this.#limits.snapshotSilenceMs, older.finished)))
         throw new SnapshotInProgressError(from);
     };

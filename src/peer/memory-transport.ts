@@ -198,7 +198,7 @@ interface Link {
   readonly peer: MemberId;
   /** True if the server listed it as a member. */
   isPeer: boolean;
-  /** Raft may want to answer it before it is known as a member. */
+  /** Raft may want to respond to it before it is known as a member. */
   heard: boolean;
   /** Undefined unless traffic flows in both directions. */
   activeSinceMs: number | undefined;
@@ -464,7 +464,7 @@ export class MemoryTransport implements PeerTransport {
     handlers.onMessage(message, stamp);
   }
 
-  /** The answer, or the error as it would arrive. */
+  /** The response, or the error as it would arrive. */
   async #serve(
     from: MemberId,
     kind: PeerRequestKind,

@@ -367,7 +367,7 @@ export function encodeRequest(sequence: number, kind: PeerRequestKind, body: Uin
   return writer.finish();
 }
 
-/** `kind` is undefined when this build does not know it (a newer member asks). */
+/** `kind` is undefined when this build does not know it (a newer member sent it). */
 export function decodeRequest(body: Uint8Array): { sequence: number; kind: PeerRequestKind | undefined; body: Uint8Array } {
   const reader = new PackReader(body);
   if (reader.record() !== Wire.request) throw new PeerFrameError("request record expected");

@@ -10,7 +10,8 @@ export interface PeerObserver {
   /** A message was dropped: no connection, full queue, too large. */
   sendFailed?(to: MemberId): void;
   /**
-   * Malformed, wrongly addressed or refused: `from` is undefined when not even the sender is known.
+   * Malformed, wrongly addressed or rejected: `from` is undefined when not even the sender is
+   * known.
    */
   receiveFailed?(from: MemberId | undefined): void;
   roundTrip?(to: MemberId, ms: number): void;

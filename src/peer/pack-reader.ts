@@ -4,7 +4,7 @@ import { PeerFrameError } from "./errors.ts";
 /**
  * Reads the part of MessagePack that peer frames use, and nothing else. Hostile bytes must not
  * reach a general decoder, which also understands in-band record definitions, dates, regular
- * expressions, errors and references. Here every value is asked for by type, sizes are checked
+ * expressions, errors and references. Here every value is read by type, sizes are checked
  * against what is left, and nothing recurses.
  *
  * Understood: unsigned integers (0x00-0x3f, cc, cd, ce, and cb for those above 32 bits), 64-bit ids

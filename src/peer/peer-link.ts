@@ -37,7 +37,7 @@ const WARN_INTERVAL_MS = 5000;
 const OLD_ATTEMPT_MS = 500;
 /** A connection closed before this age may be closed every time, so redialling backs off. */
 const STEADY_MS = 1000;
-/** A peer that another process claims to be must answer a ping within this time. */
+/** A peer that another process claims to be must respond to a ping within this time. */
 const RIVAL_MS = 500;
 
 type LinkState =
@@ -91,7 +91,7 @@ export class PeerLink implements MemberLink {
   #instance: string | undefined;
   /** The stamp that the other end has. */
   #sentStamp: string | undefined;
-  /** When the newest ping that was answered had been sent. */
+  /** The send time of the newest ping that got a response. */
   #answeredPingMs = Number.NEGATIVE_INFINITY;
   /** Another process claims to be this peer, since then. */
   #rival: { readonly instance: string | undefined; readonly sinceMs: number } | undefined;
@@ -134,8 +134,8 @@ export class PeerLink implements MemberLink {
 
   /**
    * Judges a process that dials in as this peer. The real member is the one at the peer's URL. A
-   * process is a duplicate only if another one answers there a ping that was sent after it first
-   * dialled, so a restarted member is never taken for one. "unsure": it should dial again.
+   * process is a duplicate only if another one responds there to a ping that was sent after it
+   * first dialled, so a restarted member is never taken for one. "unsure": it should dial again.
    */
   judgeDialler(instance: string | undefined): "member" | "duplicate" | "unsure" {
     const connection = this.#connection;

@@ -57,7 +57,7 @@ export class SnapshotAcceptor {
   finished: Promise<void> = Promise.resolve();
 
   /**
-   * `ready` is awaited before the handlers are asked: the owner ends an older connection of the
+   * `ready` is awaited before the handlers are called: the owner ends an older connection of the
    * same sender there.
    */
   constructor(

@@ -15,8 +15,8 @@ export interface HttpPeerTransportOptions {
   /** Shares the port with other listeners that also set this. No effect before Node 22.12. */
   readonly reusePort?: boolean | undefined;
   /**
-   * This member's own advertised URLs: tell a peer that does not know this member yet where to
-   * answer.
+   * This member's own advertised URLs, for a peer that does not know this member yet and must
+   * respond.
    */
   readonly advertisedPeerUrls: readonly string[];
   /** Sent to peers and compared with theirs, e.g. `3.7.1`. */
@@ -67,7 +67,7 @@ export interface PeerTransportLimits {
   /** Largest snapshot that is accepted, in bytes. Default: no limit but 2^53. */
   readonly snapshotBytesMax: number;
   /**
-   * A snapshot that arrives more slowly than this on average (after a first minute) is refused.
+   * A snapshot that arrives more slowly than this on average (after a first minute) is rejected.
    * Default 64 KiB/s.
    */
   readonly snapshotBytesPerSecondMin: number;
@@ -130,6 +130,6 @@ export interface TransportContext {
   duplicate(finding: string): void;
   /** See `PeerHandlers.stampFor`. */
   stampFor(peer: MemberId): string | undefined;
-  /** Random, new with each start: tells two processes with one member id apart. */
+  /** Random, new with each start: distinguishes two processes with the same member id. */
   readonly instance: string;
 }

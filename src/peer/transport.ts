@@ -14,13 +14,13 @@ export interface PeerTransport {
    */
   readonly takesEnding?: boolean;
   /**
-   * Begins to accept and to dial. Handlers are called from then on, never from inside a call to the
-   * transport.
+   * Starts accepting connections and dialling peers. Handlers are called from then on, never from
+   * inside a call to the transport.
    */
   start(handlers: PeerHandlers): Promise<void>;
   /**
    * The members to talk to, without this one. Called again after every membership change:
-   * connections to vanished members end.
+   * connections to removed members are closed.
    */
   setPeers(peers: readonly PeerAddress[]): void;
   /**
@@ -48,8 +48,8 @@ export interface PeerTransport {
    */
   request(to: MemberId, kind: PeerRequestKind, body: Uint8Array, options: PeerRequestOptions): Promise<Uint8Array>;
   /**
-   * What that member answers to GET /version, as JSON: `etcdserver`, `etcdcluster` and, from 3.6
-   * on, `storage`. Rejects when it does not answer.
+   * That member's response to GET /version, as JSON: `etcdserver`, `etcdcluster` and, from 3.6
+   * on, `storage`. Rejects when it does not respond.
    */
   fetchVersion?(peer: MemberId, options: { signal: AbortSignal }): Promise<string>;
   /**
@@ -66,7 +66,7 @@ export interface PeerTransport {
    * Callable before `start`. HTTP transports omit it, since callers can use GET /members.
    */
   fetchMembers?(): FetchedCluster | undefined;
-  /** Ends everything; idempotent, also before and during `start`. */
+  /** Closes all connections; idempotent, also before and during `start`. */
   close(): Promise<void>;
 }
 
@@ -78,8 +78,8 @@ export interface PeerAddress {
 export type PeerKind = "holdfast" | "etcd";
 
 /**
- * Bodies and answers are the protobuf messages of the client API, but for "progress-reset", which
- * is between our own members.
+ * Bodies and responses are the protobuf messages of the client API, except for "progress-reset",
+ * which is between our own members.
  */
 export type PeerRequestKind = "lease-renew" | "lease-time-to-live" | "member-promote" | "hash-kv" | "status" | "progress-reset";
 
@@ -104,7 +104,7 @@ export interface PeerHandlers {
   onStamp?(from: MemberId, stamp: string | undefined): void;
   /** A peer with this cluster's id expected another member at this address, and was rejected. */
   onMisaddressed?(from: MemberId, stamp: string | undefined): void;
-  /** A peer has found that another process answers at this member's address. */
+  /** A peer has found that another process responds at this member's address. */
   onDuplicate?(finding: string): void;
   onMessage(message: Message, stamp?: string): void;
   /**
@@ -139,7 +139,7 @@ export interface PeerHandlers {
    */
   onUnsendable?(peer: MemberId, index: LogIndex): void;
   /**
-   * True when that id was removed from the cluster: its connections are refused with that reason.
+   * True when that id was removed from the cluster: its connections are rejected with that reason.
    */
   isRemoved(peer: MemberId): boolean;
   /** This member learns from a peer that it has been removed. Called at most once for each. */
@@ -149,9 +149,9 @@ export interface PeerHandlers {
    * `peerUrls`.
    */
   onOtherCluster?(peerUrls: readonly string[]): void;
-  /** For GET /members on the peer port (joiners ask), and /version. Sent as they are. */
+  /** For GET /members on the peer port (for joining members), and /version. Sent unchanged. */
   membersJson(): string;
-  /** Goes with `membersJson`: whose list is newer. */
+  /** Sent with `membersJson`, to show which member's list is newer. */
   appliedIndex(): LogIndex;
   versionJson(): string;
 }

@@ -11,7 +11,7 @@ export interface ServerObserver {
   onBackendCommit?(milliseconds: number): void;
   onApplied?(kind: string, ok: boolean, applyMs: number, requestMs: number | undefined): void;
   onOperations?(counts: OperationCounts): void;
-  /** A range or a read-only transaction was answered, or failed. */
+  /** A range or a read-only transaction has completed or failed. */
   onRead?(kind: "Range" | "ReadonlyTxn", ok: boolean, milliseconds: number): void;
   onMembers?(members: readonly MemberId[]): void;
   onLeaderChange?(leader: MemberId): void;

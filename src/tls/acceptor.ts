@@ -37,13 +37,13 @@ export interface TlsAcceptorOptions {
 export interface TlsRefusal {
   /** `address:port`; empty for a socket file. */
   readonly remoteAddress: string;
-  /** The host that was asked for; empty if none was named. */
+  /** The server name that the client requested (SNI); empty if none. */
   readonly serverName: string;
   readonly reason: string;
 }
 
 const HANDSHAKE_MS = 10_000;
-/** How long a farewell may take. */
+/** The timeout for sending the last message to a rejected client. */
 const FAREWELL_MS = 1000;
 const HANDSHAKES_MAX = 1024;
 
@@ -84,7 +84,7 @@ export class TlsAcceptor {
     this.#handshakes.add(handshake);
   }
 
-  /** Ends the handshakes under way; connections that were handed over go on. */
+  /** Aborts the handshakes in progress. Connections that were handed over stay open. */
   close(): void {
     for (const handshake of this.#handshakes) handshake.end();
   }
@@ -100,7 +100,7 @@ function contextOf({ accept }: TlsMaterial): SecureContext {
   });
 }
 
-/** One connection until it is handed over or refused. */
+/** One connection until it is handed over or rejected. */
 class Handshake {
   readonly #options: TlsAcceptorOptions;
   readonly #material: TlsMaterial;
@@ -188,7 +188,7 @@ class Handshake {
     const socket = this.#socket;
     const late = clock.timer(FAREWELL_MS, () => socket.destroy());
     socket.once("close", () => late.cancel());
-    // Drain the input, because closing with unread data would discard the farewell.
+    // Drain the input, because closing with unread data would discard the last message.
     socket.resume();
     socket.end(farewell);
   }

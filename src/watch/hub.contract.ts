@@ -16,7 +16,7 @@ export interface WatchHubOptions {
    * stream's watchers later catch up from the store, so no event is lost.
    */
   readonly streamBytesMax: number;
-  /** Responses larger than this are split for watchers that asked for fragments. */
+  /** Responses larger than this are split for watchers that requested fragments. */
   readonly fragmentBytes: number;
   /** Distinct revisions per catch-up response: 1000. */
   readonly catchUpRevisionsMax: number;

@@ -10,7 +10,7 @@ const READ_BYTES_MAX = 1 << 20;
 const READ_ROWS_MAX = 4096;
 
 /**
- * The first two reads take only what the caller asks for, because many callers stop there. After
+ * The first two reads take only what the caller requests, because many callers stop there. After
  * them the next piece is read, and decompressed, while the caller works on the current one.
  */
 export class SegmentIterator implements BackendIterator {

@@ -33,7 +33,7 @@ function entryAfter(pieces: readonly LogPiece[], at: LogPosition): PlacedEntry |
   return undefined;
 }
 
-/** `known` is the term of the entry before it, if its piece tells. */
+/** `known` is the term of the entry before it, if its piece records it. */
 function follows(entry: PlacedEntry, known: Term | undefined, term: Term): boolean {
   if (known !== undefined) return known === term;
   // One leader wrote all entries of a term consecutively. A new term begins with an empty entry, or

@@ -20,7 +20,7 @@ const METHODS = new Map<RaftRequestKind, MethodDescriptor<object, object>>([
 
 /**
  * They change nothing that a backup holds, or only who the members are, which a restore decides
- * anew.
+ * again.
  */
 const WITHOUT_EFFECT: ReadonlySet<RaftRequestKind> = new Set([
   "lease-checkpoint",

@@ -10,7 +10,7 @@ import { readIdentity } from "../../server/start/identity-file.ts";
 import { type LogHole, type LogPiece, readPieces, Wal } from "../../wal/index.ts";
 
 export interface MemberLog {
-  /** Undefined when neither the log nor the file beside it tells. */
+  /** Undefined when neither the log nor the file beside it records it. */
   readonly memberId: MemberId | undefined;
   /** As the file beside the log knew them. */
   readonly members: readonly MemberRecord[];

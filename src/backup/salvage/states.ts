@@ -18,12 +18,12 @@ import type { State } from "../../server/state/state.ts";
 /** Scratch stores. Changes to them never affect the member's directory. */
 export interface Scratch {
   /**
-   * What lies in that directory. @throws the backend's error, one that tells of damage among them
+   * A copy of the store in that directory. @throws the backend's errors, including corruption
    */
   copyOf(directory: string): Promise<Backend>;
   /**
-   * What is left of a store that `copyOf` refuses or that cannot be read to its end: rows may be
-   * missing, and removed ones be back.
+   * What is left of a store that `copyOf` rejects or that cannot be read to its end: rows may be
+   * missing, and deleted rows may reappear.
    */
   recoveredFrom(directory: string): Promise<Backend>;
   empty(): Promise<Backend>;
@@ -58,7 +58,7 @@ export async function findStates(disk: Disk, directories: readonly string[]): Pr
 /** True for corrupt data, as opposed to a full or unreadable disk. */
 export function isUnusable(error: unknown): error is Error {
   if (isDamage(error) || error instanceof SnapshotCorruptError) return true;
-  // Rows whose checksums match and which make no sense all the same.
+  // Rows whose checksums match but whose contents are invalid.
   return error instanceof InvariantError || error instanceof SyntaxError || error instanceof ProtoDecodeError;
 }
 

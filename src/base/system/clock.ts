@@ -1,7 +1,7 @@
 import { performance } from "node:perf_hooks";
 import { type Clock, TIMER_MS_MAX } from "../clock.ts";
 
-/** The process's clock. Timers keep the process alive unless `unref` is asked for. */
+/** The process's clock. Timers keep the process alive unless `unref` is requested. */
 export function systemClock(options: { unref?: boolean } = {}): Clock {
   return {
     monotonicMs: () => performance.now(),

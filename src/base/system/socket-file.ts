@@ -19,7 +19,7 @@ async function socketAt(path: string): Promise<number | undefined> {
     const file = await lstat(path);
     return file.isSocket() ? file.ino : undefined;
   } catch {
-    return undefined; // Listening tells what is wrong with the path.
+    return undefined; // Listening reports what is wrong with the path.
   }
 }
 

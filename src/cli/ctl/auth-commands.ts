@@ -13,7 +13,7 @@ import type { Printer } from "./printer.ts";
 
 const ROOT = "root";
 
-/** An answer that says nothing but that it was done. */
+/** A response that only confirms success. */
 function showDone<T extends { readonly header: api.ResponseHeader | undefined }>(
   printer: Printer,
   type: api.MessageType<T>,

@@ -91,7 +91,7 @@ async function cleanUp(client: Client, ctl: Ctl, call: Call): Promise<void> {
 }
 
 interface Measured {
-  /** Seconds, one for each write that was answered. */
+  /** Seconds, one for each write that got a response. */
   readonly latencies: number[];
   readonly errors: Map<string, number>;
 }
@@ -207,7 +207,7 @@ function judge({ latencies, errors }: Measured, seconds: number, load: Load, io:
   if (!good) throw new ExitError(Status.error);
 }
 
-/** Resident memory of the server, in bytes, as its metrics tell it. */
+/** Resident memory of the server, in bytes, from its metrics. */
 async function memoryOf(endpoint: string): Promise<number> {
   const url = /^https?:\/\//.test(endpoint) ? endpoint : `http://${endpoint}`;
   let text: string;

@@ -112,7 +112,7 @@ export class Ctl {
   readonly printer: Printer;
   readonly #clients = new Set<Client>();
 
-  /** @throws ExitError when variables or the output format make no sense */
+  /** @throws ExitError when variables or the output format are invalid */
   constructor(call: Call) {
     this.io = call.context;
     this.flags = call.flags;
@@ -134,7 +134,7 @@ export class Ctl {
   }
 
   /**
-   * A client that has authenticated, if that was asked for. @throws ExitError when that is not
+   * A client that has authenticated, if credentials were given. @throws ExitError when that is not
    * possible
    */
   async connect(endpoints?: readonly string[], overrides: ConnectOverrides = {}): Promise<Client> {
@@ -203,7 +203,7 @@ export interface TlsPaths {
 }
 
 /**
- * `name`, `name:password`, or a name with the password apart; asks for a password that is nowhere.
+ * `name`, `name:password`, or a name with a separate password. Prompts for a missing password.
  */
 export async function userCredentials(io: ToolIo, user: string, password: string): Promise<Credentials> {
   const colon = user.indexOf(":");
@@ -246,7 +246,7 @@ function readFile(path: string): Buffer {
   }
 }
 
-/** Runs a command that talks to servers; what fails on the way becomes its status. */
+/** Runs a command that talks to servers; a failure becomes its exit status. */
 export async function withCtl(call: Call, work: (ctl: Ctl) => Promise<void>): Promise<void> {
   const ctl = new Ctl(call);
   try {

@@ -1,4 +1,4 @@
-/** endpoint health, status and hashkv: each endpoint is asked by itself. */
+/** endpoint health, status and hashkv: each endpoint is queried separately. */
 import * as api from "../../api/index.ts";
 import { hexId } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";

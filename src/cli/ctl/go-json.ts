@@ -50,7 +50,7 @@ function scalarText(field: FieldDescriptor, value: unknown, hex: HexNames): stri
   return String(value);
 }
 
-/** As Go writes strings: safe to stand in HTML. */
+/** As Go writes strings: safe to embed in HTML. */
 export function goString(text: string): string {
   return JSON.stringify(text).replace(/[<>&\u2028\u2029]/g, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }

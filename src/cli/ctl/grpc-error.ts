@@ -127,7 +127,7 @@ function resetError(code: number, options: { unsent?: boolean; cause: Error | un
   return new GrpcError(grpcCode, `stream terminated by RST_STREAM with error code: ${name}`, options);
 }
 
-/** Of what Node tells by its code. */
+/** Go's texts for Node's error codes. */
 const DIAL_TEXTS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connect: connection refused",
   ENOENT: "connect: no such file or directory",

@@ -1,4 +1,4 @@
-/** How answers about keys are shown. */
+/** Formats the responses to key-value requests. */
 import * as api from "../../api/index.ts";
 import { goJson } from "./go-json.ts";
 import type { Printer } from "./printer.ts";

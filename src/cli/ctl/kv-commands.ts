@@ -59,7 +59,7 @@ export const get: Command<ToolIo> = {
   },
 };
 
-/** The pieces of a streamed answer as one. */
+/** Merges the pieces of a streamed response. */
 async function streamed(client: Client, request: api.RangeRequest, timeoutMs: number): Promise<api.RangeResponse> {
   const whole = api.RangeResponse.create();
   for await (const { rangeResponse } of client.stream(api.KvService.rangeStream, request, { timeoutMs })) {

@@ -107,7 +107,7 @@ export function rangeRequest(args: readonly string[], flags: FlagSet): api.Range
   const sortTarget = TARGETS.get(targetName);
   if (sortOrder === undefined) throw new ExitError(Status.badFeature, `bad sort order ${flags.string("order")}`);
   if (sortTarget === undefined) throw new ExitError(Status.badFeature, `bad sort target ${flags.string("sort-by")}`);
-  // Keys come in their order anyway, and servers that stream answers take no sorting.
+  // Keys come in their order anyway, and servers that stream responses do not support sorting.
   const isNatural = sortTarget === api.SortTarget.KEY && sortOrder === api.SortOrder.ASCEND;
   return api.RangeRequest.create({
     key,

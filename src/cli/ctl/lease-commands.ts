@@ -25,7 +25,7 @@ function leaseArgument(call: Call, command: string): bigint {
   }
 }
 
-/** The header's fields, then more, in one object: how etcd's client prints answers about leases. */
+/** The header's fields, then more, in one object: how etcd's client prints lease responses. */
 function flatJson(header: api.ResponseHeader | undefined, more: string): string {
   const inner = header === undefined ? "" : goJson(api.ResponseHeader, header).slice(1, -1);
   return `{${inner}${inner === "" ? "" : ","}${more}}`;

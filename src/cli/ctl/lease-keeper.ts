@@ -9,7 +9,7 @@ import { isPassing } from "./grpc-error.ts";
 
 const REOPEN_MS = 500;
 const MS_PER_SECOND = 1000;
-/** Of a lease's time, until the next renewal. */
+/** Keep-alives sent per TTL. */
 const SHARE = 3;
 
 /**

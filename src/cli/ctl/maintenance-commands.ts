@@ -171,7 +171,7 @@ export const downgrade: Command<ToolIo> = {
 
 const SECTOR_BYTES = 512;
 const DIGEST_BYTES = 32;
-/** How often a long download tells how far it is. */
+/** How often a long download reports its progress. */
 const PROGRESS_MS = 3000;
 
 const save: Command<ToolIo> = {
@@ -186,7 +186,7 @@ const save: Command<ToolIo> = {
         throw new ExitError(Status.interrupted, `snapshot must be requested to one selected node, not multiple [${endpoints.join(" ")}]`);
       }
       const client = await ctl.connect(endpoints);
-      // No limit but one that was asked for: a large store takes its time.
+      // No timeout unless the user set one, because a large store takes long.
       const timeoutMs = ctl.flags.has("command-timeout") ? ctl.timeoutMs : undefined;
       let version: string;
       try {

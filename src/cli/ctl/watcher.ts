@@ -22,7 +22,7 @@ interface Watch {
   readonly id: bigint;
   readonly request: WatchRequest;
   readonly onResponse: OnResponse;
-  /** 0 until the first response has told a revision. */
+  /** 0 until the first response has reported a revision. */
   nextRevision: number;
 }
 
@@ -84,7 +84,7 @@ export class WatchStream {
   async #take(response: api.WatchResponse): Promise<void> {
     // Events may be older than the server's revision, and more of them may follow.
     const revision = response.events.at(-1)?.kv?.modRevision ?? response.header?.revision ?? 0;
-    // An answer to a progress request is of no single watch.
+    // The response to a progress request belongs to no single watch.
     const watches = response.watchId < 0n ? [...this.#watches.values()] : [this.#watches.get(response.watchId)];
     for (const watch of watches) {
       if (watch === undefined) continue;

@@ -9,7 +9,7 @@ import { asset, textOf } from "./assets.ts";
 /** Only names the program in stacks. */
 export const HERE = "file:///holdfast";
 
-/** The bundler takes in what stands here, and runs it when it is asked for. */
+/** The bundler includes the modules listed here, and runs each on first use. */
 const PACKAGES: Readonly<Record<string, () => unknown>> = {
   bcryptjs: () => require("bcryptjs"),
   "prom-client": () => require("prom-client"),

@@ -32,7 +32,7 @@ interface Wanted {
   readonly flags: readonly string[];
 }
 
-/** Until the server has ended; `started` is told of it. */
+/** Runs until the server has stopped; `started` receives the server. */
 export async function runJoin(words: readonly string[], io: ProcessIo, started: (server: RunningServer) => void): Promise<Ending> {
   if (words.some((word) => /^--?(h|help)$/.test(word))) {
     io.stdout(HELP);

@@ -20,7 +20,7 @@ export interface ProxyContext {
   stdout(data: string | Uint8Array): void;
 }
 
-/** What runs until it is told to stop. */
+/** A service that runs until it is stopped. */
 export interface Running {
   close(): Promise<void>;
   /** Resolves with the cause of a fatal failure. Absent if the proxy cannot fail. */

@@ -19,7 +19,7 @@ const SEND_BUFFER_BYTES = 8 * 2 ** 20;
 const SOL_SOCKET = 1;
 const SO_SNDBUF = 7;
 
-/** One message at a time to whoever listens at a path. */
+/** Sends one datagram at a time to a Unix socket. */
 export interface DatagramSocket {
   /** Blocks while the receiver's queue is full. Throws the system's error. */
   send(message: string | Uint8Array): void;

@@ -34,7 +34,7 @@ export const Status = { error: 1, busy: 2, inDoubt: 3, badFeature: 4, badArgumen
 
 const FORMATS = new Set(["fields", "json", "protobuf", "simple", "table"]);
 
-/** One answer in all formats. */
+/** One result in all formats. */
 export interface Answer {
   readonly simple: string;
   readonly json: object;

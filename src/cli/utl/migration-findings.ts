@@ -8,7 +8,7 @@ export interface SeenMember {
   /** Hexadecimal. */
   readonly id: string;
   readonly isLearner: boolean;
-  /** Undefined: it does not answer. */
+  /** Undefined if it does not respond. */
   readonly status:
     | {
         readonly version: string;

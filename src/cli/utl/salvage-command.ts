@@ -1,4 +1,4 @@
-/** salvage: a backup out of the data directory of a member that refuses to start. */
+/** salvage: makes a backup from the data directory of a member that fails to start. */
 
 import { salvageMember } from "../../backup/tools/salvage.ts";
 import { shellWord } from "../../base/text/shell-word.ts";

@@ -14,7 +14,7 @@ import { BoltCorruptError } from "./format.ts";
 /** Where a database is read from. */
 export interface BoltSource extends Pick<DiskFile, "readNow"> {
   readonly sizeBytes: number;
-  /** Shorter than asked only at the end. Gives memory that it does not use again. */
+  /** Shorter than requested only at the end. Gives memory that it does not use again. */
   read(position: number, length: number): Promise<Uint8Array>;
 }
 

@@ -4,7 +4,7 @@ import type { TransportContext } from "../transport-context.ts";
 
 const TEXT = "text/plain; charset=utf-8";
 
-/** A request that is answered with this status and text. */
+/** A request that is rejected with this status and text. */
 export class HttpRefusal extends Error {
   readonly status: number;
   readonly text: string;

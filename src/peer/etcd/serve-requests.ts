@@ -113,7 +113,7 @@ function sendProtobuf({ response }: Call, body: Uint8Array): void {
   response.end(body);
 }
 
-/** Errors get the status by which an etcd member tells them apart. */
+/** Errors get the status by which an etcd member distinguishes them. */
 async function ask({ handlers, request, signal }: Call, kind: PeerRequestKind, body: Uint8Array): Promise<Uint8Array> {
   const { authorization } = request.headers;
   try {

@@ -109,7 +109,7 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
 
   // -- Requests --
 
-  /** Permission checks run concurrently, but the requests are answered in order. */
+  /** Permission checks run concurrently, but the responses are sent in order. */
   async #checkCreate(waiting: Waiting, request: api.WatchCreateRequest): Promise<void> {
     const range = request.startRevision === 0 ? this.#rangeOf(request) : undefined;
     try {
@@ -179,7 +179,7 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
   }
 
   /**
-   * Answers a pending progress request once every broadcast has reported progress since it was
+   * Responds to a pending progress request once every broadcast has reported progress since it was
    * made.
    */
   onMoved(): void {

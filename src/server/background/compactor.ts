@@ -25,7 +25,7 @@ export interface CompactionRunnerOptions {
   onRemoved?(rows: number): void;
 }
 
-/** Removes compacted rows slice by slice, with pauses, so that other work goes on. */
+/** Removes compacted rows slice by slice, with pauses, so that other work continues. */
 export class CompactionRunner {
   readonly #options: CompactionRunnerOptions;
   #running = false;

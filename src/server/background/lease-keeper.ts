@@ -152,7 +152,7 @@ export class LeaseKeeper {
         case "renewed":
           if (keepAlive.checkpointed) {
             await this.#waitForLog(signal, (ending) => this.#clearCheckpoint(id, ending));
-            // Revoked while the checkpoint was being cleared: the renewal came too late
+            // Revoked while the checkpoint was being cleared: the keep-alive came too late
             // (docs/internals/failure-catalogue.md: BL2).
             if (!options.lessor().exists(id)) return 0;
           }
@@ -209,7 +209,7 @@ export class LeaseKeeper {
   }
 
   /**
-   * A keep-alive stream is answered in order, so a request that waits here also holds up the
+   * A keep-alive stream responds in order, so a request that waits here also holds up the
    * requests for other leases after it. Lease time stops if that takes long.
    */
   async #waitForLog(signal: Ending | undefined, wait: (ending: LeaderBound) => Promise<unknown>): Promise<void> {

@@ -1,6 +1,7 @@
 /**
  * The time that leases count down by: monotonic time, minus the time during which this member was
- * stalled. A stalled member cannot read or answer keep-alives, and that is not the client's fault.
+ * stalled. A stalled member cannot read or respond to keep-alives, and that is not the client's
+ * fault.
  *
  * Invariant: lease time never decreases and never runs faster than the clock, so a lease can only
  * expire later than its TTL says, never earlier. It advances after every sign of progress, so

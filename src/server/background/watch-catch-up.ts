@@ -14,10 +14,10 @@ export interface WatchCatchUpOptions {
   readonly timers: Timers;
   hub(): WatchHub;
   /**
-   * The present one: a state from the leader replaces it, and the watchers go on from the new one.
+   * The current store. After a snapshot replaces it, the watchers continue from the new one.
    */
   store(): MvccStore;
-  /** False while the store is being replaced, and once the member has ended. */
+  /** False while the store is being replaced, and once the member has stopped. */
   mayRun(): boolean;
   onFatal(error: unknown): void;
 }

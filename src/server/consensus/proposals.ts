@@ -168,7 +168,7 @@ export interface ProposalsOptions {
    * applied that yet.
    */
   isRemoved(): boolean;
-  /** The error for a request that was proposed and not answered in time. */
+  /** The error for a request that was proposed and got no response in time. */
   timeoutError(startedMs: number): EtcdError;
   /**
    * For metrics: Raft rejected a proposal, or its outcome is unknown. Not called when the member

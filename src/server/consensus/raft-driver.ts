@@ -479,8 +479,8 @@ export class RaftDriver {
       if (!("commit" in message) || message.commit < held.from) sendable.push(message);
       else if (message.type === "heartbeat" && message.round > 0) sendable.push({ ...message, commit: held.from - 1 });
       else {
-        // Entries go on, too: a leader whose disk hangs here can only hand over to a member that
-        // has them all.
+        // Entries are still sent: a leader whose disk hangs here can only hand over to a member
+        // that has them all.
         if (message.type === "append-request") sendable.push({ ...message, commit: held.from - 1 });
         held.messages.push(message);
       }

@@ -11,7 +11,7 @@ export const FOUNDING_TERM = 1;
 /** The origin of a cluster that was founded without data. */
 export const EMPTY_ORIGIN = "empty";
 
-/** Tells one log entry from every other one, even from one with the same index and term. */
+/** Identifies a log entry uniquely, even among entries with the same index and term. */
 export interface Fingerprint {
   readonly index: LogIndex;
   readonly term: Term;

@@ -1,4 +1,4 @@
-/** The three ways in which a history begins. */
+/** The three operations that begin a history. */
 import { createHash } from "node:crypto";
 import type { Random } from "../../base/random.ts";
 import type { State } from "../state/state.ts";

@@ -4,7 +4,7 @@ import { LightAbort } from "../../base/async/light-abort.ts";
 
 /**
  * Ends a wait that depends on the current leader: with the call, or as soon as the leader changes.
- * A stalled leader never answers, so the call must not wait for it until its deadline.
+ * A stalled leader never responds, so the call must not wait for it until its deadline.
  */
 export class LeaderBound extends LightAbort {
   readonly token: string | undefined;

@@ -79,7 +79,7 @@ export function createLeaseService(core: LeaseCore): LeaseService {
         core.state.slicer(context.signal),
       );
     }
-    // Taken before the renewal: a client may resume watches from it.
+    // Taken before the keep-alive: a client may resume watches from it.
     const revision = core.state.store.revision;
     const ttl = (await keepAliveDirectly(request, context)) ?? (await onLeader(core, LEASE_RENEW, request, context)).ttl;
     return api.LeaseKeepAliveResponse.create({ header: core.header(revision), id: request.id, ttl });

@@ -28,7 +28,7 @@ export interface CallContext {
   readonly clientApiVersion?: string | undefined;
   /** True if the response is only encoded, so its key-values need not be plain objects. */
   readonly isEncoded?: boolean | undefined;
-  /** It is sent in wire form: a range may be answered by an `EncodedRange`. */
+  /** It is sent in wire form: the response to a range may be an `EncodedRange`. */
   readonly takesWire?: boolean | undefined;
 }
 
@@ -146,8 +146,8 @@ export interface HealthService {
   /** True during a defragmentation if the feature gate StopGRPCServiceOnDefrag is enabled. */
   defragmenting(): boolean;
   /**
-   * A range of limit 1, keys only, with root authority. Rejects with the error that a client would
-   * see.
+   * A range of limit 1, keys only, with root permissions. Rejects with the error that a client
+   * would see.
    */
   probeRead(options: { serializable: boolean; signal?: AbortSignal }): Promise<void>;
   versions(): { readonly server: string; readonly cluster: string; readonly storage: string };

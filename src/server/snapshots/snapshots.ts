@@ -355,7 +355,7 @@ export class Snapshots {
 
   /**
    * Builds a store from an incoming state beside the live one, checks all of it, and only then
-   * tells raft: what raft accepts is on disk already.
+   * notifies raft, so a snapshot that raft accepts is already on disk.
    */
   receive(message: SnapshotRequest, chunks: AsyncIterable<Uint8Array>, info: SnapshotInfo): Promise<void> {
     // `close` waits for this, so that its files cannot collide with those of a restarted server.

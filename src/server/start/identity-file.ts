@@ -1,7 +1,7 @@
 /**
  * The file `member/identity` stores this member's IDs and its last known peers, so that it can be
  * healed when both the WAL and the store are damaged. It is replaced atomically on each membership
- * change. It is only a copy and never the authority on membership.
+ * change. It is only a copy and never the source of truth for membership.
  */
 
 import type { MemberRecord } from "../../api/member-change.ts";

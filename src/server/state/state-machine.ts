@@ -559,7 +559,8 @@ function* checkPermissions(state: State, request: RaftRequest): Steps<void> {
       if (isAnonymous(request)) throw rpcError("user-empty");
       return;
     case "lease-revoke":
-      // The leader ends leases by its own authority (docs/internals/failure-catalogue.md: BA10).
+      // The leader needs no permission to expire leases (docs/internals/failure-catalogue.md:
+      // BA10).
       if (request.leaderTerm !== 0 && !request.etcdRules) return;
       if (isAnonymous(request)) throw rpcError("user-empty");
       yield* checkLeaseWrite(auth.leasePermissions(username, authRevision), request.body.id as LeaseId, lessor);

@@ -233,7 +233,7 @@ export class State {
   /**
    * Logical bytes allocated: like etcd's file it only grows, until a defragmentation. This, not the
    * size on disk, is what the quota looks at, so that a local compaction of the storage engine
-   * never changes an answer (docs/internals/failure-catalogue.md: BV6).
+   * never changes a response (docs/internals/failure-catalogue.md: BV6).
    */
   get sizeAllocated(): number {
     const inUse = this.sizeInUse;
@@ -330,7 +330,7 @@ async function readStore(
 }
 
 /**
- * Read at once, so that no request is served before users and roles are known
+ * Read immediately, so that no request is served before users and roles are known
  * (docs/internals/failure-catalogue.md: BA3).
  */
 function openAuth(rows: readonly BackendRow[]): AuthStore {
@@ -351,7 +351,7 @@ function readLeases(rows: readonly BackendRow[]): LeaseRow[] {
   }
 }
 
-/** The part of sorted `rows` that lies in the range. */
+/** The part of sorted `rows` that is within the range. */
 function rowsIn(rows: readonly BackendRow[], { gte, lt }: BackendRange): BackendRow[] {
   const from = rows.findIndex(([key]) => compareBytes(key, gte) >= 0);
   const to = lt === undefined ? -1 : rows.findIndex(([key]) => compareBytes(key, lt) >= 0);

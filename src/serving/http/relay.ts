@@ -38,7 +38,7 @@ export class Relay {
     try {
       forwarded = request({ method: req.method, path: req.url, headers: forwardedHeaders(req, res), createConnection: () => client });
     } catch {
-      // Node parses some requests that it refuses to send.
+      // Node parses some requests that it will not send.
       req.resume();
       res.shouldKeepAlive = false;
       res.writeHead(400, { "content-type": PLAIN_TEXT, "content-length": BAD_REQUEST.length }).end(BAD_REQUEST);

@@ -169,7 +169,7 @@ export class ReloadingIdentity implements TlsIdentity {
   #state: string;
   #material: TlsMaterial;
 
-  /** @throws Error when the files cannot be used; {@link readTls} tells why */
+  /** @throws Error when the files cannot be used; {@link readTls} reports why */
   constructor(settings: TlsSettings, directory: string, logger: Logger) {
     this.demandsCertificates = settings.demandsCertificates;
     this.allowedCommonNames = settings.allowedCommonNames;

@@ -1,6 +1,6 @@
 /**
  * `--auto-tls` and `--peer-auto-tls`: a certificate that the member makes for itself, at its first
- * start, and finds again later. Loaded only when asked for.
+ * start, and finds again later. Loaded only when needed.
  */
 import { createPrivateKey, generateKeyPair, X509Certificate } from "node:crypto";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
@@ -55,6 +55,6 @@ async function isUsable(certPath: string, keyPath: string): Promise<boolean> {
     const certificate = new X509Certificate(cert);
     return certificate.checkPrivateKey(createPrivateKey(key)) && new Date(certificate.validTo) > new Date();
   } catch {
-    return false; // Made anew.
+    return false; // It is generated again.
   }
 }

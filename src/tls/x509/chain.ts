@@ -60,7 +60,7 @@ export interface ChainRequest {
 /** Limits signature checks, since a peer could present many certificates with one name. */
 const SIGNATURES_MAX = 100;
 
-/** From the certificate to its authority. @throws VerificationError */
+/** From the certificate to its CA. @throws VerificationError */
 export function findChain(request: ChainRequest): readonly Certificate[] {
   const { certificate, authorities, usage, host, nowMs } = request;
   const invalid = validityProblem(certificate, 0, nowMs);

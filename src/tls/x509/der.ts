@@ -1,6 +1,6 @@
 /**
  * Reads DER (X.690) as strictly as Go does: there is one way to write each value, and every other
- * way is refused.
+ * way is rejected.
  */
 import { hexText, latin1Text } from "../../base/bytes/bytes.ts";
 
