@@ -45,8 +45,11 @@ export interface Backend {
    * piece. Rejects with BackendCorruptError. Left out where there are no files.
    */
   checkFiles?(): AsyncIterable<number>;
-  /** `listener` is called once when the backend finds its files damaged. All later calls fail. */
-  onDamage?(listener: (error: Error) => void): void;
+  /**
+   * `listener` is called once when the backend finds its files damaged, or fails to change them.
+   * All later calls fail.
+   */
+  onFailure?(listener: (error: Error) => void): void;
   /** Estimated bytes on disk (or in memory). */
   sizeBytes(): Promise<number>;
   close(): Promise<void>;

@@ -9,8 +9,9 @@ import { afterEach, beforeEach, expect, it } from "vitest";
 import { inFull } from "../../test/support/amounts.ts";
 import { describeBackend } from "../../test/support/backend.contract.ts";
 import { programOf } from "../../test/support/built.ts";
+import { SmallFileSystem } from "../../test/support/small-file-system.ts";
 import { crc32 } from "../base/bytes/bytes.ts";
-import { silentLogger } from "../base/logger.ts";
+import { type Logger, silentLogger } from "../base/logger.ts";
 import type { Backend } from "./backend.ts";
 import { createBatch } from "./batch.ts";
 import { BackendCorruptError, DataDirectoryLockedError } from "./errors.ts";
@@ -66,6 +67,21 @@ it("a member converts a store of format 1, a tool leaves it, and it can be conve
   expect(await downgradeStoreDirectory(store)).toBe(true);
   expect(readdirSync(store)).not.toContain("format-2");
   expect(await digestOf(await LevelBackend.open({ directory: store }))).toBe(digest);
+});
+
+it("a store stays in format 1 if the disk fills up during its conversion", async (context) => {
+  const disk = SmallFileSystem.mount(join(root, "small"), 32) ?? context.skip("nothing can be mounted here");
+  try {
+    const directory = join(disk.path, "db");
+    const digest = await fill(await LevelBackend.open({ directory }));
+    const warnings: string[] = [];
+    const upgrade: Logger = { ...silentLogger, info: () => disk.leave(200_000), warn: (_, message) => void warnings.push(String(message)) };
+    expect(await digestOf(await openStoreDirectory(directory, { upgrade }))).toBe(digest);
+    expect(warnings).toEqual([expect.stringContaining("failed to convert")]);
+    expect(readdirSync(directory)).not.toContain("format-2");
+  } finally {
+    disk.unmount();
+  }
 });
 
 it("an earlier release fails on format 2 with an I/O error, which it does not take for damage", async () => {

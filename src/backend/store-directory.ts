@@ -15,7 +15,7 @@ import { systemClock } from "../base/system/clock.ts";
 import { systemDisk } from "../base/system/disk.ts";
 import { nextTurn } from "../base/system/next-turn.ts";
 import type { Backend } from "./backend.ts";
-import { BackendCorruptError } from "./errors.ts";
+import { BackendCorruptError, BackendFailedError } from "./errors.ts";
 import { linkOrCopy, openLevelCopy, recoverLevelCopy } from "./level/copy.ts";
 import { LevelBackend } from "./level/level.ts";
 import { loadCatalog } from "./segments/catalog.ts";
@@ -50,7 +50,18 @@ export async function openStoreDirectory(directory: string, options: StoreDirect
   const format = await formatOf(directory);
   if (format === 1) {
     const old = await LevelBackend.open({ directory });
-    if (options.upgrade === undefined || !(await upgraded(old, directory, options.upgrade))) return old;
+    try {
+      if (options.upgrade === undefined || !(await copyToFormat2(old, directory, options.upgrade))) return old;
+    } catch (error) {
+      await old.close();
+      throw error;
+    }
+    await old.close();
+    await switchToFormat2(directory);
+    options.upgrade.info(
+      { path: directory },
+      "converted the store to format 2; before starting release 0.2.0 on it, run holdfastutl downgrade-store",
+    );
   }
   const backend = await openSegments(`${directory}/${FORMAT_2}`, options);
   try {
@@ -88,11 +99,8 @@ async function openSegments(directory: string, { guard, segmentBytes }: StoreDir
   });
 }
 
-/**
- * Closes `old` unless it returns false: without the disk space for a copy, the store stays in
- * format 1 until a later start.
- */
-async function upgraded(old: Backend, directory: string, logger: Logger): Promise<boolean> {
+/** False without the disk space for it. The store then stays in format 1 until a later start. */
+async function copyToFormat2(old: Backend, directory: string, logger: Logger): Promise<boolean> {
   const disk = systemDisk();
   const target = `${directory}/${FORMAT_2}`;
   try {
@@ -117,13 +125,12 @@ async function upgraded(old: Backend, directory: string, logger: Logger): Promis
       logger.info({ "copied-bytes": done, bytes }, "converting the store to format 2");
     }).finally(() => copy.close());
   } catch (error) {
-    await old.close();
     await disk.removeTree(target);
-    throw error;
+    // The copy could not be written, typically because it is larger than estimated.
+    if (!(error instanceof BackendFailedError)) throw error;
+    logger.warn({ path: directory, error: error.message }, "failed to convert the store to format 2; the next start will try again");
+    return false;
   }
-  await old.close();
-  await switchToFormat2(directory);
-  logger.info({ path: directory }, "converted the store to format 2; before starting release 0.2.0 on it, run holdfastutl downgrade-store");
   return true;
 }
 

@@ -153,7 +153,7 @@ test("a bit is found wherever it is in a table: rows, filter, index and footer",
 test("a table that is truncated while the store is open is noticed by a check, before LevelDB reads it", async () => {
   const backend = await LevelBackend.open({ directory: store });
   expect(await backend.get(changeKey(0))).toBeDefined();
-  const found = new Promise((resolve) => backend.onDamage(resolve));
+  const found = new Promise((resolve) => backend.onFailure(resolve));
   change(".ldb", (bytes) => bytes.subarray(0, 100));
   await expect(drain(backend.checkFiles())).rejects.toThrow(BackendCorruptError);
   expect(await found).toBeInstanceOf(BackendCorruptError);

@@ -80,7 +80,7 @@ export class LevelBackend implements Backend {
   readonly #directory: string;
   readonly #jobs = new Serializer();
   #failure: BackendFailedError | BackendCorruptError | undefined;
-  #onDamage: ((error: Error) => void) | undefined;
+  #onFailure: ((error: Error) => void) | undefined;
   #writing = false;
   /** Empty, between two writes. */
   #spareBatch: NativeBatch | undefined;
@@ -259,8 +259,8 @@ export class LevelBackend implements Backend {
     this.#assertUsable();
   }
 
-  onDamage(listener: (error: Error) => void): void {
-    this.#onDamage = listener;
+  onFailure(listener: (error: Error) => void): void {
+    this.#onFailure = listener;
   }
 
   async sizeBytes(): Promise<number> {
@@ -320,7 +320,7 @@ export class LevelBackend implements Backend {
   #damaged(error: BackendCorruptError): Error {
     if (this.#failure !== undefined) return this.#failure;
     this.#failure = error;
-    this.#onDamage?.(error);
+    this.#onFailure?.(error);
     return error;
   }
 

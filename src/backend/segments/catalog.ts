@@ -19,6 +19,8 @@ const HEAD = 0x68; // "h"
 const ROW = 0x72; // "r"
 const SEGMENT = 0x73; // "s"
 const FOOTER_BYTES = 12;
+/** About two milliseconds of work. */
+const SLICE_ROWS = 512;
 
 export interface CatalogHead {
   readonly activeId: number;
@@ -74,13 +76,15 @@ export async function loadCatalog(catalog: Backend, onDamage: () => void = throw
   return contents;
 }
 
-export function encodeChanges({ head, rows, sealed, dropped }: CatalogChanges): BackendBatch {
+/** `yieldNow` is called between slices. The changes must stay as they are meanwhile. */
+export async function encodeChanges({ head, rows, sealed, dropped }: CatalogChanges, yieldNow: () => Promise<void>): Promise<BackendBatch> {
   const batch = createBatch();
   const put = (key: Uint8Array, value: Uint8Array): void => batch.put(key, concatBytes([numbers(crc32(value, crc32(key))), value]));
   put(Uint8Array.of(HEAD), numbers(VERSION, head.activeId, head.syncedBytes, head.nextId));
   for (const row of rows) {
     if (row.type === "put") put(keyOf(ROW, row.key), row.value);
     else batch.delete(keyOf(ROW, row.key));
+    if (batch.operations.length % SLICE_ROWS === 0) await yieldNow();
   }
   for (const { id, footer, table } of sealed) {
     const { offset, length, checksum } = footer as Footer;

@@ -12,6 +12,7 @@ import { MemoryBackend, MemoryStorage } from "../memory.ts";
 import { slicesOf } from "../slices.ts";
 import { inThreadCodec, threadedCodec } from "./codec.ts";
 import { recoverSegments } from "./recover.ts";
+import { SegmentBackend } from "./segment-backend.ts";
 
 const DIRECTORY = "/db";
 
@@ -202,7 +203,7 @@ describe("a store of segments", () => {
       batch.delete(revision(2));
       await backend.write(batch);
       const found: Error[] = [];
-      backend.onDamage?.((error) => found.push(error));
+      backend.onFailure?.((error) => found.push(error));
       const [path = ""] = machine.disk.filesBelow(DIRECTORY);
       machine.disk.flipBit(path, Buffer.from(machine.disk.peek(path)).indexOf("the value"), 0);
       await expect(read(backend)).rejects.toThrow(/00000001\.seg has a damaged block/);
@@ -265,6 +266,34 @@ describe("a store of segments", () => {
     await backend.write(history.next());
     await backend.defragment();
     expect(await contentsOf(backend)).toEqual(history.states.at(-1));
+  });
+
+  it("reports a failure to save the catalog after a merge, although no write is waiting", async () => {
+    const machine = new Machine();
+    const { backend } = await filled(machine, 4, 200);
+    const found: Error[] = [];
+    backend.onFailure?.((error) => found.push(error));
+    machine.catalog.failNextWrite = new DiskError("EMFILE", "catalog");
+    await expect(backend.reclaim?.()).rejects.toThrow(BackendFailedError);
+    expect(found).toEqual([expect.any(BackendFailedError)]);
+  });
+
+  it("saves many leases in slices, before their segment is full", async () => {
+    const disk = new ModelDisk();
+    await disk.makeDirectory(DIRECTORY);
+    const catalog = new MemoryBackend();
+    let yields = 0;
+    const yieldNow = async (): Promise<void> => {
+      yields += 1;
+    };
+    const backend = await SegmentBackend.open({ disk, directory: DIRECTORY, catalog, codec: inThreadCodec, nowMs: () => 0, yieldNow });
+    for (let from = 0; from < 50_000; from += 1000) {
+      const batch = createBatch();
+      for (let i = from; i < from + 1000; i += 1) batch.put(Buffer.from(`l${i}`), Buffer.from("lease"));
+      await backend.write(batch);
+    }
+    expect(catalog.getSync(Buffer.from("rl49999"))).toBeDefined();
+    expect(yields).toBeGreaterThan(50);
   });
 
   it("compresses text, and reads no value when it is opened or asked for sizes", async () => {

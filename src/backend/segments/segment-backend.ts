@@ -48,6 +48,8 @@ export interface SegmentBackendOptions extends SegmentDirectory, RowReaderOption
 const SEGMENT_BYTES_MIN = 4 << 20;
 const SEGMENT_BYTES_MAX = 64 << 20;
 const SEGMENTS_PER_STORE = 32;
+/** Bounds the memory and the time that one save of the catalog takes. */
+const UNSAVED_ROWS_MAX = 50_000;
 /** Disk space that a merge leaves to the WAL. */
 const FREE_BYTES_MIN = 4 << 20;
 const NEW_HEAD: CatalogHead = { activeId: 1, syncedBytes: 0, nextId: 2 };
@@ -73,7 +75,7 @@ export class SegmentBackend implements Backend {
   #deletedMeanwhile: Uint8Array[] | undefined;
   #isWriting = false;
   #failure: BackendFailedError | BackendCorruptError | undefined;
-  #onDamage: ((error: Error) => void) | undefined;
+  #onFailure: ((error: Error) => void) | undefined;
   #closing: Promise<void> | undefined;
 
   /** The directory must exist. @throws BackendCorruptError, the system's error */
@@ -195,7 +197,8 @@ export class SegmentBackend implements Backend {
       await this.#change(async (writer) => {
         await this.#apply(await writer.append(this.#ascending(batch.operations)));
         const { sizeBytes, table } = this.#active;
-        if (sizeBytes >= this.#segmentBytes || table.bytes >= PLAIN_BYTES_MAX) await this.#sealActive(writer);
+        const isFull = sizeBytes >= this.#segmentBytes || table.bytes >= PLAIN_BYTES_MAX || this.#unsavedRows.size >= UNSAVED_ROWS_MAX;
+        if (isFull) await this.#sealActive(writer);
       });
     } finally {
       this.#isWriting = false;
@@ -297,13 +300,11 @@ export class SegmentBackend implements Backend {
     const { catalog, disk } = this.#options;
     try {
       await writer.sync();
-      const rows = Array.from(this.#unsavedRows, (name): BackendOperation => {
-        const key = bytesOfKey(name);
-        const value = this.#otherRows.getSync(key);
-        return value === undefined ? { type: "del", key } : { type: "put", key, value };
-      });
       const head = { activeId: this.#active.id, syncedBytes: this.#active.sizeBytes, nextId: this.#nextId };
-      const batch = encodeChanges({ head, rows, sealed: this.#unsavedSegments, dropped });
+      const batch = await encodeChanges(
+        { head, rows: this.#unsavedChanges(), sealed: this.#unsavedSegments, dropped },
+        this.#options.yieldNow,
+      );
       this.#unsavedRows.clear();
       this.#unsavedSegments.clear();
       // A write may make LevelDB merge its tables, and it aborts the process on a damaged one.
@@ -314,6 +315,14 @@ export class SegmentBackend implements Backend {
       for (const segment of dropped) await segment.close();
     }
     for (const segment of dropped) await disk.remove(segment.path);
+  }
+
+  *#unsavedChanges(): Generator<BackendOperation, void, undefined> {
+    for (const name of this.#unsavedRows) {
+      const key = bytesOfKey(name);
+      const value = this.#otherRows.getSync(key);
+      yield value === undefined ? { type: "del", key } : { type: "put", key, value };
+    }
   }
 
   // -- returning disk space --
@@ -387,7 +396,7 @@ export class SegmentBackend implements Backend {
       });
       return writer.segment;
     } catch (error) {
-      const failure = error instanceof BackendCorruptError ? this.#damaged(error) : error;
+      const failure = error instanceof BackendCorruptError ? this.#fail(error) : error;
       await writer.idle();
       await writer.segment.close();
       await this.#options.disk.remove(writer.segment.path);
@@ -410,8 +419,8 @@ export class SegmentBackend implements Backend {
     this.#assertUsable();
   }
 
-  onDamage(listener: (error: Error) => void): void {
-    this.#onDamage = listener;
+  onFailure(listener: (error: Error) => void): void {
+    this.#onFailure = listener;
   }
 
   close(): Promise<void> {
@@ -442,22 +451,22 @@ export class SegmentBackend implements Backend {
   }
 
   #poison(error: unknown): Error {
-    if (error instanceof BackendCorruptError) return this.#damaged(error);
-    this.#failure ??= error instanceof BackendFailedError ? error : new BackendFailedError(error);
-    return this.#failure;
+    if (error instanceof BackendCorruptError) return this.#fail(error);
+    return this.#fail(error instanceof BackendFailedError ? error : new BackendFailedError(error));
   }
 
-  #damaged(error: BackendCorruptError): Error {
+  /** Reports it, because after a merge or a read no writer may come along to notice. */
+  #fail(error: BackendFailedError | BackendCorruptError): Error {
     if (this.#failure !== undefined) return this.#failure;
     this.#failure = error;
-    this.#onDamage?.(error);
+    this.#onFailure?.(error);
     return error;
   }
 
   #readError(error: unknown): Error {
     if (this.#failure !== undefined) return this.#failure;
     if (this.#closing !== undefined) return new BackendClosedError();
-    return error instanceof BackendCorruptError ? this.#damaged(error) : new BackendReadError(error);
+    return error instanceof BackendCorruptError ? this.#fail(error) : new BackendReadError(error);
   }
 }
 

@@ -37,6 +37,7 @@ import {
   storeHashKv,
   type WalInspection,
 } from "../index.ts";
+import { keepingOwner } from "./keep-owner.ts";
 
 /** Another process held the store's lock beyond the timeout. */
 export class StoreBusyError extends EtcdError {
@@ -207,12 +208,9 @@ async function withStore<T>(path: string, patience: Patience, work: (store: Offl
     openBackend: (directory) => patiently(() => openStoreDirectory(directory), patience),
   };
   const data = STORE_PLACE.exec(await realpath(path))?.[1];
-  if (data === undefined) return work(store);
-  return withLock(
-    () => lockDirectories({ data, log: undefined }, systemFileLocks()),
-    patience,
-    () => work(store),
-  );
+  const run = (): Promise<T> => keepingOwner(path, () => work(store));
+  if (data === undefined) return run();
+  return withLock(() => lockDirectories({ data, log: undefined }, systemFileLocks()), patience, run);
 }
 
 /** Runs `work` while holding the lock. @throws StoreBusyError on a lock timeout */

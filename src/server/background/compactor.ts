@@ -175,7 +175,7 @@ export class CompactionRunner {
     void backend
       .reclaim()
       .catch((error: unknown) => {
-        // The store reports damage by itself, and the next write reports a failed one.
+        // A store that has failed reports that by itself.
         if (this.#stopped || this.#paused || writer.failed !== undefined) return;
         this.#options.logger.warn({ error: String(error) }, "failed to return the disk space of compacted revisions");
       })

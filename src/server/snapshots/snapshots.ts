@@ -243,10 +243,12 @@ export class Snapshots {
     const { clusterId, ports } = this.#options;
     const { clock, defer } = ports;
     const state = this.#options.state();
+    // The receiver checks its disk space against this, and its store will be compressed too.
+    const estimatedBytes = Math.min(state.store.bytesInUse, await state.backend.sizeBytes());
     const copy = await StateCopy.take(state);
     const metadata: SnapshotMetadata = { index: copy.position.index, term: copy.position.term, confState: copy.confState };
     const onError = (error: unknown): void => this.#stopIfDamaged(error);
-    const source = new StateSource(copy, { clusterId, ...metadata }, { clock, defer, estimatedBytes: state.store.bytesInUse, onError });
+    const source = new StateSource(copy, { clusterId, ...metadata }, { clock, defer, estimatedBytes, onError });
     const old = this.#prepared;
     this.#prepared = { metadata, source, copy, users: 0, idle: undefined };
     this.#armIdle(this.#prepared);

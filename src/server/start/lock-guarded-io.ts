@@ -111,7 +111,7 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
     valueBytes: (key) => backend.valueBytes(key),
     visitRows: (range, visitor) => backend.visitRows(range, visitor),
     ...(backend.checkFiles === undefined ? {} : { checkFiles: backend.checkFiles.bind(backend) }),
-    onDamage: (listener) => backend.onDamage?.(listener),
+    onFailure: (listener) => backend.onFailure?.(listener),
     iterate: (range) => backend.iterate(range),
     write: async (batch) => {
       lock.confirmLately();

@@ -141,7 +141,7 @@ export class State {
    */
   static async open(options: StateOptions): Promise<State> {
     const { backend } = options;
-    backend.onDamage?.(options.onBackendFailed);
+    backend.onFailure?.(options.onBackendFailed);
     const { store, attachments, end, savedIndex, links } = await openStore(options, (batch, revision, max) =>
       links.remove(batch, { revision, sequence: writer.checkpointSequence }, (sequence) => state.#keepsLink(sequence), max),
     );

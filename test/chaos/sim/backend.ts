@@ -141,8 +141,8 @@ export class SimBackend implements Backend {
     await this.#inner.reclaim?.();
   }
 
-  onDamage(listener: (error: Error) => void): void {
-    this.#inner.onDamage?.(listener);
+  onFailure(listener: (error: Error) => void): void {
+    this.#inner.onFailure?.(listener);
   }
 
   iterate(range: BackendRange): BackendIterator {

@@ -145,8 +145,8 @@ class HookedBackend implements Backend {
     await this.#inner.reclaim?.();
   }
 
-  onDamage(listener: (error: Error) => void): void {
-    this.#inner.onDamage?.(listener);
+  onFailure(listener: (error: Error) => void): void {
+    this.#inner.onFailure?.(listener);
   }
 
   iterate(range: BackendRange): BackendIterator {
