@@ -30,6 +30,15 @@ const SIZES = [1, 3, 5, 7];
 const SAME_REQUEST_MS = 500;
 const COLOURS = [36, 33, 35, 32, 34, 31, 37];
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const USAGE = `Usage: holdfast cluster [--size 1|3|5|7] [--fresh] [flags]
+
+Starts the local cluster that ${CONFIG} describes, for development.
+
+  --size N   Start N members instead, with data directories of their own.
+  --fresh    Delete the members' data first.
+
+All other flags are passed to each member. See holdfast --help.
+`;
 
 interface Wanted {
   readonly size: number | undefined;
@@ -39,6 +48,10 @@ interface Wanted {
 
 /** `server` is the member's program. Sets the exit status when the last member has exited. */
 export function runCluster(words: readonly string[], server: string): void {
+  if (words.some((word) => /^--?(h|help)$/.test(word))) {
+    process.stdout.write(USAGE);
+    return;
+  }
   let wanted: Wanted;
   let cluster: Cluster;
   try {

@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
@@ -38,6 +38,14 @@ it("holdfast cluster runs three members in the working directory, and stops them
   const { said, status } = await run(["--unsafe-no-fsync"], "all 3 members are ready");
   expect(said).toContain("cluster: stopped");
   expect(status).toBe(0);
+});
+
+it("--help deletes nothing, even with --fresh", async () => {
+  const member = { name: "kept", dataDir: "kept", clientUrl: "http://127.0.0.1:1", peerUrl: "http://127.0.0.1:2" };
+  writeFileSync(join(directory, "cluster.config.json"), JSON.stringify({ token: "t", members: [member] }));
+  mkdirSync(join(directory, "kept/member/wal"), { recursive: true });
+  expect(await run(["--fresh", "--help"], "never")).toEqual({ said: "", status: 0 });
+  expect(existsSync(join(directory, "kept/member/wal"))).toBe(true);
 });
 
 it("refuses an odd size in one line", async () => {
