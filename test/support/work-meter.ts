@@ -1,7 +1,7 @@
 /**
  * How much a member does before it gives way, as an amount that is the same on every machine: how
- * often the most frequent piece of its code runs between two calls of `setImmediate`, by which all
- * that is long is cut. V8 counts that. Time is not asked: at each look at the clock a slice is
+ * often the most frequent piece of its code runs between two timers or calls of `setImmediate`,
+ * which cut all long work into slices. V8 counts that. Time is not asked: at each look at the clock a slice is
  * over.
  */
 import { Session } from "node:inspector";
@@ -48,7 +48,10 @@ export class WorkMeter {
     },
     wallMs: () => Date.now(),
     timer: (ms, fn) => {
-      const timer = setTimeout(fn, ms);
+      const timer = setTimeout(() => {
+        this.#take();
+        fn();
+      }, ms);
       return { cancel: () => clearTimeout(timer) };
     },
   };
