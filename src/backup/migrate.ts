@@ -130,7 +130,7 @@ async function applyCommitted(
   const last = entries.at(-1)?.index ?? snapshot.index;
   const known = appliedIndex === snapshot.index ? snapshot.term : entries.find(({ index }) => index === appliedIndex)?.term;
   if (snapshot.index > appliedIndex || last < appliedIndex || (appliedIndex > 0 && known !== appliedTerm)) {
-    throw new StoreUnusableError(`store and log of ${dataDirectory} do not fit together: start the member, which tells what is wrong`);
+    throw new StoreUnusableError(`the store and the log of ${dataDirectory} do not match: start the member to see the reason`);
   }
   const isAlone = (): boolean => decidesAlone(state, metadata.memberId) && state.membership.size === 1;
   const apply = async (committed: LogIndex): Promise<void> => {

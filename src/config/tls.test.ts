@@ -58,7 +58,7 @@ describe("TLS settings that cannot work", () => {
       "tls: private key does not match public key (--cert-file server.crt, --key-file other.key)",
     ],
     [{ ...secure, ...own, trustedCaFile: "nope" }, "open nope: no such file or directory"],
-    [{ ...secure, ...own, trustedCaFile: "text" }, "x509: no certificate of an authority in --trusted-ca-file text"],
+    [{ ...secure, ...own, trustedCaFile: "text" }, "x509: no CA certificate in --trusted-ca-file text"],
     [{ ...secure, ...own, clientCrlFile: "nope" }, "open nope: no such file or directory"],
     [{ ...secure, ...own, clientCrlFile: "text" }, "x509: malformed crl (--client-crl-file text)"],
     [{ ...secure, ...own, clientCrlFile: "server.crt" }, "x509: malformed crl (--client-crl-file server.crt)"],

@@ -68,7 +68,7 @@ export function dial(options: DialOptions): Promise<DialledConnection> {
         reject(error);
       });
     const onAbort = (): void => fail(signal.reason);
-    const timer = options.clock.timer(options.timeoutMs, () => fail(new Error(`no answer within ${options.timeoutMs} ms`)));
+    const timer = options.clock.timer(options.timeoutMs, () => fail(new Error(`no response within ${options.timeoutMs} ms`)));
     addAbortListener(signal, onAbort);
 
     // Stays attached after settling: a late error of a destroyed request must find a listener.

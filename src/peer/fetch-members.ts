@@ -71,7 +71,7 @@ export async function fetchVersion(url: string, options: FetchOptions): Promise<
 
 async function getText(url: string, path: string, options: FetchOptions): Promise<{ headers: IncomingHttpHeaders; body: string }> {
   const deadline = new AbortController();
-  const timer = options.clock.timer(options.timeoutMs, () => deadline.abort(new Error(`no answer within ${options.timeoutMs} ms`)));
+  const timer = options.clock.timer(options.timeoutMs, () => deadline.abort(new Error(`no response within ${options.timeoutMs} ms`)));
   try {
     const response = await requestPeer({
       ...options,

@@ -56,7 +56,7 @@ export function requestPeer(options: PeerHttpRequest): Promise<http.IncomingMess
     const onAbort = (): void => fail(signal.reason);
     const { timeoutMs } = options;
     const timer =
-      timeoutMs === undefined ? undefined : options.clock.timer(timeoutMs, () => fail(new Error(`no answer within ${timeoutMs} ms`)));
+      timeoutMs === undefined ? undefined : options.clock.timer(timeoutMs, () => fail(new Error(`no response within ${timeoutMs} ms`)));
     addAbortListener(signal, onAbort);
     request.once("close", () => removeAbortListener(signal, onAbort));
     // Stays attached after settling: a late error of a destroyed request must find a listener.

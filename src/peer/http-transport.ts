@@ -600,7 +600,7 @@ class HttpTransport implements HttpPeerTransport {
   #warnRefused(context: TransportContext, request: http.IncomingMessage, text: string): void {
     const from = request.headers["x-server-from"];
     if (!this.#isNews(`${request.socket.remoteAddress} ${from} ${text}`)) return;
-    context.logger.warn({ "remote-address": request.socket.remoteAddress, "remote-peer-id": from, text }, "refused a peer connection");
+    context.logger.warn({ "remote-address": request.socket.remoteAddress, "remote-peer-id": from, text }, "rejected a peer connection");
   }
 
   #isNews(refusal: string): boolean {

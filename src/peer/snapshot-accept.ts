@@ -23,7 +23,7 @@ const SLOW_START_MS = 60_000;
 /** A snapshot larger than this member takes. */
 export class SnapshotTooLargeError extends EtcdError {
   constructor(sizeBytes: number, limitBytes: number) {
-    super("snapshot-too-large", GrpcCode.ResourceExhausted, `snapshot of ${sizeBytes} bytes refused: the limit is ${limitBytes}`);
+    super("snapshot-too-large", GrpcCode.ResourceExhausted, `snapshot of ${sizeBytes} bytes rejected: the limit is ${limitBytes}`);
     this.name = "SnapshotTooLargeError";
   }
 }

@@ -114,7 +114,7 @@ inFull(
     });
     await eventually(
       "it is refused",
-      () => lines.some((line) => /^failed to send database snapshot.*no room.*bytes are needed/.test(line)),
+      () => lines.some((line) => /^failed to send database snapshot.*not enough disk space.*bytes are needed/.test(line)),
       60_000,
     );
     expect(joiner.status).not.toBe("failed");

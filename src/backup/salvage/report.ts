@@ -65,7 +65,7 @@ export async function makeReport(
       : [`two processes have written into the log since revision ${forkRevision}: the backup has the changes of one of them`]),
     ...(certain.revision === revision
       ? []
-      : [`the changes after revision ${certain.revision} are in the backup, but nothing tells whether the cluster had agreed on them`]),
+      : [`the changes after revision ${certain.revision} are in the backup, but it is unknown whether the cluster had committed them`]),
     ...(file.count === 0 ? [] : [`${count(file.count, "change")} of the log could not be taken into the backup, see ${file.path}`]),
   ];
   const members = state.membership.size > 0 ? state.membership.list() : log.members;

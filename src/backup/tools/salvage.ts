@@ -87,7 +87,7 @@ async function refuseOutput(path: string, directories: readonly string[]): Promi
   for (const directory of directories) {
     const real = (await statIfThere(directory)) === undefined ? directory : await realpath(directory);
     if (`${parent}${sep}`.startsWith(`${real}${sep}`)) {
-      throw new StoreUnusableError(`${path} lies in ${directory}, in which nothing is changed: name a file elsewhere`);
+      throw new StoreUnusableError(`${path} is inside ${directory}, which salvage must not change: name a file elsewhere`);
     }
   }
   if ((await statIfThere(path)) !== undefined) throw new StoreUnusableError(`${path} exists already: name a new file`);

@@ -75,7 +75,7 @@ async function endsForGood(serviceAccount: string | undefined, podName: string, 
       ...{ level: "info", format: "json", streams: [{ write: (text) => io.stderr(text) }] },
       ...{ wallMs: () => io.clock.wallMs(), callerOf: io.callerOf },
     });
-    log.warn({ error: String(error) }, "cannot tell whether this pod comes back; it stays a member");
+    log.warn({ error: String(error) }, "cannot determine whether this pod will return; it stays a member");
     return false;
   }
 }

@@ -20,7 +20,7 @@ const PROTOBUF = { "Content-Type": "application/protobuf" };
 /** etcd has no such request. */
 export class UnservedByEtcdError extends EtcdError {
   constructor(peer: MemberId, kind: PeerRequestKind) {
-    const advice = "cannot heal others: let a member of holdfast lead, or remove this member and add it anew";
+    const advice = "cannot heal others: let a member of holdfast lead, or remove this member and add it again";
     const text = `member ${hexId(peer)} runs etcd, which ${kind === "progress-reset" ? advice : "cannot be asked this"}`;
     super("unserved-by-etcd", GrpcCode.Unimplemented, text);
     this.name = "UnservedByEtcdError";
@@ -116,7 +116,7 @@ function promoted(target: EtcdTarget, answer: Answer): Uint8Array {
   if (answer.status === 412) throw rpcError(text.includes("in sync") ? "learner-not-ready" : "member-not-learner");
   if (answer.status === 408) throw rpcError("timeout");
   // etcd does not distinguish too few started members, missing permissions and other causes.
-  if (answer.status >= 500) throw new EtcdError("promotion-refused", GrpcCode.Unknown, `the leader refused the promotion: ${text.trim()}`);
+  if (answer.status >= 500) throw new EtcdError("promotion-refused", GrpcCode.Unknown, `the leader rejected the promotion: ${text.trim()}`);
   const members = parseMembers(utf8Text(expectDone(target, answer))).map((member) =>
     api.Member.create({ ...member, peerUrls: [...member.peerUrls], clientUrls: [...member.clientUrls] }),
   );

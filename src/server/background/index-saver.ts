@@ -110,7 +110,7 @@ export class IndexSaver {
     const { keyCount, rowCount, appended } = store;
     const startMs = clock.monotonicMs();
     try {
-      if (place === undefined || (await lacksRoom(place, rowCount))) throw new Error("there is too little room on the disk");
+      if (place === undefined || (await lacksSpace(place, rowCount))) throw new Error("there is not enough disk space");
       const { position, contents } = await writer.checkpoint();
       state.savingSequence = position.sequence;
       const link = await backend.get(linkKey(contents.revision, position.sequence));
@@ -151,7 +151,7 @@ export class IndexSaver {
   }
 }
 
-async function lacksRoom({ disk, directory }: IndexPlace, keys: number): Promise<boolean> {
+async function lacksSpace({ disk, directory }: IndexPlace, keys: number): Promise<boolean> {
   return disk.freeBytes !== undefined && (await disk.freeBytes(directory)) < FREE_BYTES + keys * KEY_BYTES;
 }
 

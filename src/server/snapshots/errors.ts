@@ -3,7 +3,7 @@ import { EtcdError, GrpcCode } from "../../base/errors.ts";
 /** The snapshot is invalid, corrupt, truncated or not the announced one. None of it is used. */
 export class SnapshotCorruptError extends EtcdError {
   constructor(problem: string) {
-    super("snapshot-corrupt", GrpcCode.DataLoss, `snapshot refused: ${problem}`);
+    super("snapshot-corrupt", GrpcCode.DataLoss, `snapshot rejected: ${problem}`);
     this.name = "SnapshotCorruptError";
   }
 }
@@ -42,7 +42,7 @@ export class CopyTooSlowError extends EtcdError {
 export class NoRoomError extends EtcdError {
   constructor({ neededBytes, freeBytes, cause }: { neededBytes?: number; freeBytes?: number; cause?: unknown }) {
     const numbers = neededBytes === undefined ? "" : `: ${neededBytes} bytes are needed, ${freeBytes} are free`;
-    super("no-room-for-snapshot", GrpcCode.ResourceExhausted, `the disk has no room for a snapshot of the state${numbers}`, { cause });
+    super("no-room-for-snapshot", GrpcCode.ResourceExhausted, `not enough disk space for a snapshot${numbers}`, { cause });
     this.name = "NoRoomError";
   }
 }

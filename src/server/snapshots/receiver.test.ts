@@ -407,7 +407,7 @@ describe("a disk without room for another store", () => {
     const info = { ...source.info, sizeBytes: 1_000_000 };
     await expect(receiver.receive(info, stream(source, 0), metadata)).rejects.toMatchObject({
       reason: "no-room-for-snapshot",
-      message: "the disk has no room for a snapshot of the state: 9408608 bytes are needed, 9000000 are free",
+      message: "not enough disk space for a snapshot: 9408608 bytes are needed, 9000000 are free",
     });
     expect(disk.filesBelow("snap")).toEqual([]);
   });

@@ -97,7 +97,7 @@ export function readTls<Setting extends string>(
   const dialled = settings.clientCert === undefined ? own : pair(settings.clientCert, settings.clientKey);
   const ca = read(settings.ca);
   if (settings.ca !== undefined && ca !== undefined && certificatesIn(ca).length === 0)
-    refuse(settings.ca, `x509: no certificate of an authority in ${shown(settings.ca)}`);
+    refuse(settings.ca, `x509: no CA certificate in ${shown(settings.ca)}`);
   const list = read(settings.revoked);
   const revoked = list === undefined ? undefined : parsed(() => revokedSerials(list));
   if (settings.revoked !== undefined && list !== undefined && revoked === undefined)

@@ -54,7 +54,7 @@ inFull("a state that finds no room on its way in does nothing else to anybody", 
   const faults = plan.faults.map((fault) => (fault.kind === "copy-fills-disk" ? { ...fault, everything: false } : fault));
   let refusals = 0;
   const count = (_atMs: number, _who: string, what: string): void => {
-    if (what.includes("the disk has no room for a snapshot")) refusals += 1;
+    if (what.includes("not enough disk space for a snapshot")) refusals += 1;
   };
   const { violation } = await runPlan({ ...plan, faults }, { trace: count });
   expect(violation?.message).toBeUndefined();
