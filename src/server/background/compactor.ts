@@ -109,13 +109,18 @@ export class CompactionRunner {
 
   #slice(): void {
     const state = this.#options.state();
-    const heldUp = state.store.removalHeldUp;
+    // Deletions count as unwritten bytes. If they kept coming, the apply loop would never resume.
+    const heldUp = state.store.removalHeldUp ?? (state.writer.applyMayProceed ? undefined : state.writer.drained());
     if (heldUp !== undefined) {
       const wait = {};
       this.#wait = wait;
-      void heldUp.then(() => {
-        if (this.#wait === wait) this.#slice();
-      });
+      heldUp.then(
+        () => {
+          if (this.#wait === wait) this.#slice();
+        },
+        // The writer has already reported the failure.
+        () => undefined,
+      );
       return;
     }
     const { clock } = this.#options;
