@@ -45,8 +45,7 @@ const WRITE_SLICE_ROWS = 2000;
 const KEPT_BATCH_BYTES_MAX = 4 << 20;
 /** An option missing from the cross-platform types of `level`. */
 const SYNC: object = { sync: true };
-/** Bounds before and after all row keys: no row space begins with 0 or 0xff. */
-const BEFORE_KEYS: Uint8Array = Uint8Array.of(0);
+/** After all row keys: no row space begins with 0xff. */
 const END_OF_KEYS: Uint8Array = new Uint8Array(16).fill(0xff);
 
 /**
@@ -84,11 +83,6 @@ export class LevelBackend implements Backend {
   #writing = false;
   /** Empty, between two writes. */
   #spareBatch: NativeBatch | undefined;
-  /**
-   * A key just after the last row of the last batch. It is never a row, because no row key is
-   * another one followed by 0xff.
-   */
-  #afterLastRow = BEFORE_KEYS;
   #closing: Promise<void> | undefined;
 
   /** `db` is open. */
@@ -200,14 +194,12 @@ export class LevelBackend implements Backend {
     this.#spareBatch = undefined;
     let rows = 0;
     let bytes = 0;
-    let last = EMPTY_BYTES;
     for (const operation of operations) {
       if (operation.type === "put") {
         batch._put(operation.key, operation.value);
         bytes += operation.value.length;
       } else batch._del(operation.key);
-      last = operation.key;
-      bytes += last.length;
+      bytes += operation.key.length;
       rows += 1;
       if (rows % WRITE_SLICE_ROWS === 0) await nextTurn();
     }
@@ -219,7 +211,6 @@ export class LevelBackend implements Backend {
     batch._clear();
     if (bytes <= KEPT_BATCH_BYTES_MAX) this.#spareBatch = batch;
     else await batch.close();
-    this.#afterLastRow = concatBytes([last, Uint8Array.of(0xff)]);
   }
 
   async checkpoint(): Promise<void> {
@@ -282,13 +273,9 @@ export class LevelBackend implements Backend {
     return this.#closing;
   }
 
-  /**
-   * Deletes a nonexistent key with fsync, which fails if the memtable flush failed. The key is
-   * where the next rows are expected, because a table is merged with all tables that its key range
-   * overlaps. Reads need not wait, since there is no row that could reappear.
-   */
+  /** A write with fsync, which fails if the memtable flush failed. No row has the empty key. */
   async #proveWritable(): Promise<void> {
-    await this.#db.del(this.#afterLastRow, SYNC);
+    await this.#db.del(EMPTY_BYTES, SYNC);
   }
 
   async #read<T>(read: () => Promise<T>): Promise<T> {
