@@ -60,6 +60,11 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "skip-block-checksum",
+    breaks: "blocks that come back altered from the disk are rejected",
+    edits: [{ file: "src/backend/segments/frame.ts", from: " && crc32(stored) === table.checksum(block)", to: "" }],
+  },
+  {
     name: "compaction-ignores-readers",
     breaks: "the physical part of a compaction waits for the reads that began before it",
     edits: [{ file: "src/mvcc/compaction.ts", from: "await readers.noneBelow(job.revision);", to: "" }],

@@ -3,8 +3,8 @@ import { MVCC_MUTANTS } from "../mutants/mvcc.ts";
 import { someOf } from "../support/amounts.ts";
 import { importFaulty } from "../support/faulty-code.ts";
 
-/** Found by tests of their own, in `store.test.ts`. */
-const ELSEWHERE = new Set(["compaction-ignores-readers", "skip-row-checksum", "revision-from-rows-only"]);
+/** Found by tests of their own, in `store.test.ts` and the sweep. */
+const ELSEWHERE = new Set(["compaction-ignores-readers", "skip-row-checksum", "skip-block-checksum", "revision-from-rows-only"]);
 
 /** Seeds that were quick to find a fault, where the first is not. Any others would do, after a longer search. */
 const QUICK: Readonly<Record<string, number>> = { "compaction-removes-tombstone-at-c": 7, "nested-compare-sees-writes": 30 };

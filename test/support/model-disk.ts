@@ -478,6 +478,8 @@ export class ModelDisk implements Disk {
     }
     if (node === undefined) throw new DiskError("ENOENT", path);
     if (node instanceof Directory) throw new DiskError("EISDIR", path);
+    // A directory above it may have been renamed.
+    node.path = path;
     return this.#handle(node);
   }
 

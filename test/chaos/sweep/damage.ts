@@ -39,7 +39,7 @@ export interface DamageOptions {
   readonly bootEvery: number;
   /** The log is all that is left. Wants one without checkpoints. */
   readonly withoutStore?: boolean;
-  /** Nothing but the rows of the store. */
+  /** Only the files beside the log, which are mostly those of the store. */
   readonly onlyStore?: boolean;
   /** Gives up at the first violation. */
   readonly stopAtFirst?: boolean;
@@ -91,7 +91,7 @@ class Damage {
 
   async run(): Promise<void> {
     const { killed, closed, snapshot, backup } = await this.#prepare();
-    if (this.#options.onlyStore === true) return this.#store(closed);
+    if (this.#options.onlyStore === true) return this.#smallFiles(closed);
     for (const [how, image] of [
       ["killed", killed],
       ["closed", closed],

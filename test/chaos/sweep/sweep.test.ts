@@ -70,8 +70,11 @@ inFull("BW20: without a store, too, a damaged log is refused, and what it held b
   expect(report.kinds.reduce((sum, { refused }) => sum + refused, 0)).toBeGreaterThan(amount(100));
 });
 
-inFull("rows without checksums would let damage pass", async () => {
-  const mutated = await importFaulty<typeof import("./damage.ts")>(["skip-row-checksum"], "test/chaos/sweep/damage.ts");
+inFull("a store without checksums would let damage pass", async () => {
+  const mutated = await importFaulty<typeof import("./damage.ts")>(
+    ["skip-row-checksum", "skip-block-checksum"],
+    "test/chaos/sweep/damage.ts",
+  );
   const report = await mutated.sweepDamage({
     operations: 40,
     checkpoints: true,
