@@ -67,22 +67,29 @@ export function singleTrials(work: string, silently: boolean, shapes: readonly S
         await useDamaged(member, root, expected, random);
         isFound = member.status !== "ready";
       } else onDamage(`${shape}, stopped: ${damageFile(data, random, false)}`);
-      let member: EtcdServer;
-      try {
-        member = await startAlone(data, shape);
-      } catch (error) {
-        if (!EtcdError.is(error) || !error.message.includes("holdfastutl salvage")) throw error;
-        // Salvage takes longer than all the rest.
-        if (seed % 3 !== 0) return "stopped with advice";
-        return `stopped with advice; ${await salvaged(data, join(work, "salvaged"), expected)}`;
+      // A start reads no old values, so a request may be the first to find the damage. The start
+      // after that must settle it.
+      for (let mayFind = true; ; mayFind = false) {
+        let member: EtcdServer;
+        try {
+          member = await startAlone(data, shape);
+        } catch (error) {
+          if (!EtcdError.is(error) || !error.message.includes("holdfastutl salvage")) throw error;
+          // Salvage takes longer than all the rest.
+          if (seed % 3 !== 0) return "stopped with advice";
+          return `stopped with advice; ${await salvaged(data, join(work, "salvaged"), expected)}`;
+        }
+        try {
+          await member.ready;
+          const responses = await responsesOf(member.services, await login(member.services), expected.span);
+          if (compare(responses, expected, mayFind)) return isFound ? "found while running; serves everything" : "serves everything";
+        } catch (error) {
+          if (!mayFind || !isRefusal(error)) throw error;
+        } finally {
+          await member.close();
+        }
+        isFound = true;
       }
-      try {
-        await member.ready;
-        compare(await responsesOf(member.services, await login(member.services), expected.span), expected, false);
-      } finally {
-        await member.close();
-      }
-      return isFound ? "found while running; serves everything" : "serves everything";
     },
     close: async () => undefined,
   };
