@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { type BackendRow, createBatch, isLinkKey, MemoryBackend, sequenceOfLink } from "../../backend/index.ts";
 import type { Clock } from "../../base/clock.ts";
-import { BackendWriter, ChainReader, EMPTY_POSITION, putFirstLink } from "./backend-writer.ts";
+import { BackendWriter, ChainReader, EMPTY_POSITION, putFirstLink, readLink } from "./backend-writer.ts";
 import { SmallRowHashes } from "./small-rows.ts";
 
 function writerOf(backend: MemoryBackend, from = new ChainReader().end(), revision = () => 1, timer?: Clock["timer"]): BackendWriter {
@@ -149,4 +149,16 @@ it("nothing waits for others that somebody waits for, or that is much", async ()
   writer.advance(6, 1);
   await writer.close();
   expect(writer.written.index).toBe(6);
+});
+
+it("never writes the rows of an entry without its index, even if a caller starts to wait while it is applied", async () => {
+  const backend = new MemoryBackend();
+  const writer = writerOf(backend);
+  writer.beginEntries();
+  writer.batch.put(Uint8Array.of(0), new Uint8Array(2000));
+  const drained = writer.drained();
+  writer.advance(7, 1);
+  await drained;
+  await writer.idle();
+  expect((await linksOf(backend)).map((link) => readLink(...link)?.index)).toEqual([7, 7]);
 });

@@ -9,6 +9,9 @@
  * If a backend loses a batch in the middle (docs/internals/failure-catalogue.md: BW13), the missing
  * link reveals that at the next open.
  *
+ * Invariant: a batch holds the effects of exactly the entries up to its link. Otherwise a restart
+ * would apply an entry twice. So no batch is closed between `beginEntries` and `advance`.
+ *
  * Durability does not depend on these writes. The WAL is the source of truth, and is truncated only
  * up to a checkpoint.
  */
@@ -230,6 +233,8 @@ export class BackendWriter {
   #open: BackendBatch = createBatch();
   /** The log position of the open batch. */
   #target: { readonly index: LogIndex; readonly term: Term };
+  /** The open batch may hold rows of entries after `#target`. */
+  #isAheadOfTarget = false;
   #written: BackendPosition;
   #contents: WrittenContents;
   /** The index of the last batch passed to the backend, which may still be in flight. */
@@ -281,10 +286,16 @@ export class BackendWriter {
     return this.pendingBytes <= this.#options.pendingBytesMax;
   }
 
+  /** Rows of new entries follow. The open batch stays open until {@link advance}. */
+  beginEntries(): void {
+    this.#isAheadOfTarget = true;
+  }
+
   /** The open batch now also carries everything up to (index, term). It is written soon. */
   advance(index: LogIndex, term: Term): void {
     assert(index >= this.#target.index, "the applied index never goes back", { index, target: this.#target.index });
     this.#target = { index, term };
+    this.#isAheadOfTarget = false;
     this.#writeSoon();
   }
 
@@ -311,6 +322,7 @@ export class BackendWriter {
   }
 
   #sealOpen(): void {
+    assert(!this.#isAheadOfTarget, "a batch is closed while entries are applied");
     this.#sealed.push({ batch: this.#open, ...this.#target, contents: this.#contentsNow, rowsDigest: this.#options.rowsDigest() });
     this.#open = createBatch();
   }
@@ -485,7 +497,7 @@ export class BackendWriter {
   #kick(): void {
     if (this.#inFlight !== undefined || this.#holding || this.#failed !== undefined) return;
     if (this.#sealed.length === 0) {
-      if (this.#isOpenEmpty) return;
+      if (this.#isOpenEmpty || this.#isAheadOfTarget) return;
       this.#sealOpen();
     }
     const { batch, index, term, contents, rowsDigest } = this.#sealed.shift() as Sealed;

@@ -160,6 +160,7 @@ export class StateMachine {
    */
   execute(state: State, entries: readonly Entry[], requests: readonly (RaftRequest | undefined)[]): number {
     let applied: number;
+    state.writer.beginEntries();
     try {
       applied = this.#executeAll(state, entries, requests);
     } catch (error) {
