@@ -96,6 +96,8 @@ export async function readAll(options: MvccOptions): Promise<Opened> {
   try {
     for (let chunk = await reading; chunk.length > 0; chunk = await reading) {
       reading = walk.next(OPEN_ROWS, OPEN_BYTES);
+      // It may fail during a pause, before the loop awaits it. Node would then end the process.
+      reading.catch(() => undefined);
       for (const [rowKey, value] of chunk) {
         const main = mainOf(rowKey);
         const sub = subOf(rowKey);
