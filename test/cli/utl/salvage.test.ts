@@ -224,8 +224,8 @@ describe("salvage", () => {
     const empty = join(directory, "empty");
     mkdirSync(empty);
     for (const [path, from, why] of [
-      [inside, dataDir, "in which nothing is changed"],
-      [join(dataDir, "member/identity"), dataDir, "in which nothing is changed"],
+      [inside, dataDir, "which salvage must not change"],
+      [join(dataDir, "member/identity"), dataDir, "which salvage must not change"],
       [backup, join(directory, "nothing"), "no such file or directory"],
       [backup, empty, "there is no member's data"],
     ] as const) {
