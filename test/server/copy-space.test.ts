@@ -16,7 +16,8 @@ import { get, hashOf, put, startCluster, type TestCluster } from "../support/clu
 import { SmallFileSystem } from "../support/small-file-system.ts";
 import { eventually, sleep } from "../support/waiting.ts";
 
-const VALUE = "x".repeat(1_000_000);
+/** Random, so that the store cannot compress it by more than a quarter. */
+const VALUE = randomBytes(750_000).toString("base64");
 const KEYS = 50;
 const STORE_BYTES = KEYS * VALUE.length;
 
