@@ -81,8 +81,8 @@ function recording(lines: string[]): Logger {
 inFull(
   "with a fifth of the store's size free, under writes, a backup is made and a member joins",
   async (context) => {
-    const leadersDisk = mount(180);
-    const joinersDisk = mount(90);
+    const leadersDisk = mount(240);
+    const joinersDisk = mount(150);
     if (leadersDisk === undefined || joinersDisk === undefined) {
       context.skip("no file system can be mounted here");
       return;
@@ -96,6 +96,7 @@ inFull(
     const all = cluster;
     const leader = all.member("a");
     for (let i = 0; i < KEYS; i++) await put(leader, `large/${i}`, VALUE);
+    await leader.server.state.writer.flushed();
     leadersDisk.leave(STORE_BYTES / 5);
     const writer = writing(leader);
 
