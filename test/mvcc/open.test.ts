@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import * as api from "../api/index.ts";
-import { type BackendRange, createBatch, MemoryBackend } from "../backend/index.ts";
-import { utf8Bytes } from "../base/bytes/bytes.ts";
-import { NO_LEASE } from "../base/ids.ts";
-import { MvccStore } from "./store.ts";
+import * as api from "../../src/api/index.ts";
+import { type BackendRange, createBatch, MemoryBackend } from "../../src/backend/index.ts";
+import { utf8Bytes } from "../../src/base/bytes/bytes.ts";
+import { NO_LEASE } from "../../src/base/ids.ts";
+import { MvccStore } from "../../src/mvcc/store.ts";
 
 const yieldNow = (): Promise<void> => new Promise(setImmediate);
 
