@@ -6,10 +6,7 @@ import { CorruptionChecker, type CorruptionCheckerOptions, type MemberHash } fro
 
 const OWN: MemberHash = { hash: 1, compactRevision: 3, hashRevision: 9, revision: 9 };
 
-/**
- * The leader of three; what the second peer answers is told call by call, the last one again and
- * again.
- */
+/** The leader of three. `odd` lists the second peer's responses in order; the last one repeats. */
 function stage(...odd: readonly number[]) {
   const alarms: MemberId[] = [];
   const answers = [...odd];
