@@ -41,6 +41,7 @@ describe("defaults", () => {
       strictReconfigCheck: true,
       forceNewCluster: false,
       maxLearners: 1,
+      autopilot: false,
       snapshotCount: 10_000,
       snapshotCatchUpEntries: 5000,
       maxWals: 5,

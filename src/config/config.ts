@@ -308,6 +308,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         strictReconfigCheck: values["strict-reconfig-check"],
         forceNewCluster: values["force-new-cluster"],
         maxLearners: values["max-learners"],
+        autopilot: values.autopilot,
         snapshotCount: values["snapshot-count"] || SETTINGS["snapshot-count"].default,
         snapshotCatchUpEntries: values["snapshot-catchup-entries"] || SETTINGS["snapshot-catchup-entries"].default,
         maxWals: values["max-wals"] || Number.POSITIVE_INFINITY,

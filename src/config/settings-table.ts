@@ -6,6 +6,7 @@
  * warning, because runbooks set it.
  */
 
+import { AUTOPILOT_SETTINGS } from "./autopilot-settings.ts";
 import type { FeatureGate } from "./feature-gates.ts";
 import type { GoInteger } from "./go-values.ts";
 
@@ -729,6 +730,8 @@ export const SETTINGS = {
     help: "Defragment at startup if at least this many megabytes can be freed.",
     noEffect: "the store reclaims space by itself",
   },
+
+  ...AUTOPILOT_SETTINGS,
 
   "value-cache-bytes": {
     kind: "integer",

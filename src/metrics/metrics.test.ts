@@ -23,6 +23,7 @@ function touchEverything(metrics: ServerMetrics): void {
   metrics.healthcheck("livez", "serializable_read", true);
   metrics.alarms.series("NOSPACE", "1a").inc();
   metrics.learnerPromoteFailures.series("membership: can only promote a learner member").inc();
+  metrics.autopilotActions.series("promote").inc();
   metrics.streamFailures.series("watch", "send").inc();
   metrics.setKnownPeers(LOCAL, [LOCAL, PEER]);
   const peers = metrics.peerObserver(LOCAL);
@@ -359,6 +360,7 @@ grpc_server_handling_seconds histogram
 grpc_server_msg_received_total counter
 grpc_server_msg_sent_total counter
 grpc_server_started_total counter
+holdfast_autopilot_actions_total counter
 holdfast_build_info gauge
 holdfast_disk_slow gauge
 holdfast_disk_slow_leader_transfers_total counter

@@ -159,6 +159,7 @@ export class ServerMetrics {
     "holdfast_disk_slow_leader_transfers_total",
     "Leadership transfers that this member started because its disk was slow or hung.",
   );
+  readonly autopilotActions = this.#counters("holdfast_autopilot_actions_total", "Actions that autopilot took on this member.", ["action"]);
   /**
    * Labels `alarm_type`, `server_id`: one up for each activation applied, one down for each
    * deactivation.

@@ -103,6 +103,7 @@ export function metricsObserver(metrics: ServerMetrics, memberId: () => bigint |
       metrics.slowDisk.value = slow ? 1 : 0;
     },
     onSlowDiskTransfer: () => metrics.slowDiskTransfers.inc(),
+    onAutopilotAction: (kind) => metrics.autopilotActions.series(kind).inc(),
     onAlarm: ({ action, alarm }) => {
       const id = memberId();
       if (id !== undefined) metrics.alarms.series(alarm, hexId(id)).inc(action === "activated" ? 1 : -1);

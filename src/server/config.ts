@@ -34,6 +34,8 @@ export interface ServerConfig {
   readonly strictReconfigCheck: boolean;
   readonly forceNewCluster: boolean;
   readonly maxLearners: number;
+  /** See docs/operations/autopilot.md. Default: false. */
+  readonly autopilot?: boolean | undefined;
 
   readonly snapshotCount: number;
   readonly snapshotCatchUpEntries: number;

@@ -9,6 +9,7 @@
 import type { Timers } from "../base/async/timers.ts";
 import type { ClusterId, MemberId } from "../base/ids.ts";
 import type { PeerTransport } from "../peer/index.ts";
+import type { AutopilotActions } from "./autopilot/actions.ts";
 import type { ClusterVersionDecider } from "./background/cluster-version.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";
 import type { Peers } from "./consensus/peers.ts";
@@ -44,6 +45,7 @@ export interface Member {
   /** Replaced when a snapshot is installed, so read it again after every `await`. */
   state: State;
 
+  readonly autopilotActions: AutopilotActions;
   readonly startup: Startup;
   readonly shutdown: Shutdown;
   readonly quarantine: Quarantine;

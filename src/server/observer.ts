@@ -1,6 +1,7 @@
 import type { EtcdError } from "../base/errors.ts";
 import type { MemberId } from "../base/ids.ts";
 import type { Entry } from "../raft/index.ts";
+import type { AutopilotActionKind } from "./autopilot/actions.ts";
 import type { TimedWork } from "./services/core.ts";
 import type { State } from "./state/state.ts";
 import type { OperationCounts } from "./state/state-machine.ts";
@@ -38,6 +39,7 @@ export interface ServerObserver {
   onLeasesPaused?(milliseconds: number): void;
   onSlowDisk?(slow: boolean): void;
   onSlowDiskTransfer?(): void;
+  onAutopilotAction?(kind: AutopilotActionKind): void;
   /** An entry was applied; `state` is as of it. For the simulator's oracle. */
   onEntry?(entry: Entry, state: State): void;
 }

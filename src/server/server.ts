@@ -12,6 +12,7 @@ import type { MvccStore } from "../mvcc/index.ts";
 import type { PeerTransport } from "../peer/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import type { WatchHub } from "../watch/index.ts";
+import { AutopilotActions } from "./autopilot/actions.ts";
 import { ClusterVersionDecider } from "./background/cluster-version.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";
 import { Peers } from "./consensus/peers.ts";
@@ -71,6 +72,7 @@ function assemble(options: ServerOptions, booted: Booted, stateOptions: Omit<Sta
     ids: new RequestIdGenerator(memberId, deps.random),
     state: booted.state,
   } as { -readonly [Field in keyof Member]: Member[Field] };
+  member.autopilotActions = new AutopilotActions({ ...deps, onAction: (kind) => observer.onAutopilotAction?.(kind) });
   member.startup = new Startup(member);
   member.shutdown = new Shutdown(member);
   member.quarantine = new Quarantine(member);

@@ -10,6 +10,7 @@ import type { Logger } from "../../base/logger.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { WatchHub } from "../../watch/index.ts";
+import type { AutopilotActions } from "../autopilot/actions.ts";
 import type { CompactionRunner } from "../background/compactor.ts";
 import type { LeaseKeeper } from "../background/lease-keeper.ts";
 import type { ServerConfig } from "../config.ts";
@@ -44,6 +45,7 @@ export interface ServiceCore {
   readonly hub: WatchHub;
   readonly leases: LeaseKeeper;
   readonly compaction: CompactionRunner;
+  readonly autopilotActions: AutopilotActions;
   readonly requestTimeoutMs: number;
   readonly access: Access;
   /** The current one: a snapshot from the leader replaces it. */

@@ -63,6 +63,7 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     hub: member.watches.hub,
     leases: member.background.leases,
     compaction: member.background.compaction,
+    autopilotActions: member.autopilotActions,
     access,
     requestTimeoutMs: member.requestTimeoutMs,
     raftStatus: () => driver.status(),

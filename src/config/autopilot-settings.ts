@@ -1,0 +1,11 @@
+/** The rows of the settings table for autopilot (docs/operations/autopilot.md). */
+import type { SettingSpec } from "./settings-table.ts";
+
+export const AUTOPILOT_SETTINGS = {
+  autopilot: {
+    kind: "switch",
+    default: false,
+    section: "Holdfast's own",
+    help: "Compact history when the quota is nearly reached, replace dead members with standbys, and follow leader priorities. Set it on all members.",
+  },
+} as const satisfies Record<string, SettingSpec>;
