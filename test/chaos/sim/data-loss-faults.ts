@@ -145,5 +145,7 @@ async function restore(world: World, machine: Machine, { forMs }: DataLossFault,
   await machine.wipe();
   await machine.restore(backup.value);
   world.recovery.lost(machine, "restore");
+  // The only founder elects itself, and leads until the cluster's leader reaches it and it stops.
+  if (world.founders === 1) machine.isOutsider = true;
   return true;
 }

@@ -41,6 +41,7 @@ export async function confuseIdentity(world: World, machine: Machine, { kind }: 
   if (kind === "clone") return runClone(world, machine);
   world.kill(machine, "kill");
   world.trace(machine.name, "loses its identity file");
+  machine.identitiesLost += 1;
   await machine.removeTree(`${DATA}/member/identity`);
   world.startIn(machine, 100);
 }

@@ -124,6 +124,8 @@ export class Machine {
   damagedAgain = false;
   /** It may belong to a second cluster, so the oracle and the watchers ignore it. */
   isOutsider = false;
+  /** How often it has lost its identity file. */
+  identitiesLost = 0;
   /** It refused to start, or was told that it is removed: only wiping helps. */
   retired: string | undefined;
   /** Syncs take that long, instead of what the plan says. */

@@ -54,6 +54,7 @@ export class Recovery {
   forget(machine: Machine): void {
     machine.damaged = false;
     machine.damagedAgain = false;
+    machine.isOutsider = false;
     this.#losses.delete(machine);
     this.#histories.delete(machine);
   }

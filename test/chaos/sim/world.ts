@@ -520,7 +520,12 @@ export class World implements History {
   #carry(parcel: Parcel, delayMs: number, arrive: () => void): void {
     const machine = this.byMember.get(parcel.to);
     if (machine === undefined) return;
-    this.scheduler.after(delayMs, () => this.deliver(machine, arrive));
+    const sender = this.byMember.get(parcel.from);
+    const identitiesLost = sender?.identitiesLost;
+    this.scheduler.after(delayMs, () => {
+      // The loss stands for an upgrade, and the release before it cannot have sent this stamp.
+      if (sender?.identitiesLost === identitiesLost) this.deliver(machine, arrive);
+    });
   }
 
   /** Now, or when the process goes on. */
