@@ -32,8 +32,8 @@ function append(term: number, prevIndex: number, prevTerm: number, entries: read
 }
 
 /** A follower whose log has one founding entry, then `entries`. */
-function follower(entries: readonly Entry[], options: { commit: number; term: number; compacted?: number }) {
-  const { commit, term, compacted } = options;
+function follower(entries: readonly Entry[], options: { commit: number; term: number; compacted?: number; own?: History }) {
+  const { commit, term, compacted, own = FOUNDED_EMPTY } = options;
   const storage = new MemoryStorage();
   storage.append([entry(1, 1), ...entries]);
   storage.setHardState({ term, vote: NO_MEMBER, commit });
@@ -51,7 +51,7 @@ function follower(entries: readonly Entry[], options: { commit: number; term: nu
   const state = { membership: new Membership({ learnersMax: 1 }), appliedIndex: commit, appliedTerm: storage.term(commit) ?? 0 };
   const events: string[] = [];
   const guard = new HistoryGuard({
-    ...{ clock: systemClock(), logger: silentLogger, random, memberId: SELF, raft, history: FOUNDED_EMPTY },
+    ...{ clock: systemClock(), logger: silentLogger, random, memberId: SELF, raft, history: own },
     save: () => undefined,
     saveFork: () => undefined,
     isLeader: () => false,
@@ -145,6 +145,14 @@ describe("a rolled-back log with entries of a former leader at its end", () => {
     expect(admit(heartbeat(3, 4))).toMatchObject({ commit: 4 });
     expect(events).toEqual([]);
   });
+});
+
+test("a restored member ignores a cluster that has no identity, and follows one restored from the same backup", () => {
+  const own: History = { origin: "backup", settled: false };
+  const { admit } = follower([], { commit: 1, term: 1, own });
+  const message = append(5, 1, 1, [entry(2, 2)]);
+  expect(admit(message, {})).toBeUndefined();
+  expect(admit(message, { history: own })).toBe(message);
 });
 
 test.each(["", "null", '{"history":{"origin":"empty","settled":true}}', '{"recent":{"index":"1"}}', '{"published":1}'])(

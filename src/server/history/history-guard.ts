@@ -200,6 +200,9 @@ export class HistoryGuard {
         this.#stateLost(`member ${hexId(from)} belongs to a running cluster in which this member had data, but its log is empty`);
         return "other";
       }
+      // Members that are restored from one backup all know their identity. A peer that states none
+      // belongs to a cluster that etcd or an earlier release has founded.
+      if (isRestored(own) && theirs === undefined) return "other";
     }
     if (peer.matchesLog === undefined) {
       const first = theirs?.settled === true ? theirs.first : undefined;
