@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
@@ -33,6 +33,7 @@ const { HOLDFAST_ETCD_VERSIONS: versions, HOLDFAST_ORACLE_ETCDUTL: etcdutl } = p
 assert(values.kubernetes !== undefined, "--kubernetes must name a directory with kubeadm, kubectl and kube-apiserver");
 assert(versions !== undefined && etcdutl !== undefined, "set HOLDFAST_ETCD_VERSIONS and HOLDFAST_ORACLE_ETCDUTL");
 const [tools, release, etcd] = [resolve(values.kubernetes), resolve(values.release), resolve(versions, "3.6")];
+assert(existsSync(release), `${release} does not exist; run npm run release first`);
 
 const guide = (heading: string) => shellBlocks("guides/replacing-etcd", heading);
 const log = (text: string): void => console.log(`${new Date().toISOString().slice(11, 19)} ${text}`);
