@@ -7,17 +7,18 @@ const EXECUTABLE = join(ROOT, "src/cli/executable");
 
 /** What finds things beside itself in an installation has another form in the executable. */
 const REPLACED = {
-  "require.ts": join(EXECUTABLE, "require.ts"),
-  "installed.ts": join(EXECUTABLE, "installed.ts"),
-  "thread-program.ts": join(EXECUTABLE, "thread.ts"),
+  [join(ROOT, "src/base/system/require.ts")]: join(EXECUTABLE, "require.ts"),
+  [join(ROOT, "src/base/system/installed.ts")]: join(EXECUTABLE, "installed.ts"),
+  [join(ROOT, "src/embed/thread/thread-program.ts")]: join(EXECUTABLE, "thread.ts"),
 };
 
 const inExecutable = {
   name: "in-executable",
   setup({ onResolve, onLoad }) {
-    onResolve({ filter: /\/(system\/(require|installed)|thread-program)\.ts$/ }, ({ path }) => ({
-      path: REPLACED[path.slice(path.lastIndexOf("/") + 1)],
-    }));
+    onResolve({ filter: /^\..*\.ts$/ }, ({ path, resolveDir }) => {
+      const replacement = REPLACED[join(resolveDir, path)];
+      return replacement === undefined ? undefined : { path: replacement };
+    });
     onLoad({ filter: /classic-level\/binding\.js$/ }, () => ({
       contents: `module.exports = require(${JSON.stringify(join(EXECUTABLE, "addons.ts"))}).loadAddon("classic-level");`,
       resolveDir: ROOT,
@@ -38,6 +39,8 @@ const SETTINGS = {
   lineLimit: 200,
   legalComments: "none",
   logLevel: "warning",
+  // A module that looks for files beside itself must be replaced above.
+  logOverride: { "empty-import-meta": "error" },
   metafile: true,
 };
 
