@@ -24,6 +24,7 @@ import {
   resolveInitialCluster,
   toListenUrl,
 } from "./addresses.ts";
+import { type BackupConfig, resolveBackup } from "./backup-settings.ts";
 import { ConfigError, type ConfigProblem } from "./config-error.ts";
 import type { Discovery } from "./discovery.ts";
 import { type FeatureGates, resolveFeatureGates } from "./feature-gates.ts";
@@ -145,6 +146,8 @@ export interface ResolvedConfig {
   readonly requests: { readonly slowMs: number; readonly all: boolean };
   /** Undefined: nothing is traced. */
   readonly tracing: TracingConfig | undefined;
+  /** Undefined: there is no continuous backup. */
+  readonly backup: BackupConfig | undefined;
   readonly authTokens: AuthTokens;
   readonly log: LogConfig;
   readonly featureGates: FeatureGates;
@@ -259,6 +262,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const bcryptCost = resolveBcryptCost(values, notices);
   if (values["enable-pprof"]) notices.push({ level: "info", message: "pprof is enabled", fields: { path: "/debug/pprof" } });
   const tracing = resolveTracing(values, problem);
+  const backup = resolveBackup(values, problem);
   if (values["socket-reuse-port"] && !canReusePort()) warn("SO_REUSEPORT needs Node 22.12 or newer; listening without it");
 
   const threads = resolveThreads(values.threads, canReusePort(), problem, notices);
@@ -363,6 +367,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
       },
       requests: { slowMs: values["warning-unary-request-duration"], all: log.level === "debug" },
       tracing,
+      backup,
       authTokens: withAbsolutePaths(authTokens, workingDirectory),
       log,
       featureGates,

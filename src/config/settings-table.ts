@@ -7,6 +7,7 @@
  */
 
 import { AUTOPILOT_SETTINGS } from "./autopilot-settings.ts";
+import { BACKUP_SETTINGS } from "./backup-settings.ts";
 import type { FeatureGate } from "./feature-gates.ts";
 import type { GoInteger } from "./go-values.ts";
 
@@ -732,6 +733,7 @@ export const SETTINGS = {
   },
 
   ...AUTOPILOT_SETTINGS,
+  ...BACKUP_SETTINGS,
 
   "value-cache-bytes": {
     kind: "integer",

@@ -12,6 +12,7 @@ import { hexId, type MemberId } from "../base/ids.ts";
 import { buildCommit, HOLDFAST_VERSION } from "../base/system/build-info.ts";
 import { requirePackage } from "../base/system/require.ts";
 import type { PeerObserver, SnapshotEvent } from "../peer/observer.ts";
+import { BackupMetrics } from "./backup.ts";
 import { type ProcessFacts, ProcessReader, processFamilies } from "./process.ts";
 import { RpcCounterFamily, RpcHandledFamily, RpcSecondsFamily, type RpcSeries, type RpcShape, rpcSeriesOf } from "./rpc.ts";
 import { addServed, type ServedCounts, type ServedParts, takeServed } from "./served.ts";
@@ -297,6 +298,7 @@ export class ServerMetrics {
   );
 
   // --- integrity of the store; etcd has none of these ---
+  readonly backup = new BackupMetrics((family) => this.#register(family));
   readonly scrubBytes = this.#counter("holdfast_store_scrub_bytes_total", "Bytes of files and rows that the scrub has verified.");
   readonly scrubPasses = this.#counter("holdfast_store_scrub_passes_total", "Passes of the scrub that found no damage.");
   readonly damageFound = this.#counter("holdfast_store_damage_total", "Times that the running member found its data damaged.");

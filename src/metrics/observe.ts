@@ -159,6 +159,7 @@ function observeWork(metrics: ServerMetrics, work: TimedWork, ms: number, clock:
 /** Lets scrapes read the gauges of a running member. */
 export function bindMetrics(metrics: ServerMetrics, server: Server): void {
   const quota = server.config.quotaBackendBytes;
+  metrics.backup.bind(() => server.backupStatus);
   metrics.bind({
     hasLeader: () => server.leader !== 0n,
     isLeader: () => server.isLeader,

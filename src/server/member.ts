@@ -11,6 +11,7 @@ import type { ClusterId, MemberId } from "../base/ids.ts";
 import type { PeerTransport } from "../peer/index.ts";
 import type { AutopilotActions } from "./autopilot/actions.ts";
 import type { ClusterVersionDecider } from "./background/cluster-version.ts";
+import type { ContinuousBackup } from "./backup.contract.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";
 import type { Peers } from "./consensus/peers.ts";
 import type { RequestIdGenerator } from "./consensus/request-id.ts";
@@ -57,6 +58,7 @@ export interface Member {
   readonly consensus: Consensus;
   readonly watches: Watches;
   readonly background: Background;
+  readonly backup: ContinuousBackup | undefined;
   readonly applyLoop: ApplyLoop;
   readonly joining: Joining;
   readonly requests: Requests;

@@ -14,6 +14,7 @@ import type { RaftStatus } from "../raft/index.ts";
 import type { WatchHub } from "../watch/index.ts";
 import { AutopilotActions } from "./autopilot/actions.ts";
 import { ClusterVersionDecider } from "./background/cluster-version.ts";
+import type { BackupStatus, ContinuousBackup } from "./backup.contract.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";
 import { Peers } from "./consensus/peers.ts";
 import { RequestIdGenerator } from "./consensus/request-id.ts";
@@ -49,6 +50,8 @@ export interface ServerOptions {
   /** Called only if there is no data yet. Default: the configuration lists the members. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   readonly observer?: ServerObserver | undefined;
+  /** Default: there is no continuous backup. */
+  readonly createBackup?: ((member: Member) => ContinuousBackup) | undefined;
   /** Called once, when the IDs are known and before any peer is contacted. */
   readonly onIdentity?: ((identity: { memberId: MemberId; clusterId: ClusterId }) => void) | undefined;
 }
@@ -83,6 +86,7 @@ function assemble(options: ServerOptions, booted: Booted, stateOptions: Omit<Sta
   member.consensus = createConsensus(member);
   member.watches = createWatches(member);
   member.background = createBackground(member);
+  member.backup = options.createBackup?.(member);
   member.applyLoop = createApplyLoop(member);
   member.joining = createJoining(member);
   member.requests = createRequests(member);
@@ -192,6 +196,11 @@ export class Server {
   /** Undefined while it is unknown (docs/internals/adr/0006-history-identity.md). */
   get history(): History | undefined {
     return this.#member.consensus.guard.history;
+  }
+
+  /** Undefined without a continuous backup. */
+  get backupStatus(): BackupStatus | undefined {
+    return this.#member.backup?.status;
   }
 
   get isLearner(): boolean {

@@ -84,11 +84,13 @@ export class Shutdown {
   async #close(transfer: boolean): Promise<void> {
     const member = this.#member;
     const isGraceful = this.#stopped === undefined;
+    if (isGraceful && member.backup !== undefined) await member.backup.flush();
     if (transfer && this.#stopped === undefined) await member.consensus.leadership.handOver();
     this.#stop(rpcError("server-stopped"));
     member.consensus.driver.stop();
     await member.transport.close();
     await member.background.scrubber.close();
+    if (member.backup !== undefined) await member.backup.close();
     await this.#marking;
     await member.snapshots.close();
     await member.applyLoop.close();

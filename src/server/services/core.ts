@@ -13,6 +13,7 @@ import type { WatchHub } from "../../watch/index.ts";
 import type { AutopilotActions } from "../autopilot/actions.ts";
 import type { CompactionRunner } from "../background/compactor.ts";
 import type { LeaseKeeper } from "../background/lease-keeper.ts";
+import type { ContinuousBackup } from "../backup.contract.ts";
 import type { ServerConfig } from "../config.ts";
 import type { RaftRequest } from "../consensus/raft-request.ts";
 import type { RequestIdGenerator } from "../consensus/request-id.ts";
@@ -47,6 +48,7 @@ export interface ServiceCore {
   readonly compaction: CompactionRunner;
   readonly autopilotActions: AutopilotActions;
   readonly requestTimeoutMs: number;
+  readonly backup: ContinuousBackup | undefined;
   readonly access: Access;
   /** The current one: a snapshot from the leader replaces it. */
   readonly state: State;

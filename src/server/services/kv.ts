@@ -21,6 +21,7 @@ export type KvCore = Pick<
   | "access"
   | "state"
   | "byEtcdRules"
+  | "backup"
   | "admit"
   | "linearizable"
   | "propose"
@@ -211,6 +212,7 @@ export function createKvService(core: KvCore): KvService {
   async function compact(request: api.CompactionRequest, context: CallContext): Promise<api.CompactionResponse> {
     core.admit(context);
     await requireCurrentRoot(core, context);
+    if (core.backup !== undefined) await core.backup.beforeCompaction(request.revision);
     const { revision } = await core.propose<Applied<undefined>>(raftRequest("compaction", request), context);
     if (request.physical) await core.compaction.finished(context.signal);
     return api.CompactionResponse.create({ header: core.header(revision) });

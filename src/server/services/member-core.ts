@@ -64,6 +64,7 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     leases: member.background.leases,
     compaction: member.background.compaction,
     autopilotActions: member.autopilotActions,
+    backup: member.backup,
     access,
     requestTimeoutMs: member.requestTimeoutMs,
     raftStatus: () => driver.status(),

@@ -7,6 +7,7 @@ import * as api from "../../api/index.ts";
 import { decodeMemberChange, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { RpcError, rpcError } from "../../api/rpc-errors.ts";
 import { checkLeaseWrite, checkPut, checkTxn, requireDeleteRange } from "../../auth/index.ts";
+import type { BackendBatch } from "../../backend/index.ts";
 import { assert, InvariantError } from "../../base/assert.ts";
 import { atOnce, inSlices, type Steps } from "../../base/async/steps.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -105,6 +106,8 @@ export interface StateMachineOptions {
   readonly onOperations?: (counts: OperationCounts) => void;
   readonly onLeaseGranted?: (ttlSeconds: number) => void;
   readonly onEntry?: (entry: Entry, state: State) => void;
+  /** Called after each entry. The entry's rows are the newest ones in `batch`. */
+  readonly onRows?: ((batch: BackendBatch) => void) | undefined;
 }
 
 export class StateMachine {
@@ -181,11 +184,12 @@ export class StateMachine {
     assert(entry.index === state.appliedIndex + 1, "the entry's index does not follow the applied index");
     const started = this.#options.nowMs();
     const isAnswered = this.#options.sinks.isAwaited(request.id);
-    const applied = (): Waiter | undefined => {
+    const applied = (batch: BackendBatch): Waiter | undefined => {
       state.appliedIndex = entry.index;
       state.appliedTerm = entry.term;
       entry.context = undefined;
       this.#options.onEntry?.(entry, state);
+      this.#options.onRows?.(batch);
       return this.#options.sinks.takeWaiter(request.id);
     };
     let prepared: Prepared<unknown>;
@@ -202,7 +206,7 @@ export class StateMachine {
       prepared = await prepare(state, request, { isAnswered, signal });
     } catch (error) {
       if (!(error instanceof RpcError) || signal.aborted) throw error;
-      const waiter = applied();
+      const waiter = applied(state.writer.batch);
       state.writer.advance(entry.index, entry.term);
       onApplied();
       this.#measure(request, false, started, waiter);
@@ -218,7 +222,7 @@ export class StateMachine {
     }
     for (const event of events.single) lessor.attach(event.key, event.lease as LeaseId);
     const detached = lessor.detachGone(events.deletedKeys, (key) => !store.has(key), state.slicer(signal));
-    const waiter = applied();
+    const waiter = applied(prepared.batch);
     writer.append(prepared.batch, entry.index, entry.term);
     onApplied();
     await detached;
@@ -246,6 +250,7 @@ export class StateMachine {
       state.appliedIndex = entry.index;
       state.appliedTerm = entry.term;
       this.#options.onEntry?.(entry, state);
+      this.#options.onRows?.(state.writer.batch);
     }
     return entries.length;
   }

@@ -11,7 +11,7 @@ import { ApplyLoop } from "../state/apply-loop.ts";
 import { type ApplySinks, StateMachine } from "../state/state-machine.ts";
 
 export function createApplyLoop(member: Member): ApplyLoop {
-  const { config, deps, observer, electionTicks } = member;
+  const { config, deps, observer, backup, electionTicks } = member;
   const { clock, logger } = deps;
   const stateMachine = new StateMachine({
     sinks: sinksOf(member),
@@ -20,6 +20,7 @@ export function createApplyLoop(member: Member): ApplyLoop {
     quotaBytes: quotaBytes(config.quotaBackendBytes),
     leaseTtlMin: minimumTtlSeconds(electionTicks, config.heartbeatMs),
     ...(observer.onEntry === undefined ? {} : { onEntry: (entry, state) => observer.onEntry?.(entry, state) }),
+    onRows: backup === undefined ? undefined : (batch) => backup.onEntry(batch),
     ...(observer.onApplied === undefined
       ? {}
       : {

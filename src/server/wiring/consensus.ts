@@ -3,7 +3,7 @@
  */
 
 import { hexId, NO_MEMBER, type Term } from "../../base/ids.ts";
-import { RawNode, type SoftState } from "../../raft/index.ts";
+import { type LogView, RawNode, type SoftState } from "../../raft/index.ts";
 import { DiskWatchdog } from "../consensus/disk-watchdog.ts";
 import { Leadership } from "../consensus/leadership.ts";
 import { OwnRemoval } from "../consensus/own-removal.ts";
@@ -24,6 +24,7 @@ const PENDING_READS_MAX = 100_000;
 
 export interface Consensus {
   readonly driver: RaftDriver;
+  readonly log: LogView;
   readonly guard: HistoryGuard;
   readonly leadership: Leadership;
   readonly watchdog: DiskWatchdog;
@@ -111,7 +112,7 @@ export function createConsensus(member: Member): Consensus {
     onSlow: () => observer.onSlowRead?.(),
     onFailed: () => observer.onReadFailed?.(),
   });
-  return { driver, guard, leadership, watchdog, ownRemoval, proposals, barrier };
+  return { driver, log: raft.log, guard, leadership, watchdog, ownRemoval, proposals, barrier };
 }
 
 function createRaft({ config, deps, booted, electionTicks }: Member): RawNode {

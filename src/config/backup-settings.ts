@@ -1,0 +1,124 @@
+/** The settings of the continuous backup (docs/operations/continuous-backup.md). */
+import { fileURLToPath } from "node:url";
+import { ValueError } from "./go-values.ts";
+import type { SettingSpec } from "./settings-table.ts";
+
+const HOUR_MS = 3_600_000;
+
+export const BACKUP_SETTINGS = {
+  "backup-url": {
+    kind: "text",
+    default: "",
+    section: "Holdfast's own",
+    help: "Back up continuously to file:///directory or s3://bucket/prefix. Set the same URL on all members.",
+  },
+  "backup-retention": {
+    kind: "duration",
+    default: 72 * HOUR_MS,
+    section: "Holdfast's own",
+    help: "How far back the continuous backup can be restored. Older data is deleted (0: keep everything).",
+  },
+  "backup-snapshot-interval": {
+    kind: "duration",
+    default: 6 * HOUR_MS,
+    section: "Holdfast's own",
+    help: "Interval between the full snapshots of the continuous backup. Many writes cause earlier ones.",
+  },
+  "backup-recipient": {
+    kind: "list",
+    default: [],
+    section: "Holdfast's own",
+    help: "Encrypt the continuous backup to these age public keys (age1...). Each of their secret keys can restore it.",
+  },
+} as const satisfies Record<string, SettingSpec>;
+
+export type BucketAddress =
+  | { readonly kind: "file"; readonly url: string; readonly directory: string }
+  | {
+      readonly kind: "s3";
+      readonly url: string;
+      readonly bucket: string;
+      /** Empty, or with a final slash. */
+      readonly prefix: string;
+      readonly endpoint: string | undefined;
+      readonly region: string | undefined;
+      readonly pathStyle: boolean | undefined;
+    };
+
+export interface BackupConfig {
+  readonly address: BucketAddress;
+  /** 0: nothing is deleted. */
+  readonly retentionMs: number;
+  readonly snapshotIntervalMs: number;
+  readonly recipients: readonly string[];
+}
+
+interface BackupValues {
+  readonly "backup-url": string;
+  readonly "backup-retention": number;
+  readonly "backup-snapshot-interval": number;
+  readonly "backup-recipient": readonly string[];
+}
+
+/** Undefined without `--backup-url`, or after a problem. */
+export function resolveBackup(
+  values: BackupValues,
+  problem: (setting: keyof BackupValues, message: string) => void,
+): BackupConfig | undefined {
+  const { "backup-retention": retentionMs, "backup-snapshot-interval": snapshotIntervalMs, "backup-recipient": recipients } = values;
+  if (retentionMs < 0) problem("backup-retention", "--backup-retention must not be negative");
+  if (snapshotIntervalMs <= 0) problem("backup-snapshot-interval", "--backup-snapshot-interval must be greater than 0");
+  // The value is not repeated, because it may be the secret key.
+  if (recipients.some((recipient) => !/^age1[a-z0-9]+$/.test(recipient))) {
+    problem("backup-recipient", "--backup-recipient takes public keys that start with age1: create one with `holdfastutl backup keygen`");
+  }
+  if (values["backup-url"] === "") return undefined;
+  try {
+    return { address: parseBucketUrl(values["backup-url"]), retentionMs, snapshotIntervalMs, recipients };
+  } catch (error) {
+    if (!(error instanceof ValueError)) throw error;
+    problem("backup-url", `--backup-url: ${error.message}`);
+    return undefined;
+  }
+}
+
+const S3_PARAMETERS = ["endpoint", "region", "force-path-style"];
+const NO_CREDENTIALS = "the URL must not contain credentials, because it is logged: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+
+/** @throws ValueError */
+export function parseBucketUrl(text: string): BucketAddress {
+  if (/^s3:\/\/[^?]*:[^?]*@/.test(text)) throw new ValueError(NO_CREDENTIALS);
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  try {
+    if (url?.protocol === "s3:" && /^[\w.-]+$/.test(url.host) && url.username === "" && url.hash === "") return s3Address(text, url);
+    if (url !== undefined && /^file:\/\/\/[^?#]+$/.test(text)) return { kind: "file", url: text, directory: fileURLToPath(url) };
+  } catch (error) {
+    // A malformed percent sign is reported below.
+    if (error instanceof ValueError) throw error;
+  }
+  throw new ValueError(`${JSON.stringify(text)} is neither file:///absolute/directory nor s3://bucket/prefix`);
+}
+
+function s3Address(text: string, { host, pathname, searchParams }: URL): BucketAddress {
+  const unknown = [...searchParams.keys()].find((name) => !S3_PARAMETERS.includes(name));
+  if (unknown !== undefined) throw new ValueError(`unknown parameter "${unknown}": an s3 URL takes ${S3_PARAMETERS.join(", ")}`);
+  const [endpoint, region, pathStyle] = S3_PARAMETERS.map((name) => searchParams.get(name) ?? undefined);
+  if (endpoint?.includes("@") === true) throw new ValueError(NO_CREDENTIALS);
+  if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint))) {
+    throw new ValueError(`the endpoint "${endpoint}" must be a URL that starts with https:// or http://`);
+  }
+  if (pathStyle !== undefined && pathStyle !== "true" && pathStyle !== "false") {
+    throw new ValueError(`force-path-style must be true or false, not "${pathStyle}"`);
+  }
+  const folders = decodeURIComponent(pathname).split("/");
+  const prefix = folders.map((folder) => (folder === "" ? "" : `${folder}/`)).join("");
+  return {
+    kind: "s3",
+    url: text,
+    bucket: host,
+    prefix,
+    endpoint,
+    region,
+    pathStyle: pathStyle === undefined ? undefined : pathStyle === "true",
+  };
+}
