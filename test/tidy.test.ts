@@ -221,6 +221,7 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   "prom-client": /^src\/metrics\//,
   pino: /^src\/cli\//,
   "msgpackr/pack": /^src\/client\/msgpack\.ts$/,
+  croner: /^src\/client\/concurrency\/schedule\/timetable\.ts$/,
   fastify: /^src\/(serving\/(http|profiling)\/|proxy\/http\.ts$)/,
   koffi: /^src\/cli\/systemd\/datagram\.ts$/,
   preact: /^src\/console\//,

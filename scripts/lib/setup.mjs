@@ -248,6 +248,7 @@ function bundle(built) {
     for (const file of filesBelow(built)) if (/\.js(\.map)?$/.test(file)) rmSync(join(ROOT, file));
     cpSync(bundled, built, { recursive: true });
     cpSync(join(ROOT, "node_modules/msgpackr/LICENSE"), join(built, "client/msgpack.js.LICENSE"));
+    cpSync(join(ROOT, "node_modules/croner/LICENSE"), join(built, "client/concurrency/croner.LICENSE"));
   } finally {
     rmSync(bundled, { recursive: true, force: true });
   }

@@ -5,7 +5,7 @@ import { AuthClient, ClusterClient, MaintenanceClient, type MemberCallOptions } 
 import { rethrowWithCallerStack } from "./caller-stack.ts";
 import { portableClock } from "./clock.ts";
 import { bytes, type Codec, utf8 } from "./codec.ts";
-import { Coding, type KeyInput, type KeyValue, type ValueInput } from "./coding.ts";
+import { Coding, type KeyInput, type KeyValue, type ValueInput, verbatim } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { Endpoints } from "./endpoints.ts";
 import { type DeletedPair, deletedBelow, historyOf } from "./history.ts";
@@ -35,6 +35,7 @@ import {
   rangeResult,
 } from "./results.ts";
 import { Caller } from "./retrying-caller.ts";
+import { hasTtl, TtlWriter } from "./time-to-live.ts";
 import type { Credentials } from "./tokens.ts";
 import type { Transport } from "./transport.ts";
 import { TxnBuilder, type TxnRunner, txnRunner } from "./txn.ts";
@@ -74,6 +75,7 @@ const WATCH_SILENCE_MS = 5000;
 interface Shared {
   readonly caller: Caller;
   readonly hub: WatchHub;
+  readonly ttlWriter: TtlWriter;
   readonly cluster: ClusterClient;
   readonly maintenance: MaintenanceClient;
 }
@@ -103,7 +105,7 @@ export class EtcdClient<V = string, K = string> {
     this.#shared = shared;
     this.#caller = shared.caller;
     this.#coding = coding;
-    this.#runTxn = txnRunner(coding, shared.caller);
+    this.#runTxn = txnRunner(coding, shared.caller, shared.ttlWriter);
     this.leases = new LeaseClient(shared.caller, coding);
     this.cluster = shared.cluster;
     this.maintenance = shared.maintenance;
@@ -160,9 +162,10 @@ export class EtcdClient<V = string, K = string> {
     return this.#coding.key(key);
   }
 
-  /** Encodes a value as the server stores it. */
+  /** Encodes a value as the server stores it. Writes accept the result and store it unchanged. */
   encodeValue(value: ValueInput<V>): Uint8Array {
-    return this.#coding.value(value);
+    const encoded = this.#coding.value(value);
+    return this.#coding.values.takesBytes === true ? verbatim(encoded) : encoded;
   }
 
   /** @throws UndecodableError */
@@ -221,12 +224,20 @@ export class EtcdClient<V = string, K = string> {
   put(key: KeyInput<K>, value: ValueInput<V>, options?: PutOptions): Promise<PutResult<V, K>> {
     // This is the hottest in-process call, and `async` would cost two more promises.
     try {
-      return this.#caller
-        .unary(api.KvService.put, putRequest(this.#coding, key, value, options), options, "write")
-        .then(this.#putResult, rethrowWithCallerStack);
+      const request = putRequest(this.#coding, key, value, options);
+      const response = hasTtl(options)
+        ? this.#putWithTtl(request, options.ttlSeconds, options)
+        : this.#caller.unary(api.KvService.put, request, options, "write");
+      return response.then(this.#putResult, rethrowWithCallerStack);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  #putWithTtl(request: api.PutRequest, ttlSeconds: number, options: CallOptions): Promise<api.PutResponse> {
+    return this.#shared.ttlWriter.write([ttlSeconds], options, (leaseFor, call) =>
+      this.#caller.unary(api.KvService.put, { ...request, lease: leaseFor(ttlSeconds) }, call, "write"),
+    );
   }
 
   /**
@@ -371,6 +382,8 @@ export function clientOver(options: ClientOptions): EtcdClient {
     credentials: options.credentials,
   });
   const hub = new WatchHub(caller, options.watchSilenceMs ?? WATCH_SILENCE_MS);
-  const shared: Shared = { caller, hub, cluster: new ClusterClient(caller), maintenance: new MaintenanceClient(caller) };
-  return new EtcdClient(shared, new Coding(utf8, utf8));
+  const coding = new Coding(utf8, utf8);
+  const ttlWriter = new TtlWriter(new LeaseClient(caller, coding), clock);
+  const shared: Shared = { caller, hub, ttlWriter, cluster: new ClusterClient(caller), maintenance: new MaintenanceClient(caller) };
+  return new EtcdClient(shared, coding);
 }

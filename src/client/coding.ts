@@ -72,6 +72,14 @@ export function hexLease(id: bigint): string {
   return BigInt.asUintN(64, id).toString(16);
 }
 
+const encoded = new WeakSet<Uint8Array>();
+
+/** Marks bytes as encoded, so that even a codec with `takesBytes` does not encode them again. */
+export function verbatim(bytes: Uint8Array): Uint8Array {
+  encoded.add(bytes);
+  return bytes;
+}
+
 export class Coding<V, K> {
   readonly values: Codec<V>;
   readonly keys: Codec<K>;
@@ -100,7 +108,7 @@ export class Coding<V, K> {
 
   /** @param key the value's key, if known. It selects the schema in a typed namespace. */
   value(input: ValueInput<V>, key?: KeyInput<K>): Uint8Array {
-    if (this.values.takesBytes !== true && isBytes(input)) return input;
+    if (isBytes(input) && (this.values.takesBytes !== true || encoded.has(input))) return input;
     if (this.values instanceof CodecByKey && typeof key === "string") return this.values.encodeFor(key, input);
     return this.values.encode(input as V);
   }

@@ -16,6 +16,7 @@ export type ClientErrorReason =
   | "certificate-refused"
   | "lease-lost"
   | "lock-lost"
+  | "job-lost"
   | "lock-busy"
   | "election-lost"
   | "barrier-held"

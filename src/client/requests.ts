@@ -35,6 +35,11 @@ export interface RangeOptions<K = string> extends GetOptions, KeySelection<K> {
 export interface PutOptions extends CallOptions {
   /** The ID of the lease to attach. If absent, any current lease is detached. */
   readonly lease?: bigint | undefined;
+  /**
+   * Deletes the key after this time, unless it is written again. The client attaches a lease, so
+   * the cluster's minimum TTL applies (2 s by default).
+   */
+  readonly ttlSeconds?: number | undefined;
   /** Returns the previous key-value. */
   readonly previous?: boolean | undefined;
   /** Keeps the key's current lease. The key must exist. */

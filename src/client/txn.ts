@@ -28,6 +28,7 @@ import {
   rangeResult,
 } from "./results.ts";
 import type { Caller } from "./retrying-caller.ts";
+import { type TtlWriter, ttlsIn, withLeases } from "./time-to-live.ts";
 
 export type Relation = "=" | "!=" | ">" | "<";
 type Target = "version" | "createRevision" | "modRevision" | "value" | "lease";
@@ -209,12 +210,19 @@ export type TxnRunner<V, K> = (
 ) => Promise<AnyTxnResult<V, K>>;
 
 /** Returns the function that runs a client's transactions. */
-export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller): TxnRunner<V, K> {
-  return async (conditions, success, failure, options) => {
+export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter: TtlWriter): TxnRunner<V, K> {
+  const run: TxnRunner<V, K> = async (conditions, success, failure, options) => {
     const request = txnRequest(coding, conditions, success, failure);
     const kind = success.every(reads) && failure.every(reads) ? "read" : "write";
     const response = await caller.unary(api.KvService.txn, request, options, kind);
     return txnResult(coding, response, success, failure);
+  };
+  return (conditions, success, failure, options) => {
+    const ttls = ttlsIn(failure, ttlsIn(success, []));
+    if (ttls.length === 0) return run(conditions, success, failure, options);
+    return ttlWriter.write(ttls, options, (leaseFor, call) =>
+      run(conditions, withLeases(success, leaseFor), withLeases(failure, leaseFor), call),
+    );
   };
 }
 

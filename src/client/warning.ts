@@ -10,3 +10,13 @@ export function warn(code: string, text: string): void {
   if (typeof emitWarning === "function") emitWarning(text, { type: "HoldfastWarning", code });
   else console.warn(`HoldfastWarning: ${text}`);
 }
+
+const WARNED_MAX = 1000;
+const warned = new Set<string>();
+
+/** Like {@link warn}, but emits each text only once per process. */
+export function warnOnce(code: string, text: string): void {
+  if (warned.has(text) || warned.size >= WARNED_MAX) return;
+  warned.add(text);
+  warn(code, text);
+}

@@ -24,11 +24,12 @@ function reachable(path: string, found = new Set<string>()): Set<string> {
 }
 
 describe("the client without Node", () => {
-  it("imports nothing of Node, no package, and nothing of the server", () => {
+  it("imports nothing of Node, no package but the cron parser, and nothing of the server", () => {
     for (const entry of ["src/client/index.ts", "src/client/concurrency/index.ts"]) {
       const files = [...reachable(entry)];
       expect(files.length).toBeGreaterThan(30);
-      expect(files.filter((file) => !/^src\/(client|api|base)\//.test(file))).toEqual([]);
+      const packages = entry.includes("concurrency") ? ["croner"] : [];
+      expect(files.filter((file) => !/^src\/(client|api|base)\//.test(file))).toEqual(packages);
       const own = files.filter((file) => file.startsWith("src/client/"));
       expect(
         own.filter((file) =>

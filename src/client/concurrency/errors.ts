@@ -43,3 +43,18 @@ export class StmConflictError extends ClientError {
     this.attempts = attempts;
   }
 }
+
+/**
+ * The job was taken from this attempt, because its worker lost its lease or was closed, or the
+ * attempt timed out. The writes of `finish` are still committed at most once.
+ */
+export class JobLostError extends ClientError {
+  /** The key that represented the attempt. */
+  readonly key: string;
+
+  constructor(facts: { key: string }, options?: { cause?: unknown }) {
+    super("job-lost", GrpcCode.FailedPrecondition, `this attempt no longer holds the job ${facts.key}`, options);
+    this.name = "JobLostError";
+    this.key = facts.key;
+  }
+}

@@ -1,6 +1,6 @@
 /**
- * `holdfast/concurrency`: locks, elections, queues and other coordination recipes. They use the
- * same keys as etcd's recipes in Go.
+ * `holdfast/concurrency`: locks, elections, schedules, queues and other coordination recipes. Those
+ * that etcd has in Go use the same keys.
  */
 export { Barrier } from "./barrier.ts";
 export { Counter, Sequence, type SequenceOptions } from "./counter.ts";
@@ -12,12 +12,42 @@ export {
   leaderOf,
   observeLeader,
 } from "./election.ts";
-export { BarrierHeldError, LockLostError, StmConflictError, TooManyClientsError } from "./errors.ts";
+export { BarrierHeldError, JobLostError, LockLostError, StmConflictError, TooManyClientsError } from "./errors.ts";
+export type { AttemptContext } from "./jobs/attempt.ts";
+export type { CloseOptions, Worker } from "./jobs/dispatcher.ts";
+export type { FailedAttempt, RetryOptions } from "./jobs/policy.ts";
+export {
+  type DeadLetter,
+  type DeadLetterOptions,
+  type Job,
+  type JobOptions,
+  type QueueCounts,
+  type WorkOptions,
+  WorkQueue,
+  type WorkQueueOptions,
+} from "./jobs/work-queue.ts";
 export type { HeldLock, LockContext, Mutex } from "./mutex.ts";
 export { PriorityQueue, Queue, type QueueItem, type QueueOptions } from "./queue.ts";
+export { type RateLimit, RateLimiter, type RateLimiterOptions } from "./rate-limit/rate-limiter.ts";
+export {
+  type ExpressRateLimitStore,
+  expressRateLimitStore,
+  type FastifyRateLimitStore,
+  fastifyRateLimitStore,
+} from "./rate-limit/stores.ts";
+export type { RateLimitStoreOptions } from "./rate-limit/windows.ts";
 export { type Provider, type RegisterOptions, type Registration, ServiceRegistry, type ServiceView } from "./registry.ts";
 export { type LeaderContext, type LeaderOptions, runWhileLeader } from "./run-while-leader.ts";
 export type { RwMutex } from "./rw-mutex.ts";
+export type { MissedPolicy, OverlapPolicy } from "./schedule/plan.ts";
+export {
+  type FinishedRun,
+  type Schedule,
+  type ScheduledRun,
+  type ScheduleOptions,
+  type ScheduleStatus,
+  schedule,
+} from "./schedule/schedule.ts";
 export { openSession, type Session, type SessionOptions, type WaitOptions } from "./session.ts";
 export { type Isolation, type StmOptions, type StmResult, stm, type Transaction } from "./stm.ts";
 export { withLock } from "./with-lock.ts";

@@ -1,0 +1,201 @@
+/** One call of a handler, from the claim of a job to the write that ends the claim. */
+import type { EtcdClient } from "../../client.ts";
+import { InvalidUseError } from "../../errors.ts";
+import { type Compare, compare, type Op, op } from "../../txn.ts";
+import { JobLostError } from "../errors.ts";
+import { untilAnswered } from "../outages.ts";
+import type { ActiveJob } from "./layout.ts";
+import type { JobPolicy } from "./policy.ts";
+
+/** What the handlers of work queues and schedules receive. */
+export interface AttemptContext<V = string, K = string> {
+  /** 1 for the first delivery. If it is greater, an earlier attempt may have had effects. */
+  readonly attempt: number;
+  /**
+   * The fencing token, which increases with each attempt. Pass it to external systems so that they
+   * can reject older attempts.
+   */
+  readonly token: number;
+  /**
+   * Aborted when the job may be delivered again: the worker lost its lease or was closed, or the
+   * attempt timed out. Stop working when it fires.
+   */
+  readonly signal: AbortSignal;
+  /**
+   * Applies `ops` and acknowledges the job in one transaction, which commits at most once for all
+   * attempts of the job. It waits out an outage.
+   * @throws JobLostError if the job was taken from this attempt
+   */
+  readonly finish: (...ops: readonly Op<V, K>[]) => Promise<void>;
+  /**
+   * Like {@link finish}, if all `conditions` hold. Otherwise it changes nothing and returns false,
+   * and the handler can read again and call it again.
+   */
+  readonly finishIf: (conditions: readonly Compare<V, K>[], ...ops: readonly Op<V, K>[]) => Promise<boolean>;
+}
+
+/** The worker that an attempt runs in. */
+export interface AttemptHost<V, K> {
+  readonly client: EtcdClient<V, K>;
+  readonly policy: JobPolicy;
+  readonly workerKey: string;
+  /** Aborted when the worker stops sending requests. */
+  readonly stopped: AbortSignal;
+}
+
+type Outcome = { readonly kind: "succeeded" | "interrupted" } | { readonly kind: "failed"; readonly error: unknown };
+
+const SUCCEEDED: Outcome = { kind: "succeeded" };
+const INTERRUPTED: Outcome = { kind: "interrupted" };
+
+export class Attempt<V, K> {
+  readonly job: ActiveJob;
+  readonly payload: Uint8Array;
+  readonly #host: AttemptHost<V, K>;
+  /** Created lazily, because most handlers never read their signal. */
+  #controller: AbortController | undefined;
+  #abortReason: unknown;
+  #resolve: ((outcome: Outcome) => void) | undefined;
+  /** Settles when the last call of `finishIf` has. It never rejects. */
+  #finishing: Promise<unknown> | undefined;
+  #finished = false;
+  /** Set if the last call of `finishIf` did not commit. */
+  #unfinished: Outcome | undefined;
+
+  constructor(host: AttemptHost<V, K>, job: ActiveJob, payload: Uint8Array) {
+    this.#host = host;
+    this.job = job;
+    this.payload = payload;
+  }
+
+  /** Returns the handler's argument: `fields` and the {@link AttemptContext}. */
+  context<Fields extends object>(fields: Fields): Fields & AttemptContext<V, K> {
+    return Object.assign(new Context(this), fields);
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    if (this.#abortReason !== undefined) this.#controller.abort(this.#abortReason);
+    return this.#controller.signal;
+  }
+
+  /** Signals the handler to stop. If it succeeds anyway, the job is still acknowledged. */
+  abort(reason: unknown): void {
+    this.#abortReason ??= reason;
+    this.#controller?.abort(reason);
+  }
+
+  /** Ends the attempt without waiting for the handler. */
+  interrupt(reason: unknown): void {
+    this.#end(INTERRUPTED);
+    this.abort(reason);
+  }
+
+  /**
+   * Calls the handler. Returns the writes that go with the end of the claim, or undefined if the
+   * handler has ended it with `finish`. Never rejects.
+   * @param describe returns the job's name in error reports
+   */
+  async run(
+    handler: (attempt: Attempt<V, K>) => unknown,
+    timeoutMs: number,
+    describe: (id: string) => string,
+  ): Promise<readonly Op[] | undefined> {
+    const { policy, client } = this.#host;
+    const timer = timeoutMs === 0 ? undefined : client.clock.timer(timeoutMs, () => this.#timeOut(timeoutMs));
+    let outcome = await new Promise<Outcome>((resolve) => {
+      this.#resolve = resolve;
+      void this.#call(handler);
+    });
+    timer?.cancel();
+    if (this.#finishing !== undefined) await this.#finishing;
+    // Acknowledging the job now would drop the writes that the handler tried to commit.
+    if (outcome.kind === "succeeded") outcome = this.#unfinished ?? outcome;
+    if (outcome.kind === "failed") policy.report(outcome.error, { id: describe(this.job.id), attempt: this.job.record.attempt });
+    if (this.#finished) return undefined;
+    if (outcome.kind === "failed") return policy.failed(this.job, outcome.error, client.clock.wallMs());
+    return outcome.kind === "succeeded" ? policy.succeeded(this.job) : policy.interrupted(this.job, client.clock.wallMs());
+  }
+
+  finishIf(conditions: readonly Compare<V, K>[], ops: readonly Op<V, K>[]): Promise<boolean> {
+    if (this.#resolve === undefined) return Promise.reject(new JobLostError({ key: this.job.key }, { cause: this.#abortReason }));
+    const commit = (): Promise<boolean> => this.#commit(conditions, ops);
+    const result = this.#finishing === undefined ? commit() : this.#finishing.then(commit);
+    this.#finishing = result.then(
+      (committed) => {
+        const error = "the handler returned after finishIf returned false; call finishIf again, or finish()";
+        this.#unfinished = committed ? undefined : { kind: "failed", error: new InvalidUseError(error) };
+      },
+      (error: unknown) => {
+        this.#unfinished = this.#outcomeOf(error);
+      },
+    );
+    return result;
+  }
+
+  async #commit(conditions: readonly Compare<V, K>[], ops: readonly Op<V, K>[]): Promise<boolean> {
+    if (this.#finished) throw new InvalidUseError("the job is already finished; pass all writes to one call of finish");
+    const { client, policy, workerKey, stopped } = this.#host;
+    const { key, revision } = this.job;
+    const txn = client
+      .txn()
+      .if(compare.modRevision(key, "=", revision))
+      .do(op.txn({ if: conditions, do: [op.delete(key), ...policy.succeeded(this.job), ...ops] }))
+      .else(op.txn({ if: [compare.exists(workerKey)] }));
+    const { succeeded, results } = await untilAnswered(client.clock, stopped, (options) => txn.commit(options));
+    // If the claim is gone and the worker's key is not, no other process can have moved the job. An
+    // earlier request of this attempt has then committed, and its response was lost.
+    this.#finished = results[0].succeeded;
+    if (succeeded || this.#finished) return this.#finished;
+    const error = new JobLostError({ key });
+    this.abort(error);
+    throw error;
+  }
+
+  async #call(handler: (attempt: Attempt<V, K>) => unknown): Promise<void> {
+    try {
+      await handler(this);
+      this.#end(SUCCEEDED);
+    } catch (error) {
+      this.#end(this.#outcomeOf(error));
+    }
+  }
+
+  /** An error after the signal was aborted is only how the handler stopped. */
+  #outcomeOf(error: unknown): Outcome {
+    return this.#abortReason === undefined ? { kind: "failed", error } : INTERRUPTED;
+  }
+
+  #timeOut(timeoutMs: number): void {
+    const error = Object.assign(new Error(`the handler did not finish within ${timeoutMs} ms`), { name: "TimeoutError" });
+    this.#end({ kind: "failed", error });
+    this.abort(error);
+  }
+
+  #end(outcome: Outcome): void {
+    this.#resolve?.(outcome);
+    this.#resolve = undefined;
+  }
+}
+
+class Context<V, K> implements AttemptContext<V, K> {
+  readonly attempt: number;
+  readonly token: number;
+  readonly #source: Attempt<V, K>;
+
+  constructor(source: Attempt<V, K>) {
+    this.#source = source;
+    this.attempt = source.job.record.attempt;
+    this.token = source.job.revision;
+  }
+
+  get signal(): AbortSignal {
+    return this.#source.signal;
+  }
+
+  readonly finishIf: AttemptContext<V, K>["finishIf"] = (conditions, ...ops) => this.#source.finishIf(conditions, ops);
+
+  readonly finish: AttemptContext<V, K>["finish"] = async (...ops) => {
+    await this.#source.finishIf([], ops);
+  };
+}

@@ -1,0 +1,116 @@
+/** Serves the handlers of one queue in this process. They share a lease and a watch. */
+import { pauseUnlessAborted, settlesWithin } from "../../../base/async/waiting.ts";
+import { EtcdError } from "../../../base/errors.ts";
+import type { EtcdClient } from "../../client.ts";
+import { ClosedError } from "../../errors.ts";
+import { OptionNames } from "../../option-names.ts";
+import { needsNewSession, untilAnswered } from "../outages.ts";
+import { milliseconds } from "../recipe-input.ts";
+import { openSession } from "../session.ts";
+import { Consumer, type ConsumerOptions } from "./consumer.ts";
+import type { JobPolicy } from "./policy.ts";
+import { WorkerSession } from "./worker-session.ts";
+
+export interface CloseOptions {
+  /**
+   * How long to wait for running handlers. After that, their signals are aborted and their jobs are
+   * delivered again. Default 10,000.
+   */
+  readonly graceMs?: number | undefined;
+}
+
+/** A handler that is taking jobs. */
+export interface Worker extends AsyncDisposable {
+  /**
+   * Resolves when the worker is registered. Awaiting it is optional. It rejects if the worker is
+   * closed first, or if the cluster rejects it, for example for lack of permissions.
+   */
+  readonly ready: Promise<void>;
+  /** Stops taking jobs and waits for the running ones. Call it before closing the client. */
+  close(options?: CloseOptions): Promise<void>;
+}
+
+const CLOSE_OPTIONS = new OptionNames<CloseOptions>({ graceMs: true });
+const GRACE_MS = 10_000;
+/** How long `close` waits for interrupted jobs to be returned to the queue. */
+const RETURN_MS = 2000;
+const NEW_SESSION_PAUSE_MS = 50;
+const ERROR_PAUSE_MS = 2000;
+
+export class Dispatcher<V, K> {
+  readonly #client: EtcdClient<V, K>;
+  readonly #policy: JobPolicy;
+  readonly #consumers = new Set<Consumer<V, K>>();
+  readonly #stop = new AbortController();
+  readonly #ready: Promise<void>;
+  #done: Promise<void> | undefined;
+  #current: WorkerSession<V, K> | undefined;
+
+  constructor(client: EtcdClient<V, K>, policy: JobPolicy) {
+    this.#client = client;
+    this.#policy = policy;
+    this.#ready = new Promise((resolve, reject) => {
+      const forget = client.onClose(() => this.#stop.abort(new ClosedError()));
+      this.#done = this.#run(resolve, reject).finally(forget);
+    });
+    this.#ready.catch(() => undefined);
+  }
+
+  /** True once its last worker or the client is closed. */
+  get stopped(): boolean {
+    return this.#stop.signal.aborted;
+  }
+
+  start(options: ConsumerOptions<V, K>): Worker {
+    const consumer = new Consumer(options);
+    this.#consumers.add(consumer);
+    this.#current?.dispatchSoon();
+    let closed: Promise<void> | undefined;
+    const close = async (closing?: CloseOptions): Promise<void> => {
+      CLOSE_OPTIONS.check("close", closing);
+      closed ??= this.#close(consumer, milliseconds("graceMs", closing?.graceMs ?? GRACE_MS));
+      await closed;
+    };
+    return { ready: this.#ready, close, [Symbol.asyncDispose]: () => close() };
+  }
+
+  async #close(consumer: Consumer<V, K>, graceMs: number): Promise<void> {
+    const { clock } = this.#client;
+    const reason = new ClosedError("the worker");
+    const settled = consumer.close();
+    if (!(await settlesWithin(clock, graceMs, settled))) {
+      for (const attempt of consumer.running) attempt.interrupt(reason);
+      await settlesWithin(clock, RETURN_MS, settled);
+    }
+    this.#consumers.delete(consumer);
+    if (this.#consumers.size > 0) return;
+    this.#stop.abort(reason);
+    await this.#done;
+    await this.#current?.end();
+  }
+
+  async #run(onReady: () => void, onRejected: (error: unknown) => void): Promise<void> {
+    const client = this.#client;
+    const { signal } = this.#stop;
+    const { ttlSeconds } = this.#policy;
+    while (!signal.aborted) {
+      try {
+        const session = await untilAnswered(client.clock, signal, (options) => openSession(client, { ...options, ttlSeconds }));
+        this.#current = new WorkerSession(session, this.#policy, this.#consumers, signal, () => this.#current?.dispatchSoon());
+        await this.#current.run(onReady);
+      } catch (error) {
+        if (signal.aborted || client.closed) break;
+        const expected = needsNewSession(error) || isCompacted(error);
+        if (!isCompacted(error)) this.#policy.report(error);
+        if (!expected) onRejected(error);
+        await pauseUnlessAborted(client.clock, expected ? NEW_SESSION_PAUSE_MS : ERROR_PAUSE_MS, signal);
+      }
+    }
+    onRejected(signal.reason ?? new ClosedError());
+  }
+}
+
+/** The watch fell behind a compaction. The next session reads the queue again. */
+function isCompacted(error: unknown): boolean {
+  return EtcdError.is(error) && error.reason === "compacted";
+}

@@ -1,0 +1,111 @@
+/**
+ * The keys of a work queue, and the transactions that move a job between its states.
+ *
+ *     jobs/<id>                  the payload, written once
+ *     ready/<due>-<order>/<id>   the job waits for a worker, or for its due time
+ *     active/<worker>/<id>       a worker runs the job
+ *     dead/<id>                  the job has used up its attempts
+ *     workers/<worker>           attached to the worker's lease, whose ID is its name
+ *
+ * Invariants:
+ * 1. While a job exists, it has exactly one of the keys `ready`, `active` and `dead`. Every move is
+ *    one transaction that compares the mod revision of the old key. A move therefore happens at
+ *    most once, even if its request is retried or arrives late.
+ * 2. Only the worker's key has a lease. No expiry can delete a job.
+ * 3. A claim requires the worker's key. Another process moves an `active` key only after that key
+ *    is gone, and it never returns.
+ *
+ * The payload has its own key so that moves and watch events stay small.
+ */
+import { verbatim } from "../../coding.ts";
+import { compare, type Op, op, type TxnOp } from "../../txn.ts";
+import { decodeRecord, encodeRecord } from "../records.ts";
+
+/** The value of a job's `ready`, `active` or `dead` key. */
+export interface JobRecord {
+  /** The number of attempts that have started. */
+  readonly attempt: number;
+  /** How many of them failed. The others were interrupted. */
+  readonly failures: number;
+  /** The last error. */
+  readonly error?: string | undefined;
+}
+
+export interface ActiveRecord extends JobRecord {
+  readonly dueAt: number;
+  /** The mod revision of the `ready` key. A retried claim recognizes its own success by it. */
+  readonly from: number;
+}
+
+export interface DeadRecord extends JobRecord {
+  readonly failedAt: number;
+}
+
+/** A job that a worker has claimed. Here and in all keys, `id` is percent-encoded. */
+export interface ActiveJob {
+  readonly id: string;
+  readonly key: string;
+  /** The mod revision of `key`, which is also the fencing token. */
+  readonly revision: number;
+  readonly record: ActiveRecord;
+}
+
+const TIME_DIGITS = 15;
+const ORDER_DIGITS = 4;
+const NEW_RECORD = verbatim(encodeRecord({ attempt: 0, failures: 0 }));
+
+/** Formats Unix milliseconds so that keys sort by time. */
+export function sortableTime(ms: number): string {
+  return String(Math.floor(ms)).padStart(TIME_DIGITS, "0");
+}
+
+export function jobRecord<T extends JobRecord>(value: Uint8Array): JobRecord & Partial<T> {
+  return { attempt: 0, failures: 0, ...decodeRecord<T>(value) };
+}
+
+export class QueueLayout {
+  readonly prefix: string;
+  readonly jobs: string;
+  readonly ready: string;
+  readonly active: string;
+  readonly dead: string;
+  readonly workers: string;
+
+  constructor(prefix: string) {
+    this.prefix = prefix;
+    this.jobs = `${prefix}jobs/`;
+    this.ready = `${prefix}ready/`;
+    this.active = `${prefix}active/`;
+    this.dead = `${prefix}dead/`;
+    this.workers = `${prefix}workers/`;
+  }
+
+  /** @param order sorts the jobs that one producer adds within a millisecond */
+  readyKey(id: string, dueAt: number, order = 0): string {
+    return `${this.ready}${sortableTime(dueAt)}-${order.toString(36).padStart(ORDER_DIGITS, "0")}/${id}`;
+  }
+
+  dueAtOf(readyKey: string): number {
+    return Number(readyKey.slice(this.ready.length, this.ready.length + TIME_DIGITS));
+  }
+
+  idOf(key: string): string {
+    return key.slice(key.lastIndexOf("/") + 1);
+  }
+
+  /** Creates a job, unless one with this ID exists. */
+  add(id: string, payload: Uint8Array, dueAt: number, order = 0): TxnOp {
+    const key = this.jobs + id;
+    return op.txn({ if: [compare.absent(key)], do: [op.put(key, payload), op.put(this.readyKey(id, dueAt, order), NEW_RECORD)] });
+  }
+
+  /** Makes a dead job ready, with all its attempts. */
+  revive(id: string, nowMs: number): readonly Op<never, never>[] {
+    return [op.delete(this.dead + id), op.put(this.readyKey(id, nowMs), NEW_RECORD)];
+  }
+
+  /** Deletes the job's `active` key and applies `ops`, if this claim of the job still stands. */
+  leave(job: ActiveJob, ops: readonly Op[]): TxnOp {
+    return op.txn({ if: [compare.modRevision(job.key, "=", job.revision)], do: [op.delete(job.key), ...ops] });
+  }
+}

@@ -1,0 +1,121 @@
+/** Decides where a job goes when an attempt ends. */
+import { type Op, op } from "../../txn.ts";
+import { warn } from "../../warning.ts";
+import { callback, DURATION_MS_MAX, integer, milliseconds } from "../recipe-input.ts";
+import { encodeRecord } from "../records.ts";
+import type { ActiveJob, DeadRecord, JobRecord, QueueLayout } from "./layout.ts";
+
+/** Identifies the attempt that an error belongs to. */
+export interface FailedAttempt {
+  readonly id: string;
+  readonly attempt: number;
+}
+
+/** Options that work queues and schedules share. They apply to the handlers in this process. */
+export interface RetryOptions {
+  /** How many times a handler may fail before the job is given up. Default 5. */
+  readonly attempts?: number | undefined;
+  /** The delay after the first failure. It doubles with each further one. Default 1000. */
+  readonly backoffMs?: number | undefined;
+  /** The longest delay between attempts. Default: one hour. */
+  readonly backoffMaxMs?: number | undefined;
+  /**
+   * How many times a job is delivered again after its worker died, lost its lease or was closed.
+   * The limit stops a job that crashes every process that runs it. Default 10.
+   */
+  readonly redeliveries?: number | undefined;
+  /** Seconds until the jobs of a dead process are delivered again. Default 10. */
+  readonly ttlSeconds?: number | undefined;
+  /**
+   * Receives the errors of handlers, with their attempt, and the errors of the worker itself. The
+   * worker continues in both cases. Default: emit a process warning.
+   */
+  readonly onError?: ((error: unknown, attempt: FailedAttempt | undefined) => void) | undefined;
+}
+
+export const RETRY_NAMES = {
+  attempts: true,
+  backoffMs: true,
+  backoffMaxMs: true,
+  redeliveries: true,
+  ttlSeconds: true,
+  onError: true,
+} as const;
+
+/** The writes that record a job's end. */
+export interface Endings {
+  succeeded(job: ActiveJob): readonly Op[];
+  exhausted(job: ActiveJob, record: DeadRecord): readonly Op[];
+}
+
+const ERROR_LENGTH_MAX = 1000;
+
+export class JobPolicy {
+  readonly layout: QueueLayout;
+  readonly ttlSeconds: number;
+  readonly #endings: Endings;
+  readonly #attempts: number;
+  readonly #backoffMs: number;
+  readonly #backoffMaxMs: number;
+  readonly #redeliveries: number;
+  readonly #onError: NonNullable<RetryOptions["onError"]>;
+
+  /** @param title names the queue or schedule in warnings */
+  constructor(title: string, layout: QueueLayout, endings: Endings, options: RetryOptions) {
+    const warnAbout: RetryOptions["onError"] = (error, job) =>
+      warn("HOLDFAST_JOB_ERROR", `${title}: ${job === undefined ? "" : `attempt ${job.attempt} of ${job.id} failed: `}${textOf(error)}`);
+    this.layout = layout;
+    this.#endings = endings;
+    this.ttlSeconds = integer("ttlSeconds", options.ttlSeconds ?? 10, 1);
+    this.#attempts = integer("attempts", options.attempts ?? 5, 1);
+    this.#backoffMs = milliseconds("backoffMs", options.backoffMs ?? 1000);
+    this.#backoffMaxMs = milliseconds("backoffMaxMs", options.backoffMaxMs ?? Math.max(3_600_000, this.#backoffMs));
+    this.#redeliveries = integer("redeliveries", options.redeliveries ?? 10, 0);
+    this.#onError = callback("onError", options.onError ?? warnAbout);
+  }
+
+  report(error: unknown, attempt?: FailedAttempt): void {
+    try {
+      this.#onError(error, attempt);
+    } catch (thrown) {
+      warn("HOLDFAST_JOB_ERROR", `onError threw ${textOf(thrown)}`);
+    }
+  }
+
+  succeeded(job: ActiveJob): readonly Op[] {
+    return [op.delete(this.layout.jobs + job.id), ...this.#endings.succeeded(job)];
+  }
+
+  failed(job: ActiveJob, error: unknown, nowMs: number): readonly Op[] {
+    const record = { attempt: job.record.attempt, failures: job.record.failures + 1, error: textOf(error) };
+    if (record.failures >= this.#attempts) return this.#endings.exhausted(job, { ...record, failedAt: nowMs });
+    const factor = Math.min(2 ** job.record.failures, DURATION_MS_MAX);
+    return this.#ready(job, nowMs + Math.min(this.#backoffMs * factor, this.#backoffMaxMs), record);
+  }
+
+  /** The job keeps its due time, so it returns to the front of the queue. */
+  interrupted(job: ActiveJob, nowMs: number): readonly Op[] {
+    const { attempt, failures, error, dueAt } = job.record;
+    if (attempt - failures <= this.#redeliveries) return this.#ready(job, dueAt, { attempt, failures, error });
+    const text = `interrupted ${attempt - failures} times, because its worker died, lost its lease or was closed`;
+    return this.#endings.exhausted(job, { attempt, failures, error: text, failedAt: nowMs });
+  }
+
+  /** Returns a job whose handler was never called. This does not count as an attempt. */
+  unstarted(job: ActiveJob): readonly Op[] {
+    const { attempt, failures, error, dueAt } = job.record;
+    return this.#ready(job, dueAt, { attempt: attempt - 1, failures, error });
+  }
+
+  #ready(job: ActiveJob, dueAt: number, record: JobRecord): readonly Op[] {
+    return [op.put(this.layout.readyKey(job.id, dueAt), encodeRecord(record))];
+  }
+}
+
+function textOf(error: unknown): string {
+  try {
+    return String(error).slice(0, ERROR_LENGTH_MAX);
+  } catch {
+    return "an error that cannot be converted to a string";
+  }
+}

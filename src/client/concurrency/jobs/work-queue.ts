@@ -1,0 +1,226 @@
+/** A durable job queue with acknowledgements, retries, delays and dead letters. */
+import { copyBytes } from "../../../base/bytes/bytes.ts";
+import type { EtcdClient } from "../../client.ts";
+import { type ValueInput, verbatim } from "../../coding.ts";
+import { type CallOptions, Deadline } from "../../deadline.ts";
+import { InvalidUseError } from "../../errors.ts";
+import { CALL_NAMES, CALL_OPTIONS, OptionNames, WAIT_NAMES } from "../../option-names.ts";
+import { compare, type Op, op } from "../../txn.ts";
+import { callback, integer, milliseconds, prefixOf } from "../recipe-input.ts";
+import { encodeRecord, type RecordClient } from "../records.ts";
+import type { WaitOptions } from "../session.ts";
+import type { AttemptContext } from "./attempt.ts";
+import { Dispatcher, type Worker } from "./dispatcher.ts";
+import { type DeadRecord, jobRecord, QueueLayout, sortableTime } from "./layout.ts";
+import { type Endings, JobPolicy, RETRY_NAMES, type RetryOptions } from "./policy.ts";
+import { Producer } from "./producer.ts";
+
+/** A job, as its handler receives it. */
+export interface Job<V = string, K = string> extends AttemptContext<V, K> {
+  /** The same in every attempt, so it can serve as an idempotency key. */
+  readonly id: string;
+  readonly value: V;
+}
+
+export type WorkQueueOptions = RetryOptions;
+
+export interface JobOptions {
+  /** The job is not delivered before this time has passed. Default 0. */
+  readonly delayMs?: number | undefined;
+  /**
+   * The job's ID. If an unfinished or dead job has this ID, nothing is added. Default: a unique ID.
+   */
+  readonly id?: string | undefined;
+}
+
+export interface WorkOptions {
+  /** How many jobs this handler runs concurrently. Default 1. */
+  readonly concurrency?: number | undefined;
+  /** After this time, an attempt counts as failed and its signal is aborted. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface QueueCounts {
+  /** Jobs that are due and wait for a worker. */
+  readonly waiting: number;
+  /** Jobs that wait for their delay or backoff to pass. */
+  readonly delayed: number;
+  readonly active: number;
+  readonly dead: number;
+  /** The number of `WorkQueue` objects with a handler, usually one per process. */
+  readonly workers: number;
+}
+
+/** A job that has used up its attempts. */
+export interface DeadLetter<V = string> {
+  readonly id: string;
+  /** Undefined if the client's codec cannot decode it. */
+  readonly value: V | undefined;
+  readonly attempts: number;
+  readonly error: string;
+  readonly failedAt: Date;
+}
+
+export interface DeadLetterOptions extends CallOptions {
+  /** Default 100. */
+  readonly limit?: number | undefined;
+  /** Continues a listing after this dead letter. */
+  readonly after?: string | Pick<DeadLetter, "id"> | undefined;
+}
+
+const JOB_NAMES = { delayMs: true, id: true } as const;
+const QUEUE_OPTIONS = new OptionNames<WorkQueueOptions>(RETRY_NAMES);
+const JOB_OPTIONS = new OptionNames<JobOptions>(JOB_NAMES);
+const ADD_OPTIONS = new OptionNames<JobOptions & WaitOptions>({ ...JOB_NAMES, ...WAIT_NAMES });
+const WORK_OPTIONS = new OptionNames<WorkOptions>({ concurrency: true, timeoutMs: true });
+const DEAD_LETTER_OPTIONS = new OptionNames<DeadLetterOptions>({ ...CALL_NAMES, limit: true, after: true });
+
+/**
+ * A queue whose jobs stay in the store until a handler has finished them. Values use the client's
+ * codec.
+ *
+ * A job is delivered at least once. The writes passed to `job.finish` are committed at most once,
+ * together with the acknowledgement. Any other effect of a handler can happen again.
+ */
+export class WorkQueue<V = string, K = string> {
+  readonly name: string;
+  readonly #client: EtcdClient<V, K>;
+  readonly #records: RecordClient;
+  readonly #layout: QueueLayout;
+  readonly #policy: JobPolicy;
+  readonly #producer: Producer;
+  #dispatcher: Dispatcher<V, K> | undefined;
+
+  constructor(client: EtcdClient<V, K>, name: string, options: WorkQueueOptions = {}) {
+    QUEUE_OPTIONS.check("WorkQueue", options);
+    const layout = new QueueLayout(prefixOf("queues", name));
+    const endings: Endings = { succeeded: () => [], exhausted: (job, record) => [op.put(layout.dead + job.id, encodeRecord(record))] };
+    this.name = name;
+    this.#client = client;
+    this.#records = client.raw().withTextKeys();
+    this.#layout = layout;
+    this.#policy = new JobPolicy(`queue ${name}`, layout, endings, options);
+    this.#producer = new Producer(this.#records, layout);
+  }
+
+  /**
+   * Adds a job and returns its ID. The request is retried for 15 s during an outage, and never adds
+   * the job twice. A rejected call may still have added it: see `mayHaveHappened`.
+   */
+  async add(value: ValueInput<V>, options: JobOptions & WaitOptions = {}): Promise<string> {
+    ADD_OPTIONS.check("add", options);
+    const { id = this.#producer.newId(), delayMs = 0, signal, timeoutMs } = options;
+    const add = (): Promise<void> => this.#producer.add(encodeId(id), this.#client.encodeValue(value), milliseconds("delayMs", delayMs));
+    const deadline = signal === undefined && timeoutMs === undefined ? undefined : new Deadline(this.#client.clock, timeoutMs ?? 0, signal);
+    try {
+      deadline?.throwIfOver();
+      await (deadline === undefined ? add() : deadline.race(add()));
+      return id;
+    } finally {
+      deadline?.done();
+    }
+  }
+
+  /**
+   * Returns an operation that adds a job, for `txn().do()` or `finish()`. The job is then added
+   * atomically with other writes. The transaction's client must have the queue's namespace.
+   */
+  addOp(value: ValueInput<V>, options: JobOptions = {}): Op<never, never> {
+    JOB_OPTIONS.check("addOp", options);
+    const { id = this.#producer.newId(), delayMs = 0 } = options;
+    return this.#producer.operation(encodeId(id), verbatim(copyBytes(this.#client.encodeValue(value))), milliseconds("delayMs", delayMs));
+  }
+
+  /**
+   * Calls `handler` for jobs until the worker or the client is closed. A job is acknowledged when
+   * the handler returns, and retried if it throws. The worker outlasts outages.
+   */
+  work(handler: (job: Job<V, K>) => unknown, options: WorkOptions = {}): Worker {
+    WORK_OPTIONS.check("work", options);
+    callback("the handler", handler);
+    const concurrency = integer("concurrency", options.concurrency ?? 1, 1);
+    const timeoutMs = milliseconds("timeoutMs", options.timeoutMs ?? 0);
+    if (this.#dispatcher?.stopped !== false) this.#dispatcher = new Dispatcher(this.#client, this.#policy);
+    return this.#dispatcher.start({
+      handler: (attempt) => handler(attempt.context({ id: decodeId(attempt.job.id), value: this.#client.decodeValue(attempt.payload) })),
+      concurrency,
+      timeoutMs,
+      describe: decodeId,
+    });
+  }
+
+  /** Counts the jobs in each state, at one revision. */
+  async counts(options?: CallOptions): Promise<QueueCounts> {
+    CALL_OPTIONS.check("counts", options);
+    const { ready, active, dead, workers } = this.#layout;
+    const all = { prefix: true, countOnly: true };
+    const firstDelayed = ready + sortableTime(this.#client.clock.wallMs() + 1);
+    const { results } = await this.#records
+      .txn()
+      .do(op.range(ready, { end: firstDelayed, countOnly: true }), op.range(firstDelayed, { end: `${ready}\x7f`, countOnly: true }))
+      .do(op.range(active, all), op.range(dead, all), op.range(workers, all))
+      .commit(options);
+    const count = (index: number): number => results[index]?.count ?? 0;
+    return { waiting: count(0), delayed: count(1), active: count(2), dead: count(3), workers: count(4) };
+  }
+
+  /** Lists dead letters. They stay in the store until they are retried or discarded. */
+  async deadLetters(options: DeadLetterOptions = {}): Promise<DeadLetter<V>[]> {
+    DEAD_LETTER_OPTIONS.check("deadLetters", options);
+    const { limit = 100, after, ...call } = options;
+    const { dead, jobs } = this.#layout;
+    const first = after === undefined ? dead : `${dead}${encodeId(after)}\0`;
+    const { kvs, revision } = await this.#records.range(first, { ...call, end: `${dead}\x7f`, limit: integer("limit", limit, 1) });
+    const letters: DeadLetter<V>[] = [];
+    for (const { key, value } of kvs) {
+      const id = this.#layout.idOf(key);
+      const { attempt, error = "", failedAt = 0 } = jobRecord<DeadRecord>(value);
+      const payload = await this.#records.get(jobs + id, { ...call, revision });
+      letters.push({ id: decodeId(id), value: this.#decoded(payload?.value), attempts: attempt, error, failedAt: new Date(failedAt) });
+    }
+    return letters;
+  }
+
+  /** Returns a dead letter to the queue with all its attempts. False if there is no such letter. */
+  async retry(letter: string | Pick<DeadLetter, "id">, options?: CallOptions): Promise<boolean> {
+    CALL_OPTIONS.check("retry", options);
+    const id = encodeId(letter);
+    return this.#ifDead(id, this.#layout.revive(id, this.#client.clock.wallMs()), options);
+  }
+
+  /** Deletes a dead letter. False if there is no such letter. */
+  async discard(letter: string | Pick<DeadLetter, "id">, options?: CallOptions): Promise<boolean> {
+    CALL_OPTIONS.check("discard", options);
+    const id = encodeId(letter);
+    return this.#ifDead(id, [op.delete(this.#layout.dead + id), op.delete(this.#layout.jobs + id)], options);
+  }
+
+  async #ifDead(id: string, ops: readonly Op<never, never>[], options: CallOptions | undefined): Promise<boolean> {
+    const txn = this.#records.txn().if(compare.exists(this.#layout.dead + id));
+    return (await txn.do(...ops).commit(options)).succeeded;
+  }
+
+  #decoded(payload: Uint8Array | undefined): V | undefined {
+    try {
+      return payload === undefined ? undefined : this.#client.decodeValue(payload);
+    } catch {
+      return undefined; // This may be the reason why the job is dead.
+    }
+  }
+}
+
+/** Encoded IDs are ASCII without slashes, so keys sort alike as strings and as bytes. */
+function encodeId(job: string | { readonly id: string }): string {
+  const id: unknown = typeof job === "object" ? job?.id : job;
+  if (typeof id !== "string" || id === "" || /\p{Surrogate}/u.test(id))
+    throw new InvalidUseError(`a job ID must be a non-empty, well-formed string, not ${typeof id === "string" ? JSON.stringify(id) : id}`);
+  return encodeURIComponent(id);
+}
+
+function decodeId(id: string): string {
+  try {
+    return id.includes("%") ? decodeURIComponent(id) : id;
+  } catch {
+    return id; // Another program wrote the key.
+  }
+}

@@ -1,0 +1,157 @@
+/** Cron jobs that run once per cluster. Each run is a job in a work queue of its own. */
+import type { EtcdClient } from "../../client.ts";
+import { verbatim } from "../../coding.ts";
+import type { CallOptions } from "../../deadline.ts";
+import { ClosedError, InvalidUseError } from "../../errors.ts";
+import { CALL_OPTIONS, OptionNames } from "../../option-names.ts";
+import { type Op, op } from "../../txn.ts";
+import type { AttemptContext } from "../jobs/attempt.ts";
+import { type CloseOptions, Dispatcher, type Worker } from "../jobs/dispatcher.ts";
+import { type ActiveJob, QueueLayout } from "../jobs/layout.ts";
+import { type Endings, JobPolicy, RETRY_NAMES, type RetryOptions } from "../jobs/policy.ts";
+import { callback, milliseconds, oneOf, prefixOf } from "../recipe-input.ts";
+import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
+import { type Definition, type MissedPolicy, type OverlapPolicy, UNFINISHED_MAX } from "./plan.ts";
+import { stateIn, Ticker } from "./ticker.ts";
+import { Timetable } from "./timetable.ts";
+
+/** A run, as its handler receives it. */
+export interface ScheduledRun<V = string, K = string> extends AttemptContext<V, K> {
+  /** The time that the cron expression selected. It identifies the run in every attempt. */
+  readonly scheduledAt: Date;
+}
+
+export interface ScheduleOptions extends RetryOptions {
+  /** An IANA name such as "Europe/Berlin". Default "UTC", whatever the machine's time zone is. */
+  readonly timeZone?: string | undefined;
+  /** Default "latest". */
+  readonly missed?: MissedPolicy | undefined;
+  /** With `missed: "skip"`, how late a run may start. Default 10,000. */
+  readonly graceMs?: number | undefined;
+  /** Default "allow", as in cron. */
+  readonly overlap?: OverlapPolicy | undefined;
+  /** After this time, an attempt counts as failed and its signal is aborted. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface FinishedRun {
+  readonly scheduledAt: Date;
+  readonly finishedAt: Date;
+  readonly attempts: number;
+  /** The last error of a failed run. */
+  readonly error: string | undefined;
+}
+
+export interface ScheduleStatus {
+  /** The first scheduled time that has not been started or dropped. */
+  readonly next: Date | undefined;
+  /** The number of runs that were started, in all processes. */
+  readonly runs: number;
+  readonly lastSuccess: FinishedRun | undefined;
+  /** The last run that used up its attempts. */
+  readonly lastFailure: FinishedRun | undefined;
+}
+
+/** This process's part in a schedule. Closing it does not stop the other processes. */
+export interface Schedule extends Worker {
+  readonly name: string;
+  status(options?: CallOptions): Promise<ScheduleStatus>;
+}
+
+/** The value of the keys `last-success` and `last-failure`. */
+interface RunRecord {
+  readonly scheduledAt: number;
+  readonly finishedAt: number;
+  readonly attempt: number;
+  readonly error?: string | undefined;
+}
+
+const OPTIONS = new OptionNames<ScheduleOptions>({
+  ...RETRY_NAMES,
+  timeZone: true,
+  missed: true,
+  graceMs: true,
+  overlap: true,
+  timeoutMs: true,
+});
+
+/**
+ * Calls `handler` at the times of `cron`, in one of the processes that use this `name`. The
+ * expression has five fields, or six with seconds first.
+ *
+ * A run that has started is attempted until it succeeds or has used up its attempts, in another
+ * process if this one dies. The writes passed to `run.finish` are committed at most once. Any other
+ * effect of the handler can happen again.
+ * @throws InvalidUseError
+ */
+export function schedule<V, K>(
+  client: EtcdClient<V, K>,
+  name: string,
+  cron: string,
+  handler: (run: ScheduledRun<V, K>) => unknown,
+  options: ScheduleOptions = {},
+): Schedule {
+  OPTIONS.check("schedule", options);
+  callback("the handler", handler);
+  const definition: Definition = {
+    cron,
+    timeZone: options.timeZone ?? "UTC",
+    missed: oneOf("missed", options.missed ?? "latest", ["latest", "all", "skip"]),
+    overlap: oneOf("overlap", options.overlap ?? "allow", ["allow", "wait", "skip"]),
+    graceMs: milliseconds("graceMs", options.graceMs ?? 10_000),
+  };
+  const timeoutMs = milliseconds("timeoutMs", options.timeoutMs ?? 0);
+  const timetable = new Timetable(cron, definition.timeZone);
+  if (timetable.after(0) === undefined) throw new InvalidUseError(`the cron expression ${JSON.stringify(cron)} never matches`);
+  const records = client.raw().withTextKeys();
+  const layout = new QueueLayout(prefixOf("schedules", name));
+  const policy = new JobPolicy(`schedule ${name}`, layout, endingsOf(records, layout), options);
+
+  const worker = new Dispatcher(client, policy).start({
+    handler: (attempt) => handler(attempt.context({ scheduledAt: new Date(Number(attempt.job.id)) })),
+    concurrency: UNFINISHED_MAX,
+    timeoutMs,
+    describe: (id) => new Date(Number(id)).toJSON(),
+  });
+  const stop = new AbortController();
+  const forget = client.onClose(() => stop.abort(new ClosedError()));
+  let ticking: Promise<void> | undefined;
+  const defined = new Promise<void>((resolve, reject) => {
+    ticking = new Ticker(records, policy, definition, timetable, stop.signal).run(resolve, reject).finally(forget);
+  });
+  const ready = Promise.all([worker.ready, defined]).then(() => undefined);
+  ready.catch(() => undefined);
+  const close = async (closing?: CloseOptions): Promise<void> => {
+    stop.abort(new ClosedError("the schedule"));
+    await Promise.all([worker.close(closing), ticking]);
+  };
+  return { name, ready, close, status: (call) => statusOf(records, layout, call), [Symbol.asyncDispose]: () => close() };
+}
+
+/** A schedule keeps only its last failure, because dead letters would grow with every run. */
+function endingsOf({ clock }: RecordClient, layout: QueueLayout): Endings {
+  const note = (key: string, job: ActiveJob, error?: string): Op => {
+    const record: RunRecord = { scheduledAt: Number(job.id), finishedAt: Math.floor(clock.wallMs()), attempt: job.record.attempt, error };
+    return op.put(layout.prefix + key, verbatim(encodeRecord(record)));
+  };
+  return {
+    succeeded: (job) => [note("last-success", job)],
+    exhausted: (job, { error }) => [op.delete(layout.jobs + job.id), note("last-failure", job, error)],
+  };
+}
+
+async function statusOf(records: RecordClient, { prefix }: QueueLayout, options: CallOptions | undefined): Promise<ScheduleStatus> {
+  CALL_OPTIONS.check("status", options);
+  const { results } = await records
+    .txn()
+    .do(op.get(`${prefix}state`), op.get(`${prefix}last-success`), op.get(`${prefix}last-failure`))
+    .commit(options);
+  const { next = null, runs = 0 } = stateIn(results[0]?.value) ?? {};
+  const [lastSuccess, lastFailure] = [results[1], results[2]].map((kv) => (kv === undefined ? undefined : finishedRun(kv.value)));
+  return { next: next === null ? undefined : new Date(next), runs, lastSuccess, lastFailure };
+}
+
+function finishedRun(value: Uint8Array): FinishedRun {
+  const { scheduledAt = 0, finishedAt = 0, attempt = 0, error } = decodeRecord<RunRecord>(value);
+  return { scheduledAt: new Date(scheduledAt), finishedAt: new Date(finishedAt), attempts: attempt, error };
+}

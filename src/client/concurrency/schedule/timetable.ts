@@ -1,0 +1,52 @@
+/** The times that a cron expression selects in a time zone. */
+import { Cron } from "croner";
+import { InvalidUseError } from "../../errors.ts";
+
+export class Timetable {
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly #parsed: Cron;
+
+  /** @throws InvalidUseError if the expression or the time zone is invalid */
+  constructor(cron: string, timeZone: string) {
+    this.cron = cron;
+    this.timeZone = timeZone;
+    if (typeof cron !== "string") throw new InvalidUseError(`a cron expression must be a string such as "0 3 * * *", not ${cron}`);
+    const zone = zoneOption(timeZone);
+    try {
+      // As in Vixie cron, "30 2,14 * * *" also runs once on the days when the clocks change.
+      this.#parsed = new Cron(cron, { ...zone, fixedTimeRule: "no-wildcard" });
+    } catch (error) {
+      throw new InvalidUseError(`the cron expression ${JSON.stringify(cron)} is invalid: ${(error as Error).message}`);
+    }
+  }
+
+  /** The first time after `ms`, or undefined if there is none. All times are Unix milliseconds. */
+  after(ms: number): number | undefined {
+    return this.#parsed.nextRun(new Date(ms))?.getTime();
+  }
+
+  /** The last time up to `nowMs`, given an earlier one. Bisection keeps a long gap cheap. */
+  latest(knownMs: number, nowMs: number): number {
+    let found = knownMs;
+    // No time lies in (limit, nowMs].
+    let limit = nowMs;
+    for (let next = this.after(found); next !== undefined && next <= limit; next = this.after(found)) {
+      const middle = Math.floor((next + limit) / 2);
+      const later = this.after(middle);
+      if (later !== undefined && later <= limit) found = later;
+      else [found, limit] = [next, middle];
+    }
+    return found;
+  }
+}
+
+function zoneOption(timeZone: string): { readonly utcOffset: number } | { readonly timezone: string } {
+  // A fixed offset needs no time zone data, which is slow to load and to query.
+  if (timeZone === "UTC") return { utcOffset: 0 };
+  try {
+    return { timezone: new Intl.DateTimeFormat("en-US", { timeZone }).resolvedOptions().timeZone };
+  } catch {
+    throw new InvalidUseError(`the time zone ${JSON.stringify(timeZone)} is unknown; use an IANA name such as "Europe/Berlin"`);
+  }
+}
