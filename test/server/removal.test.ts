@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
-import { openStoreDirectory } from "../../src/backend/index.ts";
+import { type Backend, openStoreDirectory } from "../../src/backend/index.ts";
 import type { ClusterId, LeaseId } from "../../src/base/ids.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
@@ -36,13 +36,14 @@ afterEach(async () => {
 
 const clock = systemClock();
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+const noLeases = { exists: () => false, leaseOf: () => 0n as LeaseId };
 const fail = (error: Error): never => {
   throw error;
 };
 
-async function open(): Promise<State> {
+async function open(backend?: Backend): Promise<State> {
   return State.open({
-    backend: await openStoreDirectory(join(directory, "db")),
+    backend: backend ?? (await openStoreDirectory(join(directory, "db"))),
     valueCacheBytes: 0,
     learnersMax: 1,
     yieldNow: turn,
@@ -78,7 +79,6 @@ inFull(
       writer.advance(index, 1);
       state.appliedIndex = index;
     };
-    const noLeases = { exists: () => false, leaseOf: () => 0n as LeaseId };
     const put = async (from: number, to: number): Promise<void> => {
       for (let key = from; key < to; key++) {
         const value = randomBytes(VALUE_BYTES + (key % 12));
@@ -132,3 +132,37 @@ inFull(
   },
   180_000,
 );
+
+test("a compaction that waits for a stalled store does not queue a batch for each entry", async () => {
+  const backend = await openStoreDirectory(join(directory, "db"));
+  const write = backend.write.bind(backend);
+  let resume = (): void => undefined;
+  const stall = new Promise<void>((resolve) => (resume = resolve));
+  let writes = 0;
+  const state = await open(backend);
+  backend.write = async (batch) => {
+    writes += 1;
+    await stall;
+    return write(batch);
+  };
+  const { store, writer } = state;
+  const compaction = new CompactionRunner({
+    clock,
+    logger: silentLogger,
+    state: () => state,
+    batchRevisions: 1000,
+    sleepMs: 0,
+    onFatal: fail,
+  });
+  for (let index = 1; index <= 30; index++) {
+    if (index === 3) store.compact({ revision: store.revision }, writer.batch);
+    else store.put(api.PutRequest.create({ key: Buffer.from("k") }), noLeases, writer.batch);
+    writer.advance(index, 1);
+    compaction.kick();
+    await new Promise((resolve) => clock.timer(1, () => resolve(undefined)));
+  }
+  resume();
+  await compaction.finished(undefined);
+  expect(writes).toBeLessThan(6);
+  await state.close();
+});

@@ -36,10 +36,7 @@ export class CompactionRunner {
   /** The slice under way; never rejects. */
   #current: Promise<void> = Promise.resolve();
   #timer: Timer | undefined;
-  /**
-   * Identifies the current wait for readers of compacted rows. Replacing or clearing it cancels
-   * that wait.
-   */
+  /** Identifies the current wait for readers or the store. Replacing or clearing it cancels it. */
   #wait: object | undefined;
   #startedMs = 0;
   #waiters: { resolve: () => void; reject: (error: EtcdError) => void }[] = [];
@@ -112,15 +109,7 @@ export class CompactionRunner {
     // Deletions count as unwritten bytes. If they kept coming, the apply loop would never resume.
     const heldUp = state.store.removalHeldUp ?? (state.writer.applyMayProceed ? undefined : state.writer.drained());
     if (heldUp !== undefined) {
-      const wait = {};
-      this.#wait = wait;
-      heldUp.then(
-        () => {
-          if (this.#wait === wait) this.#slice();
-        },
-        // The writer has already reported the failure.
-        () => undefined,
-      );
+      this.#after(heldUp, () => this.#slice());
       return;
     }
     const { clock } = this.#options;
@@ -136,12 +125,12 @@ export class CompactionRunner {
           this.#options.onTimed?.("compaction-pause", pauseMs);
           this.#options.onRemoved?.(rows);
           if (done) this.#options.onTimed?.("compaction", now - this.#startedMs);
-          // A slice that removed nothing may be waiting for rows in the open batch.
-          if (rows === 0 && !done) state.writer.seal();
-          else state.writer.touch();
+          state.writer.touch();
           if (this.#paused) return;
           if (!done) {
-            this.#timer = this.#options.clock.timer(this.#options.sleepMs, () => this.#slice());
+            // A slice that removed nothing may be waiting for rows that are not written yet.
+            if (rows === 0) this.#after(state.writer.flushed(), () => this.#sleep());
+            else this.#sleep();
             return;
           }
           this.#running = false;
@@ -158,6 +147,22 @@ export class CompactionRunner {
           if (!this.#stopped) this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
         },
       );
+  }
+
+  #sleep(): void {
+    this.#timer = this.#options.clock.timer(this.#options.sleepMs, () => this.#slice());
+  }
+
+  #after(event: Promise<void>, resume: () => void): void {
+    const wait = {};
+    this.#wait = wait;
+    event.then(
+      () => {
+        if (this.#wait === wait) resume();
+      },
+      // The writer has already reported the failure.
+      () => undefined,
+    );
   }
 
   #finished(): void {
