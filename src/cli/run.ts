@@ -86,7 +86,7 @@ export interface RunningServer {
 export interface RunParts {
   startEtcd(
     config: EtcdConfig,
-    options: { readonly lockTimeoutMs: number; readonly privateFiles: boolean; onStatus(status: string): void },
+    options: { readonly lockTimeoutMs: number; readonly privateFiles: boolean; onStatus(status: string): void; onWarning(): void },
   ): Promise<RunningServer>;
 }
 
@@ -244,7 +244,8 @@ async function serve(config: EtcdConfig, resolved: ResolvedConfig, log: ProcessL
   try {
     server = await parts.startEtcd(
       { ...config, logger: log },
-      { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true, onStatus: (status) => manager.starting(status) },
+      // Warnings are in the log already.
+      { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true, onStatus: (status) => manager.starting(status), onWarning: () => undefined },
     );
   } catch (error) {
     const { discovery } = resolved;

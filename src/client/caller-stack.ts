@@ -1,11 +1,14 @@
+import { addAdvice } from "./advice.ts";
+
 /**
- * Rethrows `error` with the caller's async stack appended.
+ * Rethrows `error` with the caller's async stack appended, and with advice if there is some.
  *
  * Errors are created in timers and response handlers, so their stacks do not include the
  * application's code. Call this where the call's promise rejects: there the runtime can still trace
  * the awaiting functions. Only failures pay the cost.
  */
 export function rethrowWithCallerStack(error: unknown): never {
+  addAdvice(error);
   if (error instanceof Error && typeof error.stack === "string") {
     // Skip the message line and this function's frame.
     const callers = (new Error().stack ?? "").split("\n").slice(2);

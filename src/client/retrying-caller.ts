@@ -110,9 +110,10 @@ export class Caller {
     }
     const context = options === undefined ? PLAIN : { signal, requireLeader: options.requireLeader };
     const answer = direct.unary(method, request, context);
-    if (!idempotent) return answer;
+    // The client's `put` handles its errors without a further promise.
+    if (!idempotent) return method.name === "Put" ? answer : answer.catch(rethrowWithCallerStack);
     return answer.catch((error: unknown) => {
-      if (signal?.aborted === true || !shouldRetry(error, true)) throw error;
+      if (signal?.aborted === true || !shouldRetry(error, true)) rethrowWithCallerStack(error);
       return this.#sendWithRetries(method, request, options, true, true, signal);
     });
   }

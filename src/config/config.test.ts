@@ -42,6 +42,7 @@ describe("defaults", () => {
       forceNewCluster: false,
       maxLearners: 1,
       autopilot: false,
+      autopilotMinHistoryMs: 0,
       snapshotCount: 10_000,
       snapshotCatchUpEntries: 5000,
       maxWals: 5,
@@ -208,6 +209,9 @@ describe("values", () => {
     ["periodic", "2", 7_200_000],
     ["periodic", "30m", 1_800_000],
     ["revision", "1000", 1000],
+    ["periodic", 90_000, 90_000],
+    ["periodic", 0, 0],
+    ["revision", 500, 500],
     // As etcd takes it: nanoseconds.
     ["revision", "10m", 600_000_000_000],
   ])("reads %s retention %j", (autoCompactionMode, autoCompactionRetention, expected) => {
@@ -299,6 +303,7 @@ describe("problems", () => {
     [{ electionTimeout: 0 }, "--election-timeout must be >0 (set to 0ms)"],
     [{ autoCompactionMode: "foo" }, 'unknown auto-compaction-mode "foo"'],
     [{ autoCompactionMode: "" }, "undefined auto-compaction-mode"],
+    [{ autoCompactionRetention: 8 }, 'invalid value "8" for --auto-compaction-retention: a number is milliseconds and must be at least 1000; for hours, write "8h"'],
     [{ autoCompactionRetention: "foo" }, 'error parsing CompactionRetention: time: invalid duration "foo"'],
     [{ autoCompactionRetention: "-5" }, 'error parsing CompactionRetention: time: missing unit in duration "-5"'],
     [{ loggerKind: "capnslog" }, "--logger=capnslog is removed in v3.5"],

@@ -44,6 +44,7 @@ import {
   resolveRetention,
   resolveThreads,
   resolveTracing,
+  retentionText,
   type TracingConfig,
 } from "./rules.ts";
 import {
@@ -313,6 +314,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         forceNewCluster: values["force-new-cluster"],
         maxLearners: values["max-learners"],
         autopilot: values.autopilot,
+        autopilotMinHistoryMs: Math.max(0, values["autopilot-min-history"]),
         snapshotCount: values["snapshot-count"] || SETTINGS["snapshot-count"].default,
         snapshotCatchUpEntries: values["snapshot-catchup-entries"] || SETTINGS["snapshot-catchup-entries"].default,
         maxWals: values["max-wals"] || Number.POSITIVE_INFINITY,
@@ -457,7 +459,8 @@ function readInputs(input: EtcdConfig, problems: ConfigProblem[]): { values: Set
     if (raw === undefined) continue;
     given.add(name);
     try {
-      values[name] = readSettingInput(name, raw);
+      const isNumericRetention = name === "auto-compaction-retention" && typeof raw === "number";
+      values[name] = isNumericRetention ? retentionText(raw, input.autoCompactionMode) : readSettingInput(name, raw);
     } catch (error) {
       if (!(error instanceof ValueError)) throw error;
       problems.push({ setting: name, message: wrongValue(name, raw, error.message) });

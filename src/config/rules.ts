@@ -1,10 +1,12 @@
 /** Validates the settings other than addresses, and collects warnings for the operator. */
+
 import { resolve } from "node:path";
 import type { LogFields } from "../base/logger.ts";
 import { DurationError, formatDurationMs, parseDurationMs } from "../base/text/go-duration.ts";
 import type { JwtMethod } from "../server/index.ts";
 import type { Report } from "./config-error.ts";
 import type { Discovery } from "./discovery.ts";
+import { ValueError } from "./go-values.ts";
 import { environmentVariableOf, isDefault, SETTING_NAMES, type SettingName, type SettingValues, settingSpec } from "./settings.ts";
 
 const ELECTION_MS_MAX = 50_000;
@@ -365,4 +367,16 @@ export function noteSettings(values: SettingValues, given: ReadonlySet<SettingNa
       });
     }
   }
+}
+
+/**
+ * Converts a program's number, which is milliseconds or revisions, to the flag's text, where a bare
+ * number is hours. A small number is rejected because it was probably meant as hours.
+ * @throws ValueError
+ */
+export function retentionText(retention: number, mode: unknown): string {
+  if (!Number.isSafeInteger(retention) || retention < 0) throw new ValueError("must be a whole number that is not negative");
+  if (mode === "revision" || retention === 0) return String(retention);
+  if (retention < 1000) throw new ValueError(`a number is milliseconds and must be at least 1000; for hours, write "${retention}h"`);
+  return `${retention}ms`;
 }

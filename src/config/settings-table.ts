@@ -152,7 +152,7 @@ export const SETTINGS = {
     type: "int64",
     default: 0,
     section: "Member",
-    help: "Store size in bytes at which the member raises the NOSPACE alarm and rejects writes (0: 2 GiB, negative: no limit).",
+    help: "Size in use, in bytes, at which the member raises the NOSPACE alarm and rejects writes (0: 2 GiB, negative: no limit).",
   },
   "backend-bbolt-freelist-type": {
     kind: "text",

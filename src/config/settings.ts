@@ -53,7 +53,12 @@ type OfSpec<Spec, Kinds> = Spec extends { kind: "choice"; choices: readonly (inf
 /** The parsed value of each setting. */
 export type SettingValues = { readonly [Name in SettingName]: OfSpec<(typeof SETTINGS)[Name], KindValues> };
 /** Settings as a program passes them. An absent or undefined setting has its default. */
-export type SettingInputs = { readonly [Key in SettingKey]?: OfSpec<(typeof SETTINGS)[NameOfKey[Key]], KindInputs> | undefined };
+export type SettingInputs = {
+  readonly [Key in SettingKey]?:
+    | OfSpec<(typeof SETTINGS)[NameOfKey[Key]], KindInputs>
+    | (Key extends "autoCompactionRetention" ? number : never)
+    | undefined;
+};
 
 export const SETTING_NAMES = Object.keys(SETTINGS) as SettingName[];
 

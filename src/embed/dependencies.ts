@@ -7,6 +7,7 @@ import { lockForMember } from "../backend/lock-wait.ts";
 import type { Disk } from "../base/disk.ts";
 import { systemClock } from "../base/system/clock.ts";
 import { systemDisk } from "../base/system/disk.ts";
+import { SystemMemoryGauge } from "../base/system/memory-gauge.ts";
 import type { ResolvedConfig } from "../config/config.ts";
 import type { ServerDependencies } from "../server/index.ts";
 import type { EmbedContext } from "./context.ts";
@@ -41,6 +42,7 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number,
             close: () => Promise.resolve(),
           },
         }),
+    memory: new SystemMemoryGauge(),
     tokens,
   };
 }

@@ -94,4 +94,9 @@ export interface StartOptions {
    * Not with `thread`.
    */
   readonly onStatus?: ((status: string) => void) | undefined;
+  /**
+   * Called when the member approaches its quota (code `HOLDFAST_QUOTA`) or its memory limit
+   * (`HOLDFAST_MEMORY`). Default: emits a process warning of type `HoldfastWarning`.
+   */
+  readonly onWarning?: ((code: string, text: string) => void) | undefined;
 }

@@ -14,6 +14,7 @@ import { silentLogger } from "../base/logger.ts";
 import { systemClock } from "../base/system/clock.ts";
 import { systemRandom } from "../base/system/random.ts";
 import { type EtcdClient, localClient } from "../client/index.ts";
+import { warn } from "./warning.ts";
 import { type EtcdConfig, type ResolvedConfig, resolveConfig, withBoundPorts } from "../config/config.ts";
 import { listFeatures } from "../config/feature-gates.ts";
 import { isSecure, parseUrl } from "../config/urls.ts";
@@ -81,6 +82,7 @@ class EmbeddedMember implements EtcdServer {
   #clientUrls: readonly string[] = [];
   #closing: Promise<void> | undefined;
   #status: EtcdStatus = "starting";
+  #onWarning = warn;
   #client: EtcdClient | undefined;
   readonly #leaderListeners = new Set<(leader: string) => void>();
   readonly #leaderChanges = new LeaderChanges(() => this.leader);
@@ -213,6 +215,7 @@ class EmbeddedMember implements EtcdServer {
 
   async start(options: StartOptions): Promise<void> {
     const { clock, logger } = this.#context;
+    this.#onWarning = options.onWarning ?? warn;
     for (const notice of this.#context.config.notices) logger[notice.level](notice.fields, notice.message);
     this.#tokens = await openTokens(this.#context.config.authTokens, clock);
     if (this.#context.config.tls.client !== undefined || this.#context.config.tls.peer !== undefined) {
@@ -297,7 +300,11 @@ class EmbeddedMember implements EtcdServer {
         transport,
         fetchMembers: this.#transports.membersFetcher(transport),
         discoverCluster: this.#discovery(),
-        observer: metricsObserver(this.metrics, () => this.#memberId, clock),
+        observer: {
+          ...metricsObserver(this.metrics, () => this.#memberId, clock),
+          // Later, so that an exception in the program's callback cannot stop the member.
+          onWarning: (code, text) => queueMicrotask(() => this.#onWarning(code, text)),
+        },
         onIdentity: ({ memberId }) => {
           if (this.#memberId !== undefined) return;
           // Log this only now, so that a start that fails earlier does not warn about tokens.

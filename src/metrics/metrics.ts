@@ -6,12 +6,14 @@
  * Hot paths increment the handles' fields directly (`metrics.puts.value++`). Gauges for the state
  * of other components are read at scrape time (see {@link ServerMetrics.bind}).
  */
+
 import type * as PromClient from "prom-client";
 import { ALL_METHODS, type WatchResponse } from "../api/index.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import { buildCommit, HOLDFAST_VERSION } from "../base/system/build-info.ts";
 import { requirePackage } from "../base/system/require.ts";
 import type { PeerObserver, SnapshotEvent } from "../peer/observer.ts";
+import type { Pressure, Usage } from "../server/space/pressure.ts";
 import { BackupMetrics } from "./backup.ts";
 import { type ProcessFacts, ProcessReader, processFamilies } from "./process.ts";
 import { RpcCounterFamily, RpcHandledFamily, RpcSecondsFamily, type RpcSeries, type RpcShape, rpcSeriesOf } from "./rpc.ts";
@@ -49,6 +51,7 @@ export interface MetricSources {
   readonly appliedIndex?: () => number;
   readonly proposalsPending?: () => number;
   readonly quotaBytes?: () => number;
+  readonly pressure?: () => Pressure;
   readonly databaseBytes?: () => number;
   readonly databaseBytesInUse?: () => number;
   readonly openReadTransactions?: () => number;
@@ -150,6 +153,11 @@ export class ServerMetrics {
     "etcd_server_quota_backend_bytes",
     "Size that the database may reach, in bytes; negative without a quota.",
   );
+  readonly #quotaRatio = this.#gauge("holdfast_quota_used_ratio", "Used share of the space quota. Writes are rejected at 1.");
+  readonly #memoryRatio = this.#gauge("holdfast_memory_used_ratio", "Used share of the memory limit. Writes are rejected at 1.");
+  readonly #memoryUsed = this.#gauge("holdfast_memory_used_bytes", "Live heap or process memory, whichever is closer to its limit.");
+  readonly #memoryLimit = this.#gauge("holdfast_memory_limit_bytes", "Value of holdfast_memory_used_bytes at which writes are rejected.");
+  readonly logLinesDropped = this.#counter("holdfast_log_lines_dropped_total", "Log lines dropped because their output did not take them.");
   readonly leaseExpired = this.#counter("etcd_debugging_server_lease_expired_total", "Leases that expired on this leader.");
   readonly leasesPausedSeconds = this.#counter(
     "holdfast_lease_paused_seconds_total",
@@ -430,7 +438,14 @@ export class ServerMetrics {
     number(this.slowWatchers, sources.slowWatchers);
     number(this.pendingEvents, sources.pendingEvents);
     number(this.walWriteBytes, sources.walBytesWritten);
-    const { memberId } = sources;
+    const { memberId, pressure } = sources;
+    if (pressure !== undefined) {
+      const share = (usage: Usage | undefined): number => (usage === undefined ? 0 : usage.usedBytes / usage.limitBytes);
+      number(this.#quotaRatio, () => share(pressure().quota));
+      number(this.#memoryRatio, () => share(pressure().memory));
+      number(this.#memoryUsed, () => pressure().memory?.usedBytes ?? 0);
+      number(this.#memoryLimit, () => pressure().memory?.limitBytes ?? 0);
+    }
     if (memberId !== undefined) {
       this.#serverId.readFrom(() => {
         const id = memberId();

@@ -6,7 +6,7 @@ import { hexId, type MemberId } from "../base/ids.ts";
 import type { ServerObserver } from "../server/observer.ts";
 import type { Server } from "../server/server.ts";
 import type { TimedWork } from "../server/services/core.ts";
-import { quotaBytes } from "../server/services/kv.ts";
+import { quotaBytes } from "../server/space/pressure.ts";
 import type { ServerMetrics } from "./metrics.ts";
 
 /** The kinds of requests as etcd's metrics name them. */
@@ -171,7 +171,8 @@ export function bindMetrics(metrics: ServerMetrics, server: Server): void {
     appliedIndex: () => server.appliedIndex,
     proposalsPending: () => server.pendingProposals,
     quotaBytes: () => (quota < 0 ? quota : quotaBytes(quota)),
-    databaseBytes: () => server.state.sizeAllocated,
+    pressure: () => server.pressure,
+    databaseBytes: () => server.state.sizeInUse,
     databaseBytesInUse: () => server.state.sizeInUse,
     openReadTransactions: () => server.store.readerCount,
     keys: () => server.store.keyCount,

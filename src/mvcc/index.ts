@@ -6,6 +6,7 @@ export { ExecutionFailedError, RowCorruptError } from "./errors.ts";
 export { compactionMarks, EtcdRows, parseRevisionKey, REVISION_ROWS, revisionKey } from "./etcd-form.ts";
 export { HistoryHash, type RevisionHash } from "./hash.ts";
 export type { HistoryLimits, HistoryPage } from "./history.ts";
+export type { HistorySize } from "./history-sizes.ts";
 export type { HistoryView } from "./history-view.ts";
 export type { ChangedTogether, DeletedKey, KnownChange } from "./known-changes.ts";
 export type { RowTotals } from "./open.ts";

@@ -45,6 +45,7 @@ import { allHold, allHoldNow } from "./compare.ts";
 import { executionError } from "./errors.ts";
 import { CompactionHashes, HistoryHash, type RevisionHash } from "./hash.ts";
 import { type HistoryLimits, type HistoryPage, type HistoryParts, hashHistory, readHistory } from "./history.ts";
+import { type HistorySize, measureHistory } from "./history-sizes.ts";
 import { HistoryView } from "./history-view.ts";
 import { LongTxn } from "./long-txn.ts";
 import { FIRST_REVISION, type Opened, type RowTotals, readAll } from "./open.ts";
@@ -549,6 +550,11 @@ export class MvccStore {
     this.#compactRevision = revision;
     batch.put(COMPACT_ASKED_KEY, encodeMark(revision));
     this.#compactor.add(revision, previous, this.#bytesInUse <= this.#hashedBytesMax);
+  }
+
+  /** What compactions at revisions up to `upTo`, which must be written, would remove. In slices. */
+  historySizes(upTo: Revision): Promise<HistorySize[]> {
+    return measureHistory(this.#history, upTo, this.#slicer({}));
   }
 
   /** True while rows of a recorded compaction are still to be removed (also after a restart). */

@@ -2,7 +2,9 @@
  * The proxy's connection to the cluster. Each call goes to a healthy member with the client's own
  * token. Reads are retried on another member, and so are requests that were certainly not sent.
  */
+
 import type { MethodDescriptor } from "../api/index.ts";
+import { isRpcError, rpcError } from "../api/rpc-errors.ts";
 import { pause } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
@@ -160,6 +162,8 @@ function isUnsent(error: unknown): boolean {
  * unavailability.
  */
 function asSeenByClients(error: unknown): unknown {
+  // etcd's clients recognize this error by its exact text, which our client has extended.
+  if (isRpcError(error, "no-space") && error.grpcCode === GrpcCode.ResourceExhausted) return rpcError("no-space");
   if (!isCertificateRefused(error)) return error;
   return new EtcdError("unavailable", GrpcCode.Unavailable, (error as EtcdError).message, { cause: error });
 }

@@ -5,6 +5,7 @@ import type { Ending } from "../base/async/abort-listeners.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Disk } from "../base/disk.ts";
 import type { Logger } from "../base/logger.ts";
+import type { MemoryGauge } from "../base/memory-gauge.ts";
 import type { Random } from "../base/random.ts";
 
 /**
@@ -36,6 +37,8 @@ export interface ServerConfig {
   readonly maxLearners: number;
   /** See docs/operations/autopilot.md. Default: false. */
   readonly autopilot?: boolean | undefined;
+  /** Autopilot never compacts history that is younger than this. Default: 0. */
+  readonly autopilotMinHistoryMs?: number | undefined;
 
   readonly snapshotCount: number;
   readonly snapshotCatchUpEntries: number;
@@ -138,6 +141,8 @@ export interface ServerDependencies {
   readonly resolveHost?: ((host: string) => Promise<readonly string[]>) | undefined;
   /** Closed with the member. Default: a worker thread of its own, started by the first password. */
   readonly passwords?: PasswordHasher | undefined;
+  /** Default: memory is not limited. */
+  readonly memory?: MemoryGauge | undefined;
   /** Default: simple tokens. */
   readonly tokens?: TokenProvider<Ending> | undefined;
 }

@@ -39,6 +39,8 @@ export interface ServerObserver {
   onLeasesPaused?(milliseconds: number): void;
   onSlowDisk?(slow: boolean): void;
   onSlowDiskTransfer?(): void;
+  /** The member needs attention soon. The log has the same warning. */
+  onWarning?(code: string, text: string): void;
   onAutopilotAction?(kind: AutopilotActionKind): void;
   /** An entry was applied; `state` is as of it. For the simulator's oracle. */
   onEntry?(entry: Entry, state: State): void;

@@ -26,6 +26,7 @@ import type { ServerFailedError } from "./server-failed.ts";
 import type { ServerServices } from "./services/index.ts";
 import { Shutdown } from "./shutdown.ts";
 import { SnapshotInstaller } from "./snapshots/installer.ts";
+import type { Pressure } from "./space/pressure.ts";
 import type { Booted } from "./start/booted.ts";
 import { bootstrap } from "./start/bootstrap.ts";
 import { indexPlace } from "./start/directories.ts";
@@ -205,6 +206,11 @@ export class Server {
 
   get isLearner(): boolean {
     return isLearner(this.#member);
+  }
+
+  /** How close the member is to its space quota and its memory limit. */
+  get pressure(): Pressure {
+    return this.#member.background.space.pressure;
   }
 
   get walBytesWritten(): number {

@@ -91,6 +91,7 @@ export class Shutdown {
     await member.transport.close();
     await member.background.scrubber.close();
     if (member.backup !== undefined) await member.backup.close();
+    await member.background.ages.close();
     await this.#marking;
     await member.snapshots.close();
     await member.applyLoop.close();
@@ -116,6 +117,7 @@ export class Shutdown {
     member.background.scrubber.stop();
     member.background.compaction.stop();
     member.background.leases.stop();
+    member.background.space.stop(error);
     member.consensus.proposals.stop(error);
     member.consensus.barrier.stop(error);
     member.requests.services.stop(error);

@@ -2,8 +2,12 @@
  * Returns the disk space of deleted rows, by copying the remaining rows of adjacent sealed segments
  * into one new segment.
  *
- * A segment is rewritten when at most half of it is still needed. The store thus takes at most
- * twice the space of its rows, and copies at most one byte for each byte that it frees.
+ * A segment is rewritten when at most half of it is still needed, which copies at most one byte for
+ * each byte that it frees. If more than a quarter of the whole store would still be garbage, fuller
+ * segments are rewritten too, at up to three bytes for each one freed.
+ *
+ * Invariant: after a reclaim with enough free disk space, the segments take at most 4/3 of what
+ * their rows need, plus {@link ACTIVE_GARBAGE_BYTES_MAX}.
  */
 import type { BackendOperation } from "../backend.ts";
 import type { Segment } from "./segment.ts";
@@ -11,6 +15,10 @@ import { addFrames, type SegmentWriter } from "./segment-writer.ts";
 
 /** The share of a segment that must be needed for it to stay. */
 export const KEPT_SHARE = 0.5;
+/** The same share while the store as a whole is below it. */
+const DENSE_SHARE = 0.75;
+/** The active segment is not sealed early for less. */
+export const ACTIVE_GARBAGE_BYTES_MAX = 1 << 20;
 /** What a row costs in a segment besides its value and one copy of its key. */
 const ROW_OVERHEAD_BYTES = 30;
 /** Keeps the offsets in a row table within 32 bits, however well the values compress. */
@@ -24,6 +32,18 @@ export function neededBytes({ table, sizeBytes }: Segment): number {
   const { rows, liveRows, liveBytes, bytes } = table;
   const stored = table.blockBytes + table.keyStart(rows);
   return Math.min(sizeBytes, (stored * liveBytes) / bytes + liveRows * ROW_OVERHEAD_BYTES);
+}
+
+/** The share up to which a reclaim rewrites these segments. */
+export function sparseShare(segments: readonly Segment[]): number {
+  let needed = 0;
+  let kept = 0;
+  for (const segment of segments) {
+    const bytes = neededBytes(segment);
+    needed += bytes;
+    kept += bytes <= segment.sizeBytes * KEPT_SHARE ? bytes : segment.sizeBytes;
+  }
+  return needed < kept * DENSE_SHARE ? DENSE_SHARE : KEPT_SHARE;
 }
 
 /**

@@ -30,7 +30,7 @@ import { concatenated } from "../slices.ts";
 import { type CatalogHead, encodeChanges, loadCatalog } from "./catalog.ts";
 import type { Frame } from "./frame.ts";
 import { readJournal } from "./journal.ts";
-import { chooseRun, copyRows, KEPT_SHARE, neededBytes, PLAIN_BYTES_MAX } from "./merge.ts";
+import { ACTIVE_GARBAGE_BYTES_MAX, chooseRun, copyRows, KEPT_SHARE, neededBytes, PLAIN_BYTES_MAX, sparseShare } from "./merge.ts";
 import { RowReader, type RowReaderOptions } from "./row-reader.ts";
 import { rethrowFor, Segment, type SegmentDirectory, segmentId, segmentName } from "./segment.ts";
 import { SegmentIterator } from "./segment-iterator.ts";
@@ -327,8 +327,17 @@ export class SegmentBackend implements Backend {
 
   // -- returning disk space --
 
-  reclaim(): Promise<void> {
-    return this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * KEPT_SHARE);
+  async reclaim(): Promise<void> {
+    this.#assertUsable();
+    const active = this.#active;
+    const garbageBytes = active.sizeBytes - neededBytes(active);
+    if (garbageBytes > ACTIVE_GARBAGE_BYTES_MAX && garbageBytes > active.sizeBytes / 4) {
+      await this.#change(async (writer) => {
+        if (this.#active === active) await this.#sealActive(writer);
+      });
+    }
+    const share = sparseShare(this.#sealed);
+    await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share);
   }
 
   async defragment(): Promise<void> {

@@ -26,7 +26,7 @@ const GAUGES: Numbers = {
   "event-loop-busy": ({ process }) => process.loopUtilization,
   "memory-bytes": ({ process }) => process.residentBytes,
   "heap-bytes": ({ process }) => process.heapUsedBytes,
-  "store-bytes": ({ server }) => server.state.sizeAllocated,
+  "store-bytes": ({ server }) => server.state.sizeInUse,
   "store-bytes-in-use": ({ server }) => server.state.sizeInUse,
   "open-files": ({ process }) => process.openFds,
 };

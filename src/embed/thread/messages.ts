@@ -18,6 +18,7 @@ export type FromThread =
   | { readonly is: "status"; readonly status: EtcdStatus }
   | { readonly is: "leader"; readonly leader: string | undefined; readonly isLeader: boolean; readonly changed: boolean }
   | LogLine
+  | { readonly is: "warning"; readonly code: string; readonly text: string }
   | { readonly is: "metrics"; readonly call: number; readonly text: string };
 
 /** What does not change while a member lives. */

@@ -54,7 +54,11 @@ export function serveProgram(): void {
   });
 
   async function run(): Promise<void> {
-    const running = await startEtcd(logs ? { ...config, logger: remoteLogger(post) } : config, { signal: aborted.signal, ...limits });
+    const running = await startEtcd(logs ? { ...config, logger: remoteLogger(post) } : config, {
+      signal: aborted.signal,
+      onWarning: (code, text) => post({ is: "warning", code, text }),
+      ...limits,
+    });
     member = running;
     link = new Link(
       "member",

@@ -2,11 +2,13 @@
  * The program's handle for a member in a worker thread. It implements the same `EtcdServer`
  * interface.
  */
+
 import type { Worker } from "node:worker_threads";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { createClient, type EtcdClient } from "../../client/index.ts";
+import { warn } from "../warning.ts";
 import { ConfigError, type EtcdConfig, resolveConfig } from "../../config/config.ts";
 import { ServerFailedError, type Services } from "../../server/index.ts";
 import type { EtcdServer, EtcdStatus, StartOptions } from "../etcd-server.ts";
@@ -39,6 +41,7 @@ export async function startInThread({ thread: _, ...config }: EtcdConfig, option
     readyTimeoutMs: options.readyTimeoutMs,
   };
   const member = new ThreadMember(startThread(start), memory, logger);
+  member.onWarning = options.onWarning ?? warn;
   const onAbort = (): void => void member.close();
   addAbortListener(options.signal, onAbort);
   try {
@@ -54,6 +57,7 @@ export async function startInThread({ thread: _, ...config }: EtcdConfig, option
 }
 
 class ThreadMember implements EtcdServer {
+  onWarning = warn;
   readonly started: Promise<void>;
   readonly ready: Promise<void>;
   readonly failed: Promise<ServerFailedError>;
@@ -189,6 +193,9 @@ class ThreadMember implements EtcdServer {
       return;
     }
     switch (message.is) {
+      case "warning":
+        this.onWarning(message.code, message.text);
+        return;
       case "log":
         this.#logger?.[message.level](message.fields, message.message);
         return;

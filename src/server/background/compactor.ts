@@ -1,15 +1,11 @@
-/**
- * Physical compaction in the background, and the automatic compaction of the leader
- * (docs/reference/semantics.md, "Compaction").
- */
+/** Physical compaction in the background (docs/reference/semantics.md, "Compaction"). */
 
-import * as api from "../../api/index.ts";
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
-import { EtcdError } from "../../base/errors.ts";
-import type { Revision } from "../../base/ids.ts";
+import type { EtcdError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { formatDurationMs } from "../../base/text/go-duration.ts";
 import type { State } from "../state/state.ts";
 
 export interface CompactionRunnerOptions {
@@ -21,7 +17,7 @@ export interface CompactionRunnerOptions {
   onFatal(error: Error): void;
   /** For metrics: the duration of a slice, and of the whole compaction including pauses. */
   onTimed?(work: "compaction-slice" | "compaction-pause" | "compaction", milliseconds: number): void;
-  /** For metrics: the number of revisions removed. */
+  /** A slice has removed this many revisions. */
   onRemoved?(rows: number): void;
 }
 
@@ -39,6 +35,7 @@ export class CompactionRunner {
   /** Identifies the current wait for readers or the store. Replacing or clearing it cancels it. */
   #wait: object | undefined;
   #startedMs = 0;
+  #removedRows = 0;
   #waiters: { resolve: () => void; reject: (error: EtcdError) => void }[] = [];
 
   constructor(options: CompactionRunnerOptions) {
@@ -54,6 +51,7 @@ export class CompactionRunner {
     }
     this.#running = true;
     this.#startedMs = this.#options.clock.monotonicMs();
+    this.#removedRows = 0;
     this.#slice();
   }
 
@@ -115,7 +113,7 @@ export class CompactionRunner {
     const { clock } = this.#options;
     const startMs = clock.monotonicMs();
     this.#current = state.store
-      .compactSlice(() => state.batchForRemoval(), this.#options.batchRevisions)
+      .compactSlice(() => state.writer.batch, this.#options.batchRevisions)
       .then(
         (done) => {
           if (this.#stopped) return;
@@ -124,7 +122,8 @@ export class CompactionRunner {
           this.#options.onTimed?.("compaction-slice", now - startMs);
           this.#options.onTimed?.("compaction-pause", pauseMs);
           this.#options.onRemoved?.(rows);
-          if (done) this.#options.onTimed?.("compaction", now - this.#startedMs);
+          this.#removedRows += rows;
+          if (done) this.#report(state, now - this.#startedMs);
           state.writer.touch();
           if (this.#paused) return;
           if (!done) {
@@ -165,6 +164,15 @@ export class CompactionRunner {
     );
   }
 
+  #report({ store, sizeInUse }: State, tookMs: number): void {
+    this.#options.onTimed?.("compaction", tookMs);
+    const fields = { "compact-revision": store.compactRevision, took: formatDurationMs(Math.round(tookMs)) };
+    this.#options.logger.info(
+      { ...fields, "removed-revisions": this.#removedRows, "current-db-size-in-use-bytes": sizeInUse },
+      "finished scheduled compaction",
+    );
+  }
+
   #finished(): void {
     const waiters = this.#waiters;
     this.#waiters = [];
@@ -193,85 +201,5 @@ export class CompactionRunner {
         this.#isReclaiming = false;
         if (this.#reclaimsAgain && !this.#stopped && !this.#paused) this.#reclaim();
       });
-  }
-}
-
-export interface AutoCompactorOptions {
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly mode: "periodic" | "revision";
-  /** Milliseconds or revisions; 0 = off. */
-  readonly retention: number;
-  isLeader(): boolean;
-  revision(): Revision;
-  compact(request: api.CompactionRequest): Promise<unknown>;
-}
-
-const HOUR_MS = 3_600_000;
-const REVISION_MODE_MS = 300_000;
-const SAMPLES_PER_PERIOD = 10;
-
-export class AutoCompactor {
-  readonly #options: AutoCompactorOptions;
-  readonly #intervalMs: number;
-  #timer: Timer | undefined;
-  #samples: Revision[] = [];
-  #lastMs: number;
-  #compacted = 0;
-  #stopped = false;
-
-  constructor(options: AutoCompactorOptions) {
-    this.#options = options;
-    this.#intervalMs = options.mode === "periodic" ? Math.min(options.retention, HOUR_MS) / SAMPLES_PER_PERIOD : REVISION_MODE_MS;
-    this.#lastMs = options.clock.monotonicMs();
-  }
-
-  start(): void {
-    if (this.#options.retention > 0) this.#arm();
-  }
-
-  stop(): void {
-    this.#stopped = true;
-    this.#timer?.cancel();
-  }
-
-  #arm(): void {
-    if (this.#stopped) return;
-    this.#timer = this.#options.clock.timer(this.#intervalMs, () => {
-      const target = this.#options.mode === "periodic" ? this.#periodicTarget() : this.#options.revision() - this.#options.retention;
-      this.#compact(target).then(
-        () => this.#arm(),
-        () => this.#arm(),
-      );
-    });
-  }
-
-  /** The revision seen one retention ago, once per period; 0 when it is not time. */
-  #periodicTarget(): Revision {
-    const { retention, clock } = this.#options;
-    this.#samples.push(this.#options.revision());
-    const kept = Math.floor(retention / this.#intervalMs) + 1;
-    while (this.#samples.length > kept) this.#samples.shift();
-    const now = clock.monotonicMs();
-    const due = this.#compacted === 0 && this.#samples.length < kept ? retention : Math.min(retention, HOUR_MS);
-    if (now - this.#lastMs < due || this.#samples.length < kept) return 0;
-    return this.#samples[0] as Revision;
-  }
-
-  async #compact(target: Revision): Promise<void> {
-    const { logger, clock } = this.#options;
-    if (target <= 0 || target === this.#compacted || !this.#options.isLeader()) return;
-    logger.info({ revision: target, "compact-mode": this.#options.mode }, "starting auto compaction");
-    try {
-      await this.#options.compact(api.CompactionRequest.create({ revision: target }));
-    } catch (error) {
-      if (!(EtcdError.is(error) && error.reason === "compacted")) {
-        logger.warn({ revision: target, error: String(error) }, "failed auto compaction");
-        return;
-      }
-    }
-    this.#compacted = target;
-    this.#lastMs = clock.monotonicMs();
-    logger.info({ revision: target, "compact-mode": this.#options.mode }, "completed auto compaction");
   }
 }

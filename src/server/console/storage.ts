@@ -3,7 +3,7 @@ import type { KeyString } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import type { StorageAnswer, Usage } from "../../console/contract.ts";
 import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";
-import { quotaBytes } from "../services/kv.ts";
+import { quotaBytes } from "../space/pressure.ts";
 import { withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";
 import { foldersBelow } from "./folders.ts";
@@ -41,7 +41,7 @@ export const storage: ConsoleHandler = async (core, request, context) => {
     const quota = quotaBytes(config.quotaBackendBytes);
     return {
       revision: String(browser.revision),
-      storeBytes: state.sizeAllocated,
+      storeBytes: state.sizeInUse,
       storeBytesInUse: state.sizeInUse,
       ...(Number.isFinite(quota) ? { quotaBytes: quota } : {}),
       compactRevision: String(browser.compacted),

@@ -17,6 +17,8 @@ import type { ContinuousBackup } from "../backup.contract.ts";
 import type { ServerConfig } from "../config.ts";
 import type { RaftRequest } from "../consensus/raft-request.ts";
 import type { RequestIdGenerator } from "../consensus/request-id.ts";
+import type { Pressure } from "../space/pressure.ts";
+import type { SpaceGuard } from "../space/space-guard.ts";
 import type { State } from "../state/state.ts";
 import type { Access } from "./access.ts";
 import type { CallContext } from "./services.contract.ts";
@@ -46,6 +48,8 @@ export interface ServiceCore {
   readonly hub: WatchHub;
   readonly leases: LeaseKeeper;
   readonly compaction: CompactionRunner;
+  readonly space: Pick<SpaceGuard, "admit">;
+  readonly pressure: Pressure;
   readonly autopilotActions: AutopilotActions;
   readonly requestTimeoutMs: number;
   readonly backup: ContinuousBackup | undefined;
@@ -102,7 +106,6 @@ export interface ServiceCore {
    */
   reading<Result>(signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result>;
   header(revision: Revision): api.ResponseHeader;
-  raiseNoSpace(): void;
   /** Resolves in a later event-loop iteration. */
   yieldNow(): Promise<void>;
   /** For metrics. */

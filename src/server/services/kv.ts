@@ -28,7 +28,7 @@ export type KvCore = Pick<
   | "deadline"
   | "reading"
   | "header"
-  | "raiseNoSpace"
+  | "space"
   | "onRead"
 >;
 
@@ -39,14 +39,6 @@ const STREAM_FIRST_KEYS = 10;
 /** The KV service. Its rules: docs/reference/semantics.md. */
 export function createKvService(core: KvCore): KvService {
   const { config } = core;
-
-  function checkQuota(costBytes: number): void {
-    if (costBytes === 0 || config.quotaBackendBytes < 0) return;
-    if (core.state.sizeAllocated + costBytes >= quotaBytes(config.quotaBackendBytes)) {
-      core.raiseNoSpace();
-      throw rpcError("no-space");
-    }
-  }
 
   async function range(request: api.RangeRequest, context: CallContext): Promise<api.RangeResponse> {
     const started = core.clock.monotonicMs();
@@ -111,12 +103,16 @@ export function createKvService(core: KvCore): KvService {
   function put(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
     try {
       core.admit(context);
-      checkQuota(putCost(request));
-      core.state.store.checkPut(request);
-      return core.propose<Applied<api.PutResponse>>(raftRequest("put", request), context).then(withHeader);
+      const space = core.space.admit(putCost(request), context);
+      return space === undefined ? admittedPut(request, context) : later(space, admittedPut, request, context);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  function admittedPut(request: api.PutRequest, context: CallContext): Promise<api.PutResponse> {
+    core.state.store.checkPut(request);
+    return core.propose<Applied<api.PutResponse>>(raftRequest("put", request), context).then(withHeader);
   }
 
   function withHeader<Response extends api.PutResponse | api.TxnResponse>({ response, revision }: Applied<Response>): Response {
@@ -137,16 +133,21 @@ export function createKvService(core: KvCore): KvService {
   function txn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
     try {
       core.admit(context);
-      checkQuota(txnCost(request));
-      core.state.store.checkTxn(request, config.maxTxnOps, core.byEtcdRules);
-      if (isReadOnly(request)) return timedReadTxn(request, context);
-      if (core.byEtcdRules) requireSameEverywhere(request, core.state.clusterVersion);
-      // With an active alarm, even a transaction whose comparison fails may have to be rejected.
-      const key = core.state.alarms.any ? undefined : swappedKey(request);
-      return key === undefined ? replicateTxn(request, context) : swaps.run(key, request, context);
+      const costBytes = txnCost(request);
+      const space = costBytes === 0 ? undefined : core.space.admit(costBytes, context);
+      return space === undefined ? admittedTxn(request, context) : later(space, admittedTxn, request, context);
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  function admittedTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
+    core.state.store.checkTxn(request, config.maxTxnOps, core.byEtcdRules);
+    if (isReadOnly(request)) return timedReadTxn(request, context);
+    if (core.byEtcdRules) requireSameEverywhere(request, core.state.clusterVersion);
+    // With an active alarm, even a transaction whose comparison fails may have to be rejected.
+    const key = core.state.alarms.any ? undefined : swappedKey(request);
+    return key === undefined ? replicateTxn(request, context) : swaps.run(key, request, context);
   }
 
   async function timedReadTxn(request: api.TxnRequest, context: CallContext): Promise<api.TxnResponse> {
@@ -221,12 +222,15 @@ export function createKvService(core: KvCore): KvService {
   return { range, rangeStream, put, deleteRange, txn, compact };
 }
 
-export const QUOTA_DEFAULT_BYTES = 2 * 1024 ** 3;
-
-/** The quota in force: the default for 0, none for negative settings. */
-export function quotaBytes(setting: number): number {
-  if (setting < 0) return Number.POSITIVE_INFINITY;
-  return setting === 0 ? QUOTA_DEFAULT_BYTES : setting;
+/** A function of its own, because a closure would make V8 allocate a context for every write. */
+async function later<Request, Response>(
+  space: Promise<void>,
+  write: (request: Request, context: CallContext) => Promise<Response>,
+  request: Request,
+  context: CallContext,
+): Promise<Response> {
+  await space;
+  return write(request, context);
 }
 
 function putCost(request: api.PutRequest): number {

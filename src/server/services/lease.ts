@@ -11,7 +11,6 @@ import { raftRequest } from "../consensus/raft-request.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { forwardToLeader, type LeaderCall, mayRetryOnNextLeader, onLeader } from "./forward-to-leader.ts";
-import { quotaBytes } from "./kv.ts";
 import type { CallContext, LeaseService } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
@@ -32,7 +31,7 @@ export type LeaseCore = Pick<
   | "deadline"
   | "caughtUp"
   | "header"
-  | "raiseNoSpace"
+  | "space"
 >;
 
 const GRANT_COST_BYTES = 64;
@@ -48,10 +47,8 @@ export function createLeaseService(core: LeaseCore): LeaseService {
 
   async function leaseGrant(request: api.LeaseGrantRequest, context: CallContext): Promise<api.LeaseGrantResponse> {
     core.admit(context);
-    if (core.state.sizeAllocated + GRANT_COST_BYTES >= quotaBytes(core.config.quotaBackendBytes)) {
-      core.raiseNoSpace();
-      throw rpcError("no-space");
-    }
+    const space = core.space.admit(GRANT_COST_BYTES, context);
+    if (space !== undefined) await space;
     await core.access.requireUser(context);
     let id = request.id;
     while (id === 0n) id = core.ids.nextPositive();

@@ -7,12 +7,12 @@ import type { MemberId, Revision } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
+import { QUOTA_DEFAULT_BYTES } from "../space/pressure.ts";
 import type { ActiveAlarm } from "../state/alarms.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { awaitCurrentState, requireCurrentRoot } from "./current-state.ts";
 import { changeVersion, type DowngradeDependencies } from "./downgrade.ts";
-import { QUOTA_DEFAULT_BYTES } from "./kv.ts";
 import type { CallContext, MaintenanceService } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
@@ -158,7 +158,7 @@ export function statusHere(core: MaintenanceCore): api.StatusResponse {
   return api.StatusResponse.create({
     header: core.header(state.store.revision),
     version: SERVER_VERSION,
-    dbSize: state.sizeAllocated,
+    dbSize: state.sizeInUse,
     leader: raft.leader,
     raftIndex: core.commitIndex,
     raftTerm: core.term,

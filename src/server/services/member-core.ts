@@ -49,6 +49,9 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     get outage() {
       return member.quarantine.outage;
     }
+    get pressure() {
+      return member.background.space.pressure;
+    }
     get commitIndex() {
       return driver.commit;
     }
@@ -63,6 +66,7 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     hub: member.watches.hub,
     leases: member.background.leases,
     compaction: member.background.compaction,
+    space: member.background.space,
     autopilotActions: member.autopilotActions,
     backup: member.backup,
     access,
@@ -80,7 +84,6 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     caughtUp: (signal) => reads.caughtUp(signal),
     reading: (signal, read) => readState(member, signal, read),
     header: (revision) => ({ clusterId: member.clusterId, memberId: member.memberId, revision, raftTerm: driver.term }),
-    raiseNoSpace: () => writes.raiseNoSpace(),
     yieldNow: () => new Promise<void>((resolve) => member.deps.defer(resolve)),
     onRead: (kind, ok, milliseconds) => observer.onRead?.(kind, ok, milliseconds),
     onTimed: (work, milliseconds) => observer.onTimed?.(work, milliseconds),

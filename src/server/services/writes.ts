@@ -11,13 +11,11 @@ import { type RaftRequest, raftRequest } from "../consensus/raft-request.ts";
 import type { State } from "../state/state.ts";
 import type { MembersResult } from "../state/state-machine.ts";
 import type { Access } from "./access.ts";
-import { quotaBytes } from "./kv.ts";
 import type { CallContext } from "./services.contract.ts";
 
 export interface WritesOptions {
-  readonly config: Pick<ServerConfig, "quotaBackendBytes" | "urgentRevocations">;
+  readonly config: Pick<ServerConfig, "urgentRevocations">;
   readonly logger: Logger;
-  readonly memberId: MemberId;
   readonly proposals: Proposals;
   readonly driver: Pick<RaftDriver, "proposeConfChange">;
   readonly access: Access;
@@ -26,7 +24,6 @@ export interface WritesOptions {
 
 export class Writes {
   readonly #options: WritesOptions;
-  #raisingNoSpace = false;
 
   constructor(options: WritesOptions) {
     this.#options = options;
@@ -57,18 +54,6 @@ export class Writes {
       // The next round finds it again.
       logger.warn({ error: String(error), "member-id": hexId(member) }, "failed to raise the CORRUPT alarm");
     });
-  }
-
-  /** For this member, whose writes need more space than the quota leaves. */
-  raiseNoSpace(): void {
-    const { config, logger, memberId } = this.#options;
-    if (this.#raisingNoSpace || this.#hasAlarm(api.AlarmType.NOSPACE, memberId)) return;
-    this.#raisingNoSpace = true;
-    logger.warn({ "quota-size-bytes": quotaBytes(config.quotaBackendBytes) }, "alarm NOSPACE raised: database space exceeded");
-    const done = (): void => {
-      this.#raisingNoSpace = false;
-    };
-    this.#raise(api.AlarmType.NOSPACE, memberId).then(done, done);
   }
 
   async #proposeAs<Result>(request: RaftRequest, context: CallContext): Promise<Result> {

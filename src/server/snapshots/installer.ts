@@ -40,6 +40,7 @@ export class SnapshotInstaller {
     member.consensus.barrier.onApplied();
     member.background.compaction.resume();
     member.background.index.resume();
+    member.background.space.check();
     if (member.watches.hub.lagging) member.watches.catchUp.kick();
   }
 }

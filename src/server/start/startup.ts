@@ -62,12 +62,23 @@ export class Startup {
     if (soleMemberFrom === 0) member.consensus.driver.start();
     member.background.corruption.start();
     member.background.leases.start();
-    member.background.autoCompactor.start();
+    void this.ready.then(
+      () => this.#startUpkeep(),
+      () => undefined,
+    );
     member.background.scrubber.start();
     member.background.compaction.kick();
     member.background.index.resume();
     if (healer === undefined) this.join();
     else healer.start();
+  }
+
+  /** These need the current revision and size, which are known once the member is ready. */
+  async #startUpkeep(): Promise<void> {
+    const { ages, autoCompactor, space } = this.#member.background;
+    await ages.start();
+    autoCompactor.start();
+    space.check();
   }
 
   /** @throws InconsistentDataError */

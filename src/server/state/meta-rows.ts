@@ -13,5 +13,3 @@ export const CLUSTER_VERSION_KEY = metaKey("cluster-version");
 export const DOWNGRADE_KEY = metaKey("downgrade");
 /** Present if this cluster has had etcd members. */
 export const ETCD_RULES_KEY = metaKey("etcd-rules");
-/** High-water mark of the store's logical size, lowered by a defragmentation only. */
-export const SIZE_KEY = metaKey("size");

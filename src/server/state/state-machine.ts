@@ -396,7 +396,7 @@ export class StateMachine {
   }
 
   #checkQuota(state: State): void {
-    if (state.sizeAllocated >= this.#options.quotaBytes) this.#options.sinks.onQuotaExceeded();
+    if (state.sizeInUse >= this.#options.quotaBytes) this.#options.sinks.onQuotaExceeded();
   }
 
   #events(state: State, revision: Revision, events: readonly ExecutedEvent[]): void {

@@ -3,7 +3,7 @@
  * backend and closed with it. A snapshot from the leader replaces the whole object.
  */
 import { AUTH_ROWS, AuthStore, CorruptAuthRowError } from "../../auth/index.ts";
-import { type Backend, type BackendBatch, type BackendRange, type BackendRow, sequenceOfLink } from "../../backend/index.ts";
+import { type Backend, type BackendRange, type BackendRow, sequenceOfLink } from "../../backend/index.ts";
 import { type CancelSignal, Slicer } from "../../base/async/slicer.ts";
 import { inSlices } from "../../base/async/steps.ts";
 import { readUint64 } from "../../base/bytes/big-endian.ts";
@@ -19,7 +19,7 @@ import { BackendBrokenError, openRow, sealRow } from "./checked-row.ts";
 import { type FoundIndex, findIndex, type IndexPlace, removeIndex } from "./index-file.ts";
 import { LinkList } from "./link-list.ts";
 import { MEMBER_ROWS, Membership } from "./membership.ts";
-import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY, ETCD_RULES_KEY, SIZE_KEY } from "./meta-rows.ts";
+import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY, ETCD_RULES_KEY } from "./meta-rows.ts";
 import { checkSmallRows, readSmallRows, SmallRowHashes } from "./small-rows.ts";
 
 export interface DowngradeInfo {
@@ -92,9 +92,6 @@ export class State {
   /** The link of the index that is being saved. */
   savingSequence: number | undefined;
   readonly #turns: Pick<StateOptions, "nowMs" | "yieldNow">;
-  #sizeHighWater: number;
-  /** The size recorded in the store, or 0. */
-  #sizeSaved: number;
 
   private constructor(
     backend: Backend,
@@ -111,7 +108,6 @@ export class State {
       clusterVersion: string | undefined;
       downgrade: DowngradeInfo;
       etcdRules: boolean;
-      sizeHighWater: number;
       savedIndex: State["savedIndex"];
     },
   ) {
@@ -130,8 +126,6 @@ export class State {
     this.etcdRules = more.etcdRules;
     this.savedIndex = more.savedIndex;
     this.#turns = turns;
-    this.#sizeHighWater = more.sizeHighWater;
-    this.#sizeSaved = more.sizeHighWater;
   }
 
   /**
@@ -166,7 +160,6 @@ export class State {
     await inSlices(lessor.restoreInSteps(leaseRows, attachments), new Slicer(options));
     const confState = decodeConfState(rowAt(CONF_STATE_KEY));
     const versionBytes = rowAt(CLUSTER_VERSION_KEY);
-    const sizeBytes = rowAt(SIZE_KEY);
     const writer: BackendWriter = new BackendWriter({
       backend,
       position: end.position,
@@ -189,7 +182,6 @@ export class State {
       savedIndex,
       downgrade: decodeDowngrade(rowAt(DOWNGRADE_KEY)),
       etcdRules: rowAt(ETCD_RULES_KEY) !== undefined,
-      sizeHighWater: sizeBytes === undefined ? 0 : Number(utf8Text(openRow(SIZE_KEY, sizeBytes, "the size"))),
     });
     return state;
   }
@@ -225,45 +217,18 @@ export class State {
     this.writer.batch.put(...ETCD_RULES_ROW);
   }
 
-  /** Logical bytes really used. */
+  /**
+   * The logical size, which the quota limits. Unlike the size on disk, it is equal on all members
+   * that have finished the same compactions.
+   */
   get sizeInUse(): number {
     return BASE_SIZE_BYTES + this.store.bytesInUse;
   }
 
-  /**
-   * Logical bytes allocated: like etcd's file it only grows, until a defragmentation. This, not the
-   * size on disk, is what the quota looks at, so that a local compaction of the storage engine
-   * never changes a response (docs/internals/failure-catalogue.md: BV6).
-   */
-  get sizeAllocated(): number {
-    const inUse = this.sizeInUse;
-    if (inUse > this.#sizeHighWater) this.#sizeHighWater = inUse + 4096;
-    return this.#sizeHighWater;
-  }
-
-  /** Rewrites the backend and lets the allocated size fall to what is in use. */
+  /** Rewrites the backend without its deleted rows. */
   async defragment(): Promise<void> {
     await this.writer.flushed();
     await this.backend.defragment();
-    this.#sizeHighWater = this.sizeInUse + 4096;
-    this.#saveSize();
-    this.writer.touch();
-  }
-
-  /**
-   * The open batch, for a compaction's deletes. After them the earlier size cannot be derived from
-   * the rows, so the batch also records the high-water mark if it has changed.
-   */
-  batchForRemoval(): BackendBatch {
-    this.#saveSize();
-    return this.writer.batch;
-  }
-
-  #saveSize(): void {
-    const size = this.sizeAllocated;
-    if (size === this.#sizeSaved) return;
-    this.#sizeSaved = size;
-    this.writer.batch.put(SIZE_KEY, sealRow(SIZE_KEY, utf8Bytes(String(size))));
   }
 
   /** Writes what is pending and closes the backend. */

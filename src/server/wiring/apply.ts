@@ -5,8 +5,8 @@ import { minimumTtlSeconds } from "../../lease/index.ts";
 import type { MvccEvent } from "../../mvcc/index.ts";
 import type { ConfChange, ConfState } from "../../raft/index.ts";
 import type { Member } from "../member.ts";
-import { quotaBytes } from "../services/kv.ts";
 import { alarmName } from "../services/maintenance.ts";
+import { quotaBytes } from "../space/pressure.ts";
 import { ApplyLoop } from "../state/apply-loop.ts";
 import { type ApplySinks, StateMachine } from "../state/state-machine.ts";
 
@@ -50,11 +50,12 @@ function onApplied(member: Member, index: LogIndex): void {
   member.consensus.barrier.onApplied();
   member.snapshots.onApplied(index);
   member.background.index.consider();
+  member.background.space.check();
 }
 
 function sinksOf(member: Member): ApplySinks {
   const { driver, proposals } = member.consensus;
-  const { leases, compaction } = member.background;
+  const { leases, compaction, space } = member.background;
   const { hub } = member.watches;
   const { logger } = member.deps;
   return {
@@ -68,10 +69,11 @@ function sinksOf(member: Member): ApplySinks {
     onCompacted: () => compaction.kick(),
     onLeaseRevoked: (id: LeaseId) => leases.onRevoked(id),
     onAlarmsChanged: (change) => {
+      space.alarm.onChanged(change.action, change.alarms);
       for (const one of change.alarms) member.observer.onAlarm?.({ action: change.action, alarm: alarmName(one.alarm) });
     },
     onClusterVersion: (version) => logger.info({ "cluster-version": version }, "set cluster version"),
-    onQuotaExceeded: () => member.requests.writes.raiseNoSpace(),
+    onQuotaExceeded: () => space.onExceeded(),
     onLogin: (grant) => member.requests.tokens.remember(grant),
     onTokensVoid: (username) => (username === undefined ? member.requests.tokens.forgetAll() : member.requests.tokens.forgetUser(username)),
     onMemberAttributes: (id, request) => {

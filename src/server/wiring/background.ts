@@ -1,22 +1,27 @@
 /** Builds the tasks that run without a request: lease expiry, compaction and integrity checks. */
 
 import * as api from "../../api/index.ts";
-import { AutoCompactor, CompactionRunner } from "../background/compactor.ts";
+import { AutoCompactor } from "../background/auto-compactor.ts";
+import { CompactionRunner } from "../background/compactor.ts";
 import { CorruptionChecker } from "../background/corruption-checker.ts";
 import { IndexSaver } from "../background/index-saver.ts";
 import { LeaseKeeper } from "../background/lease-keeper.ts";
+import { RevisionAges } from "../background/revision-ages.ts";
 import { Scrubber } from "../background/scrubber.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import type { Member } from "../member.ts";
 import { hashKvHere } from "../services/maintenance.ts";
-import { indexPlace } from "../start/directories.ts";
+import { SpaceGuard } from "../space/space-guard.ts";
+import { indexPlace, memberDirectory } from "../start/directories.ts";
 
 export interface Background {
   readonly leases: LeaseKeeper;
   readonly index: IndexSaver;
   readonly scrubber: Scrubber;
   readonly compaction: CompactionRunner;
+  readonly ages: RevisionAges;
   readonly autoCompactor: AutoCompactor;
+  readonly space: SpaceGuard;
   readonly corruption: CorruptionChecker;
 }
 
@@ -41,6 +46,7 @@ export function createBackground(member: Member): Background {
     onRead: (bytes) => observer.onScrubbed?.(bytes),
     onPassed: () => observer.onScrubPassed?.(),
   });
+  const space = new SpaceGuard(member);
   const compaction = new CompactionRunner({
     clock,
     logger,
@@ -48,8 +54,21 @@ export function createBackground(member: Member): Background {
     batchRevisions: config.compactionBatchLimit,
     sleepMs: config.compactionSleepMs,
     onFatal: (error) => member.shutdown.onError(error),
-    onRemoved: (rows) => observer.onCompacted?.(rows),
+    onRemoved: (rows) => {
+      observer.onCompacted?.(rows);
+      space.check();
+    },
     onTimed: (work, milliseconds) => observer.onTimed?.(work, milliseconds),
+  });
+  const ages = new RevisionAges({
+    clock,
+    logger,
+    agesMs: [
+      config.autoCompactionMode === "periodic" ? config.autoCompactionRetention : 0,
+      config.autopilot === true ? (config.autopilotMinHistoryMs ?? 0) : 0,
+    ],
+    place: config.inMemory ? undefined : { disk: deps.disk, directory: memberDirectory(config) },
+    revision: () => member.state.store.revision,
   });
   const autoCompactor = new AutoCompactor({
     clock,
@@ -57,10 +76,11 @@ export function createBackground(member: Member): Background {
     mode: config.autoCompactionMode,
     retention: config.autoCompactionRetention,
     isLeader: () => driver.isLeader,
-    revision: () => member.state.store.revision,
+    ages,
+    store: () => member.state.store,
     compact: (request) => proposals.submit(raftRequest("compaction", request), {}),
   });
-  return { leases, index, scrubber, compaction, autoCompactor, corruption: createCorruptionChecker(member) };
+  return { leases, index, scrubber, compaction, ages, autoCompactor, space, corruption: createCorruptionChecker(member) };
 }
 
 function createLeaseKeeper(member: Member): LeaseKeeper {

@@ -21,7 +21,7 @@ export interface Requests {
 }
 
 export function createRequests(member: Member): Requests {
-  const { config, deps, booted, transport, applyLoop, requestTimeoutMs } = member;
+  const { config, deps, transport, applyLoop, requestTimeoutMs } = member;
   const { clock, logger } = deps;
   const { driver, barrier, proposals } = member.consensus;
   const reads = new Reads({
@@ -49,7 +49,6 @@ export function createRequests(member: Member): Requests {
   const writes = new Writes({
     config,
     logger,
-    memberId: booted.memberId,
     proposals,
     driver,
     access,

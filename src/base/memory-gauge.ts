@@ -1,0 +1,17 @@
+export interface MemoryReading {
+  /** Memory that survived the last full garbage collection. */
+  readonly usedBytes: number;
+  /** The most that can be in use while the process still has headroom to work and to restart. */
+  readonly limitBytes: number;
+  /** Which of the two limits is closer. */
+  readonly kind: "heap" | "process";
+  /** Rises with each full garbage collection. */
+  readonly collections: number;
+}
+
+/** Measures the memory of the thread that runs a member. */
+export interface MemoryGauge {
+  read(): MemoryReading;
+  /** Runs a full garbage collection, which blocks the thread. Never rejects. */
+  collect(): Promise<void>;
+}

@@ -1,0 +1,143 @@
+/**
+ * Autopilot's compaction of the oldest history when the quota or the memory runs short.
+ *
+ * The leader starts first. A follower starts a little later, in case its limits are lower or the
+ * leader has no autopilot. Either proposes an ordinary compaction, so all members apply the same.
+ *
+ * Invariant: no revision that was current within `--autopilot-min-history` is compacted here.
+ */
+import * as api from "../../api/index.ts";
+import { EtcdError } from "../../base/errors.ts";
+import type { Revision } from "../../base/ids.ts";
+import type { MemoryReading } from "../../base/memory-gauge.ts";
+import type { HistorySize } from "../../mvcc/index.ts";
+import { raftRequest } from "../consensus/raft-request.ts";
+import type { Member } from "../member.ts";
+import { chooseForMemory, chooseForQuota } from "./compaction-choice.ts";
+import { shareOf, usageText } from "./pressure.ts";
+
+/** Both are below the share at which the member warns. */
+const LEADER_SHARE = 0.75;
+const FOLLOWER_SHARE = 0.78;
+/** Measurements that find nothing to compact take at most 1/20 of the time. */
+const MEASUREMENTS_APART = 20;
+const RETRY_MS = 1000;
+
+/** "nothing": no history can be compacted, or too little. "retry": the situation has changed. */
+export type RoundOutcome = "compacted" | "nothing" | "retry";
+
+export class PressureCompactor {
+  readonly #member: Member;
+  readonly #quotaBytes: number;
+  #isRunning = false;
+  /** The last round, if it found nothing. */
+  #fruitless: { readonly upTo: Revision; readonly sizeInUse: number; readonly retryAtMs: number } | undefined;
+  #failedUntilMs = Number.NEGATIVE_INFINITY;
+  /** Memory readings up to this collection do not reflect the last compaction. */
+  #staleCollections = -1;
+
+  constructor(member: Member, quotaBytes: number) {
+    this.#member = member;
+    this.#quotaBytes = quotaBytes;
+  }
+
+  /** True if the last round found too little history to compact. */
+  get foundNothing(): boolean {
+    return this.#fruitless !== undefined;
+  }
+
+  isPressed(memory: MemoryReading | undefined): boolean {
+    return this.#member.state.sizeInUse >= this.#quotaBytes * this.#share || (memory !== undefined && shareOf(memory) >= this.#share);
+  }
+
+  /**
+   * Starts a round if one is due, and returns its outcome. Never rejects. `blockedBytes` is defined
+   * if the quota is reached: it is the size of the largest waiting write, or 0.
+   */
+  consider(memory: MemoryReading | undefined, blockedBytes: number | undefined): Promise<RoundOutcome> | undefined {
+    const { state, deps, installer } = this.#member;
+    if (state.store.compactionPending) this.#staleCollections = memory?.collections ?? this.#staleCollections;
+    if (this.#isRunning || state.store.compactionPending || installer.running) return undefined;
+    const nowMs = deps.clock.monotonicMs();
+    if (nowMs < this.#failedUntilMs) return undefined;
+    const fresh = memory !== undefined && memory.collections > this.#staleCollections ? memory : undefined;
+    if (blockedBytes === undefined && !(this.isPressed(fresh) && this.#mayHaveChanged(nowMs))) return undefined;
+    this.#isRunning = true;
+    return this.#round(fresh, blockedBytes ?? 0, nowMs)
+      .catch((error: unknown) => this.#onError(error))
+      .finally(() => {
+        this.#isRunning = false;
+      });
+  }
+
+  get #share(): number {
+    return this.#member.consensus.driver.isLeader ? LEADER_SHARE : FOLLOWER_SHARE;
+  }
+
+  /** The newest revision that may be compacted. */
+  get #upTo(): Revision {
+    const { config, state, background } = this.#member;
+    const keptMs = config.autopilotMinHistoryMs ?? 0;
+    return keptMs === 0 ? state.store.revision : Math.min(state.store.revision, background.ages.revisionAged(keptMs));
+  }
+
+  #mayHaveChanged(nowMs: number): boolean {
+    const last = this.#fruitless;
+    if (last === undefined) return true;
+    if (last.upTo === this.#upTo) return false;
+    const grownBytes = this.#member.state.sizeInUse - last.sizeInUse;
+    return nowMs >= last.retryAtMs || grownBytes >= Math.abs(this.#quotaBytes - last.sizeInUse) / 4;
+  }
+
+  async #round(memory: MemoryReading | undefined, blockedBytes: number, startMs: number): Promise<RoundOutcome> {
+    const member = this.#member;
+    const { state } = member;
+    const { store } = state;
+    const upTo = this.#upTo;
+    const compacted = store.compactRevision;
+    await state.writer.flushed();
+    const history = await store.historySizes(upTo);
+    if (member.state !== state || store.compactRevision !== compacted) return "retry";
+    const choice = this.#choose(history, memory, blockedBytes);
+    if (choice === undefined) {
+      const nowMs = member.deps.clock.monotonicMs();
+      const retryAtMs = nowMs + Math.max(RETRY_MS, (nowMs - startMs) * MEASUREMENTS_APART);
+      this.#fruitless = { upTo, sizeInUse: state.sizeInUse, retryAtMs };
+      return "nothing";
+    }
+    this.#fruitless = undefined;
+    const { revision, bytes } = choice.size;
+    await member.consensus.proposals.submit(raftRequest("compaction", api.CompactionRequest.create({ revision })), {}, "urgent");
+    this.#staleCollections = memory?.collections ?? this.#staleCollections;
+    const fields = { revision, "freed-bytes": bytes, "kept-revisions": store.revision - revision };
+    member.autopilotActions.record("compact", `compacted the history before revision ${revision}`, choice.reason, fields);
+    return "compacted";
+  }
+
+  #choose(
+    history: readonly HistorySize[],
+    memory: MemoryReading | undefined,
+    blockedBytes: number,
+  ): { size: HistorySize; reason: string } | undefined {
+    const { sizeInUse, store } = this.#member.state;
+    const limitBytes = this.#quotaBytes;
+    const neededBytes = sizeInUse + blockedBytes;
+    const forQuota = neededBytes >= limitBytes * this.#share ? chooseForQuota(history, neededBytes, limitBytes) : undefined;
+    if (forQuota !== undefined)
+      return { size: forQuota, reason: `the store used ${usageText({ usedBytes: sizeInUse, limitBytes })} of its quota` };
+    if (memory === undefined || shareOf(memory) < this.#share) return undefined;
+    const size = chooseForMemory(history, store.rowCount);
+    return size === undefined ? undefined : { size, reason: `the member used ${usageText(memory)} of its memory limit` };
+  }
+
+  #onError(error: unknown): RoundOutcome {
+    const { deps, shutdown } = this.#member;
+    if (!EtcdError.is(error)) shutdown.onError(error);
+    // "compacted": another member or a client was faster.
+    else if (error.reason !== "compacted") {
+      this.#failedUntilMs = deps.clock.monotonicMs() + RETRY_MS;
+      if (shutdown.stopped === undefined) deps.logger.warn({ error: error.message }, "failed to compact under pressure; retrying");
+    }
+    return "retry";
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Keeps a member within its space quota and its memory (docs/operations/maintenance.md).
+ *
+ * Invariant: sizes and memory, which differ between members, never decide the outcome of a log
+ * entry. They only delay or reject a request before it is proposed, and cause alarm and compaction
+ * requests, which every member applies alike (docs/internals/failure-catalogue.md: BV6).
+ *
+ * The quota alarm is a last resort. While a compaction is freeing space, or autopilot may start
+ * one, a write that does not fit waits instead.
+ */
+import { abortError, rpcError } from "../../api/rpc-errors.ts";
+import { addAbortListener, endingOf } from "../../base/async/abort-listeners.ts";
+import type { EtcdError } from "../../base/errors.ts";
+import type { Member } from "../member.ts";
+import { CallDeadline } from "../services/call-deadline.ts";
+import type { CallContext } from "../services/services.contract.ts";
+import { MemoryMonitor } from "./memory-monitor.ts";
+import { NoSpaceAlarm } from "./nospace-alarm.ts";
+import { type Pressure, quotaBytes, type Usage, usageOf } from "./pressure.ts";
+import { PressureCompactor } from "./pressure-compactor.ts";
+import { PressureWarnings } from "./warnings.ts";
+
+const RECHECK_MS = 500;
+const WAITING_MAX = 10_000;
+/** An alarm is cleared below this share of the quota, so that it does not return immediately. */
+const CLEAR_SHARE = 0.95;
+/** A member that lags by more entries holds them in memory only until it has caught up. */
+const CATCHING_UP_ENTRIES = 1000;
+
+interface WaitingWrite {
+  readonly costBytes: number;
+  settle(error?: unknown): void;
+}
+
+export class SpaceGuard {
+  readonly alarm: NoSpaceAlarm;
+  readonly #member: Member;
+  readonly #quotaBytes: number;
+  readonly #memory: MemoryMonitor | undefined;
+  readonly #warnings: PressureWarnings;
+  /** Undefined without autopilot. */
+  readonly #compactor: PressureCompactor | undefined;
+  readonly #waiting = new Set<WaitingWrite>();
+  /** A write was applied above the quota, and autopilot has not yet dealt with that. */
+  #isExceeded = false;
+  #isRecheckDue = false;
+
+  constructor(member: Member) {
+    const { config, deps, observer } = member;
+    const autopilot = config.autopilot === true;
+    this.#member = member;
+    this.#quotaBytes = quotaBytes(config.quotaBackendBytes);
+    this.alarm = new NoSpaceAlarm(member);
+    this.#memory =
+      deps.memory &&
+      new MemoryMonitor({ clock: deps.clock, gauge: deps.memory, state: () => member.state, onCollected: () => this.check() });
+    this.#warnings = new PressureWarnings({ logger: deps.logger, autopilot, onWarning: (code, text) => observer.onWarning?.(code, text) });
+    this.#compactor = autopilot ? new PressureCompactor(member, this.#quotaBytes) : undefined;
+  }
+
+  get pressure(): Pressure {
+    return { quota: this.#quota, memory: this.#memory?.usage() };
+  }
+
+  /**
+   * Admits a write that adds about `costBytes`. Returns undefined if it may be proposed now, or a
+   * promise for when it may. @throws no-space, too-many-requests; the promise also times out
+   */
+  admit(costBytes: number, context: CallContext): Promise<void> | undefined {
+    const verdict = this.#judge(costBytes);
+    if (verdict === "fits") return undefined;
+    if (verdict === "rejected") throw rpcError("no-space");
+    if (this.#waiting.size >= WAITING_MAX) throw rpcError("too-many-requests");
+    return this.#wait(costBytes, context);
+  }
+
+  /** A write was applied although the quota is used up. */
+  onExceeded(): void {
+    if (this.#compactor !== undefined) this.#isExceeded = true;
+    else if (!this.#member.state.store.compactionPending) this.alarm.raise("quota", this.#quota);
+  }
+
+  /** Call this whenever the store has changed. It is cheap while there is no pressure. */
+  check(): void {
+    const { joining, shutdown, state } = this.#member;
+    // The sizes during the replay of the log at a start are those of the past.
+    if (shutdown.stopped !== undefined || !joining.published) return;
+    this.#memory?.update();
+    const memory = this.#memory?.reading;
+    const hasMemory = (this.#memory?.verdict ?? "enough") === "enough";
+    // A burst that a compaction is about to absorb deserves no warning.
+    const isLasting = !state.store.compactionPending && this.#compactor?.foundNothing !== false;
+    this.#warnings.quota(state.sizeInUse, this.#quotaBytes, isLasting);
+    this.#warnings.memory(memory);
+    if (this.#waiting.size > 0) this.#release();
+    if (!hasMemory) this.#raiseForMemory();
+    else if (this.alarm.isActive && state.sizeInUse < this.#quotaBytes * CLEAR_SHARE) this.alarm.clear(this.#quota);
+    if (this.#compactor !== undefined) this.#compact(this.#compactor);
+    if (!hasMemory || this.alarm.isActive || this.#waiting.size > 0 || this.#compactor?.isPressed(memory) === true) this.#recheckLater();
+  }
+
+  stop(error: EtcdError): void {
+    for (const write of this.#waiting) write.settle(error);
+  }
+
+  get #quota(): Usage {
+    return usageOf(this.#member.state.sizeInUse, this.#quotaBytes);
+  }
+
+  #fits(costBytes: number): boolean {
+    return this.#member.state.sizeInUse + costBytes < this.#quotaBytes;
+  }
+
+  /** Raises the alarm if the quota rejects the write. */
+  #judge(costBytes: number): "fits" | "waits" | "rejected" {
+    const memory = this.#memory?.verdict;
+    if (memory === "short") return "rejected";
+    if (this.#fits(costBytes)) return memory === "suspect" ? "waits" : "fits";
+    const mayBeFreed = this.#compactor !== undefined || this.#member.state.store.compactionPending;
+    if (mayBeFreed && costBytes < this.#quotaBytes && !this.alarm.isActive) return "waits";
+    this.alarm.raise("quota", this.#quota);
+    return "rejected";
+  }
+
+  #wait(costBytes: number, context: CallContext): Promise<void> {
+    const { deps, requestTimeoutMs } = this.#member;
+    return new Promise((resolve, reject) => {
+      const deadline = new CallDeadline(deps.clock, requestTimeoutMs, endingOf(context));
+      const write: WaitingWrite = {
+        costBytes,
+        settle: (error) => {
+          this.#waiting.delete(write);
+          deadline.done();
+          if (error === undefined) resolve();
+          else reject(error);
+        },
+      };
+      this.#waiting.add(write);
+      if (deadline.aborted) write.settle(abortError(deadline));
+      else addAbortListener(deadline, () => write.settle(abortError(deadline)));
+      if (this.#waiting.size === 1) this.check();
+    });
+  }
+
+  #release(): void {
+    for (const write of this.#waiting) {
+      const verdict = this.#judge(write.costBytes);
+      if (verdict !== "waits") write.settle(verdict === "fits" ? undefined : rpcError("no-space"));
+    }
+  }
+
+  /** A member that is catching up must not stop the writes of the whole cluster. */
+  #raiseForMemory(): void {
+    const { consensus, installer, state } = this.#member;
+    const reading = this.#memory?.reading;
+    if (this.#memory?.verdict !== "short" || reading === undefined) return;
+    if (!installer.running && consensus.driver.commit - state.appliedIndex <= CATCHING_UP_ENTRIES) this.alarm.raise("memory", reading);
+  }
+
+  #compact(compactor: PressureCompactor): void {
+    if (this.#fits(0) || this.alarm.isActive) this.#isExceeded = false;
+    let blockedBytes = this.#isExceeded ? 0 : undefined;
+    for (const { costBytes } of this.#waiting) if (!this.#fits(costBytes)) blockedBytes = Math.max(blockedBytes ?? 0, costBytes);
+    void compactor.consider(this.#memory?.reading, blockedBytes)?.then((outcome) => {
+      if (outcome === "nothing" && blockedBytes !== undefined) this.#giveUp(blockedBytes);
+      this.check();
+    });
+  }
+
+  /** No compaction can make space for a write of `costBytes`. */
+  #giveUp(costBytes: number): void {
+    if (this.#fits(costBytes) || this.#member.shutdown.stopped !== undefined) return;
+    this.#isExceeded = false;
+    this.alarm.raise("quota", this.#quota);
+    for (const write of this.#waiting) if (!this.#fits(write.costBytes)) write.settle(rpcError("no-space"));
+  }
+
+  #recheckLater(): void {
+    if (this.#isRecheckDue) return;
+    this.#isRecheckDue = true;
+    this.#member.timers.after(RECHECK_MS, () => {
+      this.#isRecheckDue = false;
+      this.check();
+    });
+  }
+}
