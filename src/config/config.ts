@@ -24,6 +24,7 @@ import {
   resolveInitialCluster,
   toListenUrl,
 } from "./addresses.ts";
+import { resolveAutopilot } from "./autopilot-rules.ts";
 import { type BackupConfig, resolveBackup } from "./backup-settings.ts";
 import { ConfigError, type ConfigProblem } from "./config-error.ts";
 import type { Discovery } from "./discovery.ts";
@@ -235,6 +236,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const workingDirectory = options.workingDirectory ?? process.cwd();
   const discovery = resolveDiscovery(values, isGiven, workingDirectory, problem);
   checkTiming(values, problem);
+  const autopilot = resolveAutopilot(values, initialCluster, { problem, warn });
   const retention = resolveRetention(values, problem, notices);
   const featureGates = resolveFeatureGates(values["feature-gates"]);
   if (featureGates.LeaseCheckpointPersist && !featureGates.LeaseCheckpoint) {
@@ -315,6 +317,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         maxLearners: values["max-learners"],
         autopilot: values.autopilot,
         autopilotMinHistoryMs: Math.max(0, values["autopilot-min-history"]),
+        ...autopilot,
         snapshotCount: values["snapshot-count"] || SETTINGS["snapshot-count"].default,
         snapshotCatchUpEntries: values["snapshot-catchup-entries"] || SETTINGS["snapshot-catchup-entries"].default,
         maxWals: values["max-wals"] || Number.POSITIVE_INFINITY,

@@ -70,6 +70,14 @@ export class PeerTransports {
         : transport.fetchMembers();
   }
 
+  /** Undefined with an injected transport, whose peer URLs are only names. */
+  standbyPoster(): ServerOptions["postStandby"] {
+    const { clock, tls, signal, config } = this.#context;
+    if (config.injected.transport !== undefined) return undefined;
+    return async (url, json, timeoutMs) =>
+      (await import("../peer/index.ts")).postStandby(url, json, { clock, timeoutMs, signal, tls: tls.peer });
+  }
+
   /** Each server instance gets its own transport. */
   async take(): Promise<PeerTransport> {
     const { transport } = this.#context.config.injected;

@@ -22,6 +22,7 @@ import { bindMetrics, metricsObserver, ServerMetrics } from "../metrics/index.ts
 import {
   damageIn,
   holdsMember,
+  RejoiningError,
   RestartingError,
   Server,
   type ServerDependencies,
@@ -127,6 +128,7 @@ class EmbeddedMember implements EtcdServer {
       },
       outageOf: (error) => {
         const { failure } = error;
+        if (failure === "replaced") return new RejoiningError({ cause: error });
         const isRepairable = damageIn(error) !== undefined && !config.server.inMemory && !this.#transports.spent;
         if (isRepairable) return new RestartingError({ cause: error });
         const isShortage = (failure === "space" || failure === "descriptors") && !this.#transports.spent;
@@ -299,6 +301,7 @@ class EmbeddedMember implements EtcdServer {
         deps: this.#dependencies(),
         transport,
         fetchMembers: this.#transports.membersFetcher(transport),
+        postStandby: this.#transports.standbyPoster(),
         discoverCluster: this.#discovery(),
         observer: {
           ...metricsObserver(this.metrics, () => this.#memberId, clock),
@@ -306,9 +309,10 @@ class EmbeddedMember implements EtcdServer {
           onWarning: (code, text) => queueMicrotask(() => this.#onWarning(code, text)),
         },
         onIdentity: ({ memberId }) => {
-          if (this.#memberId !== undefined) return;
+          if (this.#memberId === memberId) return;
           // Log this only now, so that a start that fails earlier does not warn about tokens.
-          if (this.#context.config.authTokens.kind === "simple") logger.warn({}, "simple token is not cryptographically signed");
+          if (this.#memberId === undefined && this.#context.config.authTokens.kind === "simple")
+            logger.warn({}, "simple token is not cryptographically signed");
           this.#memberId = memberId;
           this.#transports.observe(memberId);
         },

@@ -15,6 +15,7 @@ export { createHttpPeerTransport, type HttpPeerTransport } from "./http-transpor
 export { MemoryNetwork, type MemoryNetworkOptions, type Parcel, type Route } from "./memory-transport.ts";
 export type { PeerObserver, SnapshotEvent } from "./observer.ts";
 export { SnapshotTooLargeError } from "./snapshot-accept.ts";
+export { postStandby } from "./standby.ts";
 export type {
   PeerAddress,
   PeerHandlers,

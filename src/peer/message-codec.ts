@@ -356,6 +356,7 @@ const REQUEST_KINDS: readonly PeerRequestKind[] = [
   "hash-kv",
   "status",
   "progress-reset",
+  "autopilot",
 ];
 
 export function encodeRequest(sequence: number, kind: PeerRequestKind, body: Uint8Array, headerBytes = 0): Uint8Array {

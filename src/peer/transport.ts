@@ -78,10 +78,17 @@ export interface PeerAddress {
 export type PeerKind = "holdfast" | "etcd";
 
 /**
- * Bodies and responses are the protobuf messages of the client API, except for "progress-reset",
- * which is between our own members.
+ * Bodies and responses are the protobuf messages of the client API, except for "progress-reset"
+ * and "autopilot", which are between our own members.
  */
-export type PeerRequestKind = "lease-renew" | "lease-time-to-live" | "member-promote" | "hash-kv" | "status" | "progress-reset";
+export type PeerRequestKind =
+  | "lease-renew"
+  | "lease-time-to-live"
+  | "member-promote"
+  | "hash-kv"
+  | "status"
+  | "progress-reset"
+  | "autopilot";
 
 export interface PeerRequestOptions {
   /** A cheaper equivalent of `signal`, for code that only listens for the abort. */
@@ -127,6 +134,8 @@ export interface PeerHandlers {
   ): Uint8Array | Promise<Uint8Array>;
   /** Serves GET /downgrade/enabled for a joining etcd member. Absent means false. */
   isDowngradeEnabled?(options: { signal: AbortSignal }): Promise<boolean>;
+  /** Serves POST /members/standby, from JSON to JSON. Absent without autopilot. */
+  readonly onStandbyRequest?: ((json: string) => string) | undefined;
   onUnreachable(peer: MemberId): void;
   /**
    * A previously connected peer now refuses connections at all its addresses, so its process has

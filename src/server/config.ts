@@ -39,6 +39,12 @@ export interface ServerConfig {
   readonly autopilot?: boolean | undefined;
   /** Autopilot never compacts history that is younger than this. Default: 0. */
   readonly autopilotMinHistoryMs?: number | undefined;
+  readonly autopilotDeadAfterMs?: number | undefined;
+  /** 0 or absent: dead members are removed only to be replaced. */
+  readonly autopilotMinVoters?: number | undefined;
+  /** Without data, join as a learner instead of founding a cluster. */
+  readonly standby?: boolean | undefined;
+  readonly leaderPriority?: number | undefined;
 
   readonly snapshotCount: number;
   readonly snapshotCatchUpEntries: number;

@@ -8,6 +8,7 @@ export {
   type TokenProvider,
 } from "../auth/index.ts";
 export { DataDirectoryLockedError } from "../backend/index.ts";
+export { RejoiningError } from "./autopilot/rejoin.ts";
 export type { ServerConfig, ServerDependencies } from "./config.ts";
 export type { ConsoleMemory } from "./console/console.contract.ts";
 export type { ServerObserver } from "./observer.ts";

@@ -10,6 +10,7 @@ import type { Timers } from "../base/async/timers.ts";
 import type { ClusterId, MemberId } from "../base/ids.ts";
 import type { PeerTransport } from "../peer/index.ts";
 import type { AutopilotActions } from "./autopilot/actions.ts";
+import type { Autopilot } from "./autopilot/autopilot.ts";
 import type { ClusterVersionDecider } from "./background/cluster-version.ts";
 import type { ContinuousBackup } from "./backup.contract.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";
@@ -62,6 +63,8 @@ export interface Member {
   readonly applyLoop: ApplyLoop;
   readonly joining: Joining;
   readonly requests: Requests;
+  /** Undefined without `--autopilot`. */
+  readonly autopilot: Autopilot | undefined;
 }
 
 export function isLearner({ state, memberId }: Member): boolean {

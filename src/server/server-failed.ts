@@ -7,11 +7,21 @@ import { EtcdError } from "../base/errors.ts";
  * - "storage": the disk or an fsync failed. A failed fsync is never retried.
  * - "invariant": a bug.
  * - "removed": it was removed from the cluster.
+ * - "replaced": autopilot removed it. It can restart from the same directory as a standby.
  * - "state-lost": it lost acknowledged state and cannot be healed.
  * - "other-history": its data and the other members' have different histories.
  * - "duplicate": another process runs as this member.
  */
-export type FailureReason = "space" | "descriptors" | "storage" | "invariant" | "removed" | "state-lost" | "other-history" | "duplicate";
+export type FailureReason =
+  | "space"
+  | "descriptors"
+  | "storage"
+  | "invariant"
+  | "removed"
+  | "replaced"
+  | "state-lost"
+  | "other-history"
+  | "duplicate";
 
 export class ServerFailedError extends EtcdError {
   readonly failure: FailureReason;

@@ -13,6 +13,8 @@ import type { PeerTransport } from "../peer/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
 import type { WatchHub } from "../watch/index.ts";
 import { AutopilotActions } from "./autopilot/actions.ts";
+import { Autopilot } from "./autopilot/autopilot.ts";
+import type { PostStandby } from "./autopilot/standby-request.ts";
 import { ClusterVersionDecider } from "./background/cluster-version.ts";
 import type { BackupStatus, ContinuousBackup } from "./backup.contract.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";
@@ -48,6 +50,8 @@ export interface ServerOptions {
   readonly deps: ServerDependencies;
   readonly transport: PeerTransport;
   readonly fetchMembers: FetchMembers;
+  /** Without it, this member cannot join or rejoin as a standby. */
+  readonly postStandby?: PostStandby | undefined;
   /** Called only if there is no data yet. Default: the configuration lists the members. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   readonly observer?: ServerObserver | undefined;
@@ -91,6 +95,7 @@ function assemble(options: ServerOptions, booted: Booted, stateOptions: Omit<Sta
   member.applyLoop = createApplyLoop(member);
   member.joining = createJoining(member);
   member.requests = createRequests(member);
+  member.autopilot = config.autopilot === true ? new Autopilot(member, options.postStandby) : undefined;
   return member;
 }
 
@@ -122,6 +127,7 @@ export class Server {
       deps,
       stateOptions,
       fetchMembers: options.fetchMembers,
+      postStandby: options.postStandby,
       discoverCluster: options.discoverCluster,
       walHooks: {
         // In a cluster, a hung fsync must leave the event loop free to hand over and to forward

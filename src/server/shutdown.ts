@@ -3,6 +3,7 @@
 import { rpcError } from "../api/rpc-errors.ts";
 import { InvariantError } from "../base/assert.ts";
 import type { EtcdError } from "../base/errors.ts";
+import { RejoiningError } from "./autopilot/rejoin.ts";
 import type { Member } from "./member.ts";
 import { type FailureReason, ServerFailedError } from "./server-failed.ts";
 import { backendDirectory } from "./start/directories.ts";
@@ -65,6 +66,7 @@ export class Shutdown {
     const isShortage = failure === "space" || failure === "descriptors";
     const damage = member.config.inMemory ? undefined : damageIn(error);
     if (damage !== undefined) this.#stopForRepair(damage);
+    else if (failure === "replaced") this.#stop(new RejoiningError({ cause: error }));
     else this.#stop(isShortage ? shortageError(failure, { cause: error }) : rpcError("server-stopped", { cause: error }));
     this.#settleFailed(error);
   }

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { etcdKind, holdfastKind } from "../support/server-process.ts";
 import { type Scenario, ScenarioFailure, ScenarioSkipped, Stage } from "./scenario.ts";
+import { AUTOPILOT_SCENARIOS } from "./scenarios/autopilot.ts";
 import { DISK_FULL_SCENARIOS } from "./scenarios/disk-full.ts";
 import { KILL_SCENARIOS } from "./scenarios/kill.ts";
 import { MEMBERSHIP_SCENARIOS } from "./scenarios/membership.ts";
@@ -35,6 +36,7 @@ const SCENARIOS: readonly Scenario[] = [
   ...SECURE_SCENARIOS,
   ...UPGRADE_SCENARIOS,
   ...REPLACE_SCENARIOS,
+  ...AUTOPILOT_SCENARIOS,
   ...MIXED_REQUESTS_SCENARIOS,
   ...THROUGHPUT_SCENARIOS,
 ];

@@ -1,4 +1,5 @@
 /** All mutants. */
+import { AUTOPILOT_MUTANTS } from "./autopilot.ts";
 import { EXPLORER_MUTANTS } from "./explorer.ts";
 import { HISTORY_MUTANTS } from "./history.ts";
 import { LEASE_MUTANTS } from "./lease.ts";
@@ -26,6 +27,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
   { mutants: WATCH_MUTANTS, file: "test/mutants/watch.ts", tests: "test/watch" },
   { mutants: HISTORY_MUTANTS, file: "test/mutants/history.ts" },
+  { mutants: AUTOPILOT_MUTANTS, file: "test/mutants/autopilot.ts" },
   { mutants: LOCK_MUTANTS, file: "test/mutants/locks.ts" },
   { mutants: SURROUNDINGS_MUTANTS, file: "test/mutants/surroundings.ts" },
 ];

@@ -313,6 +313,11 @@ export class ProcessCluster implements AsyncDisposable {
     return this.#enlist(spec, initialCluster, "existing");
   }
 
+  /** A member that the cluster does not know. It is not started, and adds itself with `--standby`. */
+  enlistStandby(): Member {
+    return this.#enlist(this.#spec(this.#freeSlot()), this.initialCluster, "new");
+  }
+
   async remove(through: Member, member: Member): Promise<void> {
     if (member.id === undefined) throw new Error(`the id of ${member.name} is not known`);
     await this.call(through, "/v3/cluster/member/remove", { ID: BigInt(`0x${member.id}`).toString() });

@@ -15,13 +15,13 @@ export type FromThread =
   | { readonly is: "ready" }
   | { readonly is: "not-ready"; readonly error: ErrorFacts }
   | { readonly is: "failed"; readonly error: ErrorFacts }
-  | { readonly is: "status"; readonly status: EtcdStatus }
+  | { readonly is: "status"; readonly status: EtcdStatus; readonly id: string }
   | { readonly is: "leader"; readonly leader: string | undefined; readonly isLeader: boolean; readonly changed: boolean }
   | LogLine
   | { readonly is: "warning"; readonly code: string; readonly text: string }
   | { readonly is: "metrics"; readonly call: number; readonly text: string };
 
-/** What does not change while a member lives. */
+/** Only the id can change, when autopilot replaces the member. */
 export interface MemberFacts {
   readonly name: string;
   readonly id: string;

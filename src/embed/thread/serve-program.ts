@@ -82,7 +82,7 @@ export function serveProgram(): void {
       const now = `${leader} ${isLeader} ${status}`;
       if (now === posted && !changed) return;
       posted = now;
-      post({ is: "status", status });
+      post({ is: "status", status, id: running.id });
       post({ is: "leader", leader, isLeader, changed });
     };
     running.onLeaderChanged(() => postStatus(true));

@@ -216,6 +216,7 @@ class ThreadMember implements EtcdServer {
         this.#settle.failed.resolve(errorFrom(message.error) as ServerFailedError);
         return;
       case "status":
+        this.#facts = { ...this.#known, id: message.id };
         if (this.#closing === undefined) this.#status = message.status;
         return;
       case "leader":

@@ -28,7 +28,7 @@ export class UnservedByEtcdError extends EtcdError {
 }
 
 export function isServedByEtcd(kind: PeerRequestKind): boolean {
-  return kind !== "status" && kind !== "progress-reset";
+  return kind !== "status" && kind !== "progress-reset" && kind !== "autopilot";
 }
 
 export interface EtcdTarget {
@@ -86,6 +86,7 @@ export async function askEtcd(
     }
     case "status":
     case "progress-reset":
+    case "autopilot":
       throw new UnservedByEtcdError(target.peer, kind);
     default:
       return kind satisfies never;

@@ -47,7 +47,6 @@ export class OwnRemoval {
         this.#leaveSoon(sinceMs);
         return;
       }
-      logger.warn({}, "data-dir used by this member must be removed");
       this.#options.leave();
     });
   }

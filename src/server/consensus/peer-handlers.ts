@@ -36,6 +36,8 @@ export interface PeerHandlerOptions {
   byEtcdRules(): boolean;
   /** Present while this member itself is being healed. */
   healer(): Healer | undefined;
+  autopilotReport(): Uint8Array;
+  readonly onStandbyRequest: PeerHandlers["onStandbyRequest"];
 }
 
 export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
@@ -79,6 +81,8 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
         return api.StatusResponse.encode(statusHere(core));
       case "progress-reset":
         return resetPeerProgress(from);
+      case "autopilot":
+        return options.autopilotReport();
       default:
         return kind satisfies never;
     }
@@ -128,6 +132,7 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     },
     snapshotBytesHeld: (info) => snapshots.bytesHeld(info),
     onRequest,
+    onStandbyRequest: options.onStandbyRequest,
     onUnreachable: (peer) => driver.reportUnreachable(peer),
     onEnded: (peer) => driver.reportEnded(peer),
     onUnsendable: (peer, index) => driver.reportUnsendable(peer, index),

@@ -43,6 +43,7 @@ export class Peers {
   onMembersChanged(change: MemberChange): void {
     const member = this.#member;
     this.followMembers();
+    member.autopilot?.admissions.onMembersChanged(change);
     member.deps.logger.info({ action: change.action, "member-id": hexId(change.member.id) }, "applied a configuration change through raft");
     if (change.action !== "remove" || change.member.id !== member.memberId) return;
     const { leader } = member.consensus.driver;

@@ -38,11 +38,19 @@ export class Writes {
     return access.enabled ? this.#proposeAs(request, context) : proposals.submit(request, context, this.#urgencyOf(request));
   }
 
-  async proposeMemberChange(change: Omit<MemberChange, "requestId">, context: CallContext): Promise<readonly MemberRecord[]> {
+  /** `mayPropose` is checked before every attempt to append the change. */
+  async proposeMemberChange(
+    change: Omit<MemberChange, "requestId">,
+    context: CallContext,
+    mayPropose: () => boolean = () => true,
+  ): Promise<readonly MemberRecord[]> {
     const result = await this.#options.proposals.submitWith<MembersResult>(context, (id) => {
       const steps: ConfChange["steps"] = [{ kind: confChangeKind(change), memberId: change.member.id }];
       const confChange: ConfChange = { steps, context: encodeMemberChange({ ...change, requestId: id }) };
-      return { bytes: encodeConfChange(confChange).byteLength, propose: () => this.#options.driver.proposeConfChange(confChange) };
+      return {
+        bytes: encodeConfChange(confChange).byteLength,
+        propose: () => (mayPropose() ? this.#options.driver.proposeConfChange(confChange) : "pending"),
+      };
     });
     return result.members;
   }

@@ -4,6 +4,7 @@ import type { Backend, DirectoryLock } from "../../backend/index.ts";
 import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
 import type { PeerAddress } from "../../peer/index.ts";
 import type { WalOptions, WriteAheadLog } from "../../wal/index.ts";
+import type { PostStandby } from "../autopilot/standby-request.ts";
 import type { ServerConfig, ServerDependencies } from "../config.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
 import type { History } from "../history/history.ts";
@@ -16,6 +17,7 @@ export interface BootstrapOptions {
   readonly deps: ServerDependencies;
   readonly stateOptions: Omit<StateOptions, "backend">;
   readonly fetchMembers: FetchMembers;
+  readonly postStandby?: PostStandby | undefined;
   /** Finds the members of a new cluster that the configuration does not name. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   readonly walHooks: Partial<Pick<WalOptions, "onSyncMs" | "onWriteMs" | "mayBlock">>;

@@ -9,7 +9,16 @@ import type { State } from "../state/state.ts";
 import type { BootstrapOptions, MemberData } from "./booted.ts";
 import { DataDamagedError, isDamage } from "./bootstrap-error.ts";
 import { dataPathsOf } from "./directories.ts";
-import { identityOfDamaged, nextAttempt, othersOf, salvageCommand, setAside, settledHistory, whyNotHealable } from "./heal.ts";
+import {
+  identityOfDamaged,
+  nextAttempt,
+  othersOf,
+  removeEarlierReplaced,
+  salvageCommand,
+  setAside,
+  settledHistory,
+  whyNotHealable,
+} from "./heal.ts";
 import { type HealMarker, writeHealMarker } from "./heal-marker.ts";
 import type { Identity } from "./identity-file.ts";
 import { configuredMembers, peersOf } from "./initial-cluster.ts";
@@ -54,8 +63,11 @@ function forceNeedsWhole(config: ServerConfig): string {
 async function startEmpty(options: BootstrapOptions, marker: HealMarker): Promise<MemberData> {
   const { config, deps } = options;
   const paths = dataPathsOf(config);
-  const aside = await setAside(deps.disk, paths, marker.attempt);
-  deps.logger.warn({ places: aside }, "moved the damaged data aside; it is never deleted automatically");
+  const isReplaced = marker.aside === "replaced";
+  if (isReplaced) await removeEarlierReplaced(deps.disk, paths, marker.attempt);
+  const places = await setAside(deps.disk, paths, marker.attempt, marker.aside);
+  if (isReplaced) deps.logger.info({ places }, "moved the data of the replaced member aside; it is kept until the next replacement");
+  else deps.logger.warn({ places }, "moved the damaged data aside; it is never deleted automatically");
   const { backend, state } = await openFresh(options);
   let wal: WriteAheadLog | undefined;
   try {
@@ -101,7 +113,7 @@ export async function resumeHealing(
   }
 }
 
-async function bootedToHeal(
+export async function bootedToHeal(
   options: BootstrapOptions,
   parts: { wal: WriteAheadLog; storage: ServerStorage; backend: Backend; state: State },
   marker: HealMarker,

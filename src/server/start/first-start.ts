@@ -18,6 +18,7 @@ import type { Identity } from "./identity-file.ts";
 import { configuredMembers, matchMembers, ownEntry, peersOf } from "./initial-cluster.ts";
 import { appendToWal, createWal, openFresh, writeIdentity } from "./open-data.ts";
 import { type FetchMembers, hasFormed, hasStarted, newestMembers, type RemoteMembers } from "./running-members.ts";
+import { startAsStandby } from "./standby-start.ts";
 import { alreadyBootstrapped } from "./start-checks.ts";
 
 /** Timeouts for querying running members when creating and when joining a cluster, as in etcd. */
@@ -27,6 +28,7 @@ const JOIN_MS = 10_000;
 /** Creates a new cluster or joins a running one, when there is no WAL yet. */
 export async function firstStart(options: BootstrapOptions): Promise<MemberData> {
   const { config, discoverCluster } = options;
+  if (config.standby === true) return startAsStandby(options);
   const initialCluster = discoverCluster === undefined ? config.initialCluster : await discoverCluster();
   const complete = { ...options, config: { ...config, initialCluster } };
   return config.initialClusterState === "existing" ? joinExisting(complete) : createNew(complete);
@@ -42,6 +44,9 @@ async function createNew(options: BootstrapOptions): Promise<MemberData> {
   const others = members.filter((member) => member.id !== own.id).flatMap((member) => member.peerUrls);
   const remote = await runningCluster(options, others);
   if (remote?.members.some((member) => member.id === own.id && hasStarted(member, remote))) return rejoinEmpty(options, own.id, remote);
+  // Replaced founders that lose their disks must not found the cluster a second time.
+  const isReplaced = remote?.clusterId === clusterId && !remote.members.some((member) => member.id === own.id);
+  if (isReplaced && config.autopilot === true && options.postStandby !== undefined) return startAsStandby(options);
   if (remote !== undefined && remote.clusterId !== clusterId) {
     throw new BootstrapError(
       `cluster ID mismatch: the members at ${others.join(",")} belong to cluster ${hexId(remote.clusterId)}, but this configuration creates ` +
@@ -177,11 +182,14 @@ export function runningCluster(options: BootstrapOptions, otherUrls: readonly st
 /**
  * The cluster knows this member as started, but it has no data
  * (docs/internals/failure-catalogue.md: BM11). That is normal for a member in memory, which heals.
- * An empty directory is more often the wrong one.
+ * An empty directory is more often the wrong one. Autopilot waits for its threshold, and then
+ * replaces the member.
  */
 async function rejoinEmpty(options: BootstrapOptions, memberId: MemberId, { clusterId, members }: RemoteMembers): Promise<MemberData> {
   const identity: Identity = { memberId, clusterId, members };
-  if (!options.config.inMemory || !isHealable(identity)) throw alreadyBootstrapped(memberId);
+  const { inMemory, autopilot } = options.config;
+  if (!inMemory && autopilot === true && options.postStandby !== undefined && isHealable(identity)) return startAsStandby(options);
+  if (!inMemory || !isHealable(identity)) throw alreadyBootstrapped(memberId);
   return {
     memberId,
     clusterId,

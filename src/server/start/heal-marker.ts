@@ -8,12 +8,17 @@ import type { Disk } from "../../base/disk.ts";
 import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../wal/index.ts";
 import { type Identity, type IdentityJson, identityFromJson, identityToJson } from "./identity-file.ts";
 
+/** Why data is moved aside. It is also the prefix of the directory. */
+export type AsideKind = "damaged" | "replaced";
+
 export interface HealMarker {
   readonly identity: Identity;
   /** A human-readable description of the damage. */
   readonly reason: string;
   /** Number of the directory to which the damaged data goes: `member/damaged-<number>`. */
   readonly attempt: number;
+  /** Default: "damaged". */
+  readonly aside?: AsideKind | undefined;
   /**
    * The progress of healing:
    * - `set-aside`: the damaged WAL or store may not have been moved yet.
@@ -27,6 +32,7 @@ const HEALING_FILE = "healing";
 interface MarkerJson extends IdentityJson {
   readonly reason: string;
   readonly attempt: number;
+  readonly aside?: AsideKind | undefined;
   readonly phase: HealMarker["phase"];
 }
 
@@ -45,8 +51,8 @@ export async function readHealMarker(disk: Disk, directory: string): Promise<Hea
   try {
     const bytes = await readSnapshotFile(disk, directory, HEALING_FILE);
     if (bytes === undefined) return undefined;
-    const { reason, attempt, phase, ...identity } = JSON.parse(utf8Text(bytes)) as MarkerJson;
-    return { identity: identityFromJson(identity), reason, attempt, phase };
+    const { reason, attempt, aside, phase, ...identity } = JSON.parse(utf8Text(bytes)) as MarkerJson;
+    return { identity: identityFromJson(identity), reason, attempt, aside, phase };
   } catch (error) {
     if (!(error instanceof WalCorruptError || error instanceof SyntaxError)) throw error;
     return "unreadable";

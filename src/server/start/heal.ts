@@ -11,6 +11,7 @@ import { hexId, type MemberId } from "../../base/ids.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import type { WalMetadata } from "../../wal/index.ts";
 import { DataDamagedError } from "./bootstrap-error.ts";
+import type { AsideKind } from "./heal-marker.ts";
 import type { Identity } from "./identity-file.ts";
 
 /** The member's directories. */
@@ -96,28 +97,37 @@ export function whyNotHealable({ memberId, members }: Identity, paths: DataPaths
 }
 
 /** The lowest number whose directories are not taken. */
-export async function nextAttempt(disk: Disk, paths: DataPaths): Promise<number> {
+export async function nextAttempt(disk: Disk, paths: DataPaths, kind: AsideKind = "damaged"): Promise<number> {
   const names = new Set([...((await disk.list(paths.member)) ?? []), ...((await disk.list(paths.wal)) ?? [])]);
   let attempt = 1;
-  while (names.has(directoryName(attempt))) attempt += 1;
+  while (names.has(`${kind}-${attempt}`)) attempt += 1;
   return attempt;
 }
 
-function directoryName(attempt: number): string {
-  return `damaged-${attempt}`;
+/**
+ * Deletes what earlier replacements have set aside, so that repeated ones do not fill the disk. The
+ * cluster has all of that data (autopilot/admissions.ts).
+ */
+export async function removeEarlierReplaced(disk: Disk, paths: DataPaths, attempt: number): Promise<void> {
+  for (const parent of [paths.member, paths.wal]) {
+    for (const name of (await disk.list(parent)) ?? []) {
+      if (/^replaced-\d+$/.test(name) && name !== `replaced-${attempt}`) await disk.removeTree(`${parent}/${name}`);
+    }
+  }
 }
 
 /**
- * Moves segments and store to `damaged-<attempt>` and leaves an empty `snap`. Durable when it
+ * Moves segments and store to `<kind>-<attempt>` and leaves an empty `snap`. Durable when it
  * resolves; after a crash it can be called again with the same number. Returns where the things are
  * now.
  */
-export async function setAside(disk: Disk, paths: DataPaths, attempt: number): Promise<readonly string[]> {
-  const target = `${paths.member}/${directoryName(attempt)}`;
+export async function setAside(disk: Disk, paths: DataPaths, attempt: number, kind: AsideKind = "damaged"): Promise<readonly string[]> {
+  const name = `${kind}-${attempt}`;
+  const target = `${paths.member}/${name}`;
   await disk.makeDirectory(target);
   await disk.syncDirectory(paths.member);
   // Renames do not cross file systems, and a log directory of its own may be one.
-  const walTarget = paths.wal.startsWith(`${paths.member}/`) ? `${target}/wal` : `${paths.wal}/${directoryName(attempt)}`;
+  const walTarget = paths.wal.startsWith(`${paths.member}/`) ? `${target}/wal` : `${paths.wal}/${name}`;
   await moveSegments(disk, paths.wal, walTarget);
   const snapTarget = `${target}/snap`;
   // If the target exists, the move already happened and the source holds only new files.

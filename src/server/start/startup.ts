@@ -69,6 +69,7 @@ export class Startup {
     member.background.scrubber.start();
     member.background.compaction.kick();
     member.background.index.resume();
+    member.autopilot?.start();
     if (healer === undefined) this.join();
     else healer.start();
   }

@@ -85,7 +85,7 @@ export function createConsensus(member: Member): Consensus {
     timers: member.timers,
     logger,
     electionMs: config.electionMs,
-    leave: () => member.shutdown.fail(new ServerFailedError("removed", "the member has been permanently removed from the cluster")),
+    leave: () => leaveCluster(member),
   });
   const proposals = new Proposals({
     clock,
@@ -113,6 +113,15 @@ export function createConsensus(member: Member): Consensus {
     onFailed: () => observer.onReadFailed?.(),
   });
   return { driver, log: raft.log, guard, leadership, watchdog, ownRemoval, proposals, barrier };
+}
+
+function leaveCluster({ deps, shutdown, autopilot }: Member): void {
+  const stop = (): void => {
+    deps.logger.warn({}, "data-dir used by this member must be removed");
+    shutdown.fail(new ServerFailedError("removed", "the member has been permanently removed from the cluster"));
+  };
+  if (autopilot === undefined) stop();
+  else autopilot.onRemoved(stop);
 }
 
 function createRaft({ config, deps, booted, electionTicks }: Member): RawNode {

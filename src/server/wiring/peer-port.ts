@@ -1,12 +1,14 @@
 /** Connects the handlers of the peer port to the member. */
 
 import type { PeerHandlers } from "../../peer/index.ts";
+import { encodeReport } from "../autopilot/probe.ts";
 import { createPeerHandlers } from "../consensus/peer-handlers.ts";
 import type { Member } from "../member.ts";
 import { ServerFailedError } from "../server-failed.ts";
 import { duplicateText } from "../start/start-checks.ts";
 
 export function peerHandlersOf(member: Member): PeerHandlers {
+  const { autopilot } = member;
   return createPeerHandlers({
     core: () => member.requests.core,
     clusterId: member.clusterId,
@@ -24,5 +26,7 @@ export function peerHandlersOf(member: Member): PeerHandlers {
     takesPart: () => !member.startup.checkingCorruption,
     byEtcdRules: () => member.peers.amongEtcd,
     healer: () => member.quarantine.healer,
+    autopilotReport: () => encodeReport(member),
+    onStandbyRequest: autopilot === undefined ? undefined : (json) => JSON.stringify(autopilot.admissions.respond(json)),
   });
 }

@@ -22,7 +22,7 @@ const SNAPSHOT_WRITES = 400;
 const DEADLINE_MS = 60_000;
 const UTL = fileURLToPath(new URL("../../../dist/cli/etcdutl.js", import.meta.url));
 
-function releasedKind(): ServerKind {
+export function releasedKind(): ServerKind {
   const checkout = process.env.HOLDFAST_RELEASED;
   if (checkout === undefined) throw new ScenarioSkipped(`HOLDFAST_RELEASED does not name a built checkout of ${NEWEST_RELEASE}`);
   const server = join(checkout, "dist/cli/holdfast.cjs");

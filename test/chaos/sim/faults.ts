@@ -190,6 +190,24 @@ export function inflict(world: World, fault: Fault, dice: Dice): void {
   }
 }
 
+/** Ends whatever ails the machine, except damage and the network. It does not start the process. */
+export function endFaults(world: World, machine: Machine): void {
+  machine.disk.faults.freeBytes = undefined;
+  machine.disk.faults.syncError = undefined;
+  machine.disk.faults.noDescriptors = undefined;
+  machine.copyRoom.free();
+  machine.disk.dieAt(Number.POSITIVE_INFINITY);
+  machine.nextDeath = undefined;
+  for (const storage of machine.stores.all) storage.failNextWrite = undefined;
+  machine.slowSyncMs = 0;
+  machine.slowStoreWriteMs = 0;
+  machine.resumeDisk();
+  machine.clientsCut = "no";
+  machine.clock.thaw();
+  machine.clock.setRate((world.plan.clockPercent[machine.index % world.plan.clockPercent.length] ?? 100) / 100);
+  if (machine.life !== undefined) world.scheduler.unblock(machine.life, true);
+}
+
 function fillByCopy(world: World, machine: Machine, { roomBytes, everything, forMs }: CopyFault, count: () => void): void {
   machine.copyRoom.limit(roomBytes, () => {
     if (world.calm) {

@@ -63,6 +63,11 @@ export class Links {
     }
   }
 
+  /** Ends the calm. */
+  stir(): void {
+    this.#calm = false;
+  }
+
   /** From now on all links are those of a local network. */
   quicken(): void {
     this.#calmDelayMsMax = 1;

@@ -9,6 +9,7 @@ import type { ConfState } from "../../../src/raft/index.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { runAvailabilityTrial } from "./availability-trial.ts";
 import { Dice } from "./dice.ts";
+import { endFaults } from "./faults.ts";
 import { runForkTrial } from "./fork-trial.ts";
 import { writeNothing } from "./kv-client.ts";
 import type { Machine } from "./machine.ts";
@@ -240,23 +241,11 @@ export class Liveness {
 
   #heal(machine: Machine): void {
     const world = this.#world;
-    machine.disk.faults.freeBytes = undefined;
-    machine.disk.faults.syncError = undefined;
-    machine.disk.faults.noDescriptors = undefined;
-    machine.copyRoom.free();
-    machine.disk.dieAt(Number.POSITIVE_INFINITY);
-    machine.nextDeath = undefined;
-    for (const storage of machine.stores.all) storage.failNextWrite = undefined;
-    machine.slowSyncMs = 0;
-    machine.slowStoreWriteMs = 0;
-    machine.resumeDisk();
-    machine.clientsCut = "no";
-    machine.clock.thaw();
-    machine.clock.setRate((world.plan.clockPercent[machine.index % world.plan.clockPercent.length] ?? 100) / 100);
-    if (machine.life !== undefined) world.scheduler.unblock(machine.life, true);
+    endFaults(world, machine);
+    if (machine.life !== undefined) return;
     // One with a damaged disk, too: were it to come later, with a higher term, it would disturb the
     // calm.
-    else if (this.#isMember(machine) || (machine.damaged && machine.retired === undefined)) world.startIn(machine, 10);
+    if (this.#isMember(machine) || (machine.damaged && machine.retired === undefined)) world.startIn(machine, 10);
   }
 
   /**

@@ -10,7 +10,7 @@ import { type Random, seededRandom } from "../../../src/base/random.ts";
 import type { PeerTransport } from "../../../src/peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../../../src/server/config.ts";
 import type { ServerObserver } from "../../../src/server/observer.ts";
-import { Server } from "../../../src/server/server.ts";
+import { Server, type ServerOptions } from "../../../src/server/server.ts";
 import type { RemoteMembers } from "../../../src/server/start/running-members.ts";
 import { SimLock } from "../../../src/testing/simulation/sim-lock.ts";
 import { DiskDeadError, type DiskEventKind, ModelDisk } from "../../support/model-disk.ts";
@@ -76,6 +76,8 @@ export interface MachineOptions {
   /** What the monotonic clock shows at the start of the run, at least. */
   readonly uptimeMs: number;
   readonly hasClientUrls: boolean;
+  /** Overrides what the settings give. */
+  readonly config: Partial<ServerConfig>;
   /** The process died in a disk operation. */
   onDiskDeath(machine: Machine): void;
   /** The process changes something in directories that may be somebody else's. */
@@ -85,6 +87,7 @@ export interface MachineOptions {
 export interface LifePorts {
   readonly transport: (clock: ProcessClock) => PeerTransport;
   fetchMembers(machine: Machine, url: string, timeoutMs: number): Promise<RemoteMembers | undefined>;
+  readonly postStandby?: ServerOptions["postStandby"];
   readonly observer: ServerObserver;
   readonly logger: Logger;
   /** Runs in the process before the member starts, and may set the machine's cluster flags. */
@@ -230,6 +233,7 @@ export class Machine {
       deps: serverPorts,
       transport,
       fetchMembers: (url, { timeoutMs }) => ports.fetchMembers(this, url, timeoutMs),
+      postStandby: ports.postStandby,
       observer: ports.observer,
       onIdentity: (identity) => {
         if (!life.dead) ports.onIdentity(life, identity);
@@ -409,6 +413,7 @@ export class Machine {
         savedIndexKeysMin: 4,
         ...(settings.pendingBytesMax === undefined ? {} : { pendingBytesMax: settings.pendingBytesMax }),
       },
+      ...this.#options.config,
     };
   }
 

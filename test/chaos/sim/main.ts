@@ -22,6 +22,7 @@ const USAGE = `npm run sim -- [options]
   --from S          the first seed, 1 otherwise
   --fresh           begin at a random seed, which is printed, to run seeds that have never been run
   --seconds N       begin no seed after so many seconds of real time; 120 without --seeds
+  --days D          begin no seed after so many days of simulated time in all
   --minutes M       simulated length of each run's faults, chosen by the seed otherwise
   --members K       members at the beginning, 1 to 7, chosen by the seed otherwise
   --rate R          client operations per simulated second, to the end; otherwise 20 in one seed of four, and as its clients like in the others
@@ -40,6 +41,7 @@ interface Options {
   seeds: number | undefined;
   from: number;
   seconds: number | undefined;
+  days: number | undefined;
   minutes: number | undefined;
   members: number | undefined;
   rate: number | undefined;
@@ -85,6 +87,7 @@ function readOptions(words: readonly string[]): Options | string {
     seeds: undefined,
     from: 1,
     seconds: undefined,
+    days: undefined,
     minutes: undefined,
     members: undefined,
     rate: undefined,
@@ -116,6 +119,7 @@ function readOptions(words: readonly string[]): Options | string {
       if (word === "--seeds") options.seeds = value;
       else if (word === "--from") options.from = value;
       else if (word === "--seconds") options.seconds = value;
+      else if (word === "--days") options.days = value;
       else if (word === "--minutes") options.minutes = value;
       else if (word === "--members") options.members = value;
       else if (word === "--rate") options.rate = value;
@@ -168,8 +172,10 @@ async function replayOne(options: Options): Promise<boolean> {
 /** Runs many seeds; gives how many passed and failed. */
 async function hunt(options: Options): Promise<{ passed: number; failed: number }> {
   const summary = new Summary();
-  const seeds = options.seeds ?? (options.seconds === undefined && options.from === 1 ? SEEDS_DEFAULT : Number.POSITIVE_INFINITY);
-  const seconds = options.seconds ?? (options.seeds === undefined ? SECONDS_DEFAULT : Number.POSITIVE_INFINITY);
+  const { days } = options;
+  const seeds =
+    options.seeds ?? (options.seconds === undefined && days === undefined && options.from === 1 ? SEEDS_DEFAULT : Number.POSITIVE_INFINITY);
+  const seconds = options.seconds ?? (options.seeds === undefined && days === undefined ? SECONDS_DEFAULT : Number.POSITIVE_INFINITY);
   const timeoutMs = Number.isFinite(seconds) ? RUN_TIMEOUT_BOUNDED_MS : RUN_TIMEOUT_MS;
   const pool = new Pool({ timeoutMs });
   const second = options.node === undefined ? pool : new Pool({ timeoutMs, execPath: options.node });
@@ -233,7 +239,7 @@ async function hunt(options: Options): Promise<{ passed: number; failed: number 
   };
 
   const work = async (): Promise<void> => {
-    while (next < options.from + seeds && left() > 0) {
+    while (next < options.from + seeds && left() > 0 && summary.days < (days ?? Number.POSITIVE_INFINITY)) {
       const seed = next;
       next += 1;
       await one(seed);

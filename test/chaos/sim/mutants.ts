@@ -7,6 +7,7 @@
 import { availableParallelism } from "node:os";
 import { mutantNamed } from "../../mutants/index.ts";
 import { bundle } from "../../support/faulty-code.ts";
+import type { EpisodeKind } from "./autopilot-plan.ts";
 import { PART_NAMES, type Part } from "./parts.ts";
 import { type FaultKind, makePlan, type PlanOptions } from "./plan.ts";
 import { Pool } from "./pool.ts";
@@ -41,6 +42,7 @@ const tried: PlanOptions = { ...three, durationMs: 3000, faults: [] };
 /** Members, mostly the leader, fall behind while many leases are granted and revoked. */
 const stalling: PlanOptions = { ...three, leases: 24, faults: ["slow-apply", "hung-disk"], faultsEveryMs: 2000 };
 const tiny = { snapshotCount: 5, snapshotCatchUpEntries: 0 } as const;
+const unattended = (...episodes: EpisodeKind[]): PlanOptions => ({ members: 3, autopilot: { episodes } });
 
 const HUNTS: readonly Hunt[] = [
   { name: "wal-skip-vote-sync", plan: { ...three, faults: ["power-loss", "partition"] } },
@@ -124,6 +126,15 @@ const HUNTS: readonly Hunt[] = [
   { name: "rollback-not-noticed", plan: { ...three, etcd: 0, faults: ["roll-back"] } },
   { name: "start-without-lock", plan: { ...three, faults: ["second-opener"] } },
   { name: "write-without-hold", plan: { ...three, faults: ["second-opener"] } },
+  { name: "autopilot-promotes-first", plan: unattended("one-dies") },
+  { name: "autopilot-adds-up-outages", plan: unattended("outage") },
+  { name: "autopilot-shrinks-cluster", plan: unattended("outage") },
+  { name: "autopilot-acts-without-quorum", plan: unattended("quorum-loss") },
+  { name: "autopilot-trusts-responses", plan: unattended("one-dies") },
+  { name: "autopilot-without-cooldown", plan: unattended("bad-favorite") },
+  { name: "autopilot-equal-priorities-swap", plan: unattended("faults") },
+  { name: "autopilot-admits-other-history", plan: unattended("restored") },
+  { name: "autopilot-deletes-replaced-data", plan: unattended("one-dies") },
 ];
 
 const USAGE = `npm run mutants -- [options]

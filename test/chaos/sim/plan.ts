@@ -4,6 +4,7 @@
  * parts out (shrink.ts). Times are simulated milliseconds.
  */
 
+import { type AutopilotOptions, type AutopilotPlan, withAutopilot } from "./autopilot-plan.ts";
 import { shaped, type Unevenness } from "./cluster-shapes.ts";
 import { type CopyFault, makeCopyFaults } from "./copy-room.ts";
 import { changesWhileHealing, type DataLossFault, makeDataLossFaults } from "./data-loss-faults.ts";
@@ -227,6 +228,8 @@ export interface Plan {
   readonly uptimeMs?: number;
   readonly liveness: LivenessSettings;
   readonly trial?: Trial;
+  /** The autopilot trial takes the place of `faults`, `operator` and the liveness phase. */
+  readonly autopilot?: AutopilotPlan;
 }
 
 export interface PlanOptions {
@@ -259,6 +262,7 @@ export interface PlanOptions {
   readonly settings?: Partial<MemberSettings> | undefined;
   readonly network?: Partial<NetworkSettings> | undefined;
   readonly trial?: TrialKind | "none" | undefined;
+  readonly autopilot?: AutopilotOptions | undefined;
   /** See cluster-shapes.ts. */
   readonly join?: boolean | undefined;
   readonly old?: boolean | undefined;
@@ -330,6 +334,7 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
       calmTimeouts: 100,
     },
   };
+  if (options.autopilot !== undefined) return withAutopilot(plan, options.autopilot, options);
   return shaped(withTrial(withDataLoss(withStalls(withOneLearnerLimit(plan), options), options), options), options);
 }
 

@@ -1,5 +1,6 @@
 /** One run from a plan to a verdict. */
 import { setVerify } from "../../../src/base/assert.ts";
+import { AutopilotTrial } from "./autopilot-trial.ts";
 import { type CheckCounts, checkHistory } from "./checks.ts";
 import { CounterClient } from "./counter-client.ts";
 import { scheduleFaults } from "./faults.ts";
@@ -43,6 +44,8 @@ export interface RunReport {
 const SLICE_EVENTS = 20_000;
 /** How long a run may go on after its safety phase. */
 const LIVENESS_MS_MAX = 3_600_000;
+/** How long the last episode of an autopilot trial may take, in election timeouts. */
+const EPISODE_TIMEOUTS_MAX = 20_000;
 /** Without time moving on: somebody goes round in circles. */
 const EVENTS_AT_ONCE_MAX = 200_000;
 
@@ -86,13 +89,14 @@ function play(world: World, plan: Plan, stacks: boolean): Promise<RunReport> {
     void load?.run();
     void operator.run();
     for (let more = 1; more < (plan.operators ?? 1); more++) void new Operator(world, more).run();
-    world.after(plan.durationMs, () => {
-      void liveness.run().then(() => {
-        done = true;
-      });
-    });
+    const finish = (): void => {
+      done = true;
+    };
+    if (plan.autopilot !== undefined && world.autopilot !== undefined)
+      void new AutopilotTrial(world, plan.autopilot, world.autopilot).run().then(finish);
+    else world.after(plan.durationMs, () => void liveness.run().then(finish));
   };
-  const endAt = plan.durationMs + LIVENESS_MS_MAX;
+  const endAt = plan.durationMs + (plan.autopilot === undefined ? LIVENESS_MS_MAX : EPISODE_TIMEOUTS_MAX * plan.settings.electionMs);
   return new Promise((resolve, reject) => {
     let started = false;
     let instant = 0;

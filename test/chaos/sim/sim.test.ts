@@ -104,6 +104,21 @@ describe("a plan that names a fault has it, and the members survive it", () => {
   });
 });
 
+describe("autopilot keeps a cluster whole without an operator", () => {
+  it("replaces a voter that dies", { timeout: PATIENCE_MS }, async () => {
+    const plan = makePlan(1, { members: 3, durationMs: 60_000, autopilot: { episodes: ["one-dies"] } });
+    const autopilot = { standbys: 1, deadAfterMs: 30_000, minVoters: 0, priorities: [0, 0, 0, 0], episodes: ["one-dies"] } as const;
+    const { violation, faults } = await runPlan({ ...plan, autopilot });
+    expect(violation?.message).toBeUndefined();
+    expect(faults["autopilot add-voter"]).toBeGreaterThan(0);
+  });
+
+  inFull.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])("under all faults, seed %i", { timeout: PATIENCE_MS }, async (seed) => {
+    const { violation } = await runPlan(makePlan(seed, { autopilot: {} }));
+    expect(violation?.message).toBeUndefined();
+  });
+});
+
 /** Two short plans. Some of the others take several seconds each. */
 const QUICK_REGRESSIONS = ["lock-seed-700187.json", "stopped-seed-22.json"];
 

@@ -28,6 +28,11 @@ export class Summary {
     count(this.#checks, report.checks as unknown as Readonly<Record<string, number>>);
   }
 
+  /** Of simulated time. */
+  get days(): number {
+    return this.#simulatedMs / 86_400_000;
+  }
+
   /** One line. */
   short(wallMs: number): string {
     return `${clock(this.#simulatedMs)} of simulated time in ${clock(wallMs)}, ${thousands(this.#sums.events)} events, ${thousands(this.#sums.operations)} operations`;

@@ -17,6 +17,8 @@ import { MemoryNetwork, type Parcel } from "../../../src/peer/memory-transport.t
 import type { Server } from "../../../src/server/server.ts";
 import type { CallContext, Services } from "../../../src/server/services/services.contract.ts";
 import type { RemoteMembers } from "../../../src/server/start/running-members.ts";
+import { AutopilotChecks } from "./autopilot-checks.ts";
+import { autopilotConfig } from "./autopilot-plan.ts";
 import { Dice, seedFor } from "./dice.ts";
 import type { History, ObservedLeader, Op } from "./history.ts";
 import { Joiner } from "./joiner.ts";
@@ -66,6 +68,7 @@ export class World implements History {
   readonly faultCounts: Record<string, number> = {};
   readonly byMember = new Map<MemberId, Machine>();
   readonly recovery = new Recovery(this);
+  readonly autopilot: AutopilotChecks | undefined;
   violation: Violation | undefined;
   /** When the last fault ended, once the run is calm. */
   faultsEndedAt = 0;
@@ -106,7 +109,9 @@ export class World implements History {
     this.links.onCut = (from, to, cut) => this.#cut(from, to, cut);
     for (let i = 0; i < plan.members; i++) this.addMachine();
     const cluster = this.machines.map((machine) => ({ name: machine.name, urls: [machine.url] }));
+    for (let i = 0; i < (plan.autopilot?.standbys ?? 0); i++) this.addMachine();
     for (const machine of this.machines) machine.initialCluster = cluster;
+    this.autopilot = plan.autopilot === undefined ? undefined : new AutopilotChecks(this, plan.autopilot);
   }
 
   /** How many members the first log entries name. */
@@ -224,6 +229,7 @@ export class World implements History {
       noBattery: plan.noBattery,
       uptimeMs: plan.uptimeMs ?? 0,
       hasClientUrls: plan.withoutClientUrls === undefined || (plan.withoutClientUrls === "odd" && index % 2 === 0),
+      config: autopilotConfig(plan, index),
       onDiskDeath: (died) => this.#diskDeath(died),
       onTrespass: ({ name }, what) => this.violate("lock", `${name} has lost its lock, and still there is a ${what}`),
     });
@@ -248,6 +254,7 @@ export class World implements History {
     const ports: LifePorts = {
       transport: (clock) => this.network.transport({ clock }),
       fetchMembers: (from, url, timeoutMs) => this.fetchMembers(from, url, timeoutMs),
+      postStandby: this.autopilot?.poster(machine),
       place: joiner === undefined ? undefined : (life, own) => joiner.place(machine, life, own),
       observer: {
         onEntry: (entry, state) => {
@@ -311,10 +318,11 @@ export class World implements History {
   }
 
   #expectEnd(machine: Machine, life: Life): void {
-    this.after(LOCK_NOTICE_MS, () => {
+    const noticeMs = Math.max(LOCK_NOTICE_MS, 10 * this.plan.settings.heartbeatMs);
+    this.after(noticeMs, () => {
       if (life.dead || life.isStopping) return;
       // It can notice nothing while it stands still, and looks when it has started.
-      if (life.server === undefined || life.blockedUntil > this.now - LOCK_NOTICE_MS) this.#expectEnd(machine, life);
+      if (life.server === undefined || life.blockedUntil > this.now - noticeMs) this.#expectEnd(machine, life);
       else this.violate("lock", `${machine.name} has lost its lock and goes on`);
     });
   }
@@ -416,6 +424,10 @@ export class World implements History {
   #failed(machine: Machine, life: Life, failure: string, message: string): void {
     if (life.dead) return;
     this.trace(machine.name, `ended by itself: ${failure}: ${message}`);
+    if (failure === "replaced") {
+      void this.autopilot?.restartAsStandby(machine, life);
+      return;
+    }
     if (failure === "removed") {
       const id = life.server?.memberId;
       const isMember = id !== undefined && [...this.oracle.conf.voters, ...this.oracle.conf.learners].includes(id);
@@ -508,6 +520,7 @@ export class World implements History {
     if (from === undefined || to === undefined) return [];
     if (parcel.type === "message") {
       this.recovery.sent(parcel.message, from, to);
+      this.autopilot?.sent(parcel.message, from);
       if (!from.isOutsider) this.oracle.sent(parcel.message, from.life);
     }
     if (parcel.type === "snapshot-chunk") from.copyRoom.sent(parcel.bytes);

@@ -1,0 +1,129 @@
+/**
+ * Chooses autopilot's next step from what the leader has observed. It keeps no state, so a new
+ * leader continues a replacement that an earlier one began. The reasons are in
+ * docs/internals/adr/0015-autopilot.md.
+ *
+ * Invariants:
+ * - No step raises the quorum size. A standby is promoted only while the number of voters is even,
+ *   so a replacement removes the dead voter first.
+ * - A member is removed only after it has been dead for the whole threshold.
+ * - Without a quorum of working voters there is no step.
+ */
+import type { MemberRecord } from "../../api/member-change.ts";
+import { hexId, type MemberId } from "../../base/ids.ts";
+import { formatDurationMs } from "../../base/text/go-duration.ts";
+import type { Health } from "./health.ts";
+
+export interface ObservedMember extends Pick<MemberRecord, "id" | "name" | "peerUrls" | "isLearner">, Health {
+  /** It lost leadership recently, or a transfer to it failed. */
+  readonly isCoolingDown: boolean;
+}
+
+/** A process that is waiting to be added as a standby. */
+export type Applicant = Pick<MemberRecord, "name" | "peerUrls">;
+
+export interface Observation {
+  readonly leader: MemberId;
+  /** Including the leader. */
+  readonly members: readonly ObservedMember[];
+  readonly applicants: readonly Applicant[];
+}
+
+export interface Policy {
+  readonly deadAfterMs: number;
+  /** How long a member must have worked before a step relies on it. */
+  readonly stableAfterMs: number;
+  /** Dead members are removed without a replacement down to this many voters. 0 means never. */
+  readonly minVoters: number;
+  readonly maxLearners: number;
+}
+
+export type Step = { readonly reason: string } & (
+  | { readonly kind: "promote" | "remove" | "transfer-leadership"; readonly member: ObservedMember }
+  | { readonly kind: "add-standby"; readonly member: Applicant }
+);
+
+export function decide(observation: Observation, policy: Policy): Step | undefined {
+  const voters = observation.members.filter((member) => !member.isLearner);
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const workingFor = (ms: number): number => voters.filter(({ workingMs }) => workingMs >= ms).length;
+  if (workingFor(1) < quorum || !voters.some(({ id }) => id === observation.leader)) return undefined;
+
+  const standby = best(observation.members.filter((member) => isReadyStandby(member, policy)));
+  if (standby !== undefined && voters.length % 2 === 0) {
+    return { kind: "promote", member: standby, reason: `${voters.length + 1} voters tolerate one more failure than ${voters.length}` };
+  }
+  const isStable = workingFor(policy.stableAfterMs) >= quorum;
+  return (
+    (isStable ? removeDeadVoter(observation, voters, standby, policy) : undefined) ??
+    manageLearners(observation, policy) ??
+    (isStable ? followPriority(observation.leader, voters, policy) : undefined)
+  );
+}
+
+function removeDeadVoter(
+  { members, applicants }: Observation,
+  voters: readonly ObservedMember[],
+  standby: ObservedMember | undefined,
+  policy: Policy,
+): Step | undefined {
+  const dead = voters.filter((member) => isDead(member, policy)).sort((a, b) => b.deadMs - a.deadMs);
+  const [longest] = dead;
+  if (longest === undefined) return undefined;
+  if (standby !== undefined) return removal(longest, `the standby ${describe(standby)} is ready to replace it`);
+  const succeeded = dead.find((member) => applicants.some((applicant) => sharesUrl(applicant, member)));
+  // From an even number, the successor would stay a standby and the cluster would shrink for good.
+  if (succeeded !== undefined && voters.length % 2 === 1 && members.length - voters.length < policy.maxLearners) {
+    return removal(succeeded, "a member without data is waiting at its peer URL");
+  }
+  if (policy.minVoters > 0 && voters.length > policy.minVoters) return removal(longest, `${voters.length - 1} voters remain`);
+  return undefined;
+}
+
+function manageLearners({ members, applicants }: Observation, policy: Policy): Step | undefined {
+  const learners = members.filter((member) => member.isLearner);
+  const dead = learners.filter((member) => isDead(member, policy));
+  for (const applicant of applicants) {
+    const holder = members.find((member) => sharesUrl(applicant, member));
+    if (holder === undefined && learners.length < policy.maxLearners) {
+      return { kind: "add-standby", member: applicant, reason: "it requested to join" };
+    }
+    const obstacle = holder?.isLearner === true ? dead.find((member) => member === holder) : dead[0];
+    const needsPlace = holder?.isLearner === true || learners.length >= policy.maxLearners;
+    if (obstacle !== undefined && needsPlace) return removal(obstacle, `${applicant.name} is waiting for its place`);
+  }
+  return dead[0] !== undefined && policy.minVoters > 0 ? removal(dead[0], "it is a learner") : undefined;
+}
+
+function followPriority(leader: MemberId, voters: readonly ObservedMember[], policy: Policy): Step | undefined {
+  const own = voters.find(({ id }) => id === leader)?.priority ?? 0;
+  const isPreferred = ({ priority }: ObservedMember): boolean => priority !== undefined && priority > own;
+  const member = best(voters.filter((one) => isPreferred(one) && one.readyMs >= policy.stableAfterMs && !one.isCoolingDown));
+  if (member === undefined) return undefined;
+  return { kind: "transfer-leadership", member, reason: `its leader priority is ${member.priority}, and this member's is ${own}` };
+}
+
+function isDead({ deadMs }: ObservedMember, policy: Policy): boolean {
+  return deadMs >= policy.deadAfterMs;
+}
+
+function isReadyStandby(member: ObservedMember, policy: Policy): boolean {
+  return member.isLearner && member.runsAutopilot && member.workingMs >= policy.stableAfterMs && member.readyMs > 0;
+}
+
+function removal(member: ObservedMember, why: string): Step {
+  return { kind: "remove", member, reason: `it has been unreachable or stalled for ${formatDurationMs(member.deadMs)}, and ${why}` };
+}
+
+/** The first member with the highest priority. */
+function best(members: readonly ObservedMember[]): ObservedMember | undefined {
+  return [...members].sort((a, b) => (b.priority ?? 0) - (a.priority ?? 0))[0];
+}
+
+export function sharesUrl(a: Pick<MemberRecord, "peerUrls">, b: Pick<MemberRecord, "peerUrls">): boolean {
+  return a.peerUrls.some((url) => b.peerUrls.includes(url));
+}
+
+export function describe({ id, name }: Pick<MemberRecord, "id" | "name">): string {
+  return name === "" ? hexId(id) : `${name} (${hexId(id)})`;
+}

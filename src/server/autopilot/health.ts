@@ -1,0 +1,87 @@
+/**
+ * The leader's view of each member's health, from Raft's progress and from one probe per round.
+ *
+ * Durations are counted in rounds, not read from the clock. A leader that was paused for an hour
+ * has therefore not seen the other members fail for an hour.
+ */
+import type { LogIndex, MemberId } from "../../base/ids.ts";
+import type { PeerStatus } from "../../raft/index.ts";
+import type { ProbeResult, Report } from "./probe.ts";
+
+export interface Health {
+  /** How long it has not responded, or has accepted none of the entries that it lacks. */
+  readonly deadMs: number;
+  /** How long it has responded and replicated without a break. */
+  readonly workingMs: number;
+  /** How long it has also been caught up and able to serve. */
+  readonly readyMs: number;
+  readonly runsAutopilot: boolean;
+  /** Undefined for etcd and earlier releases, and until it has responded. */
+  readonly priority: number | undefined;
+}
+
+interface Tracked {
+  deadMs: number;
+  workingMs: number;
+  readyMs: number;
+  match: LogIndex;
+  /** The newest result since the last round. */
+  result: ProbeResult | undefined;
+  report: Report | undefined;
+}
+
+export class HealthTracker {
+  readonly #roundMs: number;
+  readonly #members = new Map<MemberId, Tracked>();
+  /** The commit index one round ago, and two rounds ago. */
+  #commits: readonly [LogIndex, LogIndex];
+
+  constructor(roundMs: number, commit: LogIndex) {
+    this.#roundMs = roundMs;
+    this.#commits = [commit, commit];
+  }
+
+  onProbed(id: MemberId, result: ProbeResult): void {
+    const member = this.#members.get(id);
+    if (member === undefined) return;
+    member.result = result;
+    if (result !== "healing") member.report = result === "no-report" ? undefined : result;
+  }
+
+  /** `peers` are all members except the leader. */
+  endRound(peers: readonly PeerStatus[], commit: LogIndex): void {
+    for (const id of this.#members.keys()) if (!peers.some((peer) => peer.id === id)) this.#members.delete(id);
+    const judged = peers.map((peer) => ({ peer, ...this.#judge(peer) }));
+    const voters = judged.filter(({ peer }) => !peer.learner);
+    // Without a quorum the leader may be the one that is cut off.
+    const hasQuorum = 2 * (1 + voters.filter(({ member }) => member.workingMs > 0).length) > 1 + voters.length;
+    for (const { member, isRecovering } of judged) {
+      if (member.workingMs > 0) member.deadMs = 0;
+      else if (hasQuorum && !isRecovering) member.deadMs += this.#roundMs;
+    }
+    this.#commits = [commit, this.#commits[0]];
+  }
+
+  of(id: MemberId): Health {
+    const { deadMs = 0, workingMs = 0, readyMs = 0, report } = this.#members.get(id) ?? {};
+    return { deadMs, workingMs, readyMs, runsAutopilot: report?.autopilot === true, priority: report?.priority };
+  }
+
+  #judge({ id, match, state }: PeerStatus): { member: Tracked; isRecovering: boolean } {
+    const member = this.#members.get(id) ?? { deadMs: 0, workingMs: 0, readyMs: 0, match, result: undefined, report: undefined };
+    const isNew = !this.#members.has(id);
+    this.#members.set(id, member);
+    const { result } = member;
+    const report = typeof result === "object" ? result : undefined;
+    const hasLog = match >= this.#commits[0];
+    const isWorking = result !== "healing" && (match > member.match || (result !== undefined && hasLog));
+    // The report is up to a round old.
+    const isReady = isWorking && hasLog && report?.canServe === true && report.appliedIndex >= this.#commits[1];
+    member.workingMs = isWorking ? member.workingMs + this.#roundMs : 0;
+    member.readyMs = isReady ? member.readyMs + this.#roundMs : 0;
+    member.match = match;
+    member.result = undefined;
+    const receivesSnapshot = state === "snapshot" && result !== undefined && report?.slowDisk !== true;
+    return { member, isRecovering: isNew || result === "healing" || receivesSnapshot };
+  }
+}

@@ -1,0 +1,49 @@
+/** The peer request `autopilot`, with which the leader probes a member. The response is JSON. */
+
+import * as api from "../../api/index.ts";
+import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { EtcdError } from "../../base/errors.ts";
+import type { LogIndex, MemberId } from "../../base/ids.ts";
+import type { Member } from "../member.ts";
+import { CallDeadline } from "../services/call-deadline.ts";
+
+export interface Report {
+  readonly autopilot: boolean;
+  readonly priority: number;
+  readonly appliedIndex: LogIndex;
+  readonly slowDisk: boolean;
+  /** It has published itself, its disk keeps up, and it has no CORRUPT alarm. */
+  readonly canServe: boolean;
+}
+
+/** "no-report": it is connected, but runs etcd or an earlier release. */
+export type ProbeResult = Report | "no-report" | "healing";
+
+export function encodeReport({ config, state, consensus, joining, memberId }: Member): Uint8Array {
+  const slowDisk = consensus.watchdog.problem !== undefined;
+  const isCorrupt = state.alarms.list(api.AlarmType.CORRUPT).some((alarm) => alarm.memberId === memberId);
+  const report: Report = {
+    autopilot: config.autopilot === true,
+    priority: config.leaderPriority ?? 0,
+    appliedIndex: state.appliedIndex,
+    slowDisk,
+    canServe: joining.published && !slowDisk && !isCorrupt,
+  };
+  return utf8Bytes(JSON.stringify(report));
+}
+
+/** Resolves to undefined if the member does not respond in time. Never rejects. */
+export async function probe({ transport, deps }: Member, id: MemberId, timeoutMs: number): Promise<ProbeResult | undefined> {
+  if (transport.activeSince(id) === undefined) return undefined;
+  if (transport.kindOf?.(id) === "etcd") return "no-report";
+  const deadline = new CallDeadline(deps.clock, timeoutMs, undefined);
+  try {
+    return JSON.parse(utf8Text(await transport.request(id, "autopilot", EMPTY_BYTES, { signal: deadline.signal }))) as Report;
+  } catch (error) {
+    if (!EtcdError.is(error)) return undefined;
+    if (error.reason === "healing") return "healing";
+    return error.reason === "unknown-method" ? "no-report" : undefined;
+  } finally {
+    deadline.done();
+  }
+}

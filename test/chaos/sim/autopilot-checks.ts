@@ -1,0 +1,122 @@
+/**
+ * Judges every membership change of a cluster without an operator, at the moment when the leader
+ * first sends it. The evidence is the simulator's own knowledge of the machines.
+ *
+ * - P1: no change raises the quorum size.
+ * - P2: a removed member has not worked for the whole threshold.
+ * - P3: the voters are never fewer than at the start minus one, or than `--autopilot-min-voters`.
+ * - P4: no change is proposed while the quorum is lost.
+ * - P5: a member that returns keeps its data until the cluster is known to have all of it.
+ */
+import type { MemberId } from "../../../src/base/ids.ts";
+import { decodeConfChange, type Message } from "../../../src/raft/index.ts";
+import type { PostStandby, StandbyResponse } from "../../../src/server/autopilot/standby-request.ts";
+import type { AutopilotPlan } from "./autopilot-plan.ts";
+import type { Life, Machine } from "./machine.ts";
+import type { World } from "./world.ts";
+
+/** A member works when it has been sound at so many consecutive checks, one per election timeout. */
+const SOUND_CHECKS = 6;
+/** The leader's clock may be fast, and it notices a change a few rounds late. */
+const THRESHOLD_SHARE = 0.8;
+
+export class AutopilotChecks {
+  /** Since when a majority of the voters has certainly not worked. */
+  quorumLostAt = Number.POSITIVE_INFINITY;
+  /** Machines that have restarted as a standby since their disk was last replaced. */
+  readonly replaced = new Set<Machine>();
+  readonly #world: World;
+  readonly #plan: AutopilotPlan;
+  readonly #soundChecks = new Map<MemberId, number>();
+  readonly #workedAt = new Map<MemberId, number>();
+  readonly #judged = new Set<string>();
+  #leader: Life | undefined;
+
+  constructor(world: World, plan: AutopilotPlan) {
+    this.#world = world;
+    this.#plan = plan;
+    world.every(world.plan.settings.electionMs, () => this.#sample());
+  }
+
+  sent(message: Message, from: Machine): void {
+    if (message.type !== "append-request") return;
+    for (const { type, term, index, data } of message.entries) {
+      if (type !== "conf-change" || term !== message.term || this.#judged.has(`${term}/${index}`)) continue;
+      this.#judged.add(`${term}/${index}`);
+      const change = decodeConfChange(data);
+      if (!(change instanceof Error)) for (const step of change.steps) this.#judge(step.kind, step.memberId, from);
+    }
+  }
+
+  /** Does what the embedded member's supervisor does when the member reports that it was replaced. */
+  async restartAsStandby(machine: Machine, life: Life): Promise<void> {
+    const world = this.#world;
+    world.count("rejoin as standby");
+    life.isStopping = true;
+    this.replaced.add(machine);
+    await life.server?.close({ transfer: false }).catch(() => undefined);
+    if (life.dead) return;
+    machine.kill("kill");
+    world.startIn(machine, 1000);
+  }
+
+  /** Carries standby requests between machines. */
+  poster(from: Machine): PostStandby {
+    const world = this.#world;
+    return async (url, json, timeoutMs) => {
+      const life = from.life as Life;
+      const wait = (ms: number): Promise<void> => new Promise((resolve) => void world.scheduler.after(ms, resolve, life));
+      const to = world.machines.find((machine) => machine.answersAt(url));
+      await wait(1);
+      const id = to?.server?.memberId;
+      const isReached = to?.life !== undefined && to.life.blockedUntil <= world.now && !world.links.isBlocked(from.index, to.index);
+      const response = isReached && id !== undefined ? world.network.reach(id, id)?.handlers?.onStandbyRequest?.(json) : undefined;
+      if (to === undefined || response === undefined || world.links.isBlocked(to.index, from.index))
+        return wait(timeoutMs).then(() => undefined);
+      await wait(1);
+      if ((JSON.parse(response) as StandbyResponse).outcome !== "admitted") return response;
+      if (world.recovery.hasOwnHistory(from)) world.violate("P5", `${from.name} is admitted, although its data has another history`);
+      // It will be healed like a member that has lost its log.
+      world.recovery.lost(from, "lose-log");
+      return response;
+    };
+  }
+
+  #judge(kind: string, id: MemberId, leader: Machine): void {
+    const world = this.#world;
+    const { members, settings } = world.plan;
+    const voters = leader.server?.state.confState.voters ?? [];
+    const after = voters.length + (kind === "add-voter" ? 1 : 0) - (kind === "remove" && voters.includes(id) ? 1 : 0);
+    const story = `${leader.name} proposes ${kind} of ${world.nameOf(id)} with ${voters.length} voters`;
+    world.trace("world", story);
+    world.count(`autopilot ${kind}`);
+    if (after >> 1 > voters.length >> 1) world.violate("P1", `${story}, which raises the quorum size`);
+    if (after < (this.#plan.minVoters === 0 ? members : this.#plan.minVoters) - 1) world.violate("P3", `${story}, of ${members} at first`);
+    if (world.now - this.quorumLostAt > SOUND_CHECKS * settings.electionMs) world.violate("P4", `${story} without a quorum`);
+    const idleMs = world.now - (this.#workedAt.get(id) ?? Number.NEGATIVE_INFINITY);
+    if (kind === "remove" && idleMs < THRESHOLD_SHARE * this.#plan.deadAfterMs) {
+      world.violate("P2", `${story}, although it worked ${Math.round(idleMs)} ms ago`);
+    }
+  }
+
+  #sample(): void {
+    const world = this.#world;
+    const { leader } = world;
+    if (leader?.life !== this.#leader) this.#soundChecks.clear();
+    this.#leader = leader?.life;
+    for (const machine of world.machines) {
+      const id = machine.memberId;
+      if (id === undefined) continue;
+      const checks = leader !== undefined && this.#isSound(machine, leader) ? (this.#soundChecks.get(id) ?? 0) + 1 : 0;
+      this.#soundChecks.set(id, checks);
+      if (checks >= SOUND_CHECKS) this.#workedAt.set(id, world.now);
+    }
+  }
+
+  #isSound(machine: Machine, leader: Machine): boolean {
+    const { links, now, log } = this.#world;
+    const runs = ({ life, isDiskHung }: Machine): boolean => life?.ready === true && life.blockedUntil <= now && !isDiskHung;
+    const isLinked = !links.isBlocked(machine.index, leader.index) && !links.isBlocked(leader.index, machine.index);
+    return runs(machine) && runs(leader) && isLinked && machine.server?.appliedIndex === log.length && !machine.isQuarantined;
+  }
+}
