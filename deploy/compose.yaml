@@ -12,6 +12,7 @@ services:
   n1:
     <<: *member
     command: &flags
+      - --autopilot
       - --data-dir=/var/lib/etcd/default
       - --listen-peer-urls=http://0.0.0.0:2380
       - --listen-client-urls=http://0.0.0.0:2379

@@ -64,7 +64,7 @@ class Cache {
   }
 }
 
-await using server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [] });
+await using server = await startEtcd({ inMemory: true, autopilot: true, listenClientUrls: [], listenPeerUrls: [] });
 await server.ready;
 const { client } = server;
 

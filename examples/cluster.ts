@@ -28,6 +28,7 @@ async function member([name = "", dataDir = "", peerUrl = "", clientUrl = "", in
     listenClientUrls: [clientUrl],
     advertiseClientUrls: [clientUrl],
     initialCluster,
+    autopilot: true,
     heartbeatInterval: 50,
     electionTimeout: 500,
   });

@@ -10,7 +10,7 @@ interface Setting {
   readonly limit: number;
 }
 
-await using server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [] });
+await using server = await startEtcd({ inMemory: true, autopilot: true, listenClientUrls: [], listenPeerUrls: [] });
 await server.ready;
 const settings = server.client.namespace("config/").withValues(json<Setting>());
 

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { EtcdError, op, startEtcd } from "holdfast";
 import { openSession, withLock } from "holdfast/concurrency";
 
-await using server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [] });
+await using server = await startEtcd({ inMemory: true, autopilot: true, listenClientUrls: [], listenPeerUrls: [] });
 await server.ready;
 const { client } = server;
 

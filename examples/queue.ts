@@ -12,7 +12,7 @@ interface Job {
   readonly number: number;
 }
 
-await using server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [] });
+await using server = await startEtcd({ inMemory: true, autopilot: true, listenClientUrls: [], listenPeerUrls: [] });
 await server.ready;
 const client = server.client.withValues(json<Job>());
 

@@ -40,7 +40,7 @@ async function provide(): Promise<void> {
 }
 
 async function main(): Promise<void> {
-  await using server = await startEtcd({ inMemory: true, listenClientUrls: ["http://127.0.0.1:0"], listenPeerUrls: [] });
+  await using server = await startEtcd({ inMemory: true, autopilot: true, listenClientUrls: ["http://127.0.0.1:0"], listenPeerUrls: [] });
   await server.ready;
   const [url = ""] = server.clientUrls;
 

@@ -9,7 +9,7 @@ import { type Isolation, openSession, stm } from "holdfast/concurrency";
 const TASKS = 500;
 const NUMBERS_EACH = 10;
 
-await using server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [] });
+await using server = await startEtcd({ inMemory: true, autopilot: true, listenClientUrls: [], listenPeerUrls: [] });
 await server.ready;
 const { client } = server;
 

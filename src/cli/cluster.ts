@@ -37,7 +37,7 @@ Starts the local cluster that ${CONFIG} describes, for development.
   --size N   Start N members instead, with data directories of their own.
   --fresh    Delete the members' data first.
 
-All other flags are passed to each member. See holdfast --help.
+The members run with --autopilot. All other flags are passed to each member. See holdfast --help.
 `;
 
 interface Wanted {
@@ -90,6 +90,8 @@ class RunningCluster {
       ...["--listen-peer-urls", member.peerUrl, "--initial-advertise-peer-urls", member.peerUrl],
       ...["--initial-cluster", members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(",")],
       ...["--initial-cluster-token", token, "--initial-cluster-state", "new"],
+      // A setting cannot be given both as a flag and as a variable.
+      ...(process.env.ETCD_AUTOPILOT === undefined ? ["--autopilot"] : []),
     ];
     const child = spawn(process.execPath, [server, ...flags, ...more], { stdio: ["ignore", "pipe", "pipe"] });
     this.#running.set(member.name, child);

@@ -39,6 +39,7 @@ spec:
             # The founders, also when there are more members. Do not change them with the number of replicas.
             - https://holdfast-0.holdfast.$(NAMESPACE).svc:2380,https://holdfast-1.holdfast.$(NAMESPACE).svc:2380,https://holdfast-2.holdfast.$(NAMESPACE).svc:2380
             - --kubernetes
+            - --autopilot
             - --name=$(POD_NAME)
             - --data-dir=/var/lib/etcd/default
             - --listen-peer-urls=https://0.0.0.0:2380

@@ -119,6 +119,11 @@ export class World implements History {
     return this.#joiner === undefined ? this.plan.members : 1;
   }
 
+  /** The outages of the autopilot trial are long, and a start takes much real time. */
+  get #startRetryMs(): number {
+    return this.plan.autopilot === undefined ? START_RETRY_MS : 5 * this.plan.settings.electionMs;
+  }
+
   get log() {
     return this.oracle.log;
   }
@@ -450,7 +455,7 @@ export class World implements History {
       return;
     }
     this.kill(machine, "kill");
-    this.startIn(machine, START_RETRY_MS);
+    this.startIn(machine, this.#startRetryMs);
   }
 
   #startFailed(machine: Machine, life: Life, error: unknown): void {
@@ -463,7 +468,7 @@ export class World implements History {
     // A supervisor keeps trying, and one attempt may come when no other member responds.
     const triesAgain = this.recovery.hasLostData(machine) && !this.calm;
     if (triesAgain || machine.diskFaults > 0 || life.diskFaulted) {
-      this.startIn(machine, START_RETRY_MS);
+      this.startIn(machine, this.#startRetryMs);
       return;
     }
     if (machine.damaged) {
@@ -473,7 +478,7 @@ export class World implements History {
     if (machine.initialState === "existing" && machine.memberId === undefined && name === "BootstrapError") {
       // It could not ask anybody, or its list of members was out of date.
       this.refreshInitialCluster(machine);
-      this.startIn(machine, START_RETRY_MS);
+      this.startIn(machine, this.#startRetryMs);
       return;
     }
     this.violate("start", `${machine.name} does not start: ${name}: ${error instanceof Error ? error.stack : text}`, error);
