@@ -3,6 +3,7 @@
  * name it lists them. docs/internals/testing.md describes each.
  */
 import { spawnSync } from "node:child_process";
+import { join } from "node:path";
 import { chooseProgram, runBuilt, typescript } from "./lib/programs.mjs";
 import { prepareModules, ROOT, SERVER } from "./lib/setup.mjs";
 
@@ -36,6 +37,10 @@ const { args, options, isolated } = chooseProgram("suite", {
   histories: {
     about: "takes over etcd data directories with generated histories",
     args: typescript("test/backup/takeover/aged/main.ts", ...server),
+  },
+  windows: {
+    about: "runs members, tools and npm scripts with Node for Windows, under Wine",
+    args: [join(ROOT, "test/windows/run.mjs")],
   },
   kubeadm: {
     about: "follows docs/guides/replacing-etcd.md on a kubeadm cluster; needs root",

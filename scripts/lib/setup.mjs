@@ -6,14 +6,14 @@ import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { dirname, join, relative } from "node:path";
+import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildBrowserClient } from "./browser-client.mjs";
 import { buildConsole } from "./console.mjs";
 import { logCallers } from "./log-callers.mjs";
 import { writeSettingTexts } from "./setting-texts.mjs";
 
-export const ROOT = fileURLToPath(new URL("../..", import.meta.url)).replace(/\/$/, "");
+export const ROOT = fileURLToPath(new URL("../..", import.meta.url)).replace(/[\\/]$/, "");
 /** The server's command. */
 export const SERVER = join(ROOT, "dist/cli/holdfast.cjs");
 
@@ -108,7 +108,7 @@ function installedIsOld() {
 function install() {
   say("installing what is missing (npm ci)");
   const npm = process.env.npm_execpath;
-  const [command, ...first] = npm?.endsWith(".js") ? [process.execPath, npm] : [process.platform === "win32" ? "npm.cmd" : "npm"];
+  const [command, ...first] = npm?.endsWith(".js") ? [process.execPath, npm] : process.platform === "win32" ? ["cmd", "/c", "npm"] : ["npm"];
   const quiet = ["--no-audit", "--no-fund"];
   process.env[INSTALLING] = "1";
   if (attempt(command, [...first, "ci", ...quiet]) === undefined) return;
@@ -186,12 +186,17 @@ function hashOf(files) {
   return hash.digest("hex");
 }
 
+/** Import paths and log callers have the same form on Windows. */
+function withSlashes(path) {
+  return path.replaceAll(sep, "/");
+}
+
 function filesBelow(directory) {
   return readdirSync(directory, { withFileTypes: true })
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .flatMap((entry) => {
       const path = join(directory, entry.name);
-      return entry.isDirectory() ? filesBelow(path) : [path.slice(ROOT.length + 1)];
+      return entry.isDirectory() ? filesBelow(path) : [withSlashes(path.slice(ROOT.length + 1))];
     });
 }
 
@@ -319,7 +324,7 @@ function includePackages(buildSync, settings) {
     const text = readFileSync(path, "utf8");
     const pointed = text.replace(/ from "(\w+)";/g, (whole, name) => {
       if (!Object.hasOwn(INCLUDED, name)) return whole;
-      return ` from "${relative(dirname(path), join(settings.outdir, "packages", name))}.js";`;
+      return ` from "${withSlashes(relative(dirname(path), join(settings.outdir, "packages", name)))}.js";`;
     });
     if (pointed !== text) writeFileSync(path, pointed);
   }

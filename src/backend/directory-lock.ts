@@ -7,6 +7,7 @@
 import { closeSync, constants, existsSync, fstatSync, mkdirSync, openSync, realpathSync, rmdirSync, statSync, unlinkSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { IS_WINDOWS } from "../base/system/windows.ts";
 import { DataDirectoryLockedError, DirectoryLostError } from "./errors.ts";
 import { type FileLocks, isUnknownKind, LOCK_FILE } from "./file-lock.ts";
 import { lockByLevel } from "./level-lock.ts";
@@ -225,22 +226,25 @@ class HeldFile implements HeldLock {
   /** True if the path still leads to the locked file. */
   isInPlace(): boolean {
     const found = statSync(this.#facts.path, { throwIfNoEntry: false });
-    return found !== undefined && found.ino === this.#inode && found.dev === this.#device;
+    // On Windows, `stat` and `fstat` get the volume number in different ways, and may disagree.
+    return found !== undefined && found.ino === this.#inode && (IS_WINDOWS || found.dev === this.#device);
   }
 
   confirm(): void {
     const { directory, descriptor, kind, files } = this.#facts;
     if (!this.isInPlace()) throw new DirectoryLostError(directory, "its lock was deleted or replaced, or the directory moved");
+    // On Windows a lock also excludes its own handle, so locking again cannot check it.
+    if (IS_WINDOWS) return;
     // A file server may have dropped the lock and granted it to another client.
     if (!files.tryLock(descriptor, kind)) throw new DirectoryLostError(directory, "another process holds its lock");
   }
 
   async close(options?: { undo: boolean }): Promise<void> {
     const { directory, path, descriptor, made } = this.#facts;
-    if (options?.undo === true && made !== undefined) {
-      unlinkSync(path);
-      removeEmpty(directory, made);
-    }
+    const isUndone = options?.undo === true && made !== undefined;
+    if (isUndone) unlinkSync(path);
+    // Windows may keep a deleted file in its directory until it is closed.
     closeSync(descriptor);
+    if (isUndone) removeEmpty(directory, made);
   }
 }

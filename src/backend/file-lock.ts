@@ -1,7 +1,8 @@
 /**
- * Whole-file locks that belong to the open file (F_OFD_SETLK on Linux, as in etcd; flock on macOS).
- * Node has none. LevelDB's locks belong to the process, which loses them when it closes any
- * descriptor of the file, for example while copying a directory. The two kinds exclude each other.
+ * Whole-file locks that belong to the open file (F_OFD_SETLK on Linux, as in etcd; flock on macOS;
+ * LockFileEx on Windows). Node has none. LevelDB's locks belong to the process, which loses them
+ * when it closes any descriptor of the file, for example while copying a directory. The two kinds
+ * exclude each other.
  */
 import { requireAddon } from "../base/system/require.ts";
 
@@ -15,8 +16,8 @@ interface Native {
 
 export interface FileLocks {
   /**
-   * False if another open file holds the lock. Calling it again checks that a lock is still held.
-   * Throws system errors.
+   * False if another open file holds the lock. Except on Windows, calling it again checks that a
+   * lock is still held. Throws system errors.
    */
   tryLock(fd: number, kind: "exclusive" | "shared"): boolean;
 }
@@ -46,7 +47,7 @@ export function systemFileLocks(): FileLocks | undefined {
         return true;
       } catch (error) {
         const { code } = error as { code?: string };
-        if (code === "EAGAIN" || code === "EACCES") return false;
+        if (code === "EAGAIN" || code === "EACCES" || code === "EBUSY") return false;
         throw error;
       }
     },

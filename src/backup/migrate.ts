@@ -2,12 +2,14 @@
  * Converts a holdfast data directory to an etcd one, as the rollback of a takeover. It keeps the
  * data, revisions, IDs, term and vote. The source directory is only read.
  */
+
 import { compareMinor } from "../api/versions.ts";
 import type { Backend } from "../backend/index.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Disk } from "../base/disk.ts";
 import type { LogIndex, Revision } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
+import { parentOf } from "../base/system/paths.ts";
 import { type EtcdEntry, encodeFirstSegment, encodeSnapshotFile, FIRST_SEGMENT, snapshotFileName } from "../etcd-compat/files/index.ts";
 import { EntryUntranslatableError, toEtcd } from "../etcd-compat/raft/index.ts";
 import type { Entry } from "../raft/index.ts";
@@ -175,10 +177,6 @@ const BATCH = 256;
 
 async function* oneByOne<T>(all: readonly T[]): AsyncGenerator<readonly T[], void, undefined> {
   for (let at = 0; at < all.length; at += BATCH) yield all.slice(at, at + BATCH);
-}
-
-function parentOf(path: string): string {
-  return path.slice(0, path.lastIndexOf("/")) || "/";
 }
 
 async function writeFile(disk: Disk, path: string, bytes: Uint8Array): Promise<void> {

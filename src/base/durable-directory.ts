@@ -1,4 +1,5 @@
 import type { Disk } from "./disk.ts";
+import { parentOf } from "./system/paths.ts";
 
 /**
  * Error codes for a directory that we cannot open. Its creator is responsible for its durability.
@@ -14,7 +15,7 @@ export async function makeDurableDirectories(disk: Disk, paths: readonly string[
   const parents = new Set<string>();
   for (const path of paths) {
     await disk.makeDirectory(path);
-    for (let at = parentOf(path); at !== undefined; at = parentOf(at)) parents.add(at);
+    for (let at = path; parentOf(at) !== at; at = parentOf(at)) parents.add(parentOf(at));
   }
   // Run them concurrently, because startup waits for them.
   await Promise.all([...parents].map((parent) => syncIfOurs(disk, parent)));
@@ -26,13 +27,4 @@ async function syncIfOurs(disk: Disk, directory: string): Promise<void> {
   } catch (error) {
     if (!NOT_OURS.has((error as { code?: string }).code ?? "")) throw error;
   }
-}
-
-/** Undefined above the root, and above the working directory of a relative path. */
-function parentOf(path: string): string | undefined {
-  const trimmed = path.replace(/\/+$/, "");
-  if (trimmed === "" || trimmed === ".") return undefined;
-  const slash = trimmed.lastIndexOf("/");
-  if (slash < 0) return ".";
-  return slash === 0 ? "/" : trimmed.slice(0, slash);
 }

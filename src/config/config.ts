@@ -10,6 +10,7 @@ import type { LogFields, Logger } from "../base/logger.ts";
 import { MESSAGE_OVERHEAD_BYTES } from "../base/net/message-limits.ts";
 import type { Random } from "../base/random.ts";
 import { memoryBytes } from "../base/system/memory.ts";
+import { absolutePath } from "../base/system/paths.ts";
 import { formatDurationMs } from "../base/text/go-duration.ts";
 import type { PeerTransport } from "../peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../server/index.ts";
@@ -292,7 +293,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const all = [...problems, ...(options.problems ?? [])];
   if (all.length > 0) throw new ConfigError(all);
 
-  const dataDirectory = resolve(workingDirectory, dataDirectoryName);
+  const dataDirectory = absolutePath(workingDirectory, dataDirectoryName);
   // Do not block the embedding program's event loop by default.
   const walInlineSyncMs = isGiven("wal-inline-sync-duration") ? values["wal-inline-sync-duration"] : 0;
   const consoleMode = isGiven("console") ? values.console : "off";
@@ -301,7 +302,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
       server: {
         name: values.name,
         dataDirectory,
-        walDirectory: values["wal-dir"] === "" ? resolve(dataDirectory, "member", "wal") : resolve(workingDirectory, values["wal-dir"]),
+        walDirectory: values["wal-dir"] === "" ? absolutePath(dataDirectory, "member", "wal") : absolutePath(workingDirectory, values["wal-dir"]),
         inMemory,
         initialCluster,
         initialClusterState: values["initial-cluster-state"],

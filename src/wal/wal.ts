@@ -17,6 +17,7 @@ import type { Disk, DiskFile } from "../base/disk.ts";
 import type { ClusterId, LogIndex, MemberId, Term } from "../base/ids.ts";
 import { NO_MEMBER } from "../base/ids.ts";
 import { type Logger, silentLogger } from "../base/logger.ts";
+import { parentOf } from "../base/system/paths.ts";
 import type { Entry, HardState, SnapshotMetadata } from "../raft/entry.ts";
 import { WalClosedError, WalExistsError, WalFailedError } from "./errors.ts";
 import { InlineSyncPolicy, type SyncPlace } from "./inline-sync-policy.ts";
@@ -860,15 +861,7 @@ async function settleTail(recovered: Recovered): Promise<void> {
 /** Creates the directory and its missing parents, and fsyncs the parent of each. */
 async function makeDirectories(disk: Disk, directory: string): Promise<void> {
   const made: string[] = [];
-  for (let path = directory; path !== "" && path !== "." && path !== "/" && !(await disk.exists(path)); path = parentOf(path))
-    made.push(path);
+  for (let path = directory; path !== "" && parentOf(path) !== path && !(await disk.exists(path)); path = parentOf(path)) made.push(path);
   await disk.makeDirectory(directory);
   for (const path of made.reverse()) await disk.syncDirectory(parentOf(path));
-}
-
-function parentOf(path: string): string {
-  const trimmed = path.replace(/\/+$/, "");
-  const slash = trimmed.lastIndexOf("/");
-  if (slash < 0) return ".";
-  return slash === 0 ? "/" : trimmed.slice(0, slash);
 }

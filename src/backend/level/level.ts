@@ -15,11 +15,12 @@
  *    flush.
  */
 
-import { mkdir, open, readdir, stat } from "node:fs/promises";
+import { mkdir, readdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Level } from "level";
 import { assert } from "../../base/assert.ts";
 import { concatBytes, EMPTY_BYTES } from "../../base/bytes/bytes.ts";
+import { systemDisk } from "../../base/system/disk.ts";
 import { nextTurn } from "../../base/system/next-turn.ts";
 import type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, BackendRow, RowVisitor } from "../backend.ts";
 import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError, DataDirectoryLockedError } from "../errors.ts";
@@ -105,7 +106,7 @@ export class LevelBackend implements Backend {
     try {
       await db.open();
       // LevelDB fsyncs its own directory with each manifest, but not the parent directory.
-      await syncDirectory(dirname(directory));
+      await systemDisk().syncDirectory(dirname(directory));
     } catch (error) {
       await db.close();
       const code = codeOf(error);
@@ -403,14 +404,5 @@ async function sizeOf(path: string): Promise<number> {
     // Deleted since it was listed.
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return 0;
     throw error;
-  }
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const handle = await open(path, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
   }
 }

@@ -1,5 +1,7 @@
 /** A state as a backup file, as clients of `Maintenance.Snapshot` save it. */
+
 import type { Disk } from "../../base/disk.ts";
+import { parentOf } from "../../base/system/paths.ts";
 import type { State } from "../../server/state/state.ts";
 import { type SaveOptions, saveBackup } from "../save-backup.ts";
 
@@ -8,7 +10,6 @@ import { type SaveOptions, saveBackup } from "../save-backup.ts";
  * behind when it fails. @throws the store's or the disk's error
  */
 export async function writeBackup(state: State, disk: Disk, path: string, options: SaveOptions): Promise<void> {
-  const directory = path.slice(0, path.lastIndexOf("/")) || "/";
   const temporary = `${path}.part`;
   const file = await disk.open(temporary, { create: true });
   try {
@@ -19,7 +20,7 @@ export async function writeBackup(state: State, disk: Disk, path: string, option
       await file.close();
     }
     await disk.rename(temporary, path);
-    await disk.syncDirectory(directory);
+    await disk.syncDirectory(parentOf(path));
   } catch (error) {
     await disk.remove(temporary);
     throw error;

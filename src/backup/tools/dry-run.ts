@@ -1,7 +1,8 @@
 /** `holdfastutl check-migration --data-dir`: a takeover that only reads. */
-import { resolve } from "node:path";
+
 import { systemClock } from "../../base/system/clock.ts";
 import { readOnlyDisk } from "../../base/system/disk.ts";
+import { absolutePath } from "../../base/system/paths.ts";
 import { adviceFor, type DryRun, dryRun, TakeoverRefusedError } from "../index.ts";
 
 export { type DryRun, megabytes } from "../index.ts";
@@ -11,8 +12,8 @@ export { type DryRun, megabytes } from "../index.ts";
  * there is nothing to take over. @throws the system's error
  */
 export async function dryRunTakeover(dataDir: string, walDir: string | undefined): Promise<DryRun | string | undefined> {
-  const dataDirectory = resolve(dataDir);
-  const directories = { dataDirectory, walDirectory: resolve(walDir ?? `${dataDirectory}/member/wal`) };
+  const dataDirectory = absolutePath(dataDir);
+  const directories = { dataDirectory, walDirectory: absolutePath(walDir ?? `${dataDirectory}/member/wal`) };
   const clock = systemClock();
   try {
     return await dryRun({ ...directories, disk: readOnlyDisk(), clock, defer: setImmediate });

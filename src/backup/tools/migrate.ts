@@ -1,12 +1,13 @@
 /**
  * `holdfastutl migrate --to`: a data directory for etcd out of that of a member that does not run.
  */
+
 import { stat } from "node:fs/promises";
-import { resolve } from "node:path";
 import { lockForReading, openCopy, systemFileLocks } from "../../backend/index.ts";
 import type { Logger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { readOnlyDisk, systemDisk } from "../../base/system/disk.ts";
+import { absolutePath } from "../../base/system/paths.ts";
 import { MIGRATION_TARGETS, type Migrated, type MigrationTarget, migrateToEtcd, StoreUnusableError } from "../index.ts";
 import { type Patience, storeOf, withLock } from "./store-tools.ts";
 
@@ -31,9 +32,9 @@ export async function migrateMember(settings: MigrateSettings, patience: Patienc
     const known = MIGRATION_TARGETS.map((one) => `etcd-${one}`).join(", ");
     throw new StoreUnusableError(`unknown migration target ${JSON.stringify(settings.to)}; supported targets are ${known}`);
   }
-  const data = resolve(settings.dataDir);
-  const log = settings.walDir === undefined ? `${data}/member/wal` : resolve(settings.walDir);
-  const output = resolve(settings.outputDir ?? `${data}.${settings.to}`);
+  const data = absolutePath(settings.dataDir);
+  const log = settings.walDir === undefined ? `${data}/member/wal` : absolutePath(settings.walDir);
+  const output = absolutePath(settings.outputDir ?? `${data}.${settings.to}`);
   if ((await stat(storeOf(data))).isFile()) throw new StoreUnusableError(`${data} is a data directory of etcd already`);
   const files = systemFileLocks();
   const work = (): Promise<Migrated> => migrate(data, log, output, target, settings.logger);

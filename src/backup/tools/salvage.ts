@@ -2,13 +2,15 @@
  * `holdfastutl salvage` makes a backup from the directory of a member that cannot start. That
  * directory is only read. The work is done in a temporary directory next to the backup.
  */
+
 import type { Stats } from "node:fs";
 import { mkdtemp, readdir, realpath, rm, stat } from "node:fs/promises";
-import { dirname, join, resolve, sep } from "node:path";
+import { dirname, join, sep } from "node:path";
 import { type DirectoryLock, lockForReading, openCopy, openScratchStore, recoverCopy, systemFileLocks } from "../../backend/index.ts";
 import type { Logger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { readOnlyDisk, systemDisk } from "../../base/system/disk.ts";
+import { absolutePath } from "../../base/system/paths.ts";
 import { shellWord } from "../../base/text/shell-word.ts";
 import { type SalvageReport, StoreUnusableError, salvage } from "../index.ts";
 import { type Patience, withLock } from "./store-tools.ts";
@@ -27,9 +29,9 @@ export interface SalvageSettings {
  * meanwhile; NothingToSalvageError; system errors
  */
 export async function salvageMember(output: string, settings: SalvageSettings, patience: Patience): Promise<SalvageReport> {
-  const data = resolve(settings.dataDir);
-  const log = settings.walDir === undefined ? `${data}/member/wal` : resolve(settings.walDir);
-  const path = resolve(output);
+  const data = absolutePath(settings.dataDir);
+  const log = settings.walDir === undefined ? `${data}/member/wal` : absolutePath(settings.walDir);
+  const path = absolutePath(output);
   await stat(data);
   await refuseOutput(path, [data, log]);
   const store = `${data}/member/snap/db`;

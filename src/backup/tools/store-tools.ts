@@ -3,6 +3,7 @@
  * may name a backup file, of holdfast or of etcd, or the store in a data directory on which no
  * member runs (`<data-dir>/member/snap/db`).
  */
+
 import { open, realpath, stat } from "node:fs/promises";
 import {
   type DirectoryLock,
@@ -17,6 +18,7 @@ import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { readNow, systemDisk } from "../../base/system/disk.ts";
+import { absolutePath } from "../../base/system/paths.ts";
 import { parseInitialCluster } from "../../config/addresses.ts";
 import { parseUrls } from "../../config/urls.ts";
 import type { BoltSource } from "../../etcd-compat/bolt/index.ts";
@@ -207,7 +209,7 @@ async function withStore<T>(path: string, patience: Patience, work: (store: Offl
     defer: setImmediate,
     openBackend: (directory) => patiently(() => openStoreDirectory(directory), patience),
   };
-  const data = STORE_PLACE.exec(await realpath(path))?.[1];
+  const data = STORE_PLACE.exec(absolutePath(await realpath(path)))?.[1];
   const run = (): Promise<T> => keepingOwner(path, () => work(store));
   if (data === undefined) return run();
   return withLock(() => lockDirectories({ data, log: undefined }, systemFileLocks()), patience, run);

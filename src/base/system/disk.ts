@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
 import { type FileHandle, link, mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import type { Disk, DiskFile } from "../disk.ts";
+import { flushDirectory, IS_WINDOWS, rejectDirectory, retryWhileShared } from "./windows.ts";
 
 /**
  * A read-only view of the real file system. It also works on read-only media and without write
@@ -37,21 +38,24 @@ export function systemDisk(): Disk {
     async open(path, options = {}) {
       const { O_RDONLY, O_RDWR, O_CREAT } = fs.constants;
       const flags = options.readOnly === true ? O_RDONLY : O_RDWR | (options.create === true ? O_CREAT : 0);
-      return new SystemFile(await open(path, flags, 0o600));
+      const handle = await open(path, flags, 0o600);
+      if (IS_WINDOWS && options.readOnly !== true) await rejectDirectory(handle, path);
+      return new SystemFile(handle);
     },
     async rename(from, to) {
-      await rename(from, to);
+      await retryWhileShared(() => rename(from, to));
     },
     async link(from, to) {
       await link(from, to);
     },
     async remove(path) {
-      await rm(path, { force: true });
+      await retryWhileShared(() => rm(path, { force: true }));
     },
     async removeTree(path) {
-      await rm(path, { recursive: true, force: true });
+      await retryWhileShared(() => rm(path, { recursive: true, force: true }));
     },
     async syncDirectory(path) {
+      if (IS_WINDOWS) return flushDirectory(path);
       const handle = await open(path, "r");
       try {
         await handle.sync();
