@@ -6,7 +6,8 @@
 
 import { closeSync, constants, existsSync, fstatSync, mkdirSync, openSync, realpathSync, rmdirSync, statSync, unlinkSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { pause } from "../base/async/waiting.ts";
+import { systemClock } from "../base/system/clock.ts";
 import { IS_WINDOWS } from "../base/system/windows.ts";
 import { DataDirectoryLockedError, DirectoryLostError } from "./errors.ts";
 import { type FileLocks, isUnknownKind, LOCK_FILE } from "./file-lock.ts";
@@ -78,7 +79,7 @@ export async function lockForReading(log: string, files: FileLocks | undefined):
 
 function waitOutGrace(): Promise<void> {
   // Timers count in whole milliseconds, and may come early by one.
-  return sleep(GRACE_MS + 1);
+  return pause(systemClock(), GRACE_MS + 1, undefined);
 }
 
 /** One lock of several. */

@@ -8,6 +8,7 @@ import type { Disk } from "../base/disk.ts";
 import { systemClock } from "../base/system/clock.ts";
 import { systemDisk } from "../base/system/disk.ts";
 import { SystemMemoryGauge } from "../base/system/memory-gauge.ts";
+import { realTimers } from "../base/system/timers.ts";
 import type { ResolvedConfig } from "../config/config.ts";
 import type { ServerDependencies } from "../server/index.ts";
 import type { EmbedContext } from "./context.ts";
@@ -31,7 +32,7 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number,
       await closeFilesToOthers(directory);
       return backend;
     },
-    defer: injected.defer ?? ((fn) => void setImmediate(fn)),
+    defer: injected.defer ?? ((fn) => void realTimers.setImmediate(fn)),
     // Shared by all instances, so it is closed only after the last one.
     ...(passwords === undefined
       ? {}

@@ -1,4 +1,5 @@
 /** The caller's side of a link: a channel to a member in another thread. */
+import { performance } from "node:perf_hooks";
 import * as api from "../../api/index.ts";
 import { addAbortListener, type Ending, endingOf, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { concatBytes } from "../../base/bytes/bytes.ts";

@@ -6,6 +6,7 @@
 import { pause } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
+import { realTimers } from "../../base/system/timers.ts";
 import type { ListenUrl, ResolvedConfig } from "../../config/config.ts";
 import type { ServerMetrics } from "../../metrics/index.ts";
 import type { Services } from "../../server/index.ts";
@@ -69,13 +70,13 @@ export class ClientThreads {
   serve(): void {
     this.#serves = true;
     this.#postState();
-    this.#stateTimer ??= setInterval(() => this.#postState(), POST_INTERVAL_MS).unref();
+    this.#stateTimer ??= realTimers.setInterval(() => this.#postState(), POST_INTERVAL_MS).unref();
     for (const thread of this.#threads) thread.serve();
   }
 
   async close(graceMs: number): Promise<void> {
     this.#closing.abort();
-    clearInterval(this.#stateTimer);
+    realTimers.clearInterval(this.#stateTimer);
     await Promise.all([...this.#threads].map((thread) => thread.close(graceMs)));
     this.#stopGathering();
   }

@@ -1,4 +1,5 @@
 /** The member's side of a link: its services for the calls of a `ThreadChannel`. */
+import { performance } from "node:perf_hooks";
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/index.ts";
 import { nextTurn } from "../../base/system/next-turn.ts";

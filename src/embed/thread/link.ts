@@ -6,8 +6,11 @@
  * therefore polls its ring for a few event-loop iterations before it sleeps. Polling pays off only
  * if both threads have a CPU, so it backs off on a loaded machine. An idle side uses no CPU.
  */
+
 import { availableParallelism } from "node:os";
+import { performance } from "node:perf_hooks";
 import { RingReader, RingWriter, ringMemory } from "../../base/bytes/byte-ring.ts";
+import { realTimers } from "../../base/system/timers.ts";
 import { FrameQueue, FrameReader, type OnFrame } from "./frames.ts";
 
 /** About as much as a busy side reads in one event-loop iteration. */
@@ -154,7 +157,7 @@ export class Link {
 
   #stayAwake(): void {
     this.#awake = true;
-    setImmediate(this.#poll);
+    realTimers.setImmediate(this.#poll);
   }
 
   #drain(): void {

@@ -4,10 +4,12 @@
  * Small messages are processed synchronously, because the round trip to the pool costs more than
  * the work.
  */
+
 import { promisify } from "node:util";
 import { gunzip, gunzipSync, gzip, gzipSync } from "node:zlib";
 import { decompressedTooLarge, decompressionBroken, decompressionFailed } from "../../api/index.ts";
 import type { EtcdError } from "../../base/errors.ts";
+import { realTimers } from "../../base/system/timers.ts";
 
 const gunzipAsync = promisify(gunzip);
 const gzipAsync = promisify(gzip);
@@ -52,7 +54,7 @@ const inPool = new Places(2, (leave) => leave());
 /**
  * Limits the small messages per event-loop iteration, because thousands of calls may finish in one.
  */
-const inline = new Places(64, (leave) => void setImmediate(leave));
+const inline = new Places(64, (leave) => void realTimers.setImmediate(leave));
 
 /** Bytes of a gzip header without its optional parts. */
 const HEADER_BYTES = 10;

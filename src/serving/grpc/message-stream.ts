@@ -2,8 +2,10 @@
  * A streaming call over gRPC. Requests are read message by message, and a slow client gets
  * responses only as fast as it reads.
  */
+
 import { rpcError, undecodableStreamMessage, type WatchResponse } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import { realTimers } from "../../base/system/timers.ts";
 import type { Method } from "../calls/methods.ts";
 import { REQUESTS_SLICE_MS, type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
 import { compress, decompress } from "./compression.ts";
@@ -187,7 +189,7 @@ export class MessageStream implements CallHandler, StreamCarrier {
         const late = requests % REQUESTS_PER_CLOCK_CHECK === 0 && clock.monotonicMs() >= untilMs;
         if (this.#call.full || late) {
           this.#hold(bytes, at, to);
-          if (late) setImmediate(() => this.#call.full || this.readOn());
+          if (late) realTimers.setImmediate(() => this.#call.full || this.readOn());
           return;
         }
       }

@@ -1,8 +1,10 @@
 /** The dependencies shared by all gateway calls. */
+
 import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { messageTooLarge, parseJson } from "../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import { realTimers } from "../../base/system/timers.ts";
 import { CallParts, type CallPartsOptions } from "../calls/call-parts.ts";
 import type { Method } from "../calls/methods.ts";
 import type { RunningCall } from "../calls/running-call.ts";
@@ -71,7 +73,7 @@ class SlowJobQueue {
   /** Bounded by its users: one job per connection. */
   add(job: () => void): void {
     this.#jobs.push(job);
-    if (this.#jobs.length === 1) setImmediate(this.#next);
+    if (this.#jobs.length === 1) realTimers.setImmediate(this.#next);
   }
 
   readonly #next = (): void => {
@@ -80,7 +82,7 @@ class SlowJobQueue {
       job?.();
     } finally {
       this.#jobs.shift();
-      if (this.#jobs.length > 0) setImmediate(this.#next);
+      if (this.#jobs.length > 0) realTimers.setImmediate(this.#next);
     }
   };
 }

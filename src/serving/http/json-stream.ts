@@ -3,8 +3,10 @@
  * responses are sent as lines. While a client is not reading, backpressure stops both taking
  * responses from the service and reading requests.
  */
+
 import { isRpcError, JsonSplitter, messageTooLarge, printStreamResult, rpcError } from "../../api/index.ts";
 import { EtcdError } from "../../base/errors.ts";
+import { realTimers } from "../../base/system/timers.ts";
 import type { Method } from "../calls/methods.ts";
 import type { Caller } from "../calls/running-call.ts";
 import { REQUESTS_SLICE_MS, type StreamCarrier, type StreamingCall, streamingCall } from "../calls/streaming-call.ts";
@@ -193,7 +195,7 @@ export class JsonStream implements StreamCarrier, Disconnectable {
       else if (this.#unread.length > 0 && clock.monotonicMs() >= untilMs) {
         this.#pause();
         this.#scheduled = true;
-        setImmediate(this.#readLater);
+        realTimers.setImmediate(this.#readLater);
         return;
       }
     }

@@ -1,8 +1,10 @@
 /**
  * A cluster, its clients and their network in simulated time, on one thread, driven by one seed.
  */
+
 import { DataDirectoryLockedError, type DirectoryLock, MemoryBackend, MemoryStorage } from "../../backend/index.ts";
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
 import type { MemberId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
@@ -186,7 +188,7 @@ export class World {
         disk,
         logger: silentLogger,
         lockDirectories: async () => seat.lock.take(incarnation),
-        openBackend: (directory) => openStore(seat, disk, directory),
+        openBackend: (directory) => openStore(seat, disk, directory, this.clock),
         defer: (fn) => void this.#deferred.push(() => incarnation.run(fn)),
         passwords: inThreadHasher(),
       },
@@ -334,13 +336,14 @@ export class World {
  * A store is a file that names it: so renaming and removing its directory does to it what it does
  * to a real one.
  */
-async function openStore(seat: Seat, disk: Disk, directory: string): Promise<MemoryBackend> {
+async function openStore(seat: Seat, disk: Disk, directory: string, clock: Clock): Promise<MemoryBackend> {
+  const nextTurn = (): Promise<void> => new Promise((resolve) => void clock.timer(0, resolve));
   await disk.makeDirectory(directory);
   const path = `${directory}/${STORE_FILE}`;
   if (await disk.exists(path)) {
     const file = await disk.open(path);
     const known = seat.stores.get(utf8Text(await file.read(0, await file.sizeBytes())));
-    if (known !== undefined) return new MemoryBackend(known);
+    if (known !== undefined) return new MemoryBackend(known, nextTurn);
   }
   const id = `${seat.starts}-${seat.stores.size}`;
   const storage = new MemoryStorage();
@@ -348,5 +351,5 @@ async function openStore(seat: Seat, disk: Disk, directory: string): Promise<Mem
   const file = await disk.open(path, { create: true });
   await file.truncate(0);
   await file.write(0, utf8Bytes(id));
-  return new MemoryBackend(storage);
+  return new MemoryBackend(storage, nextTurn);
 }

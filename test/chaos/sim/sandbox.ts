@@ -2,6 +2,7 @@
  * Inside the simulation there is no real time, no real chance and no real timer: whoever asks for
  * one has found a way around the ports, which breaks replay.
  */
+import { realTimers } from "../../../src/base/system/timers.ts";
 
 export class EscapeError extends Error {
   constructor(name: string) {
@@ -27,6 +28,8 @@ export function sandboxed<T>(work: () => T, stacks: boolean): T {
     throw new EscapeError(name);
   };
   for (const [name] of saved) scope[name] = ban(name);
+  const timers = { ...realTimers };
+  for (const name of Object.keys(timers)) Object.assign(realTimers, { [name]: ban(name) });
   Date.now = ban("Date.now");
   Math.random = ban("Math.random");
   performance.now = ban("performance.now");
@@ -37,6 +40,7 @@ export function sandboxed<T>(work: () => T, stacks: boolean): T {
   } finally {
     Error.stackTraceLimit = stackTraceLimit;
     for (const [name, value] of saved) scope[name] = value;
+    Object.assign(realTimers, timers);
     Date.now = dateNow;
     Math.random = random;
     performance.now = performanceNow;

@@ -1,4 +1,5 @@
 import type { Clock } from "../../../base/clock.ts";
+import { realTimers } from "../../../base/system/timers.ts";
 
 /**
  * How long requests are read per event-loop iteration, across all connections. Timers, peer
@@ -59,7 +60,7 @@ export class ReadScheduler {
   #begin(nowMs: number): void {
     this.#running = true;
     this.#endsMs = nowMs + SLICE_MS;
-    setImmediate(this.#next);
+    realTimers.setImmediate(this.#next);
   }
 
   readonly #next = (): void => {

@@ -1,6 +1,7 @@
 import type { Duplex } from "node:stream";
 import { writeUint32 } from "../../../base/bytes/big-endian.ts";
 import type { Clock } from "../../../base/clock.ts";
+import { realTimers } from "../../../base/system/timers.ts";
 import type { TransportLimits } from "../transport.ts";
 import { UNLIMITED_STREAMS } from "../transport.ts";
 import { ConnectionError, H2Code } from "./errors.ts";
@@ -289,7 +290,7 @@ export class Sender {
   #afterFlush(): void {
     if (this.#firstWaiting === undefined || this.#pumpScheduled || this.window <= 0) return;
     this.#pumpScheduled = true;
-    setImmediate(() => {
+    realTimers.setImmediate(() => {
       this.#pumpScheduled = false;
       this.pump();
     });
