@@ -108,7 +108,11 @@ function installedIsOld() {
 function install() {
   say("installing what is missing (npm ci)");
   const npm = process.env.npm_execpath;
-  const [command, ...first] = npm?.endsWith(".js") ? [process.execPath, npm] : process.platform === "win32" ? ["cmd", "/c", "npm"] : ["npm"];
+  const [command, ...first] = npm?.endsWith(".js")
+    ? [process.execPath, npm]
+    : process.platform === "win32"
+      ? ["cmd", "/c", "npm"]
+      : ["npm"];
   const quiet = ["--no-audit", "--no-fund"];
   process.env[INSTALLING] = "1";
   if (attempt(command, [...first, "ci", ...quiet]) === undefined) return;
@@ -275,6 +279,9 @@ function leftOut(...names) {
   return Object.fromEntries(names.map((name) => [name, "./scripts/lib/unused.cjs"]));
 }
 
+/** Node prints the source line of an uncaught error, so lines must stay short. */
+const SMALL = { minify: true, lineLimit: 120, legalComments: "none" };
+
 const OWN_REQUIRE = 'import { createRequire } from "node:module";\nconst require = createRequire(import.meta.url ?? __filename);';
 
 /**
@@ -287,8 +294,7 @@ function includeFastify(buildSync, settings) {
     ...settings,
     outdir: undefined,
     outfile: join(settings.outdir, "packages/fastify.cjs"),
-    minify: true,
-    legalComments: "none",
+    ...SMALL,
     entryPoints: ["fastify"],
     format: "cjs",
     // fastify neither logs nor speaks HTTP/2 here.
@@ -309,8 +315,7 @@ function includePackages(buildSync, settings) {
       ...settings,
       outdir: undefined,
       outfile: join(settings.outdir, `packages/${name}.js`),
-      minify: true,
-      legalComments: "none",
+      ...SMALL,
       stdin: { contents: `export { ${taken} } from "${name}";`, resolveDir: ROOT },
       format: "esm",
       banner: { js: OWN_REQUIRE },

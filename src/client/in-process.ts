@@ -24,6 +24,8 @@ export interface LocalServices {
 export interface LocalMember {
   readonly name: string;
   services(): LocalServices;
+  /** Rethrows the error of a failed call, after adding what the member knows about it. */
+  readonly explain?: ((error: unknown) => never) | undefined;
 }
 
 /** Creates the in-process transport. Endpoints are the members' names. */
@@ -56,7 +58,8 @@ class LocalChannel implements Channel {
     context: CallContext,
   ): Promise<Response> {
     try {
-      return (this.#method(method) as unknown as (request: Request, context: CallContext) => Promise<Response>)(request, context);
+      const response = (this.#method(method) as unknown as (request: Request, context: CallContext) => Promise<Response>)(request, context);
+      return this.#member.explain === undefined ? response : response.catch(this.#member.explain);
     } catch (error) {
       return Promise.reject(error);
     }

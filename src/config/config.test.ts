@@ -424,7 +424,7 @@ describe("problems", () => {
         'invalid value "1.5" for --max-txn-ops: must be an integer',
         'invalid value "soon" for --grpc-keepalive-interval: parse error',
         'invalid value "yes" for --pre-vote: must be a boolean',
-        'unknown setting "listenClientUrl"',
+        'unknown setting "listenClientUrl" (did you mean listenClientUrls?)',
       ]),
     );
   });

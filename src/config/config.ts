@@ -3,6 +3,7 @@
  * checks etcd's rules, reports all problems together and freezes the result. It touches neither the
  * data directory nor the network.
  */
+
 import { resolve } from "node:path";
 import type { Clock } from "../base/clock.ts";
 import type { Disk } from "../base/disk.ts";
@@ -11,6 +12,7 @@ import { MESSAGE_OVERHEAD_BYTES } from "../base/net/message-limits.ts";
 import type { Random } from "../base/random.ts";
 import { memoryBytes } from "../base/system/memory.ts";
 import { absolutePath } from "../base/system/paths.ts";
+import { closestName } from "../base/text/closest-name.ts";
 import { formatDurationMs } from "../base/text/go-duration.ts";
 import type { PeerTransport } from "../peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../server/index.ts";
@@ -181,6 +183,8 @@ const QUOTA_BYTES_RECOMMENDED_MAX = 8 * 2 ** 30;
 const AUTH_TOKEN_TTL_SECONDS_DEFAULT = 300;
 
 const INJECTED = ["inMemory", "thread", "logger", "clock", "random", "disk", "transport", "defer", "passwords", "mutants"] as const;
+/** Every key of {@link EtcdConfig}. */
+export const CONFIG_KEYS: readonly string[] = [...SETTING_NAMES.map(keyOf), ...INJECTED];
 
 /**
  * Validates a configuration and fills in defaults. Throws a {@link ConfigError} that lists every
@@ -302,7 +306,8 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
       server: {
         name: values.name,
         dataDirectory,
-        walDirectory: values["wal-dir"] === "" ? absolutePath(dataDirectory, "member", "wal") : absolutePath(workingDirectory, values["wal-dir"]),
+        walDirectory:
+          values["wal-dir"] === "" ? absolutePath(dataDirectory, "member", "wal") : absolutePath(workingDirectory, values["wal-dir"]),
         inMemory,
         initialCluster,
         initialClusterState: values["initial-cluster-state"],
@@ -454,10 +459,8 @@ type Values = { -readonly [Name in SettingName]: SettingValues[Name] };
 function readInputs(input: EtcdConfig, problems: ConfigProblem[]): { values: SettingValues; given: ReadonlySet<SettingName> } {
   const values = {} as Record<SettingName, unknown>;
   const given = new Set<SettingName>();
-  const known = new Set<string>(INJECTED);
   for (const name of SETTING_NAMES) {
     const key = keyOf(name);
-    known.add(key);
     values[name] = SETTINGS[name].default;
     const raw: unknown = input[key];
     if (raw === undefined) continue;
@@ -471,9 +474,14 @@ function readInputs(input: EtcdConfig, problems: ConfigProblem[]): { values: Set
     }
   }
   for (const key of Object.keys(input)) {
-    if (!known.has(key)) problems.push({ setting: key, message: `unknown setting ${JSON.stringify(key)}` });
+    if (!CONFIG_KEYS.includes(key)) problems.push({ setting: key, message: unknownSetting(key) });
   }
   return { values: values as unknown as Values, given };
+}
+
+function unknownSetting(key: string): string {
+  const closest = closestName(key, CONFIG_KEYS);
+  return `unknown setting ${JSON.stringify(key)}${closest === undefined ? "" : ` (did you mean ${closest}?)`}`;
 }
 
 function wrongValue(name: SettingName, raw: unknown, why: string): string {

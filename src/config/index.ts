@@ -1,7 +1,15 @@
 /** Settings: their table, their sources (flags, variables, files) and their validation. */
 
 export { ADVERTISE_REQUIRED } from "./addresses.ts";
-export { ConfigError, type ConfigProblem, canReusePort, type EtcdConfig, type ResolvedConfig, resolveConfig } from "./config.ts";
+export {
+  CONFIG_KEYS,
+  ConfigError,
+  type ConfigProblem,
+  canReusePort,
+  type EtcdConfig,
+  type ResolvedConfig,
+  resolveConfig,
+} from "./config.ts";
 export { parseConfigFile, toConfig, withEtcdAdvertiseDefaults } from "./config-file.ts";
 export type { Discovery } from "./discovery.ts";
 export { describeFeatureGates, type FeatureGate } from "./feature-gates.ts";

@@ -79,6 +79,12 @@ export interface StartOptions {
    */
   readonly lockTimeoutMs?: number | undefined;
   /**
+   * For hot reloading: returns the member that this process already runs on the data directory, or
+   * in memory under the same name. If its settings have changed, it is restarted. By default a
+   * member is reused only if `NODE_ENV` is "development", it is on disk, and its settings are equal.
+   */
+  readonly reuse?: boolean | undefined;
+  /**
    * The timeout for `ready`, counted from the start. It then rejects with `reason` "not-ready" and
    * says what the member is waiting for. The member keeps running, so close it if you give up.
    * Default 0: no timeout, and the reason is logged.

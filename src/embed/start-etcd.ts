@@ -42,6 +42,7 @@ import { LeaderChanges } from "./leader-changes.ts";
 import { MetricsListeners } from "./metrics-listeners.ts";
 import { PeerTransports } from "./peer-transports.ts";
 import { makeFilesPrivate, warnOfOpenDirectories } from "./private-files.ts";
+import { limitExplainer } from "./program-errors.ts";
 import { readyWithin } from "./ready.ts";
 import { Supervisor } from "./supervisor.ts";
 import { rejectingServices, switchingServices } from "./switching-services.ts";
@@ -188,7 +189,8 @@ class EmbeddedMember implements EtcdServer {
 
   get client(): EtcdClient {
     if (this.#client === undefined) {
-      this.#client = localClient({ members: [{ name: this.name, services: () => this.services }], clock: this.#context.clock });
+      const member = { name: this.name, services: () => this.services, explain: limitExplainer(this.#context.config.server) };
+      this.#client = localClient({ members: [member], clock: this.#context.clock });
       if (this.#closing !== undefined) this.#client.close();
     }
     return this.#client;

@@ -1,4 +1,6 @@
 /** The public `startEtcd`. The server code is loaded on the first call, not on import. */
+// Fixes the module's exports before a test can fake them: see `base/system/timers.ts`.
+import "node:timers";
 import type { EtcdConfig } from "../config/config.ts";
 import type { EtcdServer, StartOptions } from "./etcd-server.ts";
 
@@ -14,5 +16,5 @@ export { ConfigError } from "../config/config-error.ts";
  * @throws the system's error if a port is in use
  */
 export async function startEtcd(config: EtcdConfig = {}, options: StartOptions = {}): Promise<EtcdServer> {
-  return (await import("./start-etcd.ts")).startEtcd(config, options);
+  return (await import("./start-for-program.ts")).startForProgram(config, options);
 }

@@ -8,6 +8,7 @@ export {
   type TokenProvider,
 } from "../auth/index.ts";
 export { DataDirectoryLockedError } from "../backend/index.ts";
+export { LEASE_TTL_SECONDS_MAX } from "../lease/lease-row.ts";
 export { RejoiningError } from "./autopilot/rejoin.ts";
 export type { ServerConfig, ServerDependencies } from "./config.ts";
 export type { ConsoleMemory } from "./console/console.contract.ts";
@@ -15,6 +16,7 @@ export type { ServerObserver } from "./observer.ts";
 export { Server, type ServerOptions } from "./server.ts";
 export { type FailureReason, ServerFailedError } from "./server-failed.ts";
 export { forwardingServices, type ServiceName, servicesFrom } from "./services/every-method.ts";
+export { quotaBytes } from "./services/kv.ts";
 export type { CallContext, HealthService, Services, WatchSession } from "./services/services.contract.ts";
 export { BootstrapError, DataDamagedError } from "./start/bootstrap-error.ts";
 export { holdsMember } from "./start/holds-member.ts";

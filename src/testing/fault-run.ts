@@ -2,8 +2,10 @@
  * Deterministic fault injection for programs. A cluster and its clients run in simulated time with
  * faults chosen by a seed, so every failure is reproducible.
  */
+
 import type { Clock } from "../base/clock.ts";
 import { type Random, seededRandom } from "../base/random.ts";
+import { type OptionNames, warnOfIgnoredOption, warnOfUnknownOptions } from "../base/system/unknown-options.ts";
 import type { EtcdClient } from "../client/index.ts";
 import { FAULT_KINDS, type FaultKind, planFaults } from "./simulation/fault-plan.ts";
 import { takeGlobals } from "./simulation/sim-globals.ts";
@@ -32,11 +34,11 @@ export interface FaultRunOptions<T> {
 /** The environment passed to the program under test. */
 export interface FaultRun {
   readonly seed: number;
-  /** Seeded randomness. `Math.random` is also seeded during the run. */
+  /** Seeded randomness. `Math.random` and `crypto.randomUUID` are also seeded during the run. */
   readonly random: Random;
   /**
-   * The simulated clock. During the run, `setTimeout`, `setInterval`, `setImmediate`, `Date.now`
-   * and `performance.now` follow it too.
+   * The simulated clock. During the run, Node's timers (also `node:timers/promises`), `Date`,
+   * `performance.now`, `process.hrtime` and `AbortSignal.timeout` follow it too.
    */
   readonly clock: Clock;
   /** Aborted when all faults have been healed. From then on, requests to the cluster succeed. */
@@ -78,6 +80,14 @@ export class FaultRunError extends Error {
 const DURATION_MS = 20_000;
 const SETTLE_MS = 120_000;
 const MEMBERS = 3;
+const OPTIONS: OptionNames<FaultRunOptions<unknown>> = {
+  seed: true,
+  members: true,
+  durationMs: true,
+  settleMs: true,
+  faults: true,
+  body: true,
+};
 
 /** Runs patch the same globals, so they are serialized. */
 let last: Promise<unknown> = Promise.resolve();
@@ -92,6 +102,7 @@ let last: Promise<unknown> = Promise.resolve();
  * @throws FaultRunError
  */
 export function faultRun<T>(options: FaultRunOptions<T>): Promise<FaultRunResult<T>> {
+  warnOfUnknownOptions("faultRun", options, OPTIONS);
   const run = last.then(() => runOnce(options));
   last = run.catch(() => undefined);
   return run;
@@ -101,6 +112,9 @@ async function runOnce<T>(options: FaultRunOptions<T>): Promise<FaultRunResult<T
   const { seed, members = MEMBERS, durationMs = DURATION_MS, settleMs = SETTLE_MS, faults = FAULT_KINDS, body } = options;
   if (!Number.isSafeInteger(seed)) throw new Error(`seed must be an integer, not ${seed}`);
   if (!Number.isInteger(members) || members < 1) throw new Error(`members must be an integer of at least 1, not ${members}`);
+  for (const kind of faults) {
+    if (!FAULT_KINDS.includes(kind)) warnOfIgnoredOption(`faultRun has no fault "${kind}". Its faults are ${FAULT_KINDS.join(", ")}.`);
+  }
   const world = new World(seed, members);
   const release = takeGlobals(world.clock, seededRandom(BigInt(seed) ^ 0xc4a7ce5n));
   const failed = (what: string, cause: unknown): FaultRunError => new FaultRunError({ seed, faults: world.events, what }, { cause });

@@ -1,14 +1,20 @@
 /** In-process clusters for testing how a program handles member failures. */
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { performance } from "node:perf_hooks";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
+import { realTimers } from "../base/system/timers.ts";
+import { warnOfUnknownOptions } from "../base/system/unknown-options.ts";
 import { type EtcdClient, type LocalMember, type LocalServices, localClient } from "../client/index.ts";
 import type { EtcdConfig } from "../config/index.ts";
-import { type EtcdServer, startEtcd } from "../embed/start-etcd.ts";
+import { startEtcd } from "../embed/start.ts";
+import type { EtcdServer } from "../embed/start-etcd.ts";
 import { MemoryNetwork } from "../peer/index.ts";
 import { fixture, type Hooks } from "./fixture.ts";
 import { Gate, gatedClock, gatedServices } from "./gate.ts";
+import { adviceForSetting } from "./options.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
 export interface TestClusterOptions {
@@ -108,7 +114,7 @@ export class TestCluster {
         if (slot.server?.isLeader === true && !slot.gate.shut && this.#reachesMajority(slot.name)) return slot.name;
       }
       if (performance.now() > endMs) throw new Error("no leader was elected");
-      await new Promise<void>((resolve) => setTimeout(resolve, POLL_MS));
+      await new Promise<void>((resolve) => realTimers.setTimeout(resolve, POLL_MS));
     }
   }
 
@@ -287,7 +293,7 @@ export class TestCluster {
       electionTimeout: ELECTION_MS,
       transport: () => this.#network.transport(),
       clock: gatedClock(this.clock, slot.gate),
-      defer: (fn) => void setImmediate(() => slot.gate.pass(fn)),
+      defer: (fn) => void realTimers.setImmediate(() => slot.gate.pass(fn)),
       ...this.#options.config,
     };
   }
@@ -297,6 +303,7 @@ const gatedOf = new WeakMap<LocalServices, EtcdServer>();
 
 /** Starts a cluster, of three members by default, and resolves when all are serving. */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
+  warnOfUnknownOptions("startTestCluster", options, { size: true, listen: true, watchSilenceMs: true, config: true }, adviceForSetting);
   const directory = await mkdtemp(join(tmpdir(), "holdfast-test-"));
   const cluster = new TestCluster(options, directory);
   try {

@@ -3,11 +3,15 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { performance } from "node:perf_hooks";
 import { nextTurn } from "../base/system/next-turn.ts";
+import { warnOfUnknownOptions } from "../base/system/unknown-options.ts";
 import type { EtcdClient } from "../client/index.ts";
 import type { EtcdConfig } from "../config/index.ts";
-import { type EtcdServer, startEtcd } from "../embed/start-etcd.ts";
+import { startEtcd } from "../embed/start.ts";
+import type { EtcdServer } from "../embed/start-etcd.ts";
 import { fixture, type Hooks } from "./fixture.ts";
+import { adviceForSetting } from "./options.ts";
 import { VirtualClock } from "./virtual-clock.ts";
 
 export interface TestEtcdOptions {
@@ -90,6 +94,7 @@ export class TestEtcd {
 
 /** Starts a test server. Close it with `await etcd.close()`, or use `await using`. */
 export async function startTestEtcd(options: TestEtcdOptions = {}): Promise<TestEtcd> {
+  warnOfUnknownOptions("startTestEtcd", options, { onDisk: true, listen: true, config: true }, adviceForSetting);
   const clock = new VirtualClock();
   const directory = options.onDisk === true ? await mkdtemp(join(tmpdir(), "holdfast-test-")) : undefined;
   try {

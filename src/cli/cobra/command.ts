@@ -1,6 +1,7 @@
 /**
  * A command tree and its dispatch. Commands match by unique prefix, and flags may appear anywhere.
  */
+import { editDistance } from "../../base/text/closest-name.ts";
 import { HELP_FLAG, localFlags, nameOf, pathText } from "./command-info.ts";
 import { FlagError, FlagSet, type FlagSpec } from "./flags.ts";
 import { helpText, usageText } from "./usage.ts";
@@ -162,20 +163,6 @@ function suggestionsText<Context>(root: Command<Context>, word: string): string 
       nameOf(command) !== "help" && (editDistance(typed, nameOf(command)) <= NAMES_MISSING_DISTANCE || nameOf(command).startsWith(typed)),
   );
   return close.length === 0 ? "" : `\n\nDid you mean this?\n${close.map((command) => `\t${nameOf(command)}\n`).join("")}`;
-}
-
-function editDistance(a: string, b: string): number {
-  if (a.length > 100) return Number.POSITIVE_INFINITY;
-  let before = Array.from({ length: b.length + 1 }, (_, i) => i);
-  for (let i = 1; i <= a.length; i += 1) {
-    const row = [i];
-    for (let j = 1; j <= b.length; j += 1) {
-      const change = (before[j - 1] as number) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      row.push(Math.min(change, (before[j] as number) + 1, (row[j - 1] as number) + 1));
-    }
-    before = row;
-  }
-  return before[b.length] as number;
 }
 
 function helpCommand<Context>(tool: Tool<Context>, output: Output): Command<Context> {

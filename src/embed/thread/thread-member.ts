@@ -7,12 +7,14 @@ import type { Worker } from "node:worker_threads";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
-import { createClient, type EtcdClient } from "../../client/index.ts";
-import { warn } from "../warning.ts";
+import { systemClock } from "../../base/system/clock.ts";
+import { type Channel, createClient, type EtcdClient } from "../../client/index.ts";
 import { ConfigError, type EtcdConfig, resolveConfig } from "../../config/config.ts";
 import { ServerFailedError, type Services } from "../../server/index.ts";
 import type { EtcdServer, EtcdStatus, StartOptions } from "../etcd-server.ts";
 import { LeaderChanges } from "../leader-changes.ts";
+import { limitExplainer } from "../program-errors.ts";
+import { warn } from "../warning.ts";
 import { linkedServices, ThreadChannel } from "./channel.ts";
 import { errorFrom } from "./errors.ts";
 import { Link, type LinkMemory, linkMemory } from "./link.ts";
@@ -31,7 +33,7 @@ export async function startInThread({ thread: _, ...config }: EtcdConfig, option
   }
   const { logger, mutants: _unused, ...rest } = config;
   // Validate here, so that errors are the same as without a thread.
-  resolveConfig(rest);
+  const { server } = resolveConfig(rest);
   const memory = linkMemory();
   const start: ThreadStart = {
     memory,
@@ -40,7 +42,7 @@ export async function startInThread({ thread: _, ...config }: EtcdConfig, option
     lockTimeoutMs: options.lockTimeoutMs,
     readyTimeoutMs: options.readyTimeoutMs,
   };
-  const member = new ThreadMember(startThread(start), memory, logger);
+  const member = new ThreadMember(startThread(start), memory, logger, limitExplainer(server));
   member.onWarning = options.onWarning ?? warn;
   const onAbort = (): void => void member.close();
   addAbortListener(options.signal, onAbort);
@@ -56,6 +58,19 @@ export async function startInThread({ thread: _, ...config }: EtcdConfig, option
   return member;
 }
 
+/** The same channel, but the errors of unary calls pass through `explain`. */
+function explaining(channel: Channel, explain: (error: unknown) => never): Channel {
+  return {
+    endpoint: channel.endpoint,
+    fullDuplex: channel.fullDuplex,
+    unary: (method, request, context) => channel.unary(method, request, context).catch(explain),
+    stream: (method, request, context) => channel.stream(method, request, context),
+    watch: (context) => channel.watch(context),
+    keepAlive: (request, context) => channel.keepAlive(request, context),
+    close: () => channel.close(),
+  };
+}
+
 class ThreadMember implements EtcdServer {
   onWarning = warn;
   readonly started: Promise<void>;
@@ -63,6 +78,7 @@ class ThreadMember implements EtcdServer {
   readonly failed: Promise<ServerFailedError>;
   readonly services: Services;
   readonly metrics: EtcdServer["metrics"];
+  readonly #explain: (error: unknown) => never;
   readonly #worker: Worker;
   readonly #logger: Logger | undefined;
   readonly #exited: Promise<void>;
@@ -84,7 +100,8 @@ class ThreadMember implements EtcdServer {
     readonly failed: PromiseWithResolvers<ServerFailedError>;
   };
 
-  constructor(worker: Worker, memory: LinkMemory, logger: Logger | undefined) {
+  constructor(worker: Worker, memory: LinkMemory, logger: Logger | undefined, explain: (error: unknown) => never) {
+    this.#explain = explain;
     this.#worker = worker;
     this.#logger = logger;
     this.#settle = { started: withResolvers(), ready: withResolvers(), failed: withResolvers() };
@@ -147,7 +164,8 @@ class ThreadMember implements EtcdServer {
   }
 
   get client(): EtcdClient {
-    this.#client ??= createClient({ endpoints: [this.name], transport: { local: true, connect: () => this.#channel } });
+    const transport = { local: true, connect: () => explaining(this.#channel, this.#explain) };
+    this.#client ??= createClient({ endpoints: [this.name], clock: systemClock(), transport });
     if (this.#closing !== undefined) this.#client.close();
     return this.#client;
   }

@@ -1,0 +1,51 @@
+/** What the public `startEtcd` adds to the start that the server command uses. */
+import { type OptionNames, warnOfIgnoredOption, warnOfUnknownOptions } from "../base/system/unknown-options.ts";
+import { CONFIG_KEYS, ConfigError, type EtcdConfig } from "../config/config.ts";
+import type { EtcdServer, StartOptions } from "./etcd-server.ts";
+import { startOrReuse } from "./hot-reload.ts";
+import { nameOptionsIn } from "./program-errors.ts";
+import { startEtcd } from "./start-etcd.ts";
+
+const OPTIONS: OptionNames<StartOptions> = {
+  signal: true,
+  lockTimeoutMs: true,
+  readyTimeoutMs: true,
+  reuse: true,
+  privateFiles: true,
+  onStatus: true,
+  onWarning: true,
+};
+
+/** See `start.ts`. */
+export async function startForProgram(config: EtcdConfig, options: StartOptions): Promise<EtcdServer> {
+  checkOptions(config, options);
+  return startOrReuse(config, options, () => withOptionNames(startEtcd(config, options)));
+}
+
+/** Makes the errors of a start, of `ready` and of `failed` name options instead of flags. */
+export async function withOptionNames(starting: Promise<EtcdServer>): Promise<EtcdServer> {
+  const server = await starting.catch((error: unknown) => Promise.reject(nameOptionsIn(error)));
+  // These handlers are the first, so they run before the program's.
+  server.ready.catch(nameOptionsIn);
+  void server.failed.then(nameOptionsIn);
+  return server;
+}
+
+function checkOptions(config: EtcdConfig, options: StartOptions): void {
+  const misplaced = Object.keys(config).filter((name) => Object.hasOwn(OPTIONS, name));
+  if (misplaced.length > 0) {
+    throw new ConfigError(misplaced.map((name) => ({ setting: name, message: `${name} belongs in the second argument of startEtcd` })));
+  }
+  warnOfUnknownOptions("startEtcd", options, OPTIONS, (name) =>
+    CONFIG_KEYS.includes(name) ? "Pass it in the first argument." : undefined,
+  );
+  const { inMemory, thread } = config;
+  const { reuse, privateFiles, onStatus } = options;
+  for (const [name, value] of Object.entries({ inMemory, thread, reuse, privateFiles })) {
+    if (value === undefined || typeof value === "boolean") continue;
+    warnOfIgnoredOption(`startEtcd ignores ${name}, because it is of type ${typeof value}. Pass true or false.`);
+  }
+  for (const [name, value] of Object.entries({ privateFiles, onStatus })) {
+    if (thread === true && value) warnOfIgnoredOption(`startEtcd ignores ${name} when thread is true.`);
+  }
+}
