@@ -23,6 +23,7 @@ const io: ProcessIo = {
   environment: process.env,
   clock: systemClock(),
   pid: process.pid,
+  isTerminal: process.stdout.isTTY && process.stderr.isTTY,
   get versionText() {
     return versionText();
   },

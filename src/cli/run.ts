@@ -19,13 +19,13 @@ import {
   toConfig,
   withEtcdAdvertiseDefaults,
 } from "../config/index.ts";
-import { consoleMode, consoleUrl } from "../embed/console/url.ts";
 import { parseCommandLine, readEnvironment, UsageError } from "./flags.ts";
 import { helpText } from "./help.ts";
 import { createLogger, type ProcessLogger } from "./log.ts";
 import { withOwnProcessDefaults } from "./own-process.ts";
 import { JOURNAL_SOCKET } from "./systemd/journal.ts";
 import { ServiceManager } from "./systemd/service-manager.ts";
+import { banner, hasDefaultLog, terminalStream } from "./terminal.ts";
 
 export type EndingSignal = "SIGINT" | "SIGTERM";
 
@@ -40,6 +40,8 @@ export interface ProcessIo {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly clock: Clock;
   readonly pid: number;
+  /** Both stdout and stderr are a terminal. */
+  readonly isTerminal?: boolean | undefined;
   /** Four lines for `--version`. */
   readonly versionText: string;
   stdout(text: string): void;
@@ -123,7 +125,7 @@ export async function runCli(words: readonly string[], io: ProcessIo, parts: Run
     const config = withOwnProcessDefaults(read.config);
     const resolved = resolveConfig(config, { problems: read.problems });
     settings = { config, resolved };
-    log = openLog(resolved, io);
+    log = isLogShort(config, io) ? terminalLog(io) : openLog(resolved, io);
   } catch (error) {
     if (error instanceof UsageError) {
       io.stderr(`${error.message}\n`);
@@ -221,6 +223,15 @@ function reportConfig(error: ConfigError, log: ProcessLogger): void {
   else log.warn({ error: error.message }, "failed to verify flags");
 }
 
+function isLogShort(config: EtcdConfig, io: ProcessIo): boolean {
+  return io.isTerminal === true && hasDefaultLog(config);
+}
+
+function terminalLog(io: ProcessIo): ProcessLogger {
+  const stream = terminalStream((text) => io.stderr(text));
+  return createLogger({ level: "warn", format: "json", streams: [stream], wallMs: () => io.clock.wallMs() });
+}
+
 function openLog(resolved: ResolvedConfig, io: ProcessIo): ProcessLogger {
   const streams = resolved.log.outputs.map((output) => {
     try {
@@ -240,12 +251,16 @@ function sinkFailure(output: string, error: unknown): string {
 
 async function serve(config: EtcdConfig, resolved: ResolvedConfig, log: ProcessLogger, io: ProcessIo, parts: RunParts): Promise<Ending> {
   const manager = new ServiceManager({ ...io, log, notify: (socket, state) => io.notifySystemd(socket, state) });
+  const onStatus = (status: string): void => {
+    manager.starting(status);
+    if (isLogShort(config, io)) io.stderr(`${status}\n`);
+  };
   let server: RunningServer;
   try {
     server = await parts.startEtcd(
       { ...config, logger: log },
       // Warnings are in the log already.
-      { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true, onStatus: (status) => manager.starting(status), onWarning: () => undefined },
+      { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true, onStatus, onWarning: () => undefined },
     );
   } catch (error) {
     const { discovery } = resolved;
@@ -261,7 +276,7 @@ async function serve(config: EtcdConfig, resolved: ResolvedConfig, log: ProcessL
   void server.ready.then(
     () => {
       void manager.ready();
-      if (io.environment.HOLDFAST_GREETING === "1") io.stdout(greeting(server, resolved));
+      if (io.isTerminal === true || io.environment.HOLDFAST_GREETING === "1") io.stdout(banner(server, resolved, isLogShort(config, io)));
     },
     (error: unknown) => log.debug({ error }, "never became ready"),
   );
@@ -332,21 +347,4 @@ function startText(error: unknown, { ownerText }: ProcessIo): string {
   const text = EtcdError.is(error) || error.message !== "" ? error.message : error.name;
   const owner = (code === "EACCES" || code === "EPERM") && path !== undefined ? ownerText?.(path) : undefined;
   return `${text.replace(/\s*\n\s*/g, " ")}${owner === undefined ? "" : ` (${owner})`}`;
-}
-
-/** The greeting for `npm start`. */
-function greeting(server: RunningServer, resolved: ResolvedConfig): string {
-  const url = server.clientUrls.find((candidate) => candidate.startsWith("http://"));
-  const lines = ["", "holdfast is ready.", `  clients  ${server.clientUrls.join(", ")}`, `  members  ${server.peerUrls.join(", ")}`];
-  if (!resolved.server.inMemory) lines.push(`  data     ${resolved.server.dataDirectory}`);
-  const console = consoleMode(resolved) === "off" ? undefined : consoleUrl(server.clientUrls, consoleMode(resolved) !== "auto");
-  if (console !== undefined) lines.push(`  console  ${console}`);
-  if (url !== undefined) {
-    lines.push(
-      "Try (keys and values are base64):",
-      `  curl ${url}/v3/kv/put -d '{"key": "Zm9v", "value": "YmFy"}'`,
-      `  curl ${url}/v3/kv/range -d '{"key": "Zm9v"}'`,
-    );
-  }
-  return `${[...lines, "Stop with Ctrl-C.", ""].join("\n")}\n`;
 }

@@ -260,6 +260,28 @@ describe("a running server", () => {
     expect(stage.stdout()).toContain("/d");
   });
 
+  it("shows a terminal the banner, the start's progress and real warnings, but no JSON", async () => {
+    const stage = perform([], { isTerminal: true, whileStarting: (onStatus) => onStatus("taking over") });
+    await stage.listening;
+    const { logger, ...config } = stage.started[0] ?? {};
+    for (const { level, fields, message } of resolveConfig(config).notices) logger?.[level](fields, message);
+    logger?.info({}, "elected leader");
+    logger?.warn({ key: "a\x1b" }, "request stats");
+    stage.server.becomeReady();
+    await stage.server.ready;
+    expect(stage.stderr()).toBe('taking over\nWARN request stats key="a\\u001b"\n');
+    expect(stage.stdout()).toMatch(/clients +http:\/\/127.0.0.1:2379\n.*data +\S.*default.etcd\n +console +http.*--log-level info/s);
+  });
+
+  it.each([["--log-level=info"], ["--log-format=json"], ["--log-outputs=stderr"]])(
+    "gives a terminal the JSON log with %s",
+    async (flag) => {
+      const stage = perform([...ALONE, flag], { isTerminal: true });
+      await stage.listening;
+      expect(stage.log().map((line) => line.msg)).toEqual(["Running: "]);
+    },
+  );
+
   it("leaves at once at a second signal, but not at the echo of the first", async () => {
     const stage = perform(ALONE);
     stage.server.closing = new Promise(() => undefined);

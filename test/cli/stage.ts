@@ -59,6 +59,7 @@ export interface Stage {
 
 export interface StageOptions {
   readonly environment?: Record<string, string>;
+  readonly isTerminal?: boolean;
   readonly files?: Record<string, string>;
   readonly whileStarting?: (onStatus: (status: string) => void, clock: Stage["clock"]) => void;
   readonly startFails?: unknown;
@@ -81,6 +82,7 @@ export function perform(words: readonly string[], options: StageOptions = {}): S
     environment: options.environment ?? {},
     clock,
     pid: 42,
+    isTerminal: options.isTerminal,
     versionText: "etcd Version: 3.7.1\n",
     ownerText: (path) => `${path} is not yours`,
     stdout: (text) => {
