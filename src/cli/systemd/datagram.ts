@@ -56,13 +56,18 @@ export function connectDatagram(path: string): DatagramSocket {
   };
 }
 
+/** Prefers koffi's binary package, which holdfast depends on because it has no install script. */
 function loadKoffi(): Koffi {
-  try {
-    return requirePackage("koffi") as Koffi;
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    throw Object.assign(new Error("the optional package koffi is not installed", { cause: error }), { code });
+  let cause: unknown;
+  for (const name of [`@koromix/koffi-linux-${process.arch}`, "koffi"]) {
+    try {
+      return requirePackage(name) as Koffi;
+    } catch (error) {
+      cause = error;
+    }
   }
+  const { code } = cause as NodeJS.ErrnoException;
+  throw Object.assign(new Error("the optional package koffi is not installed", { cause }), { code });
 }
 
 /**
