@@ -170,6 +170,7 @@ function inputs() {
     "scripts/lib/browser-client.mjs",
     "scripts/lib/log-callers.mjs",
     "scripts/lib/setting-texts.mjs",
+    "scripts/lib/router.cjs",
     "scripts/lib/unused.cjs",
     ...sources(),
   ];
@@ -298,7 +299,7 @@ function includeFastify(buildSync, settings) {
     entryPoints: ["fastify"],
     format: "cjs",
     // fastify neither logs nor speaks HTTP/2 here.
-    alias: { ...UNUSED_BY_FASTIFY, ...leftOut("pino", "node:http2") },
+    alias: { ...UNUSED_BY_FASTIFY, ...leftOut("pino", "node:http2"), "find-my-way": "./scripts/lib/router.cjs" },
     banner: { js: "module.exports = function (require) { const module = { exports: {} };" },
     footer: { js: "return module.exports; };" },
     metafile: true,

@@ -151,20 +151,33 @@ describe("the packed package", () => {
     expect(JSON.parse(stdout)).toEqual(EXPECTED);
   }, 60_000);
 
-  inFull(
-    "survives an HTTP request when Node forbids the code generation that fastify needs",
-    async () => {
-      const program = `import { startEtcd } from "holdfast";
-      const server = await startEtcd({ inMemory: true, listenClientUrls: ["http://127.0.0.1:0"], listenPeerUrls: [] });
+  it("routes HTTP in the same way when Node forbids code generation", async () => {
+    const program = `import { startEtcd } from "holdfast";
+      const listenClientUrls = ["http://127.0.0.1:0"];
+      const server = await startEtcd({ inMemory: true, listenClientUrls, listenPeerUrls: [], console: "auto", enablePprof: true });
       await server.ready;
-      const statusOf = (path, init) => fetch(server.clientUrls[0] + path, init).then(({ status }) => status, () => "closed");
-      console.log(await statusOf("/health"), await statusOf("/v3/kv/range", { method: "POST", body: '{"key":"YQ=="}' }));
+      const paths = ["/health", "/livez/serializable_read", "/readyz/no", "/%76ersion", "/metrics", "/", "/no", "/%ff", "//health", "/v3",
+        "/v3/maintenance/status", "/console", "/console/", "/console/a%20b", "/console/assets/no", "/console/api/no", "/debug/pprof/"];
+      for (const path of paths) for (const method of ["GET", "POST"]) for (const accept of ["*/*", "text/html"]) {
+        const response = await fetch(server.clientUrls[0] + path, { method, headers: { accept }, redirect: "manual" });
+        await response.arrayBuffer();
+        console.log(method, path, accept, response.status, response.headers.get("content-type"), response.headers.get("location"));
+      }
       await server.close();`;
-      const { code, stdout } = await node(["--disallow-code-generation-from-strings", "--input-type=module", "-e", program], scratch);
-      expect({ code, stdout }).toEqual({ code: 0, stdout: "closed 200\n" });
-    },
-    60_000,
-  );
+    const runWith = (...flags: string[]): Promise<Ended> => node([...flags, "--input-type=module", "-e", program], scratch);
+    const [plain, compiled] = await Promise.all([runWith("--disallow-code-generation-from-strings"), runWith()]);
+    expect(plain).toEqual(compiled);
+    expect(plain.stdout).toContain("GET /health */* 200");
+    expect(plain.stdout).toContain("GET /console/ text/html 200");
+  }, 60_000);
+
+  it("needs no install script but that of LevelDB, for which the manual has a pnpm flag", () => {
+    const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")) as {
+      packages: Record<string, { dev?: boolean; hasInstallScript?: boolean }>;
+    };
+    const withScripts = Object.entries(packages).filter(([, { dev, hasInstallScript }]) => dev !== true && hasInstallScript === true);
+    expect(withScripts.map(([path]) => path)).toEqual(["node_modules/classic-level"]);
+  });
 
   it("works in a CommonJS project", async () => {
     const directory = project("cjs", "commonjs");

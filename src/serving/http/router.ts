@@ -26,9 +26,11 @@ export interface RouterOptions {
 /** No route matches this path. */
 const NO_ROUTE = "//";
 
-/** `addRoutes` registers the plugins. Returns the handler for Node's requests. */
+/**
+ * `addRoutes` registers the plugins. Returns the handler for Node's requests. A route's path may end
+ * in `*`, but has no parameters: see `scripts/lib/router.cjs`.
+ */
 export async function createRouter({ logger, access }: RouterOptions, addRoutes: (app: FastifyInstance) => void): Promise<RequestListener> {
-  checkCodeGeneration();
   const app = fastify({
     exposeHeadRoutes: false,
     // No plugin waits for I/O, so only a paused process could time out.
@@ -66,15 +68,6 @@ export async function createRouter({ logger, access }: RouterOptions, addRoutes:
     if (!methods.has(req.method)) req.method = "TRACE";
     app.routing(req, res);
   };
-}
-
-/** fastify compiles its routes. If Node forbids that, fastify would fail with an uncaught error. */
-function checkCodeGeneration(): void {
-  try {
-    new Function("");
-  } catch (cause) {
-    throw new Error("HTTP routing needs code generation: start Node without --disallow-code-generation-from-strings", { cause });
-  }
 }
 
 function noSchemas(): never {
