@@ -2,10 +2,12 @@
  * An HTTP/2 connection to one gRPC server. It connects on demand, reconnects after a failure, and
  * closes if the server stops responding to pings.
  */
+
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { connect as connectSocket, type Socket } from "node:net";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { TlsOptions } from "../base/net/tls-options.ts";
+import { sharedLookup } from "../base/system/lookup.ts";
 import { type Address, authorityOf } from "./address.ts";
 import { GrpcCall } from "./call.ts";
 import type { Failure } from "./failure.ts";
@@ -253,6 +255,6 @@ export class Connection {
   #socket(): Socket {
     const { secure, host, port, path } = this.#address;
     if (secure) return secureSocket(this.#address, this.#options.tls ?? {}, this.#options.clock, ["h2"]);
-    return path === undefined ? connectSocket({ host, port, noDelay: true }) : connectSocket({ path });
+    return path === undefined ? connectSocket({ host, port, noDelay: true, lookup: sharedLookup }) : connectSocket({ path });
   }
 }

@@ -1,7 +1,9 @@
 /** TLS client sockets. */
+
 import type { TLSSocket } from "node:tls";
 import type { Clock } from "../base/clock.ts";
 import type { TlsOptions } from "../base/net/tls-options.ts";
+import { sharedLookup } from "../base/system/lookup.ts";
 import { connectSecurely } from "../tls/connect.ts";
 
 export interface SocketPlace {
@@ -18,7 +20,7 @@ export interface SocketPlace {
 export function secureSocket({ host, port, path }: SocketPlace, tls: TlsOptions, clock: Clock, protocols: string[] = []): TLSSocket {
   const { ca, cert, key, passphrase, serverName, rejectUnauthorized } = tls;
   return connectSecurely({
-    ...(path === undefined ? { host, port } : { path }),
+    ...(path === undefined ? { host, port, lookup: sharedLookup } : { path }),
     ...{ clock, ca, orRuntimes: true },
     ...(protocols.length === 0 ? {} : { ALPNProtocols: protocols }),
     ...(cert === undefined ? {} : { cert: pem(cert) }),

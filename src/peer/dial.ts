@@ -4,9 +4,11 @@ import { addAbortListener, removeAbortListener } from "../base/async/abort-liste
 import type { Clock } from "../base/clock.ts";
 import { tlsReason } from "../base/net/tls-reasons.ts";
 import { lateBuiltin } from "../base/system/builtin.ts";
+import { sharedLookup } from "../base/system/lookup.ts";
 import { connectToPeer, type TlsIdentity } from "../tls/index.ts";
 import { PeerRefusedError } from "./errors.ts";
 import { offers, parsePeerUrl, remoteTlsError, requestPlace, senderOf } from "./handshake.ts";
+import { responseTimer } from "./response-timer.ts";
 
 export interface DialOptions {
   readonly url: string;
@@ -50,7 +52,7 @@ export function dial(options: DialOptions): Promise<DialledConnection> {
       // A fresh connection of its own: it will not be shared.
       ...(endpoint.secure
         ? { createConnection: () => connectToPeer(options.tls, { ...endpoint, localAddress: options.localAddress }, options.clock) }
-        : { localAddress: options.localAddress, agent: false }),
+        : { localAddress: options.localAddress, agent: false, lookup: sharedLookup }),
       path: options.path,
       headers: { ...options.headers },
     });
@@ -68,7 +70,7 @@ export function dial(options: DialOptions): Promise<DialledConnection> {
         reject(error);
       });
     const onAbort = (): void => fail(signal.reason);
-    const timer = options.clock.timer(options.timeoutMs, () => fail(new Error(`no response within ${options.timeoutMs} ms`)));
+    const timer = responseTimer(request, endpoint, options, fail);
     addAbortListener(signal, onAbort);
 
     // Stays attached after settling: a late error of a destroyed request must find a listener.

@@ -71,15 +71,9 @@ export async function fetchVersion(url: string, options: FetchOptions): Promise<
 
 async function getText(url: string, path: string, options: FetchOptions): Promise<{ headers: IncomingHttpHeaders; body: string }> {
   const deadline = new AbortController();
+  const response = await requestPeer({ ...options, url, path, method: "GET", signal: AbortSignal.any([options.signal, deadline.signal]) });
   const timer = options.clock.timer(options.timeoutMs, () => deadline.abort(new Error(`no response within ${options.timeoutMs} ms`)));
   try {
-    const response = await requestPeer({
-      ...options,
-      url,
-      path,
-      method: "GET",
-      signal: AbortSignal.any([options.signal, deadline.signal]),
-    });
     const body = utf8Text(await readAnswer(response, ANSWER_BYTES_MAX));
     if (response.statusCode !== 200) throw remoteTlsError(response.statusCode, body) ?? new Error(`status ${response.statusCode}`);
     return { headers: response.headers, body };

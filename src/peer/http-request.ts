@@ -4,9 +4,11 @@ import { concatBytes, utf8Text } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import { tlsReason } from "../base/net/tls-reasons.ts";
 import { lateBuiltin } from "../base/system/builtin.ts";
+import { sharedLookup } from "../base/system/lookup.ts";
 import { connectToPeer, type TlsIdentity } from "../tls/index.ts";
 import { PeerRefusedError } from "./errors.ts";
 import { parsePeerUrl, requestPlace } from "./handshake.ts";
+import { responseTimer } from "./response-timer.ts";
 
 const REFUSAL_BYTES_MAX = 4096;
 
@@ -43,7 +45,7 @@ export function requestPeer(options: PeerHttpRequest): Promise<http.IncomingMess
       ...requestPlace(endpoint),
       ...(endpoint.secure
         ? { createConnection: () => connectToPeer(options.tls, { ...endpoint, localAddress: options.localAddress }, options.clock) }
-        : { localAddress: options.localAddress, agent: false }),
+        : { localAddress: options.localAddress, agent: false, lookup: sharedLookup }),
       method: options.method,
       path: options.path,
       headers: { ...options.headers, ...(body === undefined ? {} : { "Content-Length": String(body.length) }) },
@@ -55,8 +57,7 @@ export function requestPeer(options: PeerHttpRequest): Promise<http.IncomingMess
     };
     const onAbort = (): void => fail(signal.reason);
     const { timeoutMs } = options;
-    const timer =
-      timeoutMs === undefined ? undefined : options.clock.timer(timeoutMs, () => fail(new Error(`no response within ${timeoutMs} ms`)));
+    const timer = timeoutMs === undefined ? undefined : responseTimer(request, endpoint, { clock: options.clock, timeoutMs }, fail);
     addAbortListener(signal, onAbort);
     request.once("close", () => removeAbortListener(signal, onAbort));
     // Stays attached after settling: a late error of a destroyed request must find a listener.

@@ -1,6 +1,8 @@
 /** This member's TLS certificates and requirements, and the checks beyond chain verification. */
+
 import type { ConnectionOptions, SecureContextOptions, TLSSocket } from "node:tls";
 import type { Clock } from "../base/clock.ts";
+import { sharedLookup } from "../base/system/lookup.ts";
 import { authoritiesIn, type PemFiles, systemAuthorities } from "./authorities.ts";
 import { connectSecurely } from "./connect.ts";
 import { addressRefusal } from "./peer-address.ts";
@@ -60,6 +62,7 @@ export function connectToPeer(identity: TlsIdentity | undefined, where: PeerPlac
   return connectSecurely({
     ...(material as ConnectionOptions),
     ...where,
+    lookup: sharedLookup,
     clock,
     ca: ca as PemFiles | undefined,
     verifiedHost: "path" in where ? "localhost" : where.host,

@@ -1,5 +1,8 @@
 /** Checks that a peer connects from an address that its certificate covers. */
+
 import { ipBytes, ipText, isSameIp } from "../base/net/ip-address.ts";
+import { SharedLookups } from "../base/net/shared-lookups.ts";
+import { systemClock } from "../base/system/clock.ts";
 import type { Certificate } from "./x509/certificate.ts";
 import { isForHost } from "./x509/hosts.ts";
 
@@ -64,13 +67,19 @@ function withoutSearchDomain(name: string, suffixes: readonly string[]): string[
   return suffixes.map((suffix) => label + suffix).filter((short) => name.startsWith(`${short}.`));
 }
 
+let lookups: SharedLookups<readonly string[]> | undefined;
+
+/** The peer gives up before slow lookups end. Its next attempt then finds their results. */
 async function systemResolver(): Promise<NameResolver> {
   // Loaded on demand: most members never need it.
   const { default: dns } = await import("node:dns/promises");
-  const none = (): string[] => [];
+  const shared = (kind: string, lookUp: (subject: string) => Promise<string[]>) => (subject: string) => {
+    lookups ??= new SharedLookups(systemClock());
+    return lookups.get(`${kind} ${subject}`, () => lookUp(subject).catch(() => []));
+  };
   return {
-    primaryName: (address) => dns.lookupService(address, 0).then(({ hostname }) => [hostname], none),
-    allNames: (address) => new dns.Resolver({ timeout: 1000, tries: 2 }).reverse(address).catch(none),
-    addresses: (name) => dns.lookup(name, { all: true }).then((found) => found.map((one) => one.address), none),
+    primaryName: shared("name", async (address) => [(await dns.lookupService(address, 0)).hostname]),
+    allNames: shared("names", (address) => new dns.Resolver({ timeout: 1000, tries: 2 }).reverse(address)),
+    addresses: shared("addresses", async (name) => (await dns.lookup(name, { all: true })).map((one) => one.address)),
   };
 }

@@ -2,10 +2,12 @@
  * A TCP proxy that forwards each connection to one member, regardless of protocol. A member that
  * fails to accept a connection is deactivated and probed once per retry delay.
  */
+
 import { connect, type Socket } from "node:net";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";
+import { sharedLookup } from "../../base/system/lookup.ts";
 import { ConnectionLimit, type ListenAddress, Listener } from "../../serving/index.ts";
 import { type Target, Targets } from "./targets.ts";
 
@@ -100,7 +102,7 @@ export class Gateway {
   #dial({ host, port }: Target): Promise<Socket> {
     const { clock, connectMs = CONNECT_MS } = this.#options;
     return new Promise((resolve, reject) => {
-      const socket = connect({ host, port, noDelay: true, keepAlive: true, allowHalfOpen: true });
+      const socket = connect({ host, port, noDelay: true, keepAlive: true, allowHalfOpen: true, lookup: sharedLookup });
       this.#keep(socket);
       const timer = clock.timer(connectMs, () => socket.destroy(new Error("i/o timeout")));
       socket.once("error", reject);
