@@ -18,6 +18,7 @@ import type { Proposals } from "../consensus/proposals.ts";
 import { type RaftRequest, raftRequest } from "../consensus/raft-request.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
 import { LeaderBound } from "../services/leader-bound.ts";
+import { ExpiryQueue } from "./expiry-queue.ts";
 import { LeaseTime, type StallCause } from "./lease-time.ts";
 import { UnappliedLeases } from "./unapplied-leases.ts";
 
@@ -54,8 +55,10 @@ export interface LeaseKeeperOptions {
 }
 
 const SCAN_MS = 500;
-const EXPIRED_PER_SCAN = 500;
-const REVOKES_IN_FLIGHT = 16;
+/** Finding so many takes a few milliseconds. The scan then continues in a later iteration. */
+const EXPIRED_PER_STEP = 4096;
+/** They share fsyncs, and delay a client's write by a few milliseconds. */
+const REVOKES_IN_FLIGHT = 256;
 const CHECKPOINT_MS = 5 * 60_000;
 const CHECKPOINT_LEASES = 1000;
 
@@ -64,7 +67,9 @@ export class LeaseKeeper {
   #timer: Timer | undefined;
   #stopped = false;
   #inFlight = 0;
-  #due: LeaseId[] = [];
+  #due = new ExpiryQueue();
+  /** A revocation has failed since the last scan, so the others would fail too. */
+  #isFailing = false;
   #checkpointing = false;
   readonly #time: LeaseTime;
   readonly #unapplied = new UnappliedLeases();
@@ -91,7 +96,7 @@ export class LeaseKeeper {
   }
 
   start(): void {
-    this.#timer = this.#options.clock.timer(SCAN_MS, () => this.#scan());
+    this.#scanAfter(SCAN_MS);
   }
 
   stop(): void {
@@ -117,12 +122,12 @@ export class LeaseKeeper {
 
   /** The first entry of this leader's term is applied: from now on its clock counts. */
   promote(): void {
-    this.#due = [];
+    this.#due = new ExpiryQueue();
     this.#options.lessor().promote(this.nowMs(), this.#options.electionMs);
   }
 
   demote(): void {
-    this.#due = [];
+    this.#due = new ExpiryQueue();
     this.#options.lessor().demote();
     this.#unapplied.clear();
     this.#lastIndex = 0;
@@ -272,21 +277,31 @@ export class LeaseKeeper {
     );
   }
 
+  #scanAfter(ms: number): void {
+    this.#timer?.cancel();
+    this.#timer = this.#options.clock.timer(ms, () => this.#scan());
+  }
+
   #scan(): void {
     if (this.#stopped) return;
-    this.#timer = this.#options.clock.timer(SCAN_MS, () => this.#scan());
+    this.#scanAfter(SCAN_MS);
     const options = this.#options;
     const lessor = options.lessor();
     if (!lessor.primary || !options.isLeader()) return;
     const now = this.nowMs();
-    if (this.#due.length === 0) this.#due = lessor.expired(now, EXPIRED_PER_SCAN, options.requestTimeoutMs);
+    const expired = lessor.expired(now, EXPIRED_PER_STEP, options.requestTimeoutMs);
+    this.#due.add(expired);
+    if (expired.length < EXPIRED_PER_STEP) this.#due.endBatch();
+    else this.#scanAfter(0);
+    this.#isFailing = false;
     this.#revokeDue();
     if (options.checkpoint && !this.#checkpointing) this.#checkpointSome(now);
   }
 
   #revokeDue(): void {
-    while (this.#due.length > 0 && this.#inFlight < REVOKES_IN_FLIGHT && !this.#stopped) {
-      const id = this.#due.shift() as LeaseId;
+    while (this.#inFlight < REVOKES_IN_FLIGHT && !this.#isFailing && !this.#stopped) {
+      const id = this.#due.take();
+      if (id === undefined) return;
       this.#inFlight++;
       this.#revoke(id).then(
         () => {
@@ -296,8 +311,8 @@ export class LeaseKeeper {
         (error: unknown) => {
           this.#inFlight--;
           // The lessor offers it again after the request timeout.
-          this.#options.logger.warn({ lease: id.toString(16), error: String(error) }, "failed to revoke lease");
-          this.#revokeDue();
+          if (!this.#isFailing) this.#options.logger.warn({ lease: id.toString(16), error: String(error) }, "failed to revoke lease");
+          this.#isFailing = true;
         },
       );
     }
