@@ -1,56 +1,60 @@
-import type { Worker } from "node:worker_threads";
+/** Hashes passwords on a pool of threads, which grows with the queue up to the number of CPUs. */
+
 import { rpcError } from "../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
-import { EtcdError, GrpcCode } from "../base/errors.ts";
-import { lateBuiltin } from "../base/system/builtin.ts";
-import { requireText } from "../base/system/require.ts";
+import type { Timer } from "../base/clock.ts";
+import { systemClock } from "../base/system/clock.ts";
+import { memoryBytes } from "../base/system/memory.ts";
+import { processors } from "../base/system/processors.ts";
+import { type HashRequest, PasswordThread } from "./password-thread.ts";
 import type { PasswordHasher } from "./passwords.ts";
 
-/**
- * The queue limit. At the default cost this is about six seconds of work, after which callers have
- * given up.
- */
-const WAITING_MAX = 100;
-
-/**
- * The worker's code. It is inline JavaScript, because a separate file would have to be found both
- * from the sources and from the built package. An invalid hash matches no password.
- */
-const workerText = (): string => `
-const { parentPort } = require("node:worker_threads");
-const { hashSync, compareSync } = ${requireText("bcryptjs")};
-parentPort.on("message", ({ kind, password, text }) => {
-  let answer = false;
-  try {
-    answer = kind === "hash" ? hashSync(password, text) : compareSync(password, text);
-  } catch (error) {
-    if (kind === "hash") throw error;
-  }
-  parentPort.postMessage(answer);
-});
-`;
+/** Bounds the memory of waiting requests. A job counts once more for each KiB of its password. */
+const WAITING_MAX = 10_000;
+/** A thread takes about 10 MB. */
+const MEMORY_BYTES_PER_THREAD = 128 * 1024 ** 2;
+/** A hash whose caller has gone may finish within this time, because a new thread costs more. */
+const ABANDONED_MS = 1000;
+/** All threads but one end after this time without work. */
+const IDLE_MS = 10_000;
 
 interface Job {
-  readonly message: { readonly kind: "hash" | "verify"; readonly password: string; readonly text: string };
+  readonly request: HashRequest;
+  readonly weight: number;
   readonly resolve: (answer: string | boolean) => void;
   readonly reject: (error: unknown) => void;
   readonly signal: AbortSignal | undefined;
   readonly onAbort: () => void;
+  abandoned?: Timer;
 }
 
-/**
- * One worker thread, started by the first job, one job at a time. It does not keep the process
- * running.
- */
-export function passwordWorker(): PasswordHasher {
-  return new WorkerHasher();
+/** The first job starts the first thread. */
+export function passwordWorker(limits: { readonly threadsMax?: number; readonly waitingMax?: number } = {}): PasswordHasher {
+  return new PooledHasher(limits.threadsMax, limits.waitingMax ?? WAITING_MAX);
 }
 
-class WorkerHasher implements PasswordHasher {
-  #worker: Worker | undefined;
-  #running: Job | undefined;
-  #waiting: Job[] = [];
+class PooledHasher implements PasswordHasher {
+  /** Hashing takes real time, whatever clock the member has. */
+  readonly #clock = systemClock();
+  #threadsMax: number | undefined;
+  readonly #waitingMax: number;
+  readonly #idle: PasswordThread[] = [];
+  readonly #running = new Map<Job, PasswordThread>();
+  readonly #waiting: Job[] = [];
+  #waitingWeight = 0;
+  /**
+   * Set from the first caller that gives up until the queue is empty. In strict order each job
+   * would start just before its caller gives up too, so every other turn goes to the newest job.
+   */
+  #isOverloaded = false;
+  #turns = 0;
+  #shrinking: Timer | undefined;
   #closed = false;
+
+  constructor(threadsMax: number | undefined, waitingMax: number) {
+    this.#threadsMax = threadsMax;
+    this.#waitingMax = waitingMax;
+  }
 
   async hash(password: string, salt: string, signal?: AbortSignal): Promise<string> {
     return (await this.#enqueue({ kind: "hash", password, text: salt }, signal)) as string;
@@ -62,95 +66,76 @@ class WorkerHasher implements PasswordHasher {
 
   async close(): Promise<void> {
     this.#closed = true;
-    const jobs = this.#running === undefined ? this.#waiting : [this.#running, ...this.#waiting];
-    this.#running = undefined;
-    this.#waiting = [];
-    for (const job of jobs) settle(job).reject(rpcError("server-stopped"));
-    await this.#terminate();
+    this.#shrinking?.cancel();
+    for (const job of [...this.#running.keys(), ...this.#waiting.splice(0)]) settle(job).reject(rpcError("server-stopped"));
+    await Promise.all([...this.#running.values(), ...this.#idle.splice(0)].map((thread) => thread.end()));
   }
 
-  #enqueue(message: Job["message"], signal: AbortSignal | undefined): Promise<string | boolean> {
+  #enqueue(request: HashRequest, signal: AbortSignal | undefined): Promise<string | boolean> {
     if (this.#closed) return Promise.reject(rpcError("server-stopped"));
     if (signal?.aborted === true) return Promise.reject(signal.reason);
-    if (this.#waiting.length >= WAITING_MAX) return Promise.reject(rpcError("too-many-requests"));
+    if (this.#waitingWeight >= this.#waitingMax) return Promise.reject(rpcError("too-many-requests"));
     return new Promise((resolve, reject) => {
-      const job: Job = { message, resolve, reject, signal, onAbort: () => this.#abort(job) };
+      const weight = 1 + (request.password.length >> 10);
+      const job: Job = { request, weight, resolve, reject, signal, onAbort: () => this.#abort(job) };
       addAbortListener(signal, job.onAbort);
       this.#waiting.push(job);
+      this.#waitingWeight += weight;
       this.#next();
     });
   }
 
   #next(): void {
-    if (this.#running !== undefined || this.#closed) return;
-    const job = this.#waiting.shift();
-    if (job === undefined) return;
+    this.#threadsMax ??= Math.max(1, Math.min(Math.ceil(processors()), Math.floor(memoryBytes() / MEMORY_BYTES_PER_THREAD)));
+    while (this.#waiting.length > 0 && this.#running.size < this.#threadsMax) {
+      const takesNewest = this.#isOverloaded && this.#turns++ % 2 === 0;
+      void this.#run(this.#remove(takesNewest ? this.#waiting.length - 1 : 0));
+    }
+    if (this.#waiting.length === 0) this.#isOverloaded = false;
+    if (this.#idle.length > 1) this.#shrinking ??= this.#clock.timer(IDLE_MS, () => this.#shrink());
+  }
+
+  #remove(at: number): Job {
+    const job = this.#waiting.splice(at, 1)[0] as Job;
+    this.#waitingWeight -= job.weight;
+    return job;
+  }
+
+  async #run(job: Job): Promise<void> {
+    let thread = this.#idle.pop();
     try {
-      this.#worker ??= this.#start();
+      if (thread === undefined || thread.hasEnded) thread = new PasswordThread();
     } catch (error) {
       settle(job).reject(error);
-      this.#next();
       return;
     }
-    this.#running = job;
-    this.#worker.postMessage(job.message);
-  }
-
-  #start(): Worker {
-    const worker = new (lateBuiltin<typeof import("node:worker_threads")>("node:worker_threads").Worker)(workerText(), {
-      eval: true,
-      name: "passwords",
-      // The worker needs none of the process's environment or arguments.
-      env: {},
-      argv: [],
-      execArgv: [],
-      resourceLimits: { maxOldGenerationSizeMb: 32, stackSizeMb: 2 },
-    });
-    worker.unref();
-    worker.on("message", (answer: string | boolean) => {
-      if (worker !== this.#worker) return;
-      const job = this.#running;
-      this.#running = undefined;
-      if (job !== undefined) settle(job).resolve(answer);
-      this.#next();
-    });
-    const onEnd = (cause: unknown): void => {
-      if (worker !== this.#worker) return;
-      this.#worker = undefined;
-      const job = this.#running;
-      this.#running = undefined;
-      if (job !== undefined)
-        settle(job).reject(new EtcdError("password-worker", GrpcCode.Internal, "hashing the password failed", { cause }));
-      this.#next();
-    };
-    worker.on("error", onEnd);
-    worker.on("exit", (code) => onEnd(new Error(`the worker ended with ${code}`)));
-    return worker;
-  }
-
-  /**
-   * Drops a job whose caller is gone. It must not delay other jobs, because a high-cost hash can
-   * take hours.
-   */
-  #abort(job: Job): void {
-    if (job === this.#running) {
-      this.#running = undefined;
-      void this.#terminate();
-    } else {
-      this.#waiting = this.#waiting.filter((one) => one !== job);
-    }
-    job.reject(job.signal?.reason);
+    this.#running.set(job, thread);
+    await thread.run(job.request).then(job.resolve, job.reject);
+    settle(job);
+    this.#running.delete(job);
+    if (this.#closed) return;
+    if (!thread.hasEnded) this.#idle.push(thread);
     this.#next();
   }
 
-  async #terminate(): Promise<void> {
-    const worker = this.#worker;
-    this.#worker = undefined;
-    await worker?.terminate();
+  #abort(job: Job): void {
+    const thread = this.#running.get(job);
+    this.#isOverloaded = true;
+    // A high-cost hash can take hours, and must not delay other jobs.
+    if (thread !== undefined) job.abandoned = this.#clock.timer(ABANDONED_MS, () => void thread.end());
+    else this.#remove(this.#waiting.indexOf(job));
+    if (this.#waiting.length === 0) this.#isOverloaded = false;
+    job.reject(job.signal?.reason);
+  }
+
+  #shrink(): void {
+    this.#shrinking = undefined;
+    for (const thread of this.#idle.splice(1)) void thread.end();
   }
 }
 
 function settle(job: Job): Job {
   removeAbortListener(job.signal, job.onAbort);
+  job.abandoned?.cancel();
   return job;
 }

@@ -10,8 +10,8 @@ afterEach(async () => {
   for (const hasher of open.splice(0)) await hasher.close();
 });
 
-function worker(): PasswordHasher {
-  const hasher = passwordWorker();
+function worker(limits?: Parameters<typeof passwordWorker>[0]): PasswordHasher {
+  const hasher = passwordWorker(limits);
   open.push(hasher);
   return hasher;
 }
@@ -99,16 +99,16 @@ describe("the worker", () => {
   });
 
   it("takes a bounded number of jobs", async () => {
-    const hasher = worker();
+    const hasher = worker({ threadsMax: 2, waitingMax: 99 });
     const slow = newSalt(random, 5);
     const outcomes = await Promise.all(Array.from({ length: 110 }, () => reasonOf(hasher.hash("p", slow))));
-    // One is at work, a hundred wait.
+    // Two are at work, and 99 wait.
     expect(outcomes.filter((reason) => reason === "none").length).toBe(101);
     expect(outcomes.slice(101)).toEqual(Array.from({ length: 9 }, () => "too-many-requests"));
   });
 
   it("drops jobs that nobody waits for, also the one at work", async () => {
-    const hasher = worker();
+    const hasher = worker({ threadsMax: 1 });
     const [first, second] = [new AbortController(), new AbortController()];
     const gone = new EtcdError("canceled", 1, "gone");
     // Days of work.
@@ -121,6 +121,24 @@ describe("the worker", () => {
     expect(await hopeless).toBe("canceled");
     expect(await next).toMatch(/^\$2a\$04\$/);
     expect(await reasonOf(hasher.hash("p", newSalt(random, 4), first.signal))).toBe("canceled");
+  });
+
+  it("does not let one long hash delay the others", async () => {
+    const hasher = worker({ threadsMax: 2 });
+    void reasonOf(hasher.verify("p", impossibleHash(31)));
+    expect(await hasher.hash("p", newSalt(random, 4))).toMatch(/^\$2a\$04\$/);
+  });
+
+  it("alternates between the newest and the oldest job once a caller has given up", async () => {
+    const hasher = worker({ threadsMax: 1 });
+    const impatient = new AbortController();
+    const order: number[] = [];
+    const jobs = Array.from({ length: 6 }, (_, n) =>
+      reasonOf(hasher.hash("p", newSalt(random, 4), n === 1 ? impatient.signal : undefined).then(() => order.push(n))),
+    );
+    impatient.abort(new EtcdError("canceled", 1, "gone"));
+    await Promise.all(jobs);
+    expect(order).toEqual([0, 5, 2, 4, 3]);
   });
 
   it("goes on after a failure", async () => {

@@ -8,11 +8,20 @@ import type { Random } from "../../base/random.ts";
 import { type RaftRequest, type RaftRequestOf, raftRequest } from "../consensus/raft-request.ts";
 import type { AuthRequestKind, AuthResults } from "../state/apply-auth.ts";
 import type { Applied } from "../state/state-machine.ts";
+import { CallDeadline } from "./call-deadline.ts";
 import type { ServiceCore } from "./core.ts";
 import type { AuthService, CallContext } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
-export type AuthCore = Pick<ServiceCore, "access" | "state" | "byEtcdRules" | "admit" | "linearizable" | "propose" | "deadline" | "header">;
+export type AuthCore = Pick<
+  ServiceCore,
+  "access" | "state" | "byEtcdRules" | "admit" | "linearizable" | "propose" | "clock" | "logger" | "header"
+>;
+
+/** Many clients may log in together, so the wait for a hash may exceed the request timeout. */
+const HASHING_TIMEOUT_MS = 120_000;
+/** The name in a failed login comes from an unauthenticated client. */
+const LOGGED_NAME_LENGTH_MAX = 256;
 
 export interface AuthDependencies {
   readonly passwords: PasswordHasher;
@@ -75,8 +84,10 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
     // Do the same work for an unknown user as for a wrong password, to avoid a timing leak.
     const hash = record === undefined || record.hash === "" ? impossibleHash(bcryptCost) : record.hash;
     const fits = await passwords.verify(password, hash, signal);
-    if (record?.noPassword === true) throw rpcError("no-password-user");
-    if (record === undefined || !fits) throw rpcError("auth-failed");
+    if (record !== undefined && !record.noPassword && fits) return;
+    const reason = record === undefined ? "unknown user" : record.noPassword ? "user has no password" : "invalid password";
+    core.logger.warn({ "user-name": name.slice(0, LOGGED_NAME_LENGTH_MAX), reason }, "invalid authentication was requested");
+    throw rpcError(record?.noPassword === true ? "no-password-user" : "auth-failed");
   }
 
   /** Hashes a new password for replication. @throws password-too-long, permission errors */
@@ -100,9 +111,9 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
     core.state.auth.requireAdmin(username);
   }
 
-  /** Runs `work` until the request timeout or the caller's cancellation. */
+  /** Runs `work` until the hashing timeout or the caller's cancellation. */
   async function within<Result>(context: CallContext, work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
-    const deadline = core.deadline(context);
+    const deadline = new CallDeadline(core.clock, HASHING_TIMEOUT_MS, endingOf(context));
     try {
       return await work(deadline.signal);
     } finally {

@@ -5,6 +5,7 @@ import { endingOf } from "../../base/async/abort-listeners.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId, Revision } from "../../base/ids.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
+import { formatDurationMs } from "../../base/text/go-duration.ts";
 import type { MvccStore } from "../../mvcc/index.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
 import { QUOTA_DEFAULT_BYTES } from "../space/pressure.ts";
@@ -39,6 +40,7 @@ export type MaintenanceCore = Pick<
   | "reading"
   | "header"
   | "onTimed"
+  | "logger"
 >;
 
 export interface MaintenanceDependencies extends DowngradeDependencies {
@@ -52,6 +54,10 @@ export interface MaintenanceDependencies extends DowngradeDependencies {
 /** The Maintenance service (docs/reference/semantics.md: "HashKV", "Alarms and the quota"). */
 export function createMaintenanceService(core: MaintenanceCore, deps: MaintenanceDependencies): MaintenanceService {
   let defragmenting: Promise<void> | undefined;
+
+  function since(startMs: number): string {
+    return formatDurationMs(Math.round(core.clock.monotonicMs() - startMs));
+  }
 
   async function alarm(request: api.AlarmRequest, context: CallContext): Promise<api.AlarmResponse> {
     core.admit(context);
@@ -76,10 +82,15 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
     defragmenting ??= (async () => {
       const startMs = core.clock.monotonicMs();
       deps.onDefragment(true);
+      core.logger.info({}, "starting defragment");
       try {
         await core.state.defragment();
+        core.logger.info({ took: since(startMs) }, "finished defragment");
       } catch (error) {
-        if (!EtcdError.is(error) || error.reason !== "backend-closed") throw error;
+        if (!EtcdError.is(error) || error.reason !== "backend-closed") {
+          core.logger.warn({ error: String(error) }, "failed to defragment");
+          throw error;
+        }
         // Either a snapshot replaced the store with a freshly written one, or the member is
         // stopping and `admit` throws.
         core.admit({});
@@ -121,8 +132,23 @@ export function createMaintenanceService(core: MaintenanceCore, deps: Maintenanc
     if (core.leader !== NO_MEMBER) await core.linearizable(endingOf(context))?.catch(() => undefined);
     await core.access.requireRoot(context);
     const version = storedVersion(core.state.clusterVersion) ?? "";
-    for await (const { blob, remainingBytes } of deps.backup(context.signal)) {
-      yield api.SnapshotResponse.create({ blob, remainingBytes, version });
+    const startMs = core.clock.monotonicMs();
+    let sentBytes = 0;
+    let failure: string | undefined = "the client stopped reading";
+    core.logger.info({ revision: core.state.store.revision, "storage-version": version }, "sending database snapshot to client");
+    try {
+      for await (const { blob, remainingBytes } of deps.backup(context.signal)) {
+        sentBytes += blob.length;
+        yield api.SnapshotResponse.create({ blob, remainingBytes, version });
+      }
+      failure = undefined;
+    } catch (error) {
+      failure = String(error);
+      throw error;
+    } finally {
+      const fields = { "total-bytes": sentBytes, took: since(startMs) };
+      if (failure === undefined) core.logger.info(fields, "successfully sent database snapshot to client");
+      else core.logger.warn({ ...fields, error: failure }, "failed to send database snapshot to client");
     }
   }
 

@@ -8,12 +8,14 @@ import type { RaftRequest, RaftRequestOf } from "../consensus/raft-request.ts";
 import type { State } from "./state.ts";
 import type { Applied } from "./state-machine.ts";
 
-/** Callbacks about tokens, which are not replicated state. */
+/** Callbacks for tokens and the log, which are not replicated state. */
 export interface AuthSinks {
   /** A user has logged in, through this or another member. */
   onLogin(grant: TokenGrant): void;
   /** Tokens of this user, or of all users, are void. */
   onTokensVoid(username: string | undefined): void;
+  /** The request has succeeded. It may have only read. */
+  onAuthRequest?(request: RaftRequest): void;
 }
 
 export type AuthRequestKind = Extract<RaftRequest["kind"], `auth-${string}` | "authenticate">;
@@ -41,8 +43,10 @@ export interface AuthResults {
 }
 
 export function applyAuth(state: State, request: AuthRequest, index: LogIndex, sinks: AuthSinks): Applied<AuthResults[AuthRequestKind]> {
+  const response = perform(state, request, index, sinks);
+  sinks.onAuthRequest?.(request);
   // Nothing here changes keys.
-  return { response: perform(state, request, index, sinks), revision: state.store.revision };
+  return { response, revision: state.store.revision };
 }
 
 function perform(state: State, request: AuthRequest, index: LogIndex, sinks: AuthSinks): AuthResults[AuthRequestKind] {

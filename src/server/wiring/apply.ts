@@ -1,6 +1,6 @@
 /** Builds the state machine and the apply loop, and passes the effects of applied entries on. */
 
-import { hexId, type LeaseId, type LogIndex, type Revision, type Term } from "../../base/ids.ts";
+import { hexId, type LeaseId, type LogIndex, type MemberId, type Revision, type Term } from "../../base/ids.ts";
 import { minimumTtlSeconds } from "../../lease/index.ts";
 import type { MvccEvent } from "../../mvcc/index.ts";
 import type { ConfChange, ConfState } from "../../raft/index.ts";
@@ -8,6 +8,7 @@ import type { Member } from "../member.ts";
 import { alarmName } from "../services/maintenance.ts";
 import { quotaBytes } from "../space/pressure.ts";
 import { ApplyLoop } from "../state/apply-loop.ts";
+import { logAuthChange } from "../state/auth-log.ts";
 import { type ApplySinks, StateMachine } from "../state/state-machine.ts";
 
 export function createApplyLoop(member: Member): ApplyLoop {
@@ -70,7 +71,18 @@ function sinksOf(member: Member): ApplySinks {
     onLeaseRevoked: (id: LeaseId) => leases.onRevoked(id),
     onAlarmsChanged: (change) => {
       space.alarm.onChanged(change.action, change.alarms);
-      for (const one of change.alarms) member.observer.onAlarm?.({ action: change.action, alarm: alarmName(one.alarm) });
+      for (const one of change.alarms) {
+        const alarm = alarmName(one.alarm);
+        member.observer.onAlarm?.({ action: change.action, alarm });
+        if (!member.joining.published) continue;
+        const fields = { alarm, from: hexId(one.memberId as MemberId) };
+        if (change.action === "activated") logger.warn(fields, "alarm raised");
+        else logger.info(fields, "alarm disarmed");
+      }
+    },
+    onAuthRequest: (request) => {
+      // Entries that a start replays were logged when they were new.
+      if (member.joining.published) logAuthChange(logger, request);
     },
     onClusterVersion: (version) => logger.info({ "cluster-version": version }, "set cluster version"),
     onQuotaExceeded: () => space.onExceeded(),
