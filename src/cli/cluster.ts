@@ -3,23 +3,14 @@
  * one process per member and merges their logs. Ctrl-C shuts all members down gracefully, and a
  * second Ctrl-C kills them.
  */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { resolve, sep } from "node:path";
 import { createInterface } from "node:readline";
 import { installedFile } from "../base/system/installed.ts";
-
-interface Member {
-  readonly name: string;
-  readonly clientUrl: string;
-  readonly peerUrl: string;
-  readonly dataDir: string;
-}
-
-interface Cluster {
-  readonly token: string;
-  readonly members: readonly Member[];
-}
+import { systemText } from "../base/text/system-errors.ts";
+import { type Cluster, type ClusterMember, parseClusterFile } from "./cluster-file.ts";
 
 /** Read from the working directory, with the package's own file as the fallback. */
 const CONFIG = "cluster.config.json";
@@ -82,7 +73,7 @@ class RunningCluster {
     for (const [at, member] of cluster.members.entries()) this.#start(member, at, flags, server);
   }
 
-  #start(member: Member, at: number, more: readonly string[], server: string): void {
+  #start(member: ClusterMember, at: number, more: readonly string[], server: string): void {
     const { token, members } = this.#cluster;
     const flags = [
       ...["--name", member.name, "--data-dir", resolve(member.dataDir)],
@@ -165,8 +156,7 @@ function readWords(words: readonly string[]): Wanted {
  * cluster cannot be in another.
  */
 function readCluster(size: number | undefined): Cluster {
-  const file = existsSync(CONFIG) ? readFileSync(CONFIG) : Buffer.from(installedFile(CONFIG) as Uint8Array);
-  const { token, members } = JSON.parse(file.toString()) as Cluster;
+  const { token, members } = parseClusterFile(readConfig(), resolve(CONFIG));
   if (size === undefined || size === members.length) return { token, members };
   return {
     token: `${token}-${size}`,
@@ -177,6 +167,14 @@ function readCluster(size: number | undefined): Cluster {
       dataDir: `.holdfast/cluster-${size}/n${at + 1}`,
     })),
   };
+}
+
+function readConfig(): Uint8Array {
+  try {
+    return existsSync(CONFIG) ? readFileSync(CONFIG) : (installedFile(CONFIG) as Uint8Array);
+  } catch (cause) {
+    throw new Error(systemText(cause, resolve(CONFIG)), { cause });
+  }
 }
 
 function wipe(dataDir: string): void {
