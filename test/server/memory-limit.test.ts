@@ -1,0 +1,84 @@
+/** The memory limit: with a gauge that the test controls, and with a real heap that fills. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { op } from "../../src/client/index.ts";
+import { MemoryMonitor } from "../../src/server/space/memory-monitor.ts";
+import type { State } from "../../src/server/state/state.ts";
+import { inFull } from "../support/amounts.ts";
+import { prepareBuild, SERVER } from "../support/built.ts";
+import { connect } from "../support/etcd-contents.ts";
+import { run } from "../support/lone-member.ts";
+import { ManualClock } from "../support/manual-clock.ts";
+import { holdfastKind } from "../support/server-process.ts";
+import { eventually } from "../support/waiting.ts";
+
+function monitored(storeBytes: number) {
+  const clock = new ManualClock();
+  const heap = { live: 0, garbage: 0, collections: 0 };
+  const store = { bytesInUse: storeBytes, rowCount: 0 };
+  const monitor = new MemoryMonitor({
+    clock,
+    gauge: {
+      read: () => ({ kind: "heap", usedBytes: heap.live + heap.garbage, limitBytes: 1000, collections: heap.collections }),
+      collect: async () => void Object.assign(heap, { garbage: 0, collections: heap.collections + 1 }),
+    },
+    state: () => ({ store, lessor: { size: 0 } }) as State,
+    onCollected: () => undefined,
+  });
+  const after = async (seconds: number): Promise<string> => {
+    for (let i = 0; i < seconds; i++) {
+      monitor.update();
+      await clock.advanceAsync(1000);
+    }
+    return monitor.verdict;
+  };
+  return { heap, store, after };
+}
+
+test("garbage causes no shortage, and neither does memory that the store does not hold", async () => {
+  const littered = monitored(500);
+  Object.assign(littered.heap, { live: 500, garbage: 600 });
+  expect(await littered.after(1)).toBe("enough");
+  const embedded = monitored(10);
+  embedded.heap.live = 1100;
+  expect([await embedded.after(5), embedded.heap.collections]).toEqual(["enough", 0]);
+});
+
+test("during a shortage collections become rare, until the store shrinks", async () => {
+  const { heap, store, after } = monitored(500);
+  heap.live = 1100;
+  expect([await after(100), heap.collections]).toEqual(["short", 7]);
+  Object.assign(heap, { live: 500, garbage: 600 });
+  store.bytesInUse = 200;
+  expect(await after(1)).toBe("enough");
+});
+
+inFull(
+  "a member whose heap fills warns, rejects writes, and resumes after a compaction",
+  async () => {
+    prepareBuild();
+    const root = mkdtempSync(join(tmpdir(), "holdfast-heap-"));
+    onTestFinished(() => rmSync(root, { recursive: true, force: true }));
+    const kind = holdfastKind(SERVER, ["--max-old-space-size=64"]);
+    await using member = await run({ kind, dataDir: join(root, "data"), flags: ["--max-txn-ops", "1000", "--threads", "0"] });
+    await using client = connect(member.url);
+    const puts = Array.from({ length: 1000 }, (_, i) => op.put(`${i}`, ""));
+    const write = (): Promise<unknown> =>
+      client
+        .txn()
+        .do(...puts)
+        .commit({ timeoutMs: 60_000 });
+    const fill = async (): Promise<void> => {
+      for (let i = 0; i < 5000; i++) await write();
+    };
+    await expect(fill()).rejects.toMatchObject({ reason: "no-space" });
+    await eventually(() => member.process.output().includes("alarm NOSPACE raised: memory limit exceeded"));
+    expect(member.process.output()).toContain("memory is nearly exhausted");
+    await client.compact((await client.delete("0")).revision);
+    await eventually("writes resume", write, 120_000);
+    expect(member.process.ending).toBeUndefined();
+  },
+  300_000,
+);
