@@ -1,14 +1,13 @@
 /** The server as a process: `holdfast [flags]`. */
-import { openSync, readFileSync } from "node:fs";
-import { pino } from "pino";
+
+import { readFileSync } from "node:fs";
 import { systemClock } from "../base/system/clock.ts";
 import { installedFile } from "../base/system/installed.ts";
+import { fitHeap } from "./heap-size.ts";
 import { createLogger } from "./log.ts";
+import { LogOutputs } from "./log-outputs.ts";
 import { ownerText } from "./owner-text.ts";
-import { RotatingFile } from "./rotating-file.ts";
 import { type Ending, type EndingSignal, type ProcessIo, runCli } from "./run.ts";
-import { connectDatagram } from "./systemd/datagram.ts";
-import { JOURNAL_SOCKET, JournalStream } from "./systemd/journal.ts";
 import { notifySystemd } from "./systemd/notify.ts";
 import { versionText } from "./version.ts";
 
@@ -19,6 +18,8 @@ function callerOf(message: string): string {
   return callers[message] ?? "cli/etcd.ts";
 }
 
+const outputs = new LogOutputs();
+
 const io: ProcessIo = {
   environment: process.env,
   clock: systemClock(),
@@ -28,21 +29,14 @@ const io: ProcessIo = {
     return versionText();
   },
   stdout: (text) => void process.stdout.write(text),
-  stderr: (text) => void process.stderr.write(text),
+  stderr: (text) => outputs.open("stderr").write(text),
   callerOf,
   ownerText,
-  logStream(output, rotation) {
-    if (output === "systemd/journal")
-      return new JournalStream({ connect: () => connectDatagram(JOURNAL_SOCKET), fallback: (line) => void process.stderr.write(line) });
-    if (rotation !== undefined && output !== "stderr" && output !== "stdout")
-      return new RotatingFile(output, rotation, () => systemClock().wallMs());
-    const fd = output === "stderr" ? 2 : output === "stdout" ? 1 : openSync(output, "a", 0o644);
-    // Synchronous, so that the last lines before an exit are not lost.
-    const stream = pino.destination({ fd, sync: true });
-    // A closed pipe or a full disk must not stop the server, and cannot be logged.
-    stream.on("error", () => undefined);
-    return stream;
+  logStream: (output, rotation) => outputs.open(output, rotation),
+  onLogResumed(handler) {
+    outputs.onResumed = handler;
   },
+  fitHeap,
   readFile: (path) => readFileSync(path, "utf8"),
   onSignal(handler) {
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => handler(signal));
@@ -52,6 +46,7 @@ const io: ProcessIo = {
 };
 
 function end(ending: Ending): void {
+  outputs.flushBeforeExit();
   if ("status" in ending) process.exit(ending.status);
   dieBy(ending.signal);
 }
@@ -69,7 +64,7 @@ function dieBy(signal: EndingSignal): void {
 process.on("uncaughtException", (error) => {
   const log = createLogger({ level: "error", format: "json", streams: [{ write: io.stderr }], wallMs: io.clock.wallMs, callerOf });
   log.fatal({ error }, "unexpected error; exiting");
-  process.exit(1);
+  end({ status: 1 });
 });
 
 for (const stream of [process.stdout, process.stderr]) {

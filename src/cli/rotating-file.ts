@@ -3,10 +3,12 @@
  * `etcd-2026-01-02T03-04-05.678.log`. The oldest such files are deleted, and the rest optionally
  * compressed. Writes are synchronous, so that the last lines before an exit are not lost.
  */
+
 import { closeSync, createReadStream, createWriteStream, fstatSync, openSync, readdirSync, renameSync, rmSync, writeSync } from "node:fs";
 import { basename, dirname, extname, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
+import { logDrops } from "../base/system/log-drops.ts";
 import type { LogRotation } from "../config/index.ts";
 
 const DAY_MS = 86_400_000;
@@ -42,6 +44,7 @@ export class RotatingFile {
       this.#bytes += bytes.length;
     } catch {
       this.lost += 1;
+      logDrops.lines += 1;
     }
   }
 

@@ -55,6 +55,10 @@ export interface ProcessIo {
    * system's error.
    */
   logStream(output: string, rotation: LogRotation | undefined): { write(text: string): void };
+  /** Calls `handler` when a log output takes lines again after it has dropped some. */
+  onLogResumed?(handler: (dropped: number) => void): void;
+  /** May start the process again with a larger heap. Returns Node's option for one if it cannot. */
+  fitHeap?(quotaBackendBytes: number): string | undefined;
   /** Throws the system's error. */
   readFile(path: string): string;
   /** Calls `handler` for every SIGINT and SIGTERM from now on. */
@@ -125,7 +129,9 @@ export async function runCli(words: readonly string[], io: ProcessIo, parts: Run
     const config = withOwnProcessDefaults(read.config);
     const resolved = resolveConfig(config, { problems: read.problems });
     settings = { config, resolved };
+    const option = io.fitHeap?.(resolved.server.quotaBackendBytes);
     log = isLogShort(config, io) ? terminalLog(io) : openLog(resolved, io);
+    if (option !== undefined) log.warn({ option }, "the JavaScript heap may fill before the quota; add the option to NODE_OPTIONS");
   } catch (error) {
     if (error instanceof UsageError) {
       io.stderr(`${error.message}\n`);
@@ -135,6 +141,7 @@ export async function runCli(words: readonly string[], io: ProcessIo, parts: Run
     reportConfig(error, early);
     return { status: 1 };
   }
+  io.onLogResumed?.((dropped) => log.warn({ lines: dropped }, "dropped log lines because their output was full or failing"));
   log.info({ args: ["holdfast", ...words] }, "Running: ");
   return serve(settings.config, settings.resolved, log, io, parts);
 }

@@ -157,7 +157,6 @@ export class ServerMetrics {
   readonly #memoryRatio = this.#gauge("holdfast_memory_used_ratio", "Used share of the memory limit. Writes are rejected at 1.");
   readonly #memoryUsed = this.#gauge("holdfast_memory_used_bytes", "Live heap or process memory, whichever is closer to its limit.");
   readonly #memoryLimit = this.#gauge("holdfast_memory_limit_bytes", "Value of holdfast_memory_used_bytes at which writes are rejected.");
-  readonly logLinesDropped = this.#counter("holdfast_log_lines_dropped_total", "Log lines dropped because their output did not take them.");
   readonly leaseExpired = this.#counter("etcd_debugging_server_lease_expired_total", "Leases that expired on this leader.");
   readonly leasesPausedSeconds = this.#counter(
     "holdfast_lease_paused_seconds_total",

@@ -2,9 +2,11 @@
  * Facts about the process and the machine: `process_*`, `os_fd_*` and `nodejs_*`. Read on a scrape;
  * the same for all servers of a process.
  */
+
 import { readFile } from "node:fs/promises";
 import { performance } from "node:perf_hooks";
 import { openDescriptors } from "../base/system/descriptors.ts";
+import { logDrops } from "../base/system/log-drops.ts";
 import type { Gauge, MetricFamily } from "./text.ts";
 
 /** Values that come from `/proc` stay 0 on systems without it. */
@@ -129,6 +131,7 @@ export function processFamilies(
     ["process_start_time_seconds", "gauge", "Start of the process in seconds since the Unix epoch.", () => facts.startSeconds],
     ["process_network_receive_bytes_total", "counter", "Bytes received in this network namespace.", () => facts.networkReceivedBytes],
     ["process_network_transmit_bytes_total", "counter", "Bytes sent in this network namespace.", () => facts.networkSentBytes],
+    ["holdfast_log_lines_dropped_total", "counter", "Log lines dropped because their output was full or failing.", () => logDrops.lines],
     ["os_fd_used", "gauge", "File descriptors in use by this process.", () => facts.openFds],
     ["os_fd_limit", "gauge", "File descriptors that this process may use.", () => facts.maxFds],
     ["nodejs_heap_size_total_bytes", "gauge", "Size of the JavaScript heap, in bytes.", () => facts.heapTotalBytes],

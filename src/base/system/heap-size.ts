@@ -1,7 +1,11 @@
 /** The size of V8's old generation, which is the part of the heap that can run out. */
 import { lateBuiltin } from "./builtin.ts";
+import { memoryBytes } from "./memory.ts";
 
 const MIB = 1024 ** 2;
+/** Node's own choice is close enough up to here, which includes the default quota. */
+const SMALL_HEAP_BYTES = 3 * 1024 * MIB;
+const GAIN_MIN = 1.25;
 
 /** The size that `--max-old-space-size` sets, or undefined. The command line has precedence. */
 export function chosenHeapBytes(nodeOptions = process.env.NODE_OPTIONS ?? "", execArgv = process.execArgv): number | undefined {
@@ -16,9 +20,14 @@ export function heapBytes(): number {
 }
 
 /**
- * The heap for a store of `quotaBytes` in a process that may use `memory`. History of small values
- * takes about as much heap as quota. The other half of the memory is for keys, caches and buffers.
+ * The heap in MiB that a member with this `--quota-backend-bytes` needs, if Node's choice is too
+ * small. Node takes half of the memory of the machine or container, but at most 2 to 4 GB.
+ *
+ * History of small values takes about as much heap as quota. The other half of the memory is for
+ * keys, caches and buffers. A size that the operator has chosen stays.
  */
-export function wantedHeapBytes(memory: number, quotaBytes: number): number {
-  return Math.floor(Math.min(memory / 2, quotaBytes * 1.5));
+export function largerHeapMiB(quotaBackendBytes: number, memory = memoryBytes(), current = heapBytes): number | undefined {
+  const wanted = Math.min(memory / 2, quotaBackendBytes < 0 ? Number.POSITIVE_INFINITY : quotaBackendBytes * 1.5);
+  if (wanted <= SMALL_HEAP_BYTES || chosenHeapBytes() !== undefined || wanted <= current() * GAIN_MIN) return undefined;
+  return Math.floor(wanted / MIB);
 }

@@ -6,7 +6,7 @@ import { closeSync, writeSync } from "node:fs";
 import { requirePackage } from "../../base/system/require.ts";
 
 /** What is used of koffi. It is an optional package, so its types may be missing, too. */
-interface Koffi {
+export interface Koffi {
   load(library: null): { func(prototype: string): (...args: unknown[]) => number };
   errno(): number;
   readonly os: { readonly errno: Readonly<Record<string, number>> };
@@ -15,13 +15,14 @@ interface Koffi {
 const AF_UNIX = 1;
 /** SOCK_DGRAM, and SOCK_CLOEXEC, so that no child inherits it. */
 const KIND = 2 | 0o2000000;
+const SOCK_NONBLOCK = 0o4000;
 const SEND_BUFFER_BYTES = 8 * 2 ** 20;
 const SOL_SOCKET = 1;
 const SO_SNDBUF = 7;
 
 /** Sends one datagram at a time to a Unix socket. */
 export interface DatagramSocket {
-  /** Blocks while the receiver's queue is full. Throws the system's error. */
+  /** Blocks or throws EAGAIN while the receiver's queue is full. Throws the system's error. */
   send(message: string | Uint8Array): void;
   close(): void;
 }
@@ -30,7 +31,7 @@ export interface DatagramSocket {
  * Connects to a socket file, or to an abstract socket when the name begins with "@". Throws the
  * system's error, or `MODULE_NOT_FOUND` without koffi.
  */
-export function connectDatagram(path: string): DatagramSocket {
+export function connectDatagram(path: string, { blocks } = { blocks: true }): DatagramSocket {
   if (process.platform !== "linux") throw Object.assign(new Error("unix datagrams are for Linux only"), { code: "ENOTSUP" });
   const koffi = loadKoffi();
   const system = koffi.load(null);
@@ -39,7 +40,7 @@ export function connectDatagram(path: string): DatagramSocket {
     const code = Object.entries(koffi.os.errno).find(([, number]) => number === errno)?.[0] ?? `errno ${errno}`;
     return Object.assign(new Error(`${syscall} ${path}: ${code}`), { code, syscall, path });
   };
-  const fd = system.func("int socket(int, int, int)")(AF_UNIX, KIND, 0);
+  const fd = system.func("int socket(int, int, int)")(AF_UNIX, blocks ? KIND : KIND | SOCK_NONBLOCK, 0);
   if (fd < 0) throw failure("socket");
   const wanted = new Int32Array([SEND_BUFFER_BYTES]);
   // A large buffer for long log lines. The kernel caps it.
@@ -57,7 +58,7 @@ export function connectDatagram(path: string): DatagramSocket {
 }
 
 /** Prefers koffi's binary package, which holdfast depends on because it has no install script. */
-function loadKoffi(): Koffi {
+export function loadKoffi(): Koffi {
   let cause: unknown;
   for (const name of [`@koromix/koffi-linux-${process.arch}`, "koffi"]) {
     try {

@@ -27,7 +27,7 @@ export class JournalStream {
     this.#socket = parts.connect();
   }
 
-  /** One line, with its end. Never throws. */
+  /** One line, with its end. Throws only EAGAIN, while the journal's queue is full. */
   write(line: string): void {
     const message = entryOf(line.trimEnd());
     // A journal that was restarted is another socket.
@@ -39,7 +39,8 @@ export class JournalStream {
       this.#socket ??= this.#parts.connect();
       this.#socket.send(message);
       return true;
-    } catch {
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "EAGAIN") throw error;
       this.#socket?.close();
       this.#socket = undefined;
       return false;

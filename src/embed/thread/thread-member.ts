@@ -8,6 +8,7 @@ import { addAbortListener, removeAbortListener } from "../../base/async/abort-li
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
+import { largerHeapMiB } from "../../base/system/heap-size.ts";
 import { type Channel, createClient, type EtcdClient } from "../../client/index.ts";
 import { ConfigError, type EtcdConfig, resolveConfig } from "../../config/config.ts";
 import { ServerFailedError, type Services } from "../../server/index.ts";
@@ -42,7 +43,7 @@ export async function startInThread({ thread: _, ...config }: EtcdConfig, option
     lockTimeoutMs: options.lockTimeoutMs,
     readyTimeoutMs: options.readyTimeoutMs,
   };
-  const member = new ThreadMember(startThread(start), memory, logger, limitExplainer(server));
+  const member = new ThreadMember(startThread(start, largerHeapMiB(server.quotaBackendBytes)), memory, logger, limitExplainer(server));
   member.onWarning = options.onWarning ?? warn;
   const onAbort = (): void => void member.close();
   addAbortListener(options.signal, onAbort);

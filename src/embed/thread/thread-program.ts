@@ -7,8 +7,8 @@ import { Worker } from "node:worker_threads";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { HERE } from "../../base/system/require.ts";
 
-export function startThread(workerData: object): Worker {
-  return new Worker(programOfThread(), { workerData });
+export function startThread(workerData: object, heapMiB?: number): Worker {
+  return new Worker(programOfThread(), { workerData, resourceLimits: heapMiB === undefined ? {} : { maxOldGenerationSizeMb: heapMiB } });
 }
 
 /** Found by the package's name: a bundler may have put this code anywhere. */

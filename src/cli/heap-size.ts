@@ -1,0 +1,40 @@
+/**
+ * Gives the server a heap that fits its quota. The size is fixed when Node starts, so a server that
+ * needs more replaces its process image. The process id and the standard streams stay.
+ */
+import { largerHeapMiB } from "../base/system/heap-size.ts";
+import { loadKoffi } from "./systemd/datagram.ts";
+
+const F_SETFD = 2;
+
+/**
+ * Call this before anything is opened. It returns only if the heap stays as it is, with the option
+ * that the operator should set if it is too small.
+ */
+export function fitHeap(quotaBackendBytes: number): string | undefined {
+  const mebibytes = largerHeapMiB(quotaBackendBytes);
+  if (mebibytes === undefined) return undefined;
+  const option = `--max-old-space-size=${mebibytes}`;
+  // A parent's IPC channel would be lost.
+  if (process.platform === "win32" || process.channel !== undefined) return option;
+  try {
+    execute({ ...process.env, NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} ${option}`.trim() });
+  } catch {
+    return option; // Node 20 without the optional package koffi.
+  }
+  return option;
+}
+
+function execute(environment: NodeJS.ProcessEnv): void {
+  // In the single executable, the second word is the program's name and not a file.
+  const isExecutable = process.argv[1] === "etcd";
+  const words = isExecutable ? [process.argv0, ...process.argv.slice(2)] : [process.argv0, ...process.execArgv, ...process.argv.slice(1)];
+  const { execve } = process as { execve?: (file: string, words: string[], environment: NodeJS.ProcessEnv) => never };
+  if (execve !== undefined) execve(process.execPath, words, environment);
+  if (process.platform !== "linux") return;
+  const system = loadKoffi().load(null);
+  // Node marks the standard streams as close-on-exec.
+  for (const fd of [0, 1, 2]) system.func("int fcntl(int, int, int)")(fd, F_SETFD, 0);
+  const variables = Object.entries(environment).map(([name, value]) => `${name}=${value}`);
+  system.func("int execve(const char *, const char **, const char **)")(process.execPath, [...words, null], [...variables, null]);
+}
