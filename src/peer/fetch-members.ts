@@ -2,8 +2,9 @@ import type { IncomingHttpHeaders } from "node:http";
 import { utf8Text } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
-import type { ClusterId, LogIndex, MemberId } from "../base/ids.ts";
+import { type ClusterId, hexId, type LogIndex, type MemberId } from "../base/ids.ts";
 import type { TlsIdentity } from "../tls/index.ts";
+import { type Announcement, announcementHeaders } from "./announcements.ts";
 import { remoteTlsError } from "./handshake.ts";
 import { readAnswer, requestPeer } from "./http-request.ts";
 
@@ -38,13 +39,23 @@ export interface FetchOptions {
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
   readonly tls?: TlsIdentity | undefined;
+  /** Sent with the request for the member list. */
+  readonly announcement?: Announcement | undefined;
+}
+
+/** The responder reports that the announced member was removed from its cluster. */
+export class AnnouncerRemovedError extends EtcdError {
+  constructor(url: string) {
+    super("announcer-removed", GrpcCode.FailedPrecondition, `${url} reports that this member was removed from the cluster`);
+    this.name = "AnnouncerRemovedError";
+  }
 }
 
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Fetches the members and cluster id from a peer URL. Rejects with {@link NoMembersError} or the
- * signal's reason.
+ * Fetches the members and cluster id from a peer URL. Rejects with {@link NoMembersError},
+ * {@link AnnouncerRemovedError} or the signal's reason.
  */
 export async function fetchMembers(url: string, options: FetchOptions): Promise<FetchedCluster> {
   options.signal.throwIfAborted();
@@ -60,6 +71,7 @@ export async function fetchMembers(url: string, options: FetchOptions): Promise<
     return { clusterId: BigInt(`0x${clusterId}`) as ClusterId, members, appliedIndex };
   } catch (error) {
     options.signal.throwIfAborted();
+    if (error instanceof AnnouncerRemovedError) throw error;
     throw new NoMembersError(url, error);
   }
 }
@@ -70,11 +82,16 @@ export async function fetchVersion(url: string, options: FetchOptions): Promise<
 }
 
 async function getText(url: string, path: string, options: FetchOptions): Promise<{ headers: IncomingHttpHeaders; body: string }> {
+  const { announcement } = options;
   const deadline = new AbortController();
-  const response = await requestPeer({ ...options, url, path, method: "GET", signal: AbortSignal.any([options.signal, deadline.signal]) });
+  const headers = announcement === undefined ? undefined : announcementHeaders(announcement);
+  const signal = AbortSignal.any([options.signal, deadline.signal]);
+  const response = await requestPeer({ ...options, url, path, method: "GET", headers, signal });
   const timer = options.clock.timer(options.timeoutMs, () => deadline.abort(new Error(`no response within ${options.timeoutMs} ms`)));
   try {
     const body = utf8Text(await readAnswer(response, ANSWER_BYTES_MAX));
+    const isOwnCluster = announcement !== undefined && response.headers["x-etcd-cluster-id"] === hexId(announcement.clusterId);
+    if (response.statusCode === 410 && isOwnCluster) throw new AnnouncerRemovedError(url);
     if (response.statusCode !== 200) throw remoteTlsError(response.statusCode, body) ?? new Error(`status ${response.statusCode}`);
     return { headers: response.headers, body };
   } finally {

@@ -3,6 +3,7 @@
  * other member.
  *
  * - GET /members, /version: the member list, for joining members, and the version.
+ *   A member may announce its current URLs with the request for the list (announcements.ts).
  * - etcd's other peer endpoints: etcd/endpoints.ts.
  * - Upgrade on /raft/stream: raft messages and requests from dialler to acceptor (peer-link.ts,
  *   inbound-stream.ts).
@@ -24,6 +25,7 @@ import { hexId, type MemberId } from "../base/ids.ts";
 import { removeStaleSocket } from "../base/system/socket-file.ts";
 import type { Message, SnapshotRequest } from "../raft/index.ts";
 import { TlsAcceptor, type TlsRefusal } from "../tls/index.ts";
+import { AnnouncedUrls, announcementIn } from "./announcements.ts";
 import { PeerFrameError, PeerTransportClosedError, PeerUnavailableError, SnapshotInProgressError } from "./errors.ts";
 import { EtcdEndpoints } from "./etcd/endpoints.ts";
 import { sendSnapshotToEtcd } from "./etcd/snapshot-out.ts";
@@ -75,6 +77,12 @@ interface Sender {
   readonly stamp: string | undefined;
 }
 
+interface PlainResponse {
+  readonly status: number;
+  readonly headers: Record<string, string>;
+  readonly body: string;
+}
+
 export interface HttpPeerTransport extends PeerTransport {
   /**
    * Binds the listeners before `start`, for those who must know their ports first. Connections are
@@ -108,6 +116,7 @@ class HttpTransport implements HttpPeerTransport {
   /** Every connection, of whatever kind, until it is closed. */
   readonly #sockets = new Set<Socket>();
   #peers: readonly PeerAddress[] = [];
+  readonly #announced = new AnnouncedUrls();
   #links: MemberLinks | undefined;
   #etcd: EtcdEndpoints | undefined;
   readonly #streams = new Map<MemberId, InboundStream>();
@@ -315,7 +324,7 @@ class HttpTransport implements HttpPeerTransport {
   #reconcile(): void {
     const handlers = this.#handlers;
     if (this.#links === undefined || handlers === undefined || this.#closing !== undefined) return;
-    for (const id of this.#links.setPeers(this.#peers)) {
+    for (const id of this.#links.setPeers(this.#announced.addTo(this.#peers))) {
       this.#snapshotsOut.get(id)?.abort(new PeerUnavailableError(id, "it is no longer a member"));
     }
     for (const [id, stream] of this.#streams) {
@@ -373,7 +382,9 @@ class HttpTransport implements HttpPeerTransport {
     await new Promise<void>((resolve, reject) => {
       const failed = (error: Error): void => reject(error);
       server.once("error", failed);
-      server.listen("path" in endpoint ? { path: endpoint.path } : { port: endpoint.port, host: endpoint.host, ...reuse }, () => {
+      const place = "path" in endpoint ? { path: endpoint.path } : { port: endpoint.port, host: endpoint.host, ...reuse };
+      // Without `exclusive`, the workers of `node:cluster` would share one socket.
+      server.listen({ ...place, exclusive: true }, () => {
         server.removeListener("error", failed);
         server.on("error", (error) => this.#options.logger.error({ error: error.message, url }, "peer listener failed"));
         resolve();
@@ -429,7 +440,7 @@ class HttpTransport implements HttpPeerTransport {
 
   #answer(request: http.IncomingMessage, response: http.ServerResponse): void {
     if (this.#closing === undefined && this.#etcd?.serve(request, response) === true) return;
-    const { status, headers, body } = this.#plain(request.method, request.url);
+    const { status, headers, body } = this.#takeAnnouncement(request) ?? this.#plain(request.method, request.url);
     // A body is of no use here; closing spares reading it.
     const hasBody = request.headers["content-length"] !== undefined || request.headers["transfer-encoding"] !== undefined;
     if (hasBody) response.shouldKeepAlive = false;
@@ -438,8 +449,21 @@ class HttpTransport implements HttpPeerTransport {
     if (hasBody) response.once("finish", () => request.socket.destroy());
   }
 
+  /** Notes an announcement by a member of this cluster. Returns the rejection of a removed one. */
+  #takeAnnouncement(request: http.IncomingMessage): PlainResponse | undefined {
+    const handlers = this.#handlers;
+    const sender = announcementIn(request);
+    if (handlers === undefined || sender?.clusterId !== handlers.clusterId) return undefined;
+    if (handlers.isRemoved(sender.memberId)) {
+      return { status: 410, headers: { "X-Etcd-Cluster-Id": hexId(handlers.clusterId) }, body: "removed member\n" };
+    }
+    this.#announced.note(sender);
+    this.#reconcile();
+    return undefined;
+  }
+
   /** The endpoints without an upgrade. */
-  #plain(method: string | undefined, url: string | undefined): { status: number; headers: Record<string, string>; body: string } {
+  #plain(method: string | undefined, url: string | undefined): PlainResponse {
     const handlers = this.#handlers;
     // Bound, but this member does not know yet who it is.
     if (handlers === undefined) return { status: 503, headers: { "Content-Type": TEXT }, body: "starting\n" };

@@ -2,8 +2,11 @@
  * Communication between members: the transport interface, and its HTTP and in-process
  * implementations.
  */
+
+export type { Announcement } from "./announcements.ts";
 export { PeerFrameError, PeerRefusedError, PeerTransportClosedError, PeerUnavailableError, SnapshotInProgressError } from "./errors.ts";
 export {
+  AnnouncerRemovedError,
   type FetchedCluster,
   type FetchedMember,
   type FetchOptions,

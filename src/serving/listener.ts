@@ -56,8 +56,10 @@ export class Listener {
     if (address.kind === "unix") await removeStaleSocket(address.path);
     if (!(await this.#listenWithOwnHandle(address))) {
       await this.#listening(() => {
-        if (address.kind === "unix") this.#server.listen({ path: address.path, backlog: BACKLOG });
-        else this.#server.listen({ ...(address.host === "" ? {} : { host: address.host }), port: address.port, backlog: BACKLOG });
+        // Without `exclusive`, the workers of `node:cluster` would share one socket.
+        const options = { backlog: BACKLOG, exclusive: true };
+        if (address.kind === "unix") this.#server.listen({ ...options, path: address.path });
+        else this.#server.listen({ ...options, ...(address.host === "" ? {} : { host: address.host }), port: address.port });
       });
     }
     this.#server.on("error", onError);
