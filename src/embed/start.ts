@@ -1,10 +1,12 @@
-/** The public `startEtcd`. The server code is loaded on the first call, not on import. */
+/** The public ways to start a member. The server code is loaded on the first call. */
 // Fixes the module's exports before a test can fake them: see `base/system/timers.ts`.
 import "node:timers";
 import type { EtcdConfig } from "../config/config.ts";
 import type { EtcdServer, StartOptions } from "./etcd-server.ts";
+import type { JoinConfig, JoinOptions, Replica } from "./replica/replica.contract.ts";
 
 export { ConfigError } from "../config/config-error.ts";
+export type { JoinConfig, JoinOptions, Replica } from "./replica/replica.contract.ts";
 
 /**
  * Starts a member. Resolves when its ports are bound, before it is ready. Await `server.ready`
@@ -17,4 +19,26 @@ export { ConfigError } from "../config/config-error.ts";
  */
 export async function startEtcd(config: EtcdConfig = {}, options: StartOptions = {}): Promise<EtcdServer> {
   return (await import("./start-for-program.ts")).startForProgram(config, options);
+}
+
+/**
+ * Starts a member that forms or joins a cluster with the other replicas of this program. Processes
+ * that use the same `dataDir` share one member. Resolves when the member is ready, which may need
+ * other replicas. There is no time limit unless `readyTimeoutMs` is set.
+ * @throws what {@link startEtcd} throws
+ */
+export async function joinCluster(config: JoinConfig = {}, options: JoinOptions = {}): Promise<Replica> {
+  const replica = await startReplica(config, options);
+  try {
+    await replica.ready;
+  } catch (error) {
+    await replica.close();
+    throw error;
+  }
+  return replica;
+}
+
+/** Like {@link joinCluster}, but resolves before the member is ready. Calls wait for it. */
+export async function startReplica(config: JoinConfig, options: JoinOptions): Promise<Replica> {
+  return (await import("./replica/replica.ts")).startReplica(config, options);
 }

@@ -98,7 +98,7 @@ describe("the package", () => {
     });
     // The errors, the one function, and what `server.client` needs at hand for transactions and for
     // telling what became of a write.
-    const names = ["ConfigError", "EtcdError", "GrpcCode", "compare", "mayHaveHappened", "op", "startEtcd"];
+    const names = ["ConfigError", "EtcdError", "GrpcCode", "compare", "joinCluster", "mayHaveHappened", "op", "startEtcd"];
     expect([status, JSON.parse(stdout || "null")]).toEqual([0, names]);
   });
 });

@@ -3,10 +3,9 @@
  * a cluster by itself.
  */
 import { parseUrls, ValueError } from "../../config/index.ts";
-import { startInCluster } from "../../embed/start-in-cluster.ts";
+import { isScaledAway, SERVICE_ACCOUNT, startInCluster } from "../../embed/start-in-cluster.ts";
 import { createLogger } from "../log.ts";
 import { type Ending, type ProcessIo, type RunningServer, runCli } from "../run.ts";
-import { isScaledAway, SERVICE_ACCOUNT } from "./stateful-set.ts";
 
 const HELP = `Usage:
 

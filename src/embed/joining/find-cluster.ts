@@ -1,19 +1,34 @@
 /**
- * Decides whether a member without data creates a cluster or joins one. The first founder creates a
- * single-node cluster when all other founders report that they have no data either, and no member
- * of an existing cluster dials it. Every other member is added to the running cluster under a new
- * ID: the previous member with these URLs had voted and acknowledged entries that this one lacks.
+ * Decides whether a member without data creates a cluster or joins one. The worst outcome is two
+ * clusters where one was meant, so the member waits whenever it is in doubt.
+ *
+ * Invariants:
+ * 1. Only the first founder creates a cluster, as its only member. All others join as learners.
+ * 2. It does so only after every other founder has confirmed that it has no data, knows of no
+ *    cluster, and takes the same process for the first founder. Silence confirms nothing.
+ * 3. A member that knows of a cluster neither creates one nor confirms. It knows of one if a member
+ *    has just responded or dialled it, or if it was a member before.
+ * 4. A new cluster has a random token, so it never shares ids with an earlier one.
+ * 5. A member without data joins under a new id. The previous member with its URLs had voted and
+ *    acknowledged entries that this one lacks, so that member is removed first.
+ *
+ * Two clusters can therefore arise only from two lists of founders that have no member in common,
+ * or if all founders lose their data while no other member reaches them.
  */
 import { SERVER_VERSION } from "../../api/versions.ts";
 import { pause } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import type { MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";
 import type { ClusterClient } from "../../client/index.ts";
 import type { FetchedCluster, PeerHandlers, PeerTransport } from "../../peer/index.ts";
 import { memberIdOf, type ServerConfig } from "../../server/index.ts";
+import { type FounderSource, type Founders, foundersOf } from "./founders.ts";
 import type { OtherMembers } from "./other-members.ts";
+import { RecentUrls } from "./recent-urls.ts";
+import { VanishedMembers } from "./vanished-members.ts";
 
 const PAUSE_MS = 500;
 /**
@@ -21,9 +36,8 @@ const PAUSE_MS = 500;
  * 1.2 s.
  */
 const LISTEN_MS = 1500;
-/** A member that has not dialled for so long is gone. */
-const CALLER_MS = 5000;
-const CALLERS_MAX = 32;
+/** A member that has neither dialled nor responded for so long is gone. */
+const MEMBER_MS = 5000;
 
 export interface ClusterChoice {
   readonly initialCluster: string;
@@ -36,8 +50,11 @@ export interface ClusterChoice {
 
 export interface FindClusterOptions {
   readonly config: Pick<ServerConfig, "name" | "initialAdvertisePeerUrls" | "initialClusterToken">;
-  /** Peer URLs. The first one creates the cluster. */
-  readonly founders: readonly string[];
+  readonly founders: FounderSource;
+  /** Evidence of an existing cluster. With it, this member only joins. */
+  readonly knownCluster?: string | undefined;
+  /** Receives the reason for waiting whenever it changes. */
+  readonly onWaiting?: ((reason: string) => void) | undefined;
   readonly others: Pick<OtherMembers, "find" | "version" | "call">;
   /** Not started yet. It serves the peer port until the decision is made, and is closed then. */
   readonly transport: Pick<PeerTransport, "start" | "close">;
@@ -51,41 +68,19 @@ export interface FindClusterOptions {
  * Rejects with the signal's reason.
  */
 export async function findOrCreateCluster(options: FindClusterOptions, signal: AbortSignal): Promise<ClusterChoice> {
-  const { config, founders, transport, clock, random, logger } = options;
-  const own = config.initialAdvertisePeerUrls;
-  const rest = founders.filter((url) => !own.includes(url));
-  const isFirstFounder = founders[0] !== undefined && own.includes(founders[0]);
-  const callers = new Callers(clock);
+  const { transport, clock, logger } = options;
+  const search = new ClusterSearch(options);
   let logged: string | undefined;
   try {
-    await transport.start(waitingHandlers(options, callers));
-    const foundFromMs = clock.monotonicMs() + LISTEN_MS;
+    await transport.start(search.handlers());
     for (;;) {
-      const cluster = await options.others.find([...new Set([...rest, ...callers.urls()])], signal);
-      let why = logged;
-      if (cluster !== undefined) {
-        try {
-          return await joinAsLearner(options, cluster, signal);
-        } catch (error) {
-          signal.throwIfAborted();
-          why = `cannot be added to the cluster yet: ${error instanceof Error ? error.message : String(error)}`;
-        }
-      } else {
-        const silent = [...(await notWaiting(options, rest, signal)), ...callers.urls()];
-        if (silent.length > 0)
-          why = `these members are not in a cluster and have not confirmed that they have no data: ${silent.join(", ")}`;
-        else if (!isFirstFounder) why = `the first founder, ${founders[0]}, has not created the cluster yet`;
-        else if (clock.monotonicMs() >= foundFromMs) {
-          logger.info({ founders }, "no founder has data; creating a new cluster");
-          return {
-            initialCluster: textOf([{ name: config.name, peerUrls: own }]),
-            initialClusterState: "new",
-            initialClusterToken: `${config.initialClusterToken}-${random.bits64().toString(16)}`,
-          };
-        }
+      const outcome = await search.round(signal);
+      if (typeof outcome === "object") return outcome;
+      if (outcome !== undefined && outcome !== logged) {
+        logger.warn({ reason: outcome }, "this member has no data; waiting to create or join a cluster");
+        options.onWaiting?.(outcome);
+        logged = outcome;
       }
-      if (why !== logged) logger.warn({ reason: why }, "this member has no data; waiting to create or join a cluster");
-      logged = why;
       await pause(clock, PAUSE_MS, signal);
     }
   } finally {
@@ -93,54 +88,124 @@ export async function findOrCreateCluster(options: FindClusterOptions, signal: A
   }
 }
 
-/**
- * Peer URLs of the members that have dialled this one lately: they take it for a member of their
- * cluster.
- */
-class Callers {
-  readonly #clock: Clock;
-  readonly #lastSeenMs = new Map<string, number>();
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-  }
-
-  add(urls: readonly string[]): void {
-    for (const url of urls) {
-      if (this.#lastSeenMs.has(url) || this.urls().length < CALLERS_MAX) this.#lastSeenMs.set(url, this.#clock.monotonicMs());
-    }
-  }
-
-  urls(): string[] {
-    const now = this.#clock.monotonicMs();
-    for (const [url, atMs] of this.#lastSeenMs) if (now - atMs > CALLER_MS) this.#lastSeenMs.delete(url);
-    return [...this.#lastSeenMs.keys()];
-  }
+/** The settings of a new cluster that has this member alone. */
+export function newCluster(config: FindClusterOptions["config"], random: Random): ClusterChoice {
+  return {
+    initialCluster: textOf([{ name: config.name, peerUrls: config.initialAdvertisePeerUrls }]),
+    initialClusterState: "new",
+    initialClusterToken: `${config.initialClusterToken}-${random.bits64().toString(16)}`,
+  };
 }
 
-function waitingHandlers({ config }: FindClusterOptions, callers: Callers): PeerHandlers {
-  const reject = (): Promise<never> => Promise.reject(new EtcdError("no-data", GrpcCode.Unavailable, "this member has no data yet"));
-  const nothing = (): void => undefined;
-  return {
-    clusterId: 0n as PeerHandlers["clusterId"],
-    memberId: memberIdOf(config.initialAdvertisePeerUrls, config.initialClusterToken),
-    ...{ onMessage: nothing, onUnreachable: nothing, onEnded: nothing, onRemoved: nothing },
-    ...{ onSnapshot: reject, snapshotBytesHeld: reject, onRequest: reject },
-    onOtherCluster: (peerUrls) => callers.add(peerUrls),
-    isRemoved: () => false,
-    membersJson: () => "[]",
-    appliedIndex: () => 0,
-    versionJson: () => {
-      // A founder that knows of a cluster must not agree to found another one.
-      const waitingFor = callers.urls().length === 0 ? config.initialClusterToken : undefined;
-      return JSON.stringify({ etcdserver: SERVER_VERSION, etcdcluster: "not_decided", waitingFor });
-    },
-  };
+class ClusterSearch {
+  readonly #options: FindClusterOptions;
+  readonly #founders: Founders;
+  /** Peer URLs of the members of a cluster that have dialled or responded lately. */
+  readonly #members: RecentUrls;
+  /** Distinguishes this process from another one that advertises the same URLs. */
+  readonly #instance: string;
+  #urls: readonly string[] = [];
+  #foundFromMs = Number.POSITIVE_INFINITY;
+  /** Whether the last round found a cluster, or several. */
+  #seesCluster = false;
+  /** Whether the last response from this member's own URL came from another process. */
+  #isUrlTaken = false;
+  readonly #vanished: VanishedMembers;
+
+  constructor(options: FindClusterOptions) {
+    this.#options = options;
+    this.#founders = foundersOf(options.founders, options.config.initialAdvertisePeerUrls, options.clock);
+    this.#members = new RecentUrls(options.clock, MEMBER_MS);
+    this.#vanished = new VanishedMembers(options);
+    this.#instance = options.random.bits64().toString(36);
+  }
+
+  /** Returns the decision, or the reason to wait, or undefined for a wait that needs no reason. */
+  async round(signal: AbortSignal): Promise<ClusterChoice | string | undefined> {
+    const { others, clock, knownCluster } = this.#options;
+    const urls = await this.#founders.refresh();
+    if (urls.join() !== this.#urls.join()) this.#foundFromMs = clock.monotonicMs() + LISTEN_MS;
+    this.#urls = urls;
+    try {
+      const cluster = await others.find(this.#withoutOwn([...urls, ...this.#members.urls()]), signal);
+      if (cluster !== undefined) {
+        this.#seesCluster = true;
+        this.#members.add(this.#withoutOwn(cluster.members.flatMap(({ peerUrls }) => peerUrls)));
+        const vanished = "name" in this.#options.founders ? await this.#vanished.among(cluster.members, urls, signal) : undefined;
+        return await joinAsLearner(this.#options, cluster, vanished, signal);
+      }
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#seesCluster = true;
+      return `cannot be added to the cluster yet: ${error instanceof Error ? error.message : String(error)}`;
+    }
+    this.#seesCluster = false;
+    if (knownCluster !== undefined) return `no member of the cluster responds, and no new one is created because ${knownCluster}`;
+    return this.#tryToFound(signal);
+  }
+
+  async #tryToFound(signal: AbortSignal): Promise<ClusterChoice | string | undefined> {
+    const { config, others, clock, random, logger } = this.#options;
+    const urls = this.#urls;
+    const rest = this.#withoutOwn(urls);
+    const responses = await Promise.all(rest.map((url) => others.version(url, signal)));
+    const unconfirmed = rest.filter((_, at) => responses[at]?.waitingFor !== config.initialClusterToken);
+    this.#founders.confirmed(urls.filter((url) => !unconfirmed.includes(url)));
+    const [first] = urls;
+    // A firewall may keep a member from reaching itself, so only a response counts against it.
+    const atOwnUrl = first !== undefined && this.#isFirst() ? await others.version(first, signal) : undefined;
+    if (atOwnUrl !== undefined) this.#isUrlTaken = atOwnUrl.instance !== this.#instance;
+
+    const silent = [...new Set([...unconfirmed, ...this.#members.urls()])];
+    if (silent.length > 0) return `these members are not in a cluster and have not confirmed that they have no data: ${silent.join(", ")}`;
+    if (this.#founders.obstacle !== undefined) return this.#founders.obstacle;
+    if (!this.#isFirst()) return `the first founder, ${first}, has not created the cluster yet`;
+    if (this.#isUrlTaken) return `another process responds at this member's URL ${first}`;
+    const rivals = rest.filter((_, at) => responses[at]?.isFirst === true || !this.#founders.agreesWith(responses[at]?.founders));
+    if (rivals.length > 0) return `these members do not agree that the founders are ${urls.join(",")}, in this order: ${rivals.join(", ")}`;
+    if (clock.monotonicMs() < this.#foundFromMs) return undefined;
+    logger.info({ founders: urls }, "no founder has data; creating a new cluster");
+    return newCluster(config, random);
+  }
+
+  #isFirst(): boolean {
+    return this.#options.config.initialAdvertisePeerUrls.includes(this.#urls[0] ?? "");
+  }
+
+  #withoutOwn(urls: readonly string[]): string[] {
+    return [...new Set(urls)].filter((url) => !this.#options.config.initialAdvertisePeerUrls.includes(url));
+  }
+
+  /** What the peer port serves until the decision is made. */
+  handlers(): PeerHandlers {
+    const { config, knownCluster } = this.#options;
+    const reject = (): Promise<never> => Promise.reject(new EtcdError("no-data", GrpcCode.Unavailable, "this member has no data yet"));
+    const nothing = (): void => undefined;
+    return {
+      clusterId: 0n as PeerHandlers["clusterId"],
+      memberId: memberIdOf(config.initialAdvertisePeerUrls, config.initialClusterToken),
+      ...{ onMessage: nothing, onUnreachable: nothing, onEnded: nothing, onRemoved: nothing },
+      ...{ onSnapshot: reject, snapshotBytesHeld: reject, onRequest: reject },
+      onOtherCluster: (peerUrls) => this.#members.add(peerUrls),
+      isRemoved: () => false,
+      membersJson: () => "[]",
+      appliedIndex: () => 0,
+      versionJson: () => {
+        const knowsCluster = knownCluster !== undefined || this.#seesCluster || this.#members.urls().length > 0;
+        return JSON.stringify({
+          ...{ etcdserver: SERVER_VERSION, etcdcluster: "not_decided" },
+          waitingFor: knowsCluster ? undefined : config.initialClusterToken,
+          ...{ instance: this.#instance, founders: this.#founders.reported, isFirst: this.#isFirst() },
+        });
+      },
+    };
+  }
 }
 
 async function joinAsLearner(
   { config, others, logger }: FindClusterOptions,
   found: FetchedCluster,
+  vanished: MemberId | undefined,
   signal: AbortSignal,
 ): Promise<ClusterChoice> {
   const own = config.initialAdvertisePeerUrls;
@@ -148,24 +213,25 @@ async function joinAsLearner(
   const endpoints = found.members.filter((member) => !isOwn(member)).flatMap(({ clientUrls }) => clientUrls);
   if (endpoints.length === 0) throw new EtcdError("no-client-urls", GrpcCode.Unavailable, "no member has published its client URLs");
   const addSelf = async (cluster: ClusterClient, call: { signal: AbortSignal }): Promise<ClusterChoice> => {
-    for (const previous of (await cluster.members(call)).filter((member) => isOwn({ peerUrls: member.peerUrls }))) {
+    const current = await cluster.members(call);
+    if (vanished !== undefined && !current.some(isOwn) && current.some(({ id }) => id === vanished)) {
+      logger.warn({ "member-id": vanished.toString(16) }, "replacing a member that is no longer in DNS and does not respond");
+      await cluster.removeMember(vanished, call);
+    }
+    for (const previous of current.filter(isOwn)) {
       logger.warn({ "member-id": previous.id.toString(16) }, "removing the previous member with these peer URLs, because its data is lost");
       await cluster.removeMember(previous.id, call);
     }
     const added = await cluster.addMember({ peerUrls: own, isLearner: true }, call);
+    // The list groups URLs by name, and replicas with one configuration may share a name.
+    const isUnique = (name: string): boolean => name !== config.name && added.members.filter((one) => one.name === name).length === 1;
     const members = added.members.map(({ id, name, peerUrls }) => ({
-      name: id === added.member?.id ? config.name : name || id.toString(16),
+      name: id === added.member?.id ? config.name : name !== "" && isUnique(name) ? name : id.toString(16),
       peerUrls,
     }));
     return { initialCluster: textOf(members), initialClusterState: "existing" };
   };
   return others.call(endpoints, addSelf, signal);
-}
-
-/** The founders that have not confirmed, for the same cluster token, that they have no data. */
-async function notWaiting({ config, others }: FindClusterOptions, urls: readonly string[], signal: AbortSignal): Promise<string[]> {
-  const versions = await Promise.all(urls.map((url) => others.version(url, signal)));
-  return urls.filter((_, at) => versions[at]?.waitingFor !== config.initialClusterToken);
 }
 
 function textOf(members: readonly { readonly name: string; readonly peerUrls: readonly string[] }[]): string {

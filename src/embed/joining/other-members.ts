@@ -4,11 +4,12 @@
  */
 import { readFileSync } from "node:fs";
 import type { Clock } from "../../base/clock.ts";
-import { EtcdError } from "../../base/errors.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import { hexId } from "../../base/ids.ts";
 import { grpc } from "../../client/grpc/index.ts";
 import { type ClientTls, type ClusterClient, type Credentials, createClient } from "../../client/index.ts";
 import type { EtcdConfig } from "../../config/config.ts";
-import { type FetchedCluster, fetchMembers, fetchVersion } from "../../peer/index.ts";
+import { type Announcement, AnnouncerRemovedError, type FetchedCluster, fetchMembers, fetchVersion } from "../../peer/index.ts";
 import type { TlsIdentity } from "../../tls/index.ts";
 
 const REQUEST_TIMEOUT_MS = 2000;
@@ -32,10 +33,26 @@ export class OtherMembers {
   /**
    * The membership according to the member with the highest applied index. Undefined if none
    * responds.
+   * @throws if the responders belong to different clusters, because either could be the wrong one
    */
   async find(peerUrls: readonly string[], signal: AbortSignal): Promise<FetchedCluster | undefined> {
-    const responses = await Promise.all(peerUrls.map((url) => unlessUnavailable(fetchMembers(url, this.#fetchOptions(signal)))));
+    const responses = await Promise.all(peerUrls.map((url) => this.members(url, signal)));
+    if (new Set(responses.flatMap((response) => response?.clusterId ?? [])).size > 1) {
+      const found = responses.flatMap((response, at) => (response === undefined ? [] : `${peerUrls[at]} to ${hexId(response.clusterId)}`));
+      const message = `the peers belong to different clusters (${found.join(", ")}); stop the members of the wrong one`;
+      throw new EtcdError("several-clusters", GrpcCode.FailedPrecondition, message);
+    }
     return responses.reduce((newest, one) => ((one?.appliedIndex ?? -1) > (newest?.appliedIndex ?? -1) ? one : newest), undefined);
+  }
+
+  /** Undefined if that peer does not respond or is in no cluster. @throws AnnouncerRemovedError */
+  async members(peerUrl: string, signal: AbortSignal, announcement?: Announcement): Promise<FetchedCluster | undefined> {
+    try {
+      return await fetchMembers(peerUrl, { ...this.#fetchOptions(signal), announcement });
+    } catch (error) {
+      if (EtcdError.is(error) && !(error instanceof AnnouncerRemovedError)) return undefined;
+      throw error;
+    }
   }
 
   /** The /version response of that peer. Undefined if it does not respond. */
@@ -65,15 +82,6 @@ export class OtherMembers {
 
   #fetchOptions(signal: AbortSignal): Parameters<typeof fetchMembers>[1] {
     return { clock: this.#options.clock, signal, timeoutMs: REQUEST_TIMEOUT_MS, tls: this.#options.peerTls };
-  }
-}
-
-async function unlessUnavailable<T>(response: Promise<T>): Promise<T | undefined> {
-  try {
-    return await response;
-  } catch (error) {
-    if (EtcdError.is(error)) return undefined;
-    throw error;
   }
 }
 

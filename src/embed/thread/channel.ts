@@ -326,7 +326,7 @@ function nothing(): void {
 }
 
 /** Proxies for the member's services, except the synchronous health service. */
-export function linkedServices(channel: ThreadChannel): Omit<Services, "health"> {
+export function linkedServices(channel: Pick<Channel, "unary" | "stream" | "watch">): Omit<Services, "health"> {
   return servicesFrom((method) => {
     const byKind: Readonly<Record<api.MethodKind, unknown>> = {
       unary: channel.unary.bind(channel, method),

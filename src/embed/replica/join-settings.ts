@@ -1,0 +1,170 @@
+/** Checks the options of `joinCluster`, and derives the settings of its member. */
+import { isIP } from "node:net";
+import { hostname } from "node:os";
+import type { Credentials } from "../../client/index.ts";
+import { ConfigError, type ConfigProblem, type EtcdConfig, resolveConfig } from "../../config/config.ts";
+import { ValueError } from "../../config/go-values.ts";
+import { isSecure, isSocketFile, type ParsedUrl, parseUrl, withAddress } from "../../config/urls.ts";
+import { isScaledAway, SERVICE_ACCOUNT } from "../joining/stateful-set.ts";
+import { limitExplainer } from "../program-errors.ts";
+import type { OwnAddress, Peers } from "./own-address.ts";
+import type { DecidedSetting, JoinConfig, JoinOptions } from "./replica.contract.ts";
+
+const PEER_PORT = 2380;
+const CLIENT_PORT = 2379;
+const PORT_MAX = 65_535;
+const LOOPBACK_URL = "http://127.0.0.1:0";
+const BOOTSTRAP_EXPECT = 3;
+/** Replicas are scaled down without notice, so autopilot removes those that stay away. */
+const MIN_VOTERS = 3;
+const DEAD_AFTER_MS = 30_000;
+/** Autopilot accepts no shorter threshold. */
+const DEAD_AFTER_ELECTIONS = 10;
+
+const NO_LIST = "joinCluster finds the cluster itself; use peers or dns";
+const OWN_DATA = "a replica keeps all of its data in dataDir";
+const DECIDED: Readonly<Record<DecidedSetting, string>> = {
+  initialCluster: NO_LIST,
+  initialClusterState: NO_LIST,
+  discoverySrv: NO_LIST,
+  discoveryEndpoints: NO_LIST,
+  initialAdvertisePeerUrls: "use address",
+  forceNewCluster: "every replica would become a cluster of its own; use startEtcd once, on one replica",
+  standby: "every replica votes; start a standby with startEtcd",
+  inMemory: OWN_DATA,
+  walDir: OWN_DATA,
+  transport: "replicas find each other over the network",
+};
+const OPTIONS: readonly (keyof JoinOptions)[] = ["signal", "lockTimeoutMs", "readyTimeoutMs", "reuse", "onStatus", "onWarning"];
+
+export interface JoinSettings {
+  /** The user's settings for the member, with the defaults that need no address. */
+  readonly config: EtcdConfig;
+  readonly dataDirectory: string;
+  /** Undefined for a store that only this machine uses. */
+  readonly peers: Peers | undefined;
+  readonly credentials: Credentials | undefined;
+  endsForGood(): Promise<boolean>;
+  /** Rethrows the error of a call, with the limit that it hit. */
+  explain(error: unknown): never;
+}
+
+type Report = (setting: string, message: string) => void;
+
+/** @throws ConfigError */
+export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinSettings {
+  const { peers: _list, dns: _name, bootstrapExpect: _expect, address: _own, leaveOnClose = false, credentials, ...rest } = input;
+  const problems: ConfigProblem[] = [];
+  const report: Report = (setting, message) => void problems.push({ setting, message });
+  for (const [setting, why] of Object.entries(DECIDED)) {
+    const value = (rest as Readonly<Record<string, unknown>>)[setting];
+    if (value !== undefined && value !== false) report(setting, `joinCluster does not take ${setting}: ${why}`);
+  }
+  for (const option of Object.keys(options)) {
+    if (!OPTIONS.includes(option as keyof JoinOptions))
+      report(option, `unknown option "${option}"; joinCluster takes ${OPTIONS.join(", ")}`);
+  }
+  for (const option of OPTIONS) if (option in rest) report(option, `${option} belongs in the second argument of joinCluster`);
+  if (typeof leaveOnClose !== "boolean" && typeof leaveOnClose !== "function" && leaveOnClose !== "statefulset") {
+    report("leaveOnClose", `leaveOnClose must be a boolean, a function or "statefulset", not ${JSON.stringify(leaveOnClose)}`);
+  }
+  if (rest.listenClientUrls?.length === 0) {
+    report("listenClientUrls", "listenClientUrls must not be empty, because replicas and workers call the member there");
+  }
+  const peers = readPeers(input, report);
+  if (problems.length > 0) throw new ConfigError(problems);
+
+  const config = withDefaults({ dataDir: "default.etcd", autopilot: true, console: "auto" }, rest);
+  // The real address is not known yet, but every other mistake can be reported now.
+  const sample = peers === undefined ? undefined : { url: withAddress(peers.first, { host: "127.0.0.1" }), listenHost: "127.0.0.1" };
+  const { server } = resolveConfig(memberConfig(config, sample));
+  const { dataDirectory, autopilot, electionMs } = server;
+  const autopilotDeadAfter = Math.max(DEAD_AFTER_MS, DEAD_AFTER_ELECTIONS * electionMs);
+  const removal = autopilot === true ? { autopilotMinVoters: MIN_VOTERS, autopilotDeadAfter } : {};
+  const endsForGood = async (): Promise<boolean> => {
+    if (leaveOnClose === "statefulset")
+      return isScaledAway({ serviceAccount: SERVICE_ACCOUNT, podName: hostname(), environment: process.env });
+    return typeof leaveOnClose === "function" ? leaveOnClose() : leaveOnClose;
+  };
+  return {
+    config: { ...withDefaults(removal, config), dataDir: dataDirectory },
+    dataDirectory,
+    peers,
+    credentials,
+    endsForGood,
+    explain: limitExplainer(server),
+  };
+}
+
+function readPeers({ peers, dns, bootstrapExpect, address, peerCertFile, peerAutoTls }: JoinConfig, report: Report): Peers | undefined {
+  const scheme = peerCertFile !== undefined || peerAutoTls === true ? "https" : "http";
+  const read = (setting: string, text: unknown, port = PEER_PORT): ParsedUrl[] => {
+    const url = typeof text === "string" ? peerUrlOf(text.trim(), scheme, port) : undefined;
+    if (url === undefined) report(setting, `${setting} has ${JSON.stringify(text)}, which is not a host, host:port or an http(s) URL`);
+    return url === undefined ? [] : [url];
+  };
+  if (peers !== undefined && dns !== undefined) report("dns", "set either peers or dns, not both");
+  if (bootstrapExpect !== undefined && dns === undefined) report("bootstrapExpect", "bootstrapExpect has no effect without dns");
+  const expect = bootstrapExpect ?? BOOTSTRAP_EXPECT;
+  if (!Number.isInteger(expect) || expect < 1) report("bootstrapExpect", `bootstrapExpect must be an integer of at least 1, not ${expect}`);
+  if (peers === undefined && dns === undefined) {
+    if (address !== undefined) report("address", "address has no effect without peers or dns");
+    return undefined;
+  }
+  const entries: readonly unknown[] = typeof peers === "string" ? peers.split(",") : Array.isArray(peers) ? peers : [peers];
+  const urls = dns === undefined ? entries.flatMap((entry) => read("peers", entry)) : read("dns", dns);
+  if (entries.length === 0) report("peers", "peers is empty; leave it out for a store that only this machine uses");
+  const repeated = urls.find((url, at) => urls.findIndex(({ text }) => text === url.text) !== at);
+  if (repeated !== undefined) report("peers", `peers has ${repeated.text} twice`);
+  const [first] = urls;
+  if (first === undefined) return undefined;
+  const [own] = address === undefined ? [] : read("address", address, first.port);
+  if (dns === undefined) return { kind: "list", first, urls, own };
+  if (own !== undefined && (isIP(own.host) === 0 || own.port !== first.port)) {
+    report("address", `with dns, address must be one of the IP addresses of ${first.host} with port ${first.port}, not ${address}`);
+  }
+  return { kind: "dns", first, expect, own };
+}
+
+function peerUrlOf(text: string, scheme: string, defaultPort: number): ParsedUrl | undefined {
+  const withScheme = text.includes("://") ? text : `${scheme}://${isIP(text) === 6 ? `[${text}]` : text}`;
+  try {
+    const url = parseUrl((/:\d+$/.test(withScheme) ? withScheme : `${withScheme}:${defaultPort}`).toLowerCase());
+    const isHost = isIP(url.host) === 0 ? /^[\w.-]+$/.test(url.host) : url.host !== "0.0.0.0" && url.host !== "::";
+    return isSocketFile(url) || !isHost || url.port === 0 || url.port > PORT_MAX ? undefined : url;
+  } catch (error) {
+    if (error instanceof ValueError) return undefined;
+    throw error;
+  }
+}
+
+/** Adds the name and the URLs. Without `own`, the member is reachable only on this machine. */
+export function memberConfig(config: EtcdConfig, own: OwnAddress | undefined): EtcdConfig {
+  const scheme = config.certFile !== undefined || config.autoTls === true ? "https" : "http";
+  if (own === undefined) return withDefaults({ name: "local", listenPeerUrls: [], listenClientUrls: [`${scheme}://127.0.0.1:0`] }, config);
+  const { url, listenHost } = own;
+  if (isSecure(url) && scheme === "http" && config.listenClientUrls === undefined) {
+    const message = "the peer port uses TLS, but the client port would not; set certFile and keyFile, or choose listenClientUrls";
+    throw new ConfigError([{ setting: "certFile", message }]);
+  }
+  const [listened] =
+    config.listenClientUrls === undefined ? [] : [config.listenClientUrls].flat().flatMap((text) => String(text).split(","));
+  const client = parseUrl(listened ?? `${scheme}://localhost:${url.port === PEER_PORT ? CLIENT_PORT : 0}`);
+  // The console is served on loopback without authentication, and workers connect there.
+  const loopback = scheme === "http" && !listenHost.startsWith("127.") && listenHost !== "0.0.0.0" ? [LOOPBACK_URL] : [];
+  // A member rejects data of another name, and an IP address may pass from one replica to another.
+  const name = isIP(url.host) === 0 ? url.host : hostname();
+  const defaults: EtcdConfig = {
+    name: url.port === PEER_PORT ? name : `${name}-${url.port}`,
+    initialAdvertisePeerUrls: [url.text],
+    listenPeerUrls: [withAddress(url, { host: listenHost }).text],
+    listenClientUrls: [withAddress(client, { host: listenHost }).text, ...loopback],
+    advertiseClientUrls: [withAddress(client, { host: url.host }).text],
+  };
+  return withDefaults(defaults, config);
+}
+
+/** Unlike a spread, an option that is `undefined` keeps its default. */
+function withDefaults(defaults: EtcdConfig, config: EtcdConfig): EtcdConfig {
+  return { ...defaults, ...Object.fromEntries(Object.entries(config).filter(([, value]) => value !== undefined)) };
+}

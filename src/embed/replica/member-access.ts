@@ -1,0 +1,222 @@
+/**
+ * Gives a process access to the member of its data directory, for as long as the process wants it.
+ * The process calls the host's member until the host ends, and then tries to become the host. A
+ * host whose member was removed from the cluster joins again.
+ *
+ * Invariant: a process only ever uses one cluster. Once it has seen a cluster it creates no other,
+ * and it fails if its data directory turns out to hold another one.
+ */
+import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { pause, settlesWithin, unlessAborted } from "../../base/async/waiting.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/logger.ts";
+import { grpc } from "../../client/grpc/index.ts";
+import { type Channel, inProcess } from "../../client/index.ts";
+import { ConfigError } from "../../config/config.ts";
+import { ServerFailedError } from "../../server/index.ts";
+import type { EtcdServer } from "../etcd-server.ts";
+import type { JoinedServer } from "../joining/joined-server.ts";
+import { clientTlsOf } from "../joining/other-members.ts";
+import { startInCluster } from "../start-in-cluster.ts";
+import { HostDirectory, type HostFacts, type MemberFacts } from "./host-directory.ts";
+import { type JoinSettings, memberConfig } from "./join-settings.ts";
+import { findOwnAddress, founderSource, type OwnAddress, systemMachine } from "./own-address.ts";
+
+/** How often the other processes check the host, and the host updates its file. */
+const POLL_MS = 100;
+const RESOLVE_MS = 500;
+
+export interface MemberAccessOptions {
+  readonly settings: JoinSettings;
+  readonly lockTimeoutMs: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Ends the access. */
+  readonly signal: AbortSignal;
+  /** Called when a member becomes usable, and with undefined when it no longer is. */
+  onChannel(channel: Channel | undefined): void;
+  /** Called often while a member is usable. */
+  onFacts(facts: MemberFacts): void;
+  onWaiting(reason: string): void;
+  onWarning(code: string, text: string): void;
+}
+
+export class MemberAccess {
+  readonly #options: MemberAccessOptions;
+  readonly #directory: HostDirectory;
+  readonly #machine = systemMachine();
+  #joined: JoinedServer | undefined;
+  #clusterId: string | undefined;
+  #instance = "";
+
+  constructor(options: MemberAccessOptions) {
+    this.#options = options;
+    this.#directory = new HostDirectory(options.settings.dataDirectory);
+  }
+
+  /** The member, if it runs in this process. */
+  get member(): EtcdServer | undefined {
+    return this.#joined?.member;
+  }
+
+  /** Never resolves. Rejects with a fatal error or the signal's reason. Then call {@link stop}. */
+  async run(): Promise<never> {
+    await this.#followHost();
+    for (;;) await this.#host();
+  }
+
+  /** Returns true if the member has left the cluster. */
+  async stop(how: "close" | "leave" | "failed"): Promise<boolean> {
+    try {
+      if (how === "leave") return (await this.#joined?.leave()) ?? false;
+      await (how === "close" ? this.#joined?.close() : this.#joined?.stop());
+      return false;
+    } finally {
+      await this.#directory.release();
+    }
+  }
+
+  /** Returns when this process has become the host. */
+  async #followHost(): Promise<void> {
+    const { settings, clock, signal, onChannel, onFacts, onWaiting } = this.#options;
+    // The file of a dead host remains until the next host has locked the directory and replaced it.
+    let confirmed: string | undefined;
+    let connected: string | undefined;
+    while (!(await this.#directory.tryToHost())) {
+      const host = this.#directory.read();
+      const member = host?.instance === confirmed && host !== undefined ? this.#usableMember(host) : undefined;
+      confirmed = host?.instance ?? confirmed;
+      if (member !== undefined) {
+        this.#requireSameCluster(member);
+        onFacts(member);
+        if (connected !== confirmed) onChannel(grpc().connect(nearestOf(member.clientUrls), clientTlsOf(settings.config)));
+        connected = confirmed;
+      } else if (host !== undefined) {
+        if (connected !== undefined) onChannel(undefined);
+        connected = undefined;
+        const user = `process ${host.pid} on ${host.hostname} uses ${settings.dataDirectory}`;
+        onWaiting(host.waitingFor === undefined ? user : `${user}: ${host.waitingFor}`);
+      }
+      await pause(clock, POLL_MS, signal);
+    }
+    onChannel(undefined);
+  }
+
+  #usableMember(host: HostFacts): MemberFacts | undefined {
+    const { peers, dataDirectory } = this.#options.settings;
+    // Another container on the same volume. Its loopback interface is not this one's.
+    if (host.hostname !== hostname()) return undefined;
+    if (host.address === peers?.own?.text) return host.member;
+    const message = `process ${host.pid} uses ${dataDirectory} with another address (${host.address ?? "none"}); give each replica its own dataDir`;
+    throw new ConfigError([{ setting: "dataDir", message }]);
+  }
+
+  /** Runs one member. Returns when it was removed from the cluster. */
+  async #host(): Promise<void> {
+    const { settings, lockTimeoutMs, logger, signal, onWarning } = this.#options;
+    const { config, peers, credentials } = settings;
+    signal.throwIfAborted();
+    this.#instance = randomUUID();
+    this.#wait("the member is starting");
+    const joined = await startInCluster(
+      memberConfig(config, await this.#ownAddress()),
+      { signal, lockTimeoutMs, onWarning },
+      {
+        founders: peers === undefined ? [] : founderSource(peers, this.#machine),
+        knownCluster: this.#clusterId === undefined ? undefined : `this process has used cluster ${this.#clusterId}`,
+        followsAddresses: peers !== undefined,
+        credentials,
+        onWaiting: (reason) => this.#wait(reason),
+        endsForGood: () =>
+          settings.endsForGood().catch((error: unknown) => {
+            logger.warn({ error: String(error) }, "cannot determine whether this replica will return; it stays a member");
+            return false;
+          }),
+      },
+    );
+    this.#joined = joined;
+    this.#requireSameCluster(joined.member);
+    const failure = await this.#serve(joined);
+    if (failure.failure !== "removed") throw failure;
+    logger.warn({ "local-member-id": joined.member.id }, "this member was removed from the cluster; joining again");
+    await joined.close();
+    this.#joined = undefined;
+  }
+
+  async #ownAddress(): Promise<OwnAddress | undefined> {
+    const { settings, clock, signal } = this.#options;
+    if (settings.peers === undefined) return undefined;
+    const hasData = existsSync(join(settings.dataDirectory, "member"));
+    for (;;) {
+      const own = await unlessAborted(findOwnAddress(settings.peers, this.#machine, hasData), signal);
+      if (typeof own === "object") return own;
+      this.#wait(own);
+      await pause(clock, RESOLVE_MS, signal);
+    }
+  }
+
+  /** Offers the member to this process and the others, until it fails. */
+  async #serve({ member, voting, failed }: JoinedServer): Promise<ServerFailedError> {
+    const { settings, clock, signal, onChannel, onFacts } = this.#options;
+    let failure: ServerFailedError | undefined;
+    const failing = failed.then((error) => {
+      failure = error;
+    });
+    const started = Promise.race([voting, failing]);
+    while (!(await unlessAborted(settlesWithin(clock, RESOLVE_MS, started), signal))) {
+      const reason = settings.config.thread === true ? undefined : member.server.notReadyReason;
+      this.#wait(member.status === "ready" ? "the member is a learner and waits for its promotion" : (reason ?? "the member is not ready"));
+    }
+    if (failure !== undefined) return failure;
+    const unsubscribe = member.onLeaderChanged(() => onFacts(factsOf(member)));
+    try {
+      onFacts(factsOf(member));
+      onChannel(inProcess([{ name: member.name, services: () => member.services }]).connect(member.name));
+      while (failure === undefined) {
+        onFacts(factsOf(member));
+        this.#publish(factsOf(member), undefined);
+        await pause(clock, POLL_MS, signal);
+      }
+      return failure;
+    } finally {
+      unsubscribe();
+      onChannel(undefined);
+    }
+  }
+
+  #requireSameCluster({ clusterId }: Pick<MemberFacts, "clusterId">): void {
+    this.#clusterId ??= clusterId;
+    if (clusterId === this.#clusterId) return;
+    const { dataDirectory } = this.#options.settings;
+    const message = `this process has used cluster ${this.#clusterId}, but ${dataDirectory} now belongs to ${clusterId}; restart it to use that one`;
+    throw new ServerFailedError("other-history", message);
+  }
+
+  #wait(reason: string): void {
+    this.#publish(undefined, reason);
+    this.#options.onWaiting(reason);
+  }
+
+  #publish(member: MemberFacts | undefined, waitingFor: string | undefined): void {
+    const { settings, logger } = this.#options;
+    const host = { instance: this.#instance, hostname: hostname(), pid: process.pid, address: settings.peers?.own?.text };
+    try {
+      this.#directory.publish({ ...host, member, waitingFor });
+    } catch (error) {
+      // The member survives a full disk, and the next call writes the file again.
+      logger.debug({ error: String(error) }, "failed to publish the member to the other processes");
+    }
+  }
+}
+
+function factsOf({ name, id, clusterId, clientUrls, peerUrls, leader, status }: EtcdServer): MemberFacts {
+  return { name, id, clusterId, clientUrls, peerUrls, leader, status };
+}
+
+function nearestOf(clientUrls: readonly string[]): string {
+  const urls = clientUrls.map((url) => url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:"));
+  return urls.find((url) => url.includes("//127.")) ?? urls[0] ?? "";
+}
