@@ -191,6 +191,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     config: "entry",
     embed: "entry",
   },
+  fastify: { base: "all", client: "entry", embed: "entry" },
   testing: {
     base: "all",
     api: "entry",
@@ -222,7 +223,7 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   pino: /^src\/cli\//,
   "msgpackr/pack": /^src\/client\/msgpack\.ts$/,
   croner: /^src\/client\/concurrency\/schedule\/timetable\.ts$/,
-  fastify: /^src\/(serving\/(http|profiling)\/|proxy\/http\.ts$)/,
+  fastify: /^src\/(fastify\/|serving\/(http|profiling)\/|proxy\/http\.ts$)/,
   koffi: /^src\/cli\/systemd\/datagram\.ts$/,
   preact: /^src\/console\//,
   "preact/hooks": /^src\/console\//,

@@ -1,0 +1,134 @@
+/**
+ * `holdfast/fastify`: a plugin that opens a member or a client with the app and closes it with the
+ * app. It can serve a health check and the console under a prefix.
+ */
+import type { FastifyInstance, FastifyPluginAsync } from "fastify";
+import { settlesWithin } from "../base/async/waiting.ts";
+import { EtcdError, GrpcCode } from "../base/errors.ts";
+import { systemClock } from "../base/system/clock.ts";
+import { type EtcdClient, InvalidUseError } from "../client/index.ts";
+import { type JoinConfig, startReplica } from "../embed/start.ts";
+import type { EtcdServer } from "../embed/start-etcd.ts";
+import { type ConsoleAccess, guardOf } from "./console-access.ts";
+import { mountConsole } from "./console-proxy.ts";
+
+export type { ConsoleAccess } from "./console-access.ts";
+
+declare module "fastify" {
+  interface FastifyInstance {
+    /** The client. The plugin closes it with the app. */
+    readonly holdfast: EtcdClient;
+    /** The member, unless the plugin was given only a client. */
+    readonly holdfastMember: EtcdServer | undefined;
+  }
+}
+
+/** Set exactly one of `join`, `member` and `client`. */
+export interface HoldfastOptions {
+  /** The configuration for `joinCluster`. The member logs to the app's logger by default. */
+  readonly join?: JoinConfig | undefined;
+  /** A member from `startEtcd` or `joinCluster`. */
+  readonly member?: EtcdServer | undefined;
+  readonly client?: EtcdClient | undefined;
+  /** The prefix of the routes. Default "/holdfast". */
+  readonly prefix?: string;
+  /** Serves `PREFIX/health`. Default false. */
+  readonly health?: boolean | undefined;
+  /** Serves `PREFIX/console/` to the requests that pass this check. Default: not served. */
+  readonly console?: (ConsoleAccess & ConsoleTarget) | false | undefined;
+}
+
+interface ConsoleTarget {
+  /** The `http://` client URL of the member that serves the console. Default: the own member's. */
+  readonly url?: string | undefined;
+}
+
+/** The last two are fastify's options for every plugin. */
+const OPTIONS = ["join", "member", "client", "prefix", "health", "console", "logLevel", "logSerializers"];
+const START_WAIT_MS = 3000;
+const HEALTH_MS = 2000;
+
+async function plugin(app: FastifyInstance, options: HoldfastOptions): Promise<void> {
+  checkOptions(options);
+  const clock = systemClock();
+  // Loading the member's code counts against fastify's plugin timeout too.
+  const waitUntilMs = clock.monotonicMs() + Math.min(START_WAIT_MS, (app.initialConfig.pluginTimeout || Number.POSITIVE_INFINITY) / 3);
+  const { join, prefix = "/holdfast", health = false, console = false } = options;
+  const guard = console === false ? undefined : guardOf(console);
+  const logger = join?.logger ?? app.log.child({ module: "holdfast" });
+  const member = join === undefined ? options.member : await startReplica({ ...join, logger }, {});
+  const client = member?.client ?? (options.client as EtcdClient);
+  const close = async (): Promise<void> => (member ?? client).close();
+  app.addHook("onClose", close);
+  try {
+    app.decorate("holdfast", client);
+    app.decorate("holdfastMember", member);
+    if (member !== undefined) await untilStarted(app, member, Math.max(0, waitUntilMs - clock.monotonicMs()));
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  const routes: FastifyPluginAsync = async (scope) => {
+    if (health) mountHealth(scope, client);
+    if (console !== false && guard !== undefined) mountConsole(scope, { guard, url: () => console.url ?? consoleUrlOf(member) });
+  };
+  await app.register(routes, { prefix });
+}
+
+/** Register it with `app.register(holdfast, options)`. The decorations apply to that whole scope. */
+export const holdfast: FastifyPluginAsync<HoldfastOptions> = Object.assign(plugin, {
+  [Symbol.for("skip-override")]: true,
+  [Symbol.for("fastify.display-name")]: "holdfast",
+  [Symbol.for("plugin-meta")]: { name: "holdfast" },
+});
+
+function checkOptions(options: HoldfastOptions): void {
+  const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
+  if (unknown !== undefined) {
+    throw new InvalidUseError(`holdfast/fastify has no option "${unknown}"; the options of joinCluster belong in join: { ... }`);
+  }
+  if ([options.join, options.member, options.client].filter((given) => given !== undefined).length !== 1) {
+    throw new InvalidUseError("holdfast/fastify needs exactly one of the options join, member and client");
+  }
+  if (!options.console) return;
+  const { url } = options.console;
+  if (url === undefined && options.client !== undefined) {
+    throw new InvalidUseError("with a client, console.url must name the member that serves the console");
+  }
+  if (url !== undefined && !(URL.canParse(url) && url.startsWith("http://"))) {
+    throw new InvalidUseError(`console.url must be an http:// URL, not ${url}`);
+  }
+}
+
+/**
+ * Waits only briefly, because the other replicas may start later than fastify's plugin timeout
+ * allows. Calls then wait for the member, and the health check fails meanwhile.
+ */
+async function untilStarted(app: FastifyInstance, member: EtcdServer, waitMs: number): Promise<void> {
+  if (await settlesWithin(systemClock(), waitMs, member.ready)) await member.ready;
+  void member.failed.then((error) => {
+    app.log.error({ err: error }, "the holdfast member has failed; restart this process");
+    process.emitWarning(`the member has failed: ${error.message}`, { type: "HoldfastWarning", code: "HOLDFAST_MEMBER_FAILED" });
+  });
+}
+
+/** Healthy means that a linearizable read reaches a quorum. */
+function mountHealth(scope: FastifyInstance, client: EtcdClient): void {
+  scope.get("/health", async (_request, reply) => {
+    reply.header("cache-control", "no-store");
+    try {
+      await client.get("health", { timeoutMs: HEALTH_MS });
+    } catch (error) {
+      // The key is arbitrary, so the user need not be allowed to read it.
+      if (!EtcdError.is(error)) throw error;
+      if (error.grpcCode !== GrpcCode.PermissionDenied) return reply.code(503).send({ health: "false", reason: error.reason });
+    }
+    return { health: "true", reason: "" };
+  });
+}
+
+/** Prefers loopback, where a member serves the console without authentication of its own. */
+function consoleUrlOf(member: EtcdServer | undefined): string | undefined {
+  const urls = member?.clientUrls.filter((url) => url.startsWith("http://")).map((url) => url.replace("//0.0.0.0:", "//127.0.0.1:")) ?? [];
+  return urls.find((url) => url.startsWith("http://127.")) ?? urls[0];
+}
