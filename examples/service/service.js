@@ -1,68 +1,79 @@
 /**
- * A service of three processes that needs no separate etcd server. Each process serves web requests
- * from memory, one runs the background job, and all share one configuration. The service stays
- * available while two of the three run. No data is lost even if two crash at the same time.
+ * A web service with a cron job, a work queue, a rate limit and feature flags. Its replicas share
+ * all four without Redis or a database. Every replica runs with the same settings:
  *
- *     NAME=a PORT=8001 node service.js   # likewise b on 8002 and c on 8003, in other terminals
+ *     node service.js                           # one machine, also with pm2 or node:cluster
+ *     PEERS=app-0,app-1,app-2 node service.js   # a list of host names
+ *     PEERS_DNS=app node service.js             # one name that resolves to all replicas
  */
-import { createServer } from "node:http";
-import { text } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
-import { op, startEtcd } from "holdfast";
-import { runWhileLeader, ServiceRegistry } from "holdfast/concurrency";
+import rateLimit from "@fastify/rate-limit";
+import { fastify } from "fastify";
+import { op } from "holdfast";
+import { json } from "holdfast/client";
+import { fastifyRateLimitStore, schedule, WorkQueue } from "holdfast/concurrency";
+import { holdfast } from "holdfast/fastify";
 
-const {
-  NAME = "a",
-  PORT = "8001",
-  DATA = `data/${NAME}`,
-  CLUSTER = "a=http://127.0.0.1:2380,b=http://127.0.0.1:22380,c=http://127.0.0.1:32380",
-} = process.env;
-const peerUrl = new URLSearchParams(CLUSTER.replaceAll(",", "&")).get(NAME) ?? "";
+const { PEERS, PEERS_DNS, ADDRESS, DATA = "data", HOST = "localhost", PORT = "8080" } = process.env;
+const { CONSOLE_PASSWORD, CRON = "* * * * *", LOG_LEVEL = "warn" } = process.env;
+const KEEP = { ttlSeconds: 3600 };
 
-const member = await startEtcd({ name: NAME, dataDir: DATA, initialCluster: CLUSTER, listenPeerUrls: peerUrl, listenClientUrls: [] });
-await member.ready;
-const { client } = member;
+const app = fastify({ logger: { level: LOG_LEVEL } });
+await app.register(holdfast, {
+  join: { peers: PEERS, dns: PEERS_DNS, address: ADDRESS, dataDir: DATA },
+  health: true,
+  console: CONSOLE_PASSWORD ? { password: CONSOLE_PASSWORD } : false,
+});
+await app.holdfastMember.ready;
+const store = app.holdfast.withValues(json());
 
-// Requests read only from in-memory copies that follow the cluster.
-const config = client.view("config/");
-const reports = client.view("reports/");
-const registry = new ServiceRegistry(client);
-const servers = registry.discover("web");
-await Promise.all([config.ready, reports.ready, servers.ready]);
+// Feature flags: each replica reads its own copy, which follows the cluster.
+const flags = store.view("flags/");
+await flags.ready;
+app.get("/", async () => ({ greeting: flags.get("flags/formal")?.value ? "Good day" : "Hi" }));
+app.put("/flags/:name", async ({ params, body }) => {
+  const { revision } = await store.put(`flags/${params.name}`, body === true);
+  await flags.atLeast(revision);
+  return { revision };
+});
 
-const web = createServer(async (request, response) => {
-  try {
-    if (request.method === "PUT") await client.put("config/greeting", await text(request));
-    const greeting = config.get("config/greeting")?.value ?? "hello";
-    const report = reports.get("reports/last")?.value;
-    response.end(JSON.stringify({ from: NAME, greeting, report, servers: servers.list().map(({ address }) => address) }));
-  } catch (error) {
-    response.writeHead(503).end(String(error));
-  }
-}).listen(Number(PORT));
-const announced = registry.register("web", { address: `127.0.0.1:${PORT}`, ttlSeconds: 5 });
+// A rate limit: five requests a minute for each client, counted across all replicas.
+await app.register(rateLimit, { global: false, store: fastifyRateLimitStore(app.holdfast, "api") });
+app.get("/limited", { config: { rateLimit: { max: 5, timeWindow: 60_000 } } }, async () => "ok");
 
-const stop = new AbortController();
-for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => stop.abort());
+// A work queue: if a replica dies, another one runs its jobs.
+const mails = new WorkQueue(store, "mails");
+app.post("/mails", async ({ body }) => ({ id: await mails.add(body) }));
+const mailer = mails.work(
+  async (job) => {
+    // This may run twice after a crash, so give the mail provider job.id as an idempotency key.
+    app.log.info({ id: job.id, mail: job.value }, "sending a mail");
+    await job.finish(op.put(`sent/${job.id}`, job.value, KEEP)); // Committed once.
+  },
+  { concurrency: 8 },
+);
 
-/** Runs on one process at a time. Its writes succeed only while that process is the leader. */
-async function report({ signal, txn }) {
-  while (!signal.aborted) {
-    const number = Number.parseInt(reports.get("reports/last")?.value ?? "0", 10) + 1;
-    const { revision } = await txn()
-      .do(op.put("reports/last", `${number} by ${NAME}`))
-      .commit();
-    await reports.atLeast(revision);
-    await sleep(500, undefined, { signal });
-  }
+// A cron job: each run happens on one replica, and missed runs are caught up.
+const reporter = schedule(
+  store,
+  "report",
+  CRON,
+  async (run) => {
+    const report = await mails.counts();
+    await run.finish(op.put(`reports/${run.scheduledAt.toISOString()}`, report, KEEP));
+  },
+  { missed: "all" },
+);
+
+for (const name of ["sent", "reports"]) {
+  app.get(`/${name}`, async () => {
+    const { kvs } = await store.namespace(`${name}/`).range("", { prefix: true });
+    return kvs.map(({ key, value, version }) => ({ key, value, version }));
+  });
 }
 
-try {
-  await runWhileLeader(client, "reporter", report, { identity: NAME, ttlSeconds: 5, signal: stop.signal });
-} catch (error) {
-  if (!stop.signal.aborted) throw error;
-} finally {
-  await announced.close();
-  web.close();
-  await member.close();
+// This hook runs before the plugin closes the member, so running jobs can finish.
+app.addHook("onClose", () => Promise.all([mailer.close(), reporter.close()]));
+for (const signal of ["SIGINT", "SIGTERM"]) {
+  process.once(signal, () => app.close().then(() => process.exit(0)));
 }
+await app.listen({ host: HOST, port: Number(PORT) });

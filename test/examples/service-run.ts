@@ -1,0 +1,188 @@
+/**
+ * Operates examples/service through one scenario, and fails if a job is lost or committed twice.
+ *
+ *     service-run SCENARIO SERVICE_FILE DIRECTORY [FIRST_PORT]
+ *
+ * Without a port, the replicas get host names, which needs `unshare -rnm`.
+ */
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import cluster from "node:cluster";
+import { once } from "node:events";
+import { openSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { eventually } from "../support/waiting.ts";
+import { loopbackMachines, namedMachines } from "./machines.ts";
+
+const [scenario = "", service = "", directory = "", firstPort] = process.argv.slice(2);
+const PATIENCE_MS = 180_000;
+const SETTINGS = { CRON: "* * * * * *", CONSOLE_PASSWORD: "secret", LOG_LEVEL: "info" };
+const machines = firstPort === undefined ? namedMachines(directory) : loopbackMachines(Number(firstPort));
+const replicas = new Map<number, { readonly child: ChildProcess; readonly url: string }>();
+const accepted: string[] = [];
+
+interface Stored {
+  readonly key: string;
+  readonly version: number;
+}
+
+async function call<Result>(url: string, method = "GET", body?: unknown): Promise<Result> {
+  const headers = {
+    "content-type": "application/json",
+    "x-holdfast-console": "1",
+    authorization: `Basic ${btoa(":secret")}`,
+    connection: "close",
+  };
+  const response = await fetch(url, { method, headers, body: JSON.stringify(body) ?? null, signal: AbortSignal.timeout(20_000) });
+  if (!response.ok) throw new Error(`${method} ${url}: ${response.status} ${await response.text()}`);
+  return (await response.json()) as Result;
+}
+
+const until = <T>(what: string, check: () => Promise<T | false>): Promise<T> => eventually(what, check, PATIENCE_MS);
+const urls = (): string[] => [...replicas.values()].map(({ url }) => url);
+const dataOf = (at: number): string => join(directory, `data-${at}`);
+
+function start(at: number, settings: Readonly<Record<string, string>>): void {
+  const { command, environment, url } = machines.boot(at);
+  const [program = "", ...words] = [...command, process.execPath, service];
+  const log = openSync(join(directory, `${at}.log`), "a");
+  const env = { ...process.env, ...SETTINGS, ...environment, ...settings, DATA: dataOf(at) };
+  const child = spawn(program, words, { env, stdio: ["ignore", log, log] });
+  child.once("exit", () => assert(replicas.get(at)?.child !== child, `replica ${at} has ended by itself`));
+  replicas.set(at, { child, url });
+}
+
+async function stop(at: number, signal: "SIGTERM" | "SIGKILL"): Promise<void> {
+  const child = replicas.get(at)?.child;
+  assert(child !== undefined);
+  replicas.delete(at);
+  child.kill(signal);
+  assert.deepEqual(await once(child, "exit"), signal === "SIGTERM" ? [0, null] : [null, signal]);
+  machines.halt(at);
+}
+
+async function addMails(url: string): Promise<void> {
+  const add = (): Promise<{ id: string }> => until("a mail is accepted", () => call(`${url}/mails`, "POST", { to: "a@example.com" }));
+  accepted.push(...(await Promise.all(Array.from({ length: 10 }, add))).map(({ id }) => id));
+}
+
+/** Waits until the service works at all `urls`, and checks everything that it has done so far. */
+async function check(step: string, voters: number, at = urls()): Promise<void> {
+  const [first = ""] = at;
+  for (const url of at) await until(`${step}: ${url} is healthy`, () => call(`${url}/holdfast/health`));
+  await until(`${step}: ${voters} members vote`, async () => {
+    const { members } = await call<{ members: { isLearner?: boolean }[] }>(
+      `${first}/holdfast/console/api/call/cluster/member/list`,
+      "POST",
+      {},
+    );
+    return members.length === voters && members.every(({ isLearner }) => isLearner !== true);
+  });
+  for (const [formal, greeting] of [
+    [false, "Hi"],
+    [true, "Good day"],
+  ] as const) {
+    await until(`${step}: a flag is set`, () => call(`${first}/flags/formal`, "PUT", formal));
+    for (const url of at)
+      await until(`${step}: ${url} has the flag`, async () => (await call<{ greeting: string }>(url)).greeting === greeting);
+  }
+  await Promise.all(at.map(addMails));
+  const sent = await until(`${step}: all mails are sent`, async () => {
+    const found = await call<Stored[]>(`${first}/sent`);
+    return accepted.every((id) => found.some(({ key }) => key === id)) && found;
+  });
+  const now = new Date().toISOString();
+  const reports = await until(`${step}: there is a report for every second`, async () => {
+    const found = await call<Stored[]>(`${first}/reports`);
+    const past = found.filter(({ key }) => key <= now);
+    return (
+      found.length > past.length && past.every(({ key }, at) => Date.parse(found[at + 1]?.key ?? "") === Date.parse(key) + 1000) && found
+    );
+  });
+  assert.deepEqual(
+    [...sent, ...reports].filter(({ version }) => version !== 1),
+    [],
+    `${step}: committed twice`,
+  );
+  console.log(`${Math.round(performance.now() / 1000)} s, ${step}: ${sent.length} mails, ${reports.length} reports`);
+}
+
+async function checkRateLimit(at: readonly string[]): Promise<void> {
+  const statuses: number[] = [];
+  for (let count = 0; count < 8; count += 1) {
+    statuses.push((await fetch(`${at[count % at.length]}/limited`, { headers: { connection: "close" } })).status);
+  }
+  assert.deepEqual(statuses, [200, 200, 200, 200, 200, 429, 429, 429]);
+}
+
+/** Like a StatefulSet: stable names and volumes. */
+async function withPeers(): Promise<void> {
+  const three = { PEERS: [0, 1, 2].map(machines.peer).join(",") };
+  start(0, { PEERS: machines.peer(0) });
+  await check("one replica", 1);
+  for (const at of [1, 2]) start(at, three);
+  await check("scaled to three", 3);
+  await checkRateLimit(urls());
+  for (const at of [0, 1, 2]) {
+    await stop(at, "SIGTERM");
+    start(at, three);
+    await check(`redeployed ${at}`, 3);
+  }
+  await addMails(replicas.get(0)?.url ?? "");
+  await stop(0, "SIGKILL");
+  await check("killed the first", 3);
+  rmSync(dataOf(0), { recursive: true });
+  start(0, three);
+  await check("wiped the first", 3);
+  for (const at of [3, 4]) start(at, three);
+  await check("scaled to five", 5);
+  await Promise.all([3, 4].map((at) => stop(at, "SIGTERM")));
+  await check("scaled to three again", 3);
+  start(3, three);
+  await check("a removed replica returned", 4);
+}
+
+/** Like a Deployment, or Compose with `--scale`: one name, and no stable address. */
+async function withDns(): Promise<void> {
+  const settings = { PEERS_DNS: "app" };
+  for (const at of [0, 1, 2]) start(at, settings);
+  await check("three replicas", 3);
+  await stop(0, "SIGKILL");
+  start(3, settings);
+  await check("replaced a killed replica", 3);
+  await Promise.all([1, 2, 3].map((at) => stop(at, "SIGKILL")));
+  for (const at of [3, 2, 1]) start(at, settings);
+  await check("all restarted at new addresses", 3);
+}
+
+async function withWorkers(): Promise<void> {
+  const url = `http://127.0.0.1:${firstPort}`;
+  const log = openSync(join(directory, "0.log"), "a");
+  cluster.setupPrimary({ exec: service, args: [], stdio: ["ignore", log, log, "ipc"] });
+  const fork = (): Promise<unknown> =>
+    once(cluster.fork({ ...SETTINGS, HOST: "127.0.0.1", PORT: firstPort, DATA: dataOf(0) }), "listening");
+  await Promise.all([fork(), fork(), fork(), fork()]);
+  await check("four workers", 1, [url]);
+  await checkRateLimit([url]);
+  for (const signal of ["SIGKILL", "SIGTERM", "SIGKILL"] as const) {
+    await addMails(url);
+    const { pid } = JSON.parse(readFileSync(join(dataOf(0), "host/host.json"), "utf8"));
+    const host = Object.values(cluster.workers ?? {}).find((worker) => worker?.process.pid === pid);
+    assert(host !== undefined, "no worker is the host");
+    host.process.kill(signal);
+    await once(host, "exit");
+    await check(`${signal} for the host`, 1, [url]);
+  }
+}
+
+// The test ends this process when its time is up.
+process.once("SIGTERM", () => process.exit(1));
+process.once("exit", () => {
+  for (const { child } of replicas.values()) child.kill("SIGKILL");
+  for (const worker of Object.values(cluster.workers ?? {})) worker?.process.kill("SIGKILL");
+});
+const run = { peers: withPeers, dns: withDns, workers: withWorkers }[scenario];
+assert(run !== undefined, `there is no scenario ${scenario}`);
+await run();
+await Promise.all([...replicas.keys()].map((at) => stop(at, "SIGTERM")));
+process.exit(0);
