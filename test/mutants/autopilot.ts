@@ -35,6 +35,13 @@ export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "autopilot-judges-by-commit",
+    breaks: "a majority whose disks hang does not count as a quorum",
+    edits: [
+      { file: "src/server/autopilot/autopilot.ts", from: "endRound(peers, driver.appendedIndex)", to: "endRound(peers, driver.commit)" },
+    ],
+  },
+  {
     name: "autopilot-trusts-responses",
     breaks: "a voter that responds but stores nothing is replaced",
     edits: [{ file: HEALTH, from: "(result !== undefined && hasLog)", to: "result !== undefined" }],

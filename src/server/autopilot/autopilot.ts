@@ -74,10 +74,11 @@ export class Autopilot {
     const { driver } = member.consensus;
     const { electionMs } = member.config;
     if (!driver.isLeader) return;
-    if (this.#leading?.term !== driver.term) this.#leading = { term: driver.term, health: new HealthTracker(electionMs, driver.commit) };
+    if (this.#leading?.term !== driver.term)
+      this.#leading = { term: driver.term, health: new HealthTracker(electionMs, driver.appendedIndex) };
     const { health } = this.#leading;
     const peers = driver.status().progress.filter(({ id }) => id !== member.memberId);
-    health.endRound(peers, driver.commit);
+    health.endRound(peers, driver.appendedIndex);
     const step = this.#acting ? undefined : this.#nextStep();
     if (step !== undefined) void this.#take(step);
     for (const { id } of peers) {

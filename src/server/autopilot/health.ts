@@ -33,12 +33,15 @@ interface Tracked {
 export class HealthTracker {
   readonly #roundMs: number;
   readonly #members = new Map<MemberId, Tracked>();
-  /** The commit index one round ago, and two rounds ago. */
-  #commits: readonly [LogIndex, LogIndex];
+  /**
+   * The leader's last index one round ago, and two rounds ago. The commit index would not do: it
+   * stands still when a majority stalls, and those members would then look caught up.
+   */
+  #lastIndexes: readonly [LogIndex, LogIndex];
 
-  constructor(roundMs: number, commit: LogIndex) {
+  constructor(roundMs: number, lastIndex: LogIndex) {
     this.#roundMs = roundMs;
-    this.#commits = [commit, commit];
+    this.#lastIndexes = [lastIndex, lastIndex];
   }
 
   onProbed(id: MemberId, result: ProbeResult): void {
@@ -49,7 +52,7 @@ export class HealthTracker {
   }
 
   /** `peers` are all members except the leader. */
-  endRound(peers: readonly PeerStatus[], commit: LogIndex): void {
+  endRound(peers: readonly PeerStatus[], lastIndex: LogIndex): void {
     for (const id of this.#members.keys()) if (!peers.some((peer) => peer.id === id)) this.#members.delete(id);
     const judged = peers.map((peer) => ({ peer, ...this.#judge(peer) }));
     const voters = judged.filter(({ peer }) => !peer.learner);
@@ -59,7 +62,7 @@ export class HealthTracker {
       if (member.workingMs > 0) member.deadMs = 0;
       else if (hasQuorum && !isRecovering) member.deadMs += this.#roundMs;
     }
-    this.#commits = [commit, this.#commits[0]];
+    this.#lastIndexes = [lastIndex, this.#lastIndexes[0]];
   }
 
   of(id: MemberId): Health {
@@ -73,10 +76,10 @@ export class HealthTracker {
     this.#members.set(id, member);
     const { result } = member;
     const report = typeof result === "object" ? result : undefined;
-    const hasLog = match >= this.#commits[0];
+    const hasLog = match >= this.#lastIndexes[0];
     const isWorking = result !== "healing" && (match > member.match || (result !== undefined && hasLog));
     // The report is up to a round old.
-    const isReady = isWorking && hasLog && report?.canServe === true && report.appliedIndex >= this.#commits[1];
+    const isReady = isWorking && hasLog && report?.canServe === true && report.appliedIndex >= this.#lastIndexes[1];
     member.workingMs = isWorking ? member.workingMs + this.#roundMs : 0;
     member.readyMs = isReady ? member.readyMs + this.#roundMs : 0;
     member.match = match;

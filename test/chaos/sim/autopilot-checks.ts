@@ -4,7 +4,7 @@
  *
  * - P1: no change raises the quorum size.
  * - P2: a removed member has not worked for the whole threshold.
- * - P3: the voters are never fewer than at the start minus one, or than `--autopilot-min-voters`.
+ * - P3: a voter is removed only for a successor, or above `--autopilot-min-voters`.
  * - P4: no change is proposed while the quorum is lost.
  * - P5: a member that returns keeps its data until the cluster is known to have all of it.
  */
@@ -85,13 +85,17 @@ export class AutopilotChecks {
   #judge(kind: string, id: MemberId, leader: Machine): void {
     const world = this.#world;
     const { members, settings } = world.plan;
-    const voters = leader.server?.state.confState.voters ?? [];
+    const { voters = [], learners = [] } = leader.server?.state.confState ?? {};
     const after = voters.length + (kind === "add-voter" ? 1 : 0) - (kind === "remove" && voters.includes(id) ? 1 : 0);
     const story = `${leader.name} proposes ${kind} of ${world.nameOf(id)} with ${voters.length} voters`;
     world.trace("world", story);
     world.count(`autopilot ${kind}`);
     if (after >> 1 > voters.length >> 1) world.violate("P1", `${story}, which raises the quorum size`);
     if (after < (this.#plan.minVoters === 0 ? members : this.#plan.minVoters) - 1) world.violate("P3", `${story}, of ${members} at first`);
+    const machine = world.byMember.get(id);
+    const hasSuccessor = learners.length > 0 || (machine !== undefined && world.recovery.hasLostData(machine));
+    const isSurplus = this.#plan.minVoters > 0 && after >= this.#plan.minVoters;
+    if (after < voters.length && !hasSuccessor && !isSurplus) world.violate("P3", `${story}, and nothing to replace it`);
     if (world.now - this.quorumLostAt > SOUND_CHECKS * settings.electionMs) world.violate("P4", `${story} without a quorum`);
     const idleMs = world.now - (this.#workedAt.get(id) ?? Number.NEGATIVE_INFINITY);
     if (kind === "remove" && idleMs < THRESHOLD_SHARE * this.#plan.deadAfterMs) {

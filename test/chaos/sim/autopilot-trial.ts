@@ -165,8 +165,7 @@ export class AutopilotTrial {
     const { length } = world.log;
     const hasFailed = (): boolean =>
       kind !== "hung-disk" || (world.leader?.server?.raftStatus().progress ?? []).some(({ match }) => match > length + 1);
-    if (await world.until(hasFailed, forMs / 2, this.#electionMs))
-      this.#checks.quorumLostAt = world.now + (kind === "hung-disk" ? forMs / 3 : 0);
+    if (await world.until(hasFailed, forMs / 2, this.#electionMs)) this.#checks.quorumLostAt = world.now;
     await Promise.race(struck);
     this.#checks.quorumLostAt = Number.POSITIVE_INFINITY;
     await Promise.all(struck);
