@@ -150,6 +150,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     "etcd-compat": "all",
     server: "all",
   },
+  archive: { base: "all", api: "all", backend: "all", mvcc: "all", lease: "all", server: "all", config: "all", backup: "entry" },
   metrics: { base: "all", api: "all", peer: "types", server: "all" },
   serving: { base: "all", api: "all", grpc: "entry", tls: "entry", metrics: "all", server: "entry", console: CONSOLE },
   client: { base: "all", api: "all", grpc: "entry", tls: "entry" },
@@ -175,6 +176,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     peer: "entry",
     server: "entry",
     backup: "entry",
+    archive: "entry",
     metrics: "entry",
     serving: "entry",
     client: "entry",
@@ -186,6 +188,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     grpc: "entry",
     server: "entry",
     backup: "entry",
+    archive: "entry",
     client: "entry",
     proxy: "entry",
     config: "entry",
@@ -211,10 +214,13 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
  * needs for TLS; and the version strings, which `--version` prints without anything else.
  */
 const ENTRY_POINT =
-  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|console\/url)\.ts$|^src\/(backup\/tools|tls\/files)\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
+  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|console\/url)\.ts$|^src\/((?:archive|backup)\/tools|tls\/files)\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
 
 /** Which part may use which package. */
 const PACKAGES: Readonly<Record<string, RegExp>> = {
+  "@aws-sdk/client-s3": /^src\/archive\/bucket\/s3-bucket\.ts$/,
+  "@aws-sdk/lib-storage": /^src\/archive\/bucket\/s3-bucket\.ts$/,
+  "age-encryption": /^src\/archive\/format\/encryption\.ts$/,
   bcryptjs: /^src\/auth\//,
   jose: /^src\/auth\//,
   level: /^src\/backend\/level\/(level|slice)\.ts$/,
@@ -320,9 +326,21 @@ describe("sources", () => {
     const server = code.filter(
       (path) =>
         !path.startsWith("src/tls/files/") &&
-        ["server", "serving", "peer", "backup", "etcd-compat", "metrics", "tls", "grpc", "wal", "backend", "auth", "api"].includes(
-          rootOf(path),
-        ),
+        [
+          "server",
+          "serving",
+          "peer",
+          "backup",
+          "archive",
+          "etcd-compat",
+          "metrics",
+          "tls",
+          "grpc",
+          "wal",
+          "backend",
+          "auth",
+          "api",
+        ].includes(rootOf(path)),
     );
     expect(uses(server, /(?<![.#\w])(?:new Date\(\)|Date\.now\b|Math\.random\b|(?:setTimeout|setInterval)\(|performance\.now\b)/g)).toEqual(
       [],

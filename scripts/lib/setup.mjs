@@ -268,7 +268,21 @@ function bundle(built) {
  * Packages that are part of ours, with what is taken from them. They are CommonJS and ask for Node's own modules, which fails when a user's program is bundled to one
  * ES module: there is no `require` there. So each gets one of its own, and users have a package less to install.
  */
-const INCLUDED = { fastify: "fastify", pino: "pino, multistream", ws: "WebSocketServer" };
+const INCLUDED = {
+  "@aws-sdk/client-s3": "DeleteObjectCommand, GetObjectCommand, ListObjectsV2Command, PutObjectCommand, S3Client",
+  "@aws-sdk/lib-storage": "Upload",
+  "age-encryption": "Decrypter, Encrypter, generateX25519Identity, identityToRecipient",
+  fastify: "fastify",
+  pino: "pino, multistream",
+  ws: "WebSocketServer",
+};
+
+/** The included packages that are loaded on demand, by the name of the file that holds them. */
+const ON_DEMAND = { age: ["age-encryption"], fastify: ["fastify"], s3: ["@aws-sdk/client-s3", "@aws-sdk/lib-storage"] };
+
+function onDemandFile(name) {
+  return Object.keys(ON_DEMAND).find((file) => ON_DEMAND[file].includes(name));
+}
 
 /**
  * An esbuild `alias` that leaves out what fastify needs only for schemas, `inject` and the version
@@ -285,33 +299,48 @@ const SMALL = { minify: true, lineLimit: 120, legalComments: "none" };
 
 const OWN_REQUIRE = 'import { createRequire } from "node:module";\nconst require = createRequire(import.meta.url ?? __filename);';
 
+/** What differs in the build of a file of {@link ON_DEMAND}. */
+const ON_DEMAND_SETTINGS = {
+  // fastify neither logs nor speaks HTTP/2 here.
+  fastify: { stdin: undefined, entryPoints: ["fastify"], alias: { ...UNUSED_BY_FASTIFY, ...leftOut("pino", "node:http2"), "find-my-way": "./scripts/lib/router.cjs" } },
+  s3: {
+    // Its ES modules allow unused commands to be left out.
+    mainFields: ["module", "main"],
+    // The warning is about future versions of the SDK, which a user cannot install into this file.
+    define: { "process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED": '"true"' },
+  },
+};
+
 /**
- * Writes the one copy of fastify, which the library and the server's command both load on demand.
+ * Writes the one copy of packages that the library and the server's command both load on demand.
  * It is CommonJS, because the command cannot require an ES module on every supported Node version.
  * It exports a function of `require`, so that it also works inside a user's ES module bundle.
  */
-function includeFastify(buildSync, settings) {
+function includeOnDemand(buildSync, settings, file) {
+  const names = ON_DEMAND[file];
   const { metafile } = buildSync({
     ...settings,
     outdir: undefined,
-    outfile: join(settings.outdir, "packages/fastify.cjs"),
+    outfile: join(settings.outdir, `packages/${file}.cjs`),
     ...SMALL,
-    entryPoints: ["fastify"],
+    stdin: { contents: names.map((name) => `export { ${INCLUDED[name]} } from "${name}";`).join("\n"), resolveDir: ROOT },
     format: "cjs",
-    // fastify neither logs nor speaks HTTP/2 here.
-    alias: { ...UNUSED_BY_FASTIFY, ...leftOut("pino", "node:http2"), "find-my-way": "./scripts/lib/router.cjs" },
+    supported: { "dynamic-import": false },
     banner: { js: "module.exports = function (require) { const module = { exports: {} };" },
     footer: { js: "return module.exports; };" },
     metafile: true,
+    ...ON_DEMAND_SETTINGS[file],
   });
-  const wrapper = `${OWN_REQUIRE}\nimport load from "./fastify.cjs";\nexport const { ${INCLUDED.fastify} } = load(require);\n`;
-  writeFileSync(join(settings.outdir, "packages/fastify.js"), wrapper);
+  const taken = names.map((name) => INCLUDED[name]).join(", ");
+  const wrapper = `${OWN_REQUIRE}\nimport load from "./${file}.cjs";\nexport const { ${taken} } = load(require);\n`;
+  writeFileSync(join(settings.outdir, `packages/${file}.js`), wrapper);
   return Object.keys(metafile.inputs);
 }
 
 function includePackages(buildSync, settings) {
   const inputs = Object.entries(INCLUDED).flatMap(([name, taken]) => {
-    if (name === "fastify") return includeFastify(buildSync, settings);
+    const file = onDemandFile(name);
+    if (file !== undefined) return ON_DEMAND[file][0] === name ? includeOnDemand(buildSync, settings, file) : [];
     const { metafile } = buildSync({
       ...settings,
       outdir: undefined,
@@ -328,9 +357,9 @@ function includePackages(buildSync, settings) {
   for (const file of filesBelow(settings.outdir).filter((path) => path.endsWith(".js"))) {
     const path = join(ROOT, file);
     const text = readFileSync(path, "utf8");
-    const pointed = text.replace(/ from "(\w+)";/g, (whole, name) => {
+    const pointed = text.replace(/ from "([\w@/-]+)";/g, (whole, name) => {
       if (!Object.hasOwn(INCLUDED, name)) return whole;
-      return ` from "${withSlashes(relative(dirname(path), join(settings.outdir, "packages", name)))}.js";`;
+      return ` from "${withSlashes(relative(dirname(path), join(settings.outdir, "packages", onDemandFile(name) ?? name)))}.js";`;
     });
     if (pointed !== text) writeFileSync(path, pointed);
   }
@@ -339,14 +368,14 @@ function includePackages(buildSync, settings) {
 /** What finds the native code beside itself, so that it has to stay where it is. */
 const NATIVE = "classic-level/binding.js";
 
-/** The server's command is one file with all packages but fastify in it: finding and reading theirs took longer than running them. */
+/** The server's command is one file with all packages in it, except those loaded on demand: finding and reading theirs took longer than running them. */
 function bundleServer(buildSync, settings, built) {
   const { metafile } = buildSync({
     ...settings,
     entryPoints: { "cli/holdfast": join(built, "cli/holdfast.js"), "cli/server": join(built, "cli/etcd.js") },
     outExtension: { ".js": ".cjs" },
     format: "cjs",
-    external: [join(ROOT, "node_modules", NATIVE), "fastify"],
+    external: [join(ROOT, "node_modules", NATIVE), ...Object.values(ON_DEMAND).flat()],
     // What is imported on demand is in the file as well.
     supported: { "dynamic-import": false },
     define: { "import.meta.url": "importMetaUrl" },
@@ -354,16 +383,24 @@ function bundleServer(buildSync, settings, built) {
     minifyWhitespace: true,
     minifySyntax: true,
     lineLimit: 200,
-    banner: { js: 'const importMetaUrl = require("node:url").pathToFileURL(__filename).href;' },
+    banner: {
+      js: [
+        'const importMetaUrl = require("node:url").pathToFileURL(__filename).href;',
+        "const loadOnDemand = (load) => (load.loaded ??= load(require));",
+      ].join("\n"),
+    },
     metafile: true,
   });
   const server = join(settings.outdir, "cli/server.cjs");
-  writeFileSync(server, pointToFastify(pointToNative(readFileSync(server, "utf8"))));
+  writeFileSync(server, pointToOnDemand(pointToNative(readFileSync(server, "utf8"))));
   writeFileSync(join(settings.outdir, "cli/server.licenses.txt"), licensesOf(Object.keys(metafile.inputs)));
 }
 
-function pointToFastify(text) {
-  return text.replace(/require\(\s*"fastify"\s*\)/g, 'require("../packages/fastify.cjs")(require)');
+function pointToOnDemand(text) {
+  return text.replace(/require\(\s*"([\w@/-]+)"\s*\)/g, (whole, name) => {
+    const file = onDemandFile(name);
+    return file === undefined ? whole : `loadOnDemand(require("../packages/${file}.cjs"))`;
+  });
 }
 
 /** The package may be installed anywhere, and that one beside it. */

@@ -20,7 +20,7 @@ import type { ServerConfig, ServerDependencies } from "../server/config.ts";
 import { readBack } from "../server/snapshots/check-new-store.ts";
 import { type DatabaseContents, readContents, SMALL_BUCKET_BYTES_MAX } from "../server/snapshots/database-contents.ts";
 import { CLUSTER_KEYS } from "../server/snapshots/etcd-records.ts";
-import { type ClusterMetadata, writeStore } from "../server/snapshots/new-store.ts";
+import { type ClusterMetadata, type NewStoreOptions, writeStore } from "../server/snapshots/new-store.ts";
 import { advertisedUrlsMismatch } from "../server/start/advertised-urls.ts";
 import { clusterIdOf, memberIdOf } from "../server/start/identity.ts";
 import { EMPTY_CONF_STATE } from "../server/state/state.ts";
@@ -29,9 +29,10 @@ import { checkDigest } from "./backup-file.ts";
 
 export interface RestoreOptions
   extends Pick<
-    ServerConfig,
-    "name" | "dataDirectory" | "walDirectory" | "initialCluster" | "initialClusterToken" | "initialAdvertisePeerUrls"
-  > {
+      ServerConfig,
+      "name" | "dataDirectory" | "walDirectory" | "initialCluster" | "initialClusterToken" | "initialAdvertisePeerUrls"
+    >,
+    Pick<NewStoreOptions, "onRows"> {
   readonly source: BoltSource;
   /**
    * Also take a file without a digest, or with a wrong one: a database copied out of etcd's data
@@ -82,10 +83,8 @@ const TERM = 1;
  * made are removed again when it fails.
  */
 export async function restoreBackup(options: RestoreOptions): Promise<Restored> {
-  const founders = await foundersOf(options);
-  const { disk, dataDirectory, walDirectory } = options;
-  await refuseUsedDirectory(disk, dataDirectory, `data-dir "${dataDirectory}" not empty or could not be read`);
-  await refuseUsedDirectory(disk, walDirectory, `wal-dir "${walDirectory}" exists`);
+  const founders = await checkRestore(options);
+  const { dataDirectory, walDirectory } = options;
   if (!options.skipHashCheck) await checkDigest(options.source, { required: true });
   const file = await BoltFile.open(options.source);
   const contents = await contentsOf(file, options);
@@ -94,6 +93,15 @@ export async function restoreBackup(options: RestoreOptions): Promise<Restored> 
   const keyCount = await write(file, contents, { ...founders, clusterVersion }, options).finally(() => lock.close());
   const { own, clusterId, members } = founders;
   return { memberId: own.id, clusterId, members, revision: contents.revision, keyCount };
+}
+
+/** The checks that need no backup. @throws RestoreRefusedError */
+export async function checkRestore(options: Omit<RestoreOptions, "source">): Promise<Founders> {
+  const founders = await foundersOf(options);
+  const { disk, dataDirectory, walDirectory } = options;
+  await refuseUsedDirectory(disk, dataDirectory, `data-dir "${dataDirectory}" not empty or could not be read`);
+  await refuseUsedDirectory(disk, walDirectory, `wal-dir "${walDirectory}" exists`);
+  return founders;
 }
 
 /** Returns the number of live keys. */
@@ -134,7 +142,7 @@ interface Founders {
 /**
  * Computes the new cluster's members from the options alone, so that every member's restore agrees.
  */
-async function foundersOf(options: RestoreOptions): Promise<Founders> {
+async function foundersOf(options: Omit<RestoreOptions, "source">): Promise<Founders> {
   const { initialCluster, initialClusterToken, name } = options;
   const members = initialCluster
     .map(({ name, urls }) => {

@@ -14,7 +14,6 @@ import { silentLogger } from "../base/logger.ts";
 import { systemClock } from "../base/system/clock.ts";
 import { systemRandom } from "../base/system/random.ts";
 import { type EtcdClient, localClient } from "../client/index.ts";
-import { warn } from "./warning.ts";
 import { type EtcdConfig, type ResolvedConfig, resolveConfig, withBoundPorts } from "../config/config.ts";
 import { listFeatures } from "../config/feature-gates.ts";
 import { isSecure, parseUrl } from "../config/urls.ts";
@@ -47,6 +46,7 @@ import { readyWithin } from "./ready.ts";
 import { Supervisor } from "./supervisor.ts";
 import { rejectingServices, switchingServices } from "./switching-services.ts";
 import { needsTakeover, takeOverEtcd } from "./take-over.ts";
+import { warn } from "./warning.ts";
 
 export type { EtcdServer, EtcdStatus, StartOptions } from "./etcd-server.ts";
 
@@ -291,11 +291,12 @@ class EmbeddedMember implements EtcdServer {
   /** Starts one server instance: everything except the client-facing listeners. */
   async #startInstance(): Promise<Server> {
     const { clock, logger, disk } = this.#context;
-    const { server: config } = this.#context.config;
+    const { server: config, backup } = this.#context.config;
     // Deleted files look like damage. A restart without them would found a new, empty cluster.
     if (this.#supervisor.outage instanceof RestartingError && !(await holdsMember(config, { disk, logger }))) {
       throw new DirectoryLostError(config.dataDirectory, "the member's data was removed while it was running");
     }
+    const createBackup = backup === undefined ? undefined : await (await import("../archive/index.ts")).prepareBackup(backup);
     const transport = await this.#transports.take();
     try {
       return await Server.start({
@@ -305,6 +306,7 @@ class EmbeddedMember implements EtcdServer {
         fetchMembers: this.#transports.membersFetcher(transport),
         postStandby: this.#transports.standbyPoster(),
         discoverCluster: this.#discovery(),
+        createBackup,
         observer: {
           ...metricsObserver(this.metrics, () => this.#memberId, clock),
           // Later, so that an exception in the program's callback cannot stop the member.

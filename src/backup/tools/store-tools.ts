@@ -4,7 +4,7 @@
  * member runs (`<data-dir>/member/snap/db`).
  */
 
-import { open, realpath, stat } from "node:fs/promises";
+import { type FileHandle, open, realpath, stat } from "node:fs/promises";
 import {
   type DirectoryLock,
   downgradeStoreDirectory,
@@ -39,6 +39,7 @@ import {
   storeHashKv,
   type WalInspection,
 } from "../index.ts";
+import { checkRestore, type RestoreOptions } from "../restore.ts";
 import { keepingOwner } from "./keep-owner.ts";
 
 /** Another process held the store's lock beyond the timeout. */
@@ -54,7 +55,7 @@ export interface Patience {
   readonly lockTimeoutMs: number;
 }
 
-export interface RestoreSettings {
+export interface RestoreSettings extends Pick<RestoreOptions, "onRows"> {
   readonly name: string;
   readonly dataDir: string;
   /** Default: `member/wal` in the data directory. */
@@ -95,31 +96,45 @@ export async function offlineHashKv(
  * not fit. Then nothing was written
  */
 export function restoreSnapshot(path: string, settings: RestoreSettings, patience: Patience): Promise<Restored> {
+  const options = restoreOptions(settings, patience);
+  return withBackup(path, patience, (source) => restoreBackup({ ...options, source }));
+}
+
+/** As `restoreSnapshot`. The backup is generated only if the settings and directories are usable. */
+export async function restoreGenerated(
+  generate: () => Promise<FileHandle>,
+  settings: RestoreSettings,
+  patience: Patience,
+): Promise<Restored> {
+  const options = restoreOptions(settings, patience);
+  await checkRestore(options);
+  return restoreBackup({ ...options, source: await sourceOf(await generate()) });
+}
+
+function restoreOptions(settings: RestoreSettings, patience: Patience): Omit<RestoreOptions, "source"> {
   const initialCluster = parseInitialCluster(settings.initialCluster, (_part, url) => {
     if (url instanceof Error) throw url;
   });
   const initialAdvertisePeerUrls = parseUrls(settings.initialAdvertisePeerUrls).map((url) => url.text);
   const { name, dataDir, initialClusterToken, skipHashCheck, bumpRevision, markCompacted, logger } = settings;
-  return withBackup(path, patience, (source) =>
-    restoreBackup({
-      source,
-      name,
-      dataDirectory: dataDir,
-      walDirectory: settings.walDir ?? `${dataDir}/member/wal`,
-      initialCluster,
-      initialClusterToken,
-      initialAdvertisePeerUrls,
-      skipHashCheck,
-      bumpRevision,
-      markCompacted,
-      logger,
-      disk: systemDisk(),
-      lockDirectories: (directories) => patiently(() => lockDirectories(directories, systemFileLocks()), patience),
-      clock: systemClock(),
-      openBackend: (directory) => openStoreDirectory(directory),
-      defer: setImmediate,
-    }),
-  );
+  return {
+    name,
+    dataDirectory: dataDir,
+    walDirectory: settings.walDir ?? `${dataDir}/member/wal`,
+    initialCluster,
+    initialClusterToken,
+    initialAdvertisePeerUrls,
+    skipHashCheck,
+    bumpRevision,
+    markCompacted,
+    logger,
+    disk: systemDisk(),
+    lockDirectories: (directories) => patiently(() => lockDirectories(directories, systemFileLocks()), patience),
+    clock: systemClock(),
+    openBackend: (directory) => openStoreDirectory(directory),
+    defer: setImmediate,
+    ...(settings.onRows === undefined ? {} : { onRows: settings.onRows }),
+  };
 }
 
 /**
@@ -178,21 +193,25 @@ async function withBackup<T>(path: string, patience: Patience, work: (source: Bo
   }
   const file = await open(path, "r");
   try {
-    const { size } = await file.stat();
-    const read = async (position: number, length: number): Promise<Uint8Array> => {
-      const bytes = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, size - position)));
-      let filled = 0;
-      while (filled < bytes.byteLength) {
-        const { bytesRead } = await file.read(bytes, filled, bytes.byteLength - filled, position + filled);
-        if (bytesRead === 0) break;
-        filled += bytesRead;
-      }
-      return bytes.subarray(0, filled);
-    };
-    return await work({ sizeBytes: size, read, readNow: (position, into) => readNow(file.fd, position, into) });
+    return await work(await sourceOf(file));
   } finally {
     await file.close();
   }
+}
+
+async function sourceOf(file: FileHandle): Promise<BoltSource> {
+  const { size } = await file.stat();
+  const read = async (position: number, length: number): Promise<Uint8Array> => {
+    const bytes = Buffer.allocUnsafeSlow(Math.max(0, Math.min(length, size - position)));
+    let filled = 0;
+    while (filled < bytes.byteLength) {
+      const { bytesRead } = await file.read(bytes, filled, bytes.byteLength - filled, position + filled);
+      if (bytesRead === 0) break;
+      filled += bytesRead;
+    }
+    return bytes.subarray(0, filled);
+  };
+  return { sizeBytes: size, read, readNow: (position, into) => readNow(file.fd, position, into) };
 }
 
 /**

@@ -14,6 +14,7 @@ import { lease } from "./lease-commands.ts";
 import { alarm, defrag, downgrade, moveLeader, snapshot } from "./maintenance-commands.ts";
 import { member } from "./member-commands.ts";
 import { makeMirror } from "./mirror-command.ts";
+import { restorePrefix } from "./restore-prefix-command.ts";
 import { txn } from "./txn-command.ts";
 import { watch } from "./watch-command.ts";
 
@@ -51,7 +52,7 @@ const commands: readonly Command<ToolIo>[] = [
   ...grouped(Group.cluster, [alarm, defrag, endpoint, moveLeader, member, snapshot, downgrade]),
   ...grouped(Group.concurrency, [lock, elect]),
   ...grouped(Group.auth, [auth, user, role]),
-  ...grouped(Group.utility, [makeMirror, check, version, options]),
+  ...grouped(Group.utility, [makeMirror, restorePrefix, check, version, options]),
 ];
 
 export const ctlTool: Tool<ToolIo> = {

@@ -1,8 +1,9 @@
 /** snapshot status and restore. */
 
-import { restoreSnapshot, snapshotStatus } from "../../backup/tools/store-tools.ts";
+import { type RestoreSettings, restoreSnapshot, snapshotStatus } from "../../backup/tools/store-tools.ts";
 import { hexId } from "../../base/ids.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
+import type { FlagSet, FlagSpec } from "../cobra/flags.ts";
 import { siBytes } from "../cobra/go-format.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import { type Call, formatOf, logTo, orFail, patienceOf, Status, show } from "./context.ts";
@@ -44,26 +45,44 @@ const status: Command<ToolIo> = {
 const DEFAULT_NAME = "default";
 const DEFAULT_PEER_URL = "http://localhost:2380";
 
+/** Describe the member that a restore creates. */
+export const MEMBER_FLAGS: readonly FlagSpec[] = [
+  { name: "data-dir", kind: "string", help: "The data directory to create" },
+  { name: "wal-dir", kind: "string", help: "The WAL directory (default: inside the data directory)" },
+  { name: "name", kind: "string", default: DEFAULT_NAME, help: "Name of this member" },
+  {
+    name: "initial-cluster",
+    kind: "string",
+    default: `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`,
+    help: "All members of the new cluster, as name=peer-url,...",
+  },
+  { name: "initial-cluster-token", kind: "string", default: "etcd-cluster", help: "Distinguishes clusters that have the same members" },
+  {
+    name: "initial-advertise-peer-urls",
+    kind: "string",
+    default: DEFAULT_PEER_URL,
+    help: "Peer URLs of this member",
+  },
+];
+
+export function memberSettings(flags: FlagSet): Omit<RestoreSettings, "skipHashCheck" | "bumpRevision" | "markCompacted" | "logger"> {
+  const name = flags.string("name");
+  const dataDir = flags.string("data-dir") || `${name}.etcd`;
+  return {
+    name,
+    dataDir,
+    walDir: flags.string("wal-dir") || `${dataDir}/member/wal`,
+    initialCluster: flags.string("initial-cluster"),
+    initialClusterToken: flags.string("initial-cluster-token"),
+    initialAdvertisePeerUrls: flags.string("initial-advertise-peer-urls").split(","),
+  };
+}
+
 const restore: Command<ToolIo> = {
   use: "restore <filename> --data-dir {output dir} [options]",
   short: "Restores an etcd member snapshot to an etcd directory",
   flags: [
-    { name: "data-dir", kind: "string", help: "The data directory to create" },
-    { name: "wal-dir", kind: "string", help: "The WAL directory (default: inside the data directory)" },
-    { name: "name", kind: "string", default: DEFAULT_NAME, help: "Name of this member" },
-    {
-      name: "initial-cluster",
-      kind: "string",
-      default: `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`,
-      help: "All members of the new cluster, as name=peer-url,...",
-    },
-    { name: "initial-cluster-token", kind: "string", default: "etcd-cluster", help: "Distinguishes clusters that have the same members" },
-    {
-      name: "initial-advertise-peer-urls",
-      kind: "string",
-      default: DEFAULT_PEER_URL,
-      help: "Peer URLs of this member",
-    },
+    ...MEMBER_FLAGS,
     { name: "skip-hash-check", kind: "bool", help: "Do not check the file's hash (required for a store copied from a data directory)" },
     { name: "bump-revision", kind: "uint", help: "How much to add to the newest revision" },
     {
@@ -84,9 +103,8 @@ const restore: Command<ToolIo> = {
     const bumpRevision = Number(flags.integer("bump-revision"));
     const markCompacted = flags.bool("mark-compacted");
     if (bumpRevision > 0 !== markCompacted) throw new ExitError(Status.badArguments, "--mark-compacted required if --revision-bump > 0");
-    const name = flags.string("name");
-    const dataDir = flags.string("data-dir") || `${name}.etcd`;
-    const walDir = flags.string("wal-dir") || `${dataDir}/member/wal`;
+    const member = memberSettings(flags);
+    const { dataDir, walDir } = member;
     const logger = logTo(call);
     const facts = { path, "wal-dir": walDir, "data-dir": dataDir, "snap-dir": `${dataDir}/member/snap` };
     logger.info(facts, "restoring snapshot");
@@ -94,12 +112,7 @@ const restore: Command<ToolIo> = {
       restoreSnapshot(
         path,
         {
-          name,
-          dataDir,
-          walDir,
-          initialCluster: flags.string("initial-cluster"),
-          initialClusterToken: flags.string("initial-cluster-token"),
-          initialAdvertisePeerUrls: flags.string("initial-advertise-peer-urls").split(","),
+          ...member,
           skipHashCheck: flags.bool("skip-hash-check"),
           bumpRevision,
           markCompacted,
@@ -108,8 +121,8 @@ const restore: Command<ToolIo> = {
         patienceOf(call),
       ),
     );
-    for (const member of restored.members) {
-      const facts = { "cluster-id": hexId(restored.clusterId), "added-peer-id": hexId(member.id), "added-peer-peer-urls": member.peerUrls };
+    for (const added of restored.members) {
+      const facts = { "cluster-id": hexId(restored.clusterId), "added-peer-id": hexId(added.id), "added-peer-peer-urls": added.peerUrls };
       logger.info(facts, "added member");
     }
     logger.info({ ...facts, revision: restored.revision, keys: restored.keyCount }, "restored snapshot");

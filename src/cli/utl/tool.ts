@@ -3,6 +3,7 @@ import type { Command, Tool } from "../cobra/command.ts";
 import { completionCommand } from "../cobra/completion.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import { versionText } from "../cobra/version.ts";
+import { backup } from "./backup-commands.ts";
 import { checkMigration } from "./check-migration-command.ts";
 import { GLOBAL_FLAGS } from "./context.ts";
 import { salvage } from "./salvage-command.ts";
@@ -18,7 +19,7 @@ const version: Command<ToolIo> = {
   run: ({ context }) => context.stdout(versionText("etcdutl")),
 };
 
-const commands: readonly Command<ToolIo>[] = [checkMigration, defrag, downgrade, hashKv, migrate, salvage, snapshot, version, wal];
+const commands: readonly Command<ToolIo>[] = [backup, checkMigration, defrag, downgrade, hashKv, migrate, salvage, snapshot, version, wal];
 
 export const utlTool: Tool<ToolIo> = {
   use: NAME,

@@ -6,7 +6,7 @@ import { AlarmMember } from "../../api/index.ts";
 import { memberJson } from "../../api/member-change.ts";
 import { storedVersion } from "../../api/versions.ts";
 import { AUTH_ROWS, readAuthRows } from "../../auth/index.ts";
-import { type BackendRange, RowSpace } from "../../backend/index.ts";
+import { type BackendRange, type BackendRow, RowSpace } from "../../backend/index.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { LEAF_ELEMENT_BYTES } from "../../etcd-compat/bolt/format.ts";
 import { BoltWriter } from "../../etcd-compat/bolt/writer.ts";
@@ -31,6 +31,12 @@ import {
 } from "./etcd-records.ts";
 import type { StateCopy } from "./state-copy.ts";
 
+/** The part of a `StateCopy` from which a backup is written. */
+export interface CopiedState extends Pick<StateCopy, "confState" | "few" | "leaseCount" | "measureRevisions"> {
+  readonly position: Pick<StateCopy["position"], "index" | "term">;
+  slices(options: { space: number; verify: false }): AsyncIterable<readonly BackendRow[]>;
+}
+
 const META_ROWS: BackendRange = { gte: Uint8Array.of(RowSpace.meta), lt: Uint8Array.of(RowSpace.meta + 1) };
 
 const LEASE_PAIR_BYTES_MAX = LEAF_ELEMENT_BYTES + 8 + 40;
@@ -41,13 +47,13 @@ const BUMP_PAIR_BYTES = LEAF_ELEMENT_BYTES + 17;
 /**
  * The key of the empty record that etcd has at a bumped revision; undefined if there was no bump.
  */
-function bumpRecordOf(copy: StateCopy): Uint8Array | undefined {
+function bumpRecordOf(copy: CopiedState): Uint8Array | undefined {
   const bump = bumpMark.decode(copy.few(META_ROWS).find(([key]) => equalBytes(key, bumpMark.key))?.[1]);
   return bump === NO_BUMP ? undefined : revisionKey(bump, 0, false);
 }
 
 /** At least the size of all revision records. */
-async function revisionBytes(copy: StateCopy): Promise<number> {
+async function revisionBytes(copy: CopiedState): Promise<number> {
   const { rows, bytes } = await copy.measureRevisions();
   return bytes + rows * REVISION_OVERHEAD_BYTES + (bumpRecordOf(copy) === undefined ? 0 : BUMP_PAIR_BYTES);
 }
@@ -57,7 +63,7 @@ async function revisionBytes(copy: StateCopy): Promise<number> {
  * (or `asVersion`), not holdfast's own, so that an etcd of that version can start on it.
  * Rejects with a corruption error for a damaged row.
  */
-export async function beginContents(copy: StateCopy, asVersion?: string): Promise<BoltWriter> {
+export async function beginContents(copy: CopiedState, asVersion?: string): Promise<BoltWriter> {
   const buckets = new Map<BucketName, readonly Pair[]>();
   const bucket = (name: BucketName, pairs: readonly Pair[]): void => {
     buckets.set(
@@ -125,7 +131,7 @@ export async function beginContents(copy: StateCopy, asVersion?: string): Promis
  * Writes the rest, in slices: after each, its finished pages can be taken. @throws as
  * `beginContents`: such a state must not become a backup
  */
-export async function* writeContents(copy: StateCopy, writer: BoltWriter): AsyncGenerator<void, void, undefined> {
+export async function* writeContents(copy: CopiedState, writer: BoltWriter): AsyncGenerator<void, void, undefined> {
   writer.beginBucket("key");
   let bump = bumpRecordOf(copy);
   const rows = new EtcdRows();

@@ -9,7 +9,7 @@ import { allocateBytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { BoltWriter } from "../../etcd-compat/bolt/writer.ts";
 import type { State } from "../state/state.ts";
-import { beginContents, writeContents } from "./backup-contents.ts";
+import { beginContents, type CopiedState, writeContents } from "./backup-contents.ts";
 import { SlowCopyWatchdog } from "./slow-copy-watchdog.ts";
 import { StateCopy } from "./state-copy.ts";
 
@@ -68,7 +68,7 @@ export async function* sendBackup(
 
 /** The file in pieces of one size, whose memory is not used again. */
 export async function* blobsOf(
-  copy: StateCopy,
+  copy: CopiedState,
   writer: BoltWriter,
   defer: BackupOptions["defer"],
 ): AsyncGenerator<Uint8Array, void, undefined> {

@@ -5,6 +5,7 @@
  */
 import { type BackendRange, type BackendRow, RowSpace } from "../../backend/index.ts";
 import { compareBytes, EMPTY_BYTES, equalBytes } from "../../base/bytes/bytes.ts";
+import type { Revision } from "../../base/ids.ts";
 import { decodeLeaseRow } from "../../lease/index.ts";
 import { compactionMarks, EtcdRows, type HistoryView, REVISION_ROWS, type RowTotals } from "../../mvcc/index.ts";
 import type { ConfState } from "../../raft/index.ts";
@@ -68,6 +69,16 @@ export class StateCopy {
     this.#front = front;
     this.#back = back;
     this.confState = decodeConfState(front.get(CONF_STATE_KEY));
+  }
+
+  /** The newest revision in the copy. */
+  get revision(): Revision {
+    return this.#history.revision;
+  }
+
+  /** The revision to which the copy is compacted, or -1. */
+  get compactRevision(): Revision {
+    return compactionMarks.decode(this.#front.get(compactionMarks.askedKey));
   }
 
   /** True while a compaction waits for the end of this copy. */

@@ -1,0 +1,124 @@
+/** A bucket of S3 or a compatible server. The AWS SDK finds the credentials and retries requests. */
+import { Readable } from "node:stream";
+import {
+  DeleteObjectCommand,
+  GetObjectCommand,
+  ListObjectsV2Command,
+  PutObjectCommand,
+  S3Client,
+  type S3ClientConfig,
+} from "@aws-sdk/client-s3";
+import { Upload } from "@aws-sdk/lib-storage";
+import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { concatBytes } from "../../base/bytes/bytes.ts";
+import type { BucketAddress } from "../../config/backup-settings.ts";
+import { DamagedObjectError } from "../errors.ts";
+import type { Bucket } from "./bucket.ts";
+
+type S3Address = Extract<BucketAddress, { kind: "s3" }>;
+
+/** S3 allows 10,000 parts, so an object may have 78 GiB. */
+const PART_BYTES = 8 * 1024 * 1024;
+const CONCURRENT_PARTS = 2;
+
+export async function openS3Bucket(address: S3Address): Promise<Bucket> {
+  const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env;
+  const isCustom = Boolean(address.endpoint ?? (AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL));
+  const config: S3ClientConfig = {
+    ...(address.endpoint === undefined ? {} : { endpoint: address.endpoint }),
+    forcePathStyle: address.pathStyle ?? isCustom,
+    followRegionRedirects: true,
+    // Many compatible servers reject the SDK's checksum headers. Each object has its own SHA-256.
+    requestChecksumCalculation: isCustom ? "WHEN_REQUIRED" : "WHEN_SUPPORTED",
+    responseChecksumValidation: "WHEN_REQUIRED",
+    // Closes the sockets of parts, which an aborted multipart upload leaves running.
+    requestHandler: { connectionTimeout: 5000, socketTimeout: 60_000 },
+  };
+  // A custom server has no use for the region of an EC2 instance.
+  const region = address.region ?? (isCustom ? process.env.AWS_REGION || DEFAULT_REGION : await configuredRegion());
+  return new S3Bucket(address, new S3Client({ ...config, region }));
+}
+
+/** AWS redirects from here to the bucket's region. */
+const DEFAULT_REGION = "us-east-1";
+
+function configuredRegion(): Promise<string> {
+  return new S3Client({}).config.region().catch(() => DEFAULT_REGION);
+}
+
+class S3Bucket implements Bucket {
+  readonly #address: S3Address;
+  readonly #client: S3Client;
+
+  constructor(address: S3Address, client: S3Client) {
+    this.#address = address;
+    this.#client = client;
+  }
+
+  async put(path: string, chunks: AsyncIterable<Uint8Array>, abortSignal: AbortSignal): Promise<void> {
+    const source = chunks[Symbol.asyncIterator]();
+    const first: Uint8Array[] = [];
+    for (let bytes = 0; bytes < PART_BYTES; ) {
+      const next = await source.next();
+      if (next.done === true) {
+        await this.#client.send(new PutObjectCommand({ ...this.#object(path), Body: concatBytes(first) }), { abortSignal });
+        return;
+      }
+      first.push(next.value);
+      bytes += next.value.length;
+    }
+    async function* all(): AsyncGenerator<Uint8Array, void, undefined> {
+      yield* first.splice(0);
+      yield* { [Symbol.asyncIterator]: () => source };
+    }
+    await this.#putParts(path, Readable.from(all(), { objectMode: false }), abortSignal);
+  }
+
+  async #putParts(path: string, body: Readable, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const params = { ...this.#object(path), Body: body };
+    const upload = new Upload({ client: this.#client, params, partSize: PART_BYTES, queueSize: CONCURRENT_PARTS });
+    const abort = (): void => void upload.abort();
+    addAbortListener(signal, abort);
+    try {
+      await upload.done();
+    } finally {
+      removeAbortListener(signal, abort);
+    }
+  }
+
+  async *get(path: string, abortSignal: AbortSignal, offset = 0): AsyncGenerator<Uint8Array, void, undefined> {
+    const command = new GetObjectCommand({ ...this.#object(path), ...(offset === 0 ? {} : { Range: `bytes=${offset}-` }) });
+    const { Body } = await this.#client.send(command, { abortSignal }).catch((error: unknown) => {
+      throw (error as Error).name === "NoSuchKey" ? new DamagedObjectError(path, "is missing") : error;
+    });
+    yield* Body as Readable;
+  }
+
+  async list(folder: string, abortSignal: AbortSignal): Promise<string[]> {
+    const { bucket, prefix } = this.#address;
+    const start = prefix + folder;
+    const names: string[] = [];
+    let token: string | undefined;
+    do {
+      const command = new ListObjectsV2Command({ Bucket: bucket, Prefix: start, Delimiter: "/", ContinuationToken: token });
+      const { Contents = [], CommonPrefixes = [], IsTruncated, NextContinuationToken } = await this.#client.send(command, { abortSignal });
+      for (const { Key = "" } of Contents) names.push(Key.slice(start.length));
+      for (const { Prefix = "" } of CommonPrefixes) names.push(Prefix.slice(start.length, -1));
+      token = IsTruncated === true ? NextContinuationToken : undefined;
+    } while (token !== undefined);
+    return names;
+  }
+
+  async remove(path: string, abortSignal: AbortSignal): Promise<void> {
+    await this.#client.send(new DeleteObjectCommand(this.#object(path)), { abortSignal });
+  }
+
+  close(): void {
+    this.#client.destroy();
+  }
+
+  #object(path: string): { Bucket: string; Key: string } {
+    return { Bucket: this.#address.bucket, Key: this.#address.prefix + path };
+  }
+}

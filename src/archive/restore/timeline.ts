@@ -1,0 +1,102 @@
+/**
+ * The structure of one timeline, from the names of its objects.
+ *
+ * Its points form a tree. A point is restorable if it has a snapshot, or if a `changes` object leads
+ * to it from a restorable parent. A restore follows parents only, so it never mixes two branches.
+ */
+import type { Bucket } from "../bucket/bucket.ts";
+import { listChangesFolders, listObjects, listSnapshots, listTimelines } from "../format/listing.ts";
+import { type ArchiveObject, compareAge, newestOf, type Point } from "../format/names.ts";
+
+/** All states from one point to another are restorable. */
+export interface Range {
+  readonly from: Point;
+  readonly to: Point;
+}
+
+const CONCURRENT_LISTINGS = 16;
+
+export class Timeline {
+  readonly name: string;
+  /** By ascending sequence. A snapshot comes after the object that created its point. */
+  readonly objects: readonly ArchiveObject[];
+  /** Objects up to this sequence were deleted by the retention. -1 if none were. */
+  readonly prunedUpTo: number;
+  readonly first: Point;
+  readonly newest: Point;
+  /** By the id of their point, without damaged ones. */
+  readonly #links = new Map<string, ArchiveObject>();
+  readonly #snapshots = new Map<string, ArchiveObject>();
+
+  /** `objects` must not be empty. */
+  constructor(name: string, objects: readonly ArchiveObject[], prunedUpTo: number) {
+    this.name = name;
+    this.objects = objects.toSorted((a, b) => a.sequence - b.sequence || Number(a.kind === "snapshot") - Number(b.kind === "snapshot"));
+    this.prunedUpTo = prunedUpTo;
+    this.first = this.objects[0] as Point;
+    this.newest = newestOf(objects) as Point;
+    for (const object of this.objects) this.#mapOf(object).set(object.id, object);
+  }
+
+  /** The object that created a point. */
+  link(id: string): ArchiveObject | undefined {
+    return this.#links.get(id);
+  }
+
+  snapshot(id: string): ArchiveObject | undefined {
+    return this.#snapshots.get(id);
+  }
+
+  point(id: string): ArchiveObject | undefined {
+    return this.link(id) ?? this.snapshot(id);
+  }
+
+  /** From now on, the timeline is as if the object did not exist. */
+  exclude(object: ArchiveObject): void {
+    this.#mapOf(object).delete(object.id);
+  }
+
+  /** Oldest first. Branches that add no state, such as a deposed leader's, are left out. */
+  ranges(): Range[] {
+    const origins = new Map<string, Range>();
+    const extended = new Set<string>();
+    for (const object of this.objects) {
+      if (!this.#mapOf(object).has(object.id) || origins.has(object.id)) continue;
+      const from = object.kind === "snapshot" ? object : object.kind === "changes" ? origins.get(object.parent)?.from : undefined;
+      if (from === undefined) continue;
+      origins.set(object.id, { from, to: object });
+      if (object.kind === "changes") extended.add(object.parent);
+    }
+    const ranges: Range[] = [];
+    const branches = [...origins.values()].filter(({ to }) => !extended.has(to.id));
+    for (const branch of branches.sort((a, b) => compareAge(b.to, a.to))) {
+      if (!ranges.some(({ from }) => from.index <= branch.from.index)) ranges.push(branch);
+    }
+    return ranges.reverse();
+  }
+
+  #mapOf({ kind }: ArchiveObject): Map<string, ArchiveObject> {
+    return kind === "snapshot" ? this.#snapshots : this.#links;
+  }
+}
+
+/** Oldest first. */
+export async function readTimelines(bucket: Bucket, signal: AbortSignal, onObjects?: (count: number) => void): Promise<Timeline[]> {
+  const timelines: Timeline[] = [];
+  let count = 0;
+  for (const name of await listTimelines(bucket, signal)) {
+    const folders = await listChangesFolders(bucket, name, signal);
+    const pages: ArchiveObject[][] = [];
+    for (let at = 0; at < folders.length; at += CONCURRENT_LISTINGS) {
+      const listed = await Promise.all(folders.slice(at, at + CONCURRENT_LISTINGS).map((folder) => listObjects(bucket, folder, signal)));
+      pages.push(...listed);
+      for (const page of listed) count += page.length;
+      onObjects?.(count);
+    }
+    // Last, so that it covers the snapshots and deletions that the listed objects rely on.
+    const { snapshots, prunedUpTo } = await listSnapshots(bucket, name, signal);
+    const objects = [...pages.flat().filter(({ sequence }) => sequence > prunedUpTo), ...snapshots];
+    if (objects.length > 0) timelines.push(new Timeline(name, objects, prunedUpTo));
+  }
+  return timelines;
+}

@@ -1,0 +1,64 @@
+/** Opens an archive for the commands. */
+import { readFile } from "node:fs/promises";
+import { threadedCodec } from "../../backend/segments/codec.ts";
+import { systemClock } from "../../base/system/clock.ts";
+import { type BucketAddress, parseBucketUrl } from "../../config/backup-settings.ts";
+import { openBucket } from "../bucket/open-bucket.ts";
+import { TimedBucket } from "../bucket/timed-bucket.ts";
+import { ArchiveError, messageOf } from "../errors.ts";
+import type { Cipher } from "../format/object.ts";
+import type { Archive } from "../restore/archive.ts";
+import { chooseTimeline, type Target } from "../restore/plan.ts";
+import { readTimelines, type Timeline } from "../restore/timeline.ts";
+
+export interface ArchiveOptions extends Pick<Archive, "url" | "onProgress" | "onWarning"> {
+  /** A file with age secret keys. */
+  readonly identityFile?: string | undefined;
+}
+
+export interface PointOptions extends ArchiveOptions {
+  readonly target: Target;
+  /** Default: the newest timeline that has the target. */
+  readonly timeline?: string | undefined;
+}
+
+/** `timelines` is oldest first. @throws ArchiveError for a bad URL, or one without a backup */
+export async function withArchive<T>(
+  options: ArchiveOptions,
+  work: (archive: Archive, timelines: readonly Timeline[]) => Promise<T>,
+): Promise<T> {
+  const { url, identityFile, onProgress, onWarning } = options;
+  const address = addressOf(url);
+  const cipher = identityFile === undefined ? undefined : await decrypterOf(identityFile);
+  const bucket = new TimedBucket(await openBucket(address), url, systemClock());
+  const abort = new AbortController();
+  const { signal } = abort;
+  try {
+    const timelines = await readTimelines(bucket, signal, (count) => onProgress(`listing the backup, ${count} objects so far`));
+    if (timelines.length === 0) throw new ArchiveError(`there is no backup at ${url}: compare the URL with the members' --backup-url`);
+    return await work({ url, bucket, coding: { codec: threadedCodec, cipher }, signal, onProgress, onWarning }, timelines);
+  } finally {
+    abort.abort();
+    bucket.close();
+  }
+}
+
+function addressOf(url: string): BucketAddress {
+  try {
+    return parseBucketUrl(url);
+  } catch (error) {
+    throw new ArchiveError(messageOf(error), { cause: error });
+  }
+}
+
+async function decrypterOf(file: string): Promise<Cipher> {
+  return (await import("../format/encryption.ts")).decryptWith(await readFile(file, "utf8"), file);
+}
+
+export function timelineFor(timelines: readonly Timeline[], { target, timeline: name, onWarning }: PointOptions): Timeline {
+  const timeline = chooseTimeline(timelines, target, name);
+  if (name === undefined && timelines.length > 1) {
+    onWarning(`the backup has ${timelines.length} timelines, and this is ${timeline.name}: choose another one with --timeline`);
+  }
+  return timeline;
+}

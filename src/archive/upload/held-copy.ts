@@ -1,0 +1,40 @@
+/**
+ * A copy of the state for an upload. While it is open, compactions cannot remove rows. A slow bucket
+ * must not fill the store that way, so the copy is aborted when a compaction has waited too long.
+ */
+import type { Timer } from "../../base/clock.ts";
+import type { Member } from "../../server/member.ts";
+import { StateCopy } from "../../server/snapshots/state-copy.ts";
+import { quotaBytes } from "../../server/space/pressure.ts";
+import { BucketError } from "../errors.ts";
+
+const CHECK_MS = 1000;
+const WAIT_MS_MAX = 15 * 60_000;
+/** Above this share of the quota, a compaction does not wait. */
+const QUOTA_SHARE_MAX = 0.9;
+
+export interface HeldCopy {
+  readonly copy: StateCopy;
+  /** Idempotent. */
+  release(): void;
+}
+
+export async function holdCopy(member: Member): Promise<HeldCopy> {
+  const { clock } = member.deps;
+  const copy = await StateCopy.take(member.state);
+  let waitedMs = 0;
+  const check = (): void => {
+    waitedMs = copy.holdsUp ? waitedMs + CHECK_MS : 0;
+    const isFull = member.state.sizeInUse > QUOTA_SHARE_MAX * quotaBytes(member.config.quotaBackendBytes);
+    if (waitedMs < (isFull ? CHECK_MS : WAIT_MS_MAX)) timer = clock.timer(CHECK_MS, check);
+    else copy.close(new BucketError(`aborted an upload that had delayed a compaction for ${waitedMs / 1000} s`));
+  };
+  let timer: Timer = clock.timer(CHECK_MS, check);
+  return {
+    copy,
+    release() {
+      timer.cancel();
+      copy.close();
+    },
+  };
+}

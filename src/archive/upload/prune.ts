@@ -1,0 +1,72 @@
+/**
+ * Deletes the part of a timeline that the retention no longer needs.
+ *
+ * Invariant: every point within the retention stays restorable. The new oldest snapshot is older
+ * than the retention, is an ancestor of the tail, and has passed its checksum. A marker then hides
+ * everything before it in one step, so an interrupted deletion leaves no broken range.
+ */
+import { listChangesFolders, listObjects, listSnapshots } from "../format/listing.ts";
+import { type ArchiveObject, changesFolder, objectAt, snapshotsFolder, timelineOf } from "../format/names.ts";
+import { encodeObject } from "../format/object.ts";
+import type { UploadContext } from "./context.ts";
+import { readHeader } from "./locate.ts";
+
+const CONCURRENT_DELETIONS = 8;
+
+/** Returns the number of deleted objects. */
+export async function prune(context: UploadContext, tail: ArchiveObject): Promise<number> {
+  const { member, config, bucket, coding, signal } = context;
+  const timeline = timelineOf(tail);
+  const { snapshots, prunedUpTo } = await listSnapshots(bucket, timeline, signal);
+  const cutoffMs = member.deps.clock.wallMs() - config.retentionMs;
+  const expired = snapshots.filter(({ timeMs }) => timeMs <= cutoffMs);
+  let upTo = prunedUpTo;
+  const oldest = expired.length < 2 ? undefined : await newestAncestor(context, tail, expired.slice(1));
+  if (oldest !== undefined && (await readHeader(context, oldest)) !== undefined) {
+    // A member that is cut off from the cluster may have an outdated tail.
+    await member.consensus.barrier.wait(signal);
+    const { path } = objectAt(timeline, oldest, "oldest");
+    await bucket.put(path, encodeObject({ path }, [], { codec: coding.codec }), signal);
+    upTo = oldest.sequence;
+  }
+  if (upTo < 0) return 0;
+  let deleted = 0;
+  for (const folder of await listChangesFolders(bucket, timeline, signal)) {
+    if (folder <= changesFolder(timeline, upTo)) deleted += await deleteBefore(context, folder, upTo + 1);
+  }
+  return deleted + (await deleteBefore(context, snapshotsFolder(timeline), upTo));
+}
+
+/** Follows the parents from `tail`, with one folder in memory at a time. */
+async function newestAncestor(
+  context: UploadContext,
+  tail: ArchiveObject,
+  candidates: readonly ArchiveObject[],
+): Promise<ArchiveObject | undefined> {
+  let { id } = tail;
+  let folder = "";
+  let objects: ArchiveObject[] = [];
+  for (let { sequence } = tail; sequence >= (candidates[0] as ArchiveObject).sequence; sequence -= 1) {
+    const wanted = changesFolder(timelineOf(tail), sequence);
+    if (wanted !== folder) objects = await listObjects(context.bucket, wanted, context.signal);
+    folder = wanted;
+    while ((objects.at(-1)?.sequence ?? -1) > sequence) objects.pop();
+    const level = objects.slice(objects.findLastIndex((object) => object.sequence < sequence) + 1);
+    const snapshot = candidates.find((candidate) => candidate.id === id);
+    // A second object with this sequence is on another branch, which may need an older snapshot.
+    if (snapshot !== undefined && level.length <= 1) return snapshot;
+    const parent = level.find((object) => object.id === id)?.parent;
+    if (parent === undefined) return undefined;
+    id = parent;
+  }
+  return undefined;
+}
+
+/** Includes the temporary files that a crash has left. */
+async function deleteBefore({ bucket, signal }: UploadContext, folder: string, sequence: number): Promise<number> {
+  const names = (await bucket.list(folder, signal)).filter((name) => Number(/^(\d{12})-i\d/.exec(name)?.[1]) < sequence);
+  for (let at = 0; at < names.length; at += CONCURRENT_DELETIONS) {
+    await Promise.all(names.slice(at, at + CONCURRENT_DELETIONS).map((name) => bucket.remove(folder + name, signal)));
+  }
+  return names.length;
+}

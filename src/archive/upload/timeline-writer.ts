@@ -1,0 +1,170 @@
+/**
+ * Appends one member's objects to a timeline.
+ *
+ * Invariant: a `changes` object holds exactly the archived rows of the entries between its parent's
+ * index and its own, and its parent is a past state of this member. A snapshot holds the state at
+ * its point. A name never gets two different contents, so a concurrent uploader can only add a
+ * branch.
+ */
+import { assert } from "../../base/assert.ts";
+import type { LogIndex } from "../../base/ids.ts";
+import type { StateCopy } from "../../server/snapshots/state-copy.ts";
+import { type ArchiveObject, NO_PARENT, objectAt, timelineName, timelineOf, uploaderOf } from "../format/names.ts";
+import { type Blocks, encodeObject, type Header } from "../format/object.ts";
+import type { Mark } from "../format/records.ts";
+import { bridgeBlocks, snapshotBlocks } from "./contents.ts";
+import type { UploadContext } from "./context.ts";
+import { evidenceOf, historyDigest } from "./evidence.ts";
+import type { Journal } from "./journal.ts";
+import type { Tail } from "./locate.ts";
+
+/** A sequence of connected points. Replaced when the writer moves to another one. */
+interface Chain {
+  tail: ArchiveObject;
+  isOwn: boolean;
+  snapshot: ArchiveObject | undefined;
+  nextSnapshot?: ArchiveObject | undefined;
+  changedBytes: number;
+}
+
+export class TimelineWriter {
+  uploadedBytes = 0;
+  readonly #context: UploadContext;
+  readonly #journal: Journal;
+  /** Random for each server instance. */
+  readonly #name: string;
+  #objects = 0;
+  #chain: Chain | undefined;
+
+  constructor(context: UploadContext, journal: Journal) {
+    this.#context = context;
+    this.#journal = journal;
+    this.#name = hex32(context.member.deps.random.below(2 ** 32));
+  }
+
+  /** Undefined until the writer has a point that is known to be a past state of this member. */
+  get tail(): ArchiveObject | undefined {
+    return this.#chain?.isOwn === true ? this.#chain.tail : undefined;
+  }
+
+  /** The newest snapshot from which the tail can be restored. */
+  get snapshot(): ArchiveObject | undefined {
+    return this.tail === undefined ? undefined : this.#chain?.snapshot;
+  }
+
+  /** True if the journal has all changes after the tail. */
+  get canAppend(): boolean {
+    return this.tail !== undefined && this.#journal.covers(this.tail.index, this.#context.member.state.appliedIndex);
+  }
+
+  get isSnapshotDue(): boolean {
+    const { tail, snapshot } = this;
+    if (tail === undefined || snapshot === undefined) return tail !== undefined;
+    const { config, limits, member } = this.#context;
+    const bytesMax = Math.max(limits.changedBytesMin, 2 * member.state.sizeInUse);
+    return tail.timeMs - snapshot.timeMs >= config.snapshotIntervalMs || (this.#chain as Chain).changedBytes > bytesMax;
+  }
+
+  wrote(object: ArchiveObject): boolean {
+    return uploaderOf(object) === this.#name;
+  }
+
+  /**
+   * Continues from a tail that was found in the bucket, or in a new timeline if there is none.
+   * `expected` is the writer's snapshot before the bucket was listed.
+   */
+  moveTo(found: Tail | undefined, expected?: ArchiveObject): void {
+    const chain = this.#chain;
+    if (found?.isOwn === true && chain?.tail.path === found.object.path) {
+      // The listing may have missed a snapshot that was completed meanwhile.
+      if (chain.snapshot === expected && expected?.path !== found.snapshot?.path) chain.snapshot = found.snapshot;
+      return;
+    }
+    this.#chain = found && { tail: found.object, isOwn: found.isOwn, snapshot: found.snapshot, changedBytes: found.changedBytes };
+  }
+
+  /** Uploads one object from the journal. False if there are no changes up to `upTo`. */
+  async append(upTo: LogIndex = Number.POSITIVE_INFINITY): Promise<boolean> {
+    const chain = this.#chain;
+    if (chain === undefined || !this.canAppend) return false;
+    const changes = this.#journal.read(chain.tail.index, upTo, this.#context.limits.objectBytes);
+    if (changes === undefined) return false;
+    await this.#extend(chain, changes.last, changes.blocks(), { changedBytes: chain.changedBytes + changes.bytes });
+    return true;
+  }
+
+  /**
+   * Moves the tail to the state of the copy: from the journal, or else with a bridge, or else with a
+   * gap. Returns true for a gap or a new timeline, where the tail needs a snapshot.
+   */
+  async advanceTo(copy: StateCopy): Promise<boolean> {
+    const { clock, defer } = this.#context.member.deps;
+    const end: Mark = { index: copy.position.index, revision: copy.revision, timeMs: Math.ceil(clock.wallMs()) };
+    while (await this.append(end.index));
+    if (this.canAppend) return false;
+    const chain = this.#chain;
+    if (chain?.isOwn === true && copy.compactRevision <= chain.tail.revision) {
+      await this.#extend(chain, end, bridgeBlocks(copy, chain.tail.revision, end, defer), {
+        bridge: true,
+        changedBytes: chain.changedBytes,
+      });
+      return false;
+    }
+    const timeline =
+      chain === undefined ? timelineName(end.timeMs, historyDigest(this.#context.member), this.#name) : timelineOf(chain.tail);
+    const tail = this.#objectAfter(timeline, chain?.tail, end, "start");
+    await this.#put({ path: tail.path, ...(await evidenceOf(this.#context.member, end)) }, []);
+    this.#chain = { tail, isOwn: true, snapshot: undefined, changedBytes: 0 };
+    return true;
+  }
+
+  /** The tail must be at the state of the copy. Changes may be appended meanwhile. */
+  async putSnapshot(copy: StateCopy): Promise<ArchiveObject> {
+    const chain = this.#chain as Chain;
+    const { tail, changedBytes } = chain;
+    assert(tail.revision === copy.revision && tail.index <= copy.position.index, "a snapshot is not at the tail", { path: tail.path });
+    const snapshot = objectAt(timelineOf(tail), tail, "snapshot");
+    chain.nextSnapshot = snapshot;
+    await this.#put({ path: snapshot.path, previous: tail.path }, snapshotBlocks(copy, this.#context.member.deps.defer));
+    chain.snapshot = snapshot;
+    chain.changedBytes -= changedBytes;
+    return snapshot;
+  }
+
+  async #extend(chain: Chain, end: Mark, blocks: Blocks, more: { readonly bridge?: true; readonly changedBytes: number }): Promise<void> {
+    const { tail, snapshot, nextSnapshot, changedBytes } = chain;
+    const object = this.#objectAfter(timelineOf(tail), tail, end, "changes");
+    const links = {
+      previous: tail.path,
+      snapshot: snapshot?.path,
+      nextSnapshot: nextSnapshot?.path === snapshot?.path ? undefined : nextSnapshot?.path,
+    };
+    await this.#put({ path: object.path, ...links, ...more, ...(await evidenceOf(this.#context.member, end)) }, blocks);
+    chain.tail = object;
+    chain.changedBytes += more.changedBytes - changedBytes;
+  }
+
+  #objectAfter(timeline: string, parent: ArchiveObject | undefined, end: Mark, kind: "changes" | "start"): ArchiveObject {
+    this.#objects += 1;
+    const sequence = (parent?.sequence ?? -1) + 1;
+    const timeMs = Math.max(end.timeMs, parent?.timeMs ?? 0);
+    return objectAt(timeline, { ...end, sequence, timeMs, id: this.#name + hex32(this.#objects), parent: parent?.id ?? NO_PARENT }, kind);
+  }
+
+  async #put(header: Header, blocks: Blocks): Promise<void> {
+    const { bucket, coding, signal } = this.#context;
+    let bytes = 0;
+    async function* counted(): AsyncGenerator<Uint8Array, void, undefined> {
+      for await (const chunk of encodeObject(header, blocks, coding)) {
+        bytes += chunk.length;
+        yield chunk;
+      }
+    }
+    await bucket.put(header.path, counted(), signal);
+    this.uploadedBytes += bytes;
+  }
+}
+
+function hex32(value: number): string {
+  return (value >>> 0).toString(16).padStart(8, "0");
+}

@@ -1,0 +1,324 @@
+/**
+ * Runs the continuous backup of one member (docs/internals/adr/0015-continuous-backup.md).
+ *
+ * The leader uploads. The other members check the bucket now and then, and take over if the archive
+ * stops growing: the leader may be etcd, or lack the setting or the credentials. Nothing here is
+ * awaited by a write, and it is safe for several members to upload at the same time.
+ */
+import type { BackendBatch } from "../../backend/index.ts";
+import { InvariantError } from "../../base/assert.ts";
+import { pauseUnlessAborted, settlesWithin, unlessAborted } from "../../base/async/waiting.ts";
+import type { Clock } from "../../base/clock.ts";
+import type { LogIndex, Revision, Term } from "../../base/ids.ts";
+import type { BackupStatus, ContinuousBackup } from "../../server/backup.contract.ts";
+import type { Member } from "../../server/member.ts";
+import { damageIn } from "../../server/store-damage.ts";
+import { type ArchiveObject, newestOf, timelineOf } from "../format/names.ts";
+import type { UploadContext } from "./context.ts";
+import { Failures, type Task } from "./failures.ts";
+import { type HeldCopy, holdCopy } from "./held-copy.ts";
+import { Journal } from "./journal.ts";
+import { chooseTail, listRecent } from "./locate.ts";
+import { prune } from "./prune.ts";
+import { TimelineWriter } from "./timeline-writer.ts";
+import { Waiters } from "./waiters.ts";
+
+/** Between the starts of two uploads. This plus one upload is the most that can be lost. */
+const UPLOAD_INTERVAL_MS = 500;
+/** A healthy archive has every change that is older. */
+const HEALTHY_LAG_MS = 1000;
+const FLUSH_MS = 3000;
+/** Between a follower's checks of the bucket. */
+const STANDBY_MS = 10_000;
+/** Each follower waits this much longer than the one before it in the member list. */
+const TAKEOVER_STEP_MS = 5000;
+const IDLE_MS = 3_600_000;
+const PRUNE_INTERVAL_MS_MAX = 3_600_000;
+
+export class Uploader implements ContinuousBackup {
+  readonly #context: UploadContext;
+  readonly #member: Member;
+  readonly #clock: Clock;
+  readonly #abort = new AbortController();
+  readonly #journal: Journal;
+  readonly #writer: TimelineWriter;
+  readonly #failures: Failures;
+  readonly #waiters: Waiters;
+  /** The main loop, and the snapshot and the pruning that run beside it. They never reject. */
+  readonly #running = new Map<Task, Promise<void>>();
+  #uploading = false;
+  /** Set while this member uploads as a follower. */
+  #takeover: { readonly term: Term; readonly index: LogIndex } | undefined;
+  /** When the uploader last looked for the tail, in monotonic ms. */
+  #locatedMs = Number.NEGATIVE_INFINITY;
+  #prunedMs = Number.NEGATIVE_INFINITY;
+  #flushes = 0;
+  /** The newest point that this member has written or listed. */
+  #archived: ArchiveObject | undefined;
+  /** The time of the oldest change that is not known to be archived, in ms since 1970. */
+  #pendingSinceMs: number | undefined;
+  /** The time since which the uploader has no snapshot to build on. */
+  #unrestorableSinceMs: number | undefined;
+  /** A follower's last check failed, or found the archive lagging. */
+  #seemsLate = false;
+
+  constructor(context: Omit<UploadContext, "signal">) {
+    const { member, limits } = context;
+    this.#context = { ...context, signal: this.#abort.signal };
+    this.#member = member;
+    this.#clock = member.deps.clock;
+    this.#journal = new Journal(member.state.appliedIndex, limits.journalBytes);
+    this.#writer = new TimelineWriter(this.#context, this.#journal);
+    this.#failures = new Failures(this.#clock, member.deps.logger);
+    this.#waiters = new Waiters(this.#clock);
+    this.#pendingSinceMs = this.#clock.wallMs();
+    this.#running.set("changes", this.#run());
+  }
+
+  get status(): BackupStatus {
+    const now = this.#clock.wallMs();
+    const sinceMs = Math.min(this.#pendingSinceMs ?? now, this.#unrestorableSinceMs ?? now, now);
+    return {
+      url: this.#context.config.address.url,
+      uploading: this.#uploading,
+      lagMs: this.#uploading || this.#seemsLate ? now - sinceMs : 0,
+      archivedRevision: this.#archived?.revision ?? 0,
+      lastSnapshotMs: this.#uploading ? this.#writer.snapshot?.timeMs : undefined,
+      lastError: this.#failures.last,
+      failing: this.#failures.any,
+      failures: this.#failures.total,
+      uploadedBytes: this.#writer.uploadedBytes,
+    };
+  }
+
+  onEntry(batch: BackendBatch): void {
+    const { appliedIndex: index, store } = this.#member.state;
+    const timeMs = Math.ceil(this.#clock.wallMs());
+    if (this.#journal.add({ index, revision: store.revision, timeMs }, batch)) this.#pendingSinceMs ??= timeMs;
+    this.#waiters.check();
+  }
+
+  /**
+   * After a crash, the archive continues from the store's revisions. A compaction must therefore
+   * not overtake a healthy archive.
+   */
+  async beforeCompaction(revision: Revision): Promise<void> {
+    if (this.#failures.count("changes") > 0 || revision > this.#member.state.store.revision) return;
+    const isArchived = (): boolean => (this.#archived?.revision ?? 0) >= revision;
+    const ageMs = this.#clock.wallMs() - (this.#journal.find((mark) => mark.revision >= revision)?.timeMs ?? 0);
+    if (ageMs < HEALTHY_LAG_MS) await this.#hurry(isArchived, HEALTHY_LAG_MS - Math.max(0, ageMs));
+  }
+
+  async flush(): Promise<void> {
+    if (!this.#isResponsible || !this.#member.joining.published) return;
+    const index = this.#journal.last?.index ?? 0;
+    const isDone = (): boolean => this.#writer.snapshot !== undefined && this.#writer.canAppend && (this.#archived?.index ?? 0) >= index;
+    await this.#hurry(() => isDone() || this.#failures.count("changes") > 1, FLUSH_MS);
+  }
+
+  /** Uploads without pauses until the condition holds. */
+  async #hurry(isDone: () => boolean, ms: number): Promise<void> {
+    this.#flushes += 1;
+    this.#waiters.check();
+    await this.#waiters.until(isDone, ms);
+    this.#flushes -= 1;
+  }
+
+  async close(): Promise<void> {
+    this.#abort.abort(new Error("the member is stopping"));
+    this.#waiters.close();
+    while (this.#running.size > 0) await Promise.all(this.#running.values());
+    this.#context.bucket.close();
+  }
+
+  get #isStopped(): boolean {
+    return this.#abort.signal.aborted || this.#member.shutdown.stopped !== undefined;
+  }
+
+  get #isResponsible(): boolean {
+    const { driver } = this.#member.consensus;
+    return driver.isLeader || this.#takeover?.term === driver.term;
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#abort;
+    // A member that is ready knows its history identity, if there is one.
+    await Promise.allSettled([unlessAborted(this.#member.startup.ready, signal)]);
+    while (!this.#isStopped) {
+      await this.#attempt("changes", () => (this.#isResponsible ? this.#upload() : this.#standBy()));
+      const waitMs = this.#failures.waitMs("changes");
+      if (waitMs > 0) await pauseUnlessAborted(this.#clock, waitMs, signal);
+    }
+    this.#running.delete("changes");
+  }
+
+  async #attempt(task: Task, work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+      this.#failures.succeeded(task);
+    } catch (error) {
+      if (this.#isStopped) return;
+      if (error instanceof InvariantError || damageIn(error) !== undefined) this.#member.shutdown.onError(error);
+      else this.#failures.failed(task, error);
+    } finally {
+      this.#waiters.check();
+    }
+  }
+
+  #startBeside(task: Task, work: () => Promise<void>): void {
+    const done = this.#attempt(task, work).then(() => {
+      this.#running.delete(task);
+      this.#waiters.check();
+    });
+    this.#running.set(task, done);
+  }
+
+  // -- the uploader --
+
+  get #hasChanges(): boolean {
+    const { tail, canAppend } = this.#writer;
+    return tail === undefined || !canAppend || (this.#journal.last?.index ?? 0) > tail.index;
+  }
+
+  get #wantsSnapshot(): boolean {
+    return this.#writer.isSnapshotDue && !this.#running.has("snapshot") && this.#failures.waitMs("snapshot") === 0;
+  }
+
+  /** One round: uploads the pending changes, starts a snapshot if one is due, and waits for more. */
+  async #upload(): Promise<void> {
+    const startMs = this.#clock.monotonicMs();
+    const isOutdated = !this.#uploading || startMs - this.#locatedMs >= this.#context.limits.recheckMs;
+    if (!this.#uploading) this.#locatedMs = Number.NEGATIVE_INFINITY;
+    this.#uploading = true;
+    if (isOutdated && !(await this.#locate())) return;
+    const before = this.#writer.uploadedBytes;
+    try {
+      await this.#writer.append();
+      if (!this.#writer.canAppend || this.#wantsSnapshot) await this.#catchUp(await holdCopy(this.#member));
+    } finally {
+      this.#onArchived(this.#writer.tail);
+    }
+    this.#failures.succeeded("changes");
+    if (!this.#writer.isSnapshotDue) this.#failures.forget("snapshot");
+    this.#pruneIfDue(before);
+    const isUrgent = (): boolean => this.#flushes > 0 && this.#hasChanges;
+    const isLate = this.#clock.wallMs() - (this.#pendingSinceMs ?? Number.POSITIVE_INFINITY) > UPLOAD_INTERVAL_MS;
+    if (!isLate) await this.#waiters.until(isUrgent, startMs + UPLOAD_INTERVAL_MS - this.#clock.monotonicMs());
+    const hasWork = (): boolean => this.#hasChanges || this.#wantsSnapshot || !this.#isResponsible;
+    while (!hasWork() && !this.#isStopped) await this.#waiters.until(hasWork, this.#failures.waitMs("snapshot") || IDLE_MS);
+  }
+
+  /**
+   * Finds the tail. The uploader repeats this now and then, to notice an emptied bucket or another
+   * uploader. False if it cannot continue yet.
+   */
+  async #locate(): Promise<boolean> {
+    const { tail, snapshot } = this.#writer;
+    const recent = await listRecent(this.#context);
+    const takeover = this.#member.consensus.driver.isLeader ? undefined : this.#takeover;
+    if (takeover !== undefined && recent.at(-1)?.some((object) => object.index > takeover.index && !this.#writer.wrote(object)) === true) {
+      this.#takeover = undefined;
+      return false;
+    }
+    // Without this, a point that a newer leader has written would look like another history.
+    const isOwnTail = tail !== undefined && newestOf(recent.at(-1) ?? [])?.path === tail.path;
+    if (!isOwnTail && !(await this.#isCurrent())) return false;
+    this.#writer.moveTo(await chooseTail(this.#context, recent, tail), snapshot);
+    this.#locatedMs = this.#clock.monotonicMs();
+    return true;
+  }
+
+  /** Waits until the member has applied all that is committed now. False without a quorum. */
+  async #isCurrent(): Promise<boolean> {
+    const { signal } = this.#abort;
+    const [outcome] = await Promise.allSettled([this.#member.consensus.barrier.wait(signal)]);
+    if (outcome.status === "rejected") await pauseUnlessAborted(this.#clock, this.#member.config.heartbeatMs, signal);
+    return outcome.status === "fulfilled";
+  }
+
+  /** Moves the tail to the copy. Releases the copy, or passes it on to a snapshot. */
+  async #catchUp({ copy, release }: HeldCopy): Promise<void> {
+    const { logger } = this.#member.deps;
+    const { url } = this.#context.config.address;
+    let isPassedOn = false;
+    try {
+      if (await this.#writer.advanceTo(copy)) {
+        const { sequence, revision, path } = this.#writer.tail as ArchiveObject;
+        const fields = { url, timeline: timelineOf({ path }), revision };
+        if (sequence === 0) logger.info(fields, "started a new timeline in the backup");
+        else logger.warn(fields, "the backup has a gap before this revision, and resumes from a new snapshot");
+      }
+      isPassedOn = this.#wantsSnapshot && !this.#isStopped;
+    } finally {
+      if (!isPassedOn) release();
+    }
+    if (!isPassedOn) return;
+    this.#startBeside("snapshot", async () => {
+      const { revision, path } = await this.#writer.putSnapshot(copy).finally(release);
+      logger.info({ url, path, revision }, "uploaded a snapshot to the backup");
+      this.#onArchived(this.#writer.tail);
+    });
+  }
+
+  /** Only after an upload, so that an idle cluster sends no requests. */
+  #pruneIfDue(uploadedBefore: number): void {
+    const { retentionMs, address } = this.#context.config;
+    const { tail, uploadedBytes } = this.#writer;
+    const now = this.#clock.monotonicMs();
+    if (retentionMs === 0 || tail === undefined || uploadedBytes === uploadedBefore || this.#running.has("retention")) return;
+    if (now - this.#prunedMs < Math.min(retentionMs / 10, PRUNE_INTERVAL_MS_MAX) || this.#failures.waitMs("retention") > 0) return;
+    this.#startBeside("retention", async () => {
+      const objects = await prune(this.#context, tail);
+      this.#prunedMs = now;
+      if (objects > 0) this.#member.deps.logger.info({ url: address.url, objects }, "deleted expired objects from the backup");
+    });
+  }
+
+  #onArchived(point: ArchiveObject | undefined): void {
+    const isRestorable = !this.#uploading || this.#writer.snapshot !== undefined;
+    this.#unrestorableSinceMs = isRestorable ? undefined : (this.#unrestorableSinceMs ?? this.#pendingSinceMs ?? this.#clock.wallMs());
+    if (point === undefined) return;
+    this.#archived = point;
+    const { appliedIndex, store } = this.#member.state;
+    // The journal may lack the oldest of the pending changes.
+    if (this.#journal.covers(point.index, appliedIndex) || point.revision >= store.revision) {
+      this.#pendingSinceMs = this.#journal.find(({ index }) => index > point.index)?.timeMs;
+    } else this.#pendingSinceMs = Math.max(this.#pendingSinceMs ?? 0, point.timeMs);
+    this.#journal.dropUpTo(point.index);
+    this.#waiters.check();
+  }
+
+  // -- the other members --
+
+  /** One round: waits, checks the bucket if there were changes, and decides whether to take over. */
+  async #standBy(): Promise<void> {
+    const { driver } = this.#member.consensus;
+    if (this.#uploading) {
+      this.#uploading = false;
+      this.#takeover = undefined;
+      this.#unrestorableSinceMs = undefined;
+      this.#writer.moveTo(undefined);
+      this.#failures.forget("changes");
+    }
+    this.#failures.forget("snapshot");
+    this.#failures.forget("retention");
+    const { term } = driver;
+    await this.#waiters.until(() => driver.isLeader, STANDBY_MS);
+    if (driver.isLeader || this.#isStopped || this.#pendingSinceMs === undefined) return;
+    const before = this.#archived;
+    const wasLate = this.#seemsLate && this.#failures.count("changes") === 0;
+    const listing = listRecent(this.#context);
+    // A hanging bucket must not delay this member when it becomes the leader.
+    while (!(await settlesWithin(this.#clock, UPLOAD_INTERVAL_MS, listing))) if (driver.isLeader) return;
+    this.#seemsLate = true;
+    const tail = newestOf((await listing).at(-1) ?? []);
+    this.#onArchived(tail);
+    const lagMs = this.#clock.wallMs() - (this.#pendingSinceMs ?? Number.POSITIVE_INFINITY);
+    this.#seemsLate = lagMs > 2 * HEALTHY_LAG_MS;
+    const rank = this.#member.state.membership.list().findIndex(({ id }) => id === this.#member.memberId);
+    const isStuck = wasLate && tail?.path === before?.path && driver.term === term && lagMs > STANDBY_MS + rank * TAKEOVER_STEP_MS;
+    if (!isStuck || !(await this.#isCurrent())) return;
+    this.#takeover = { term, index: tail?.index ?? 0 };
+    this.#member.deps.logger.info({ url: this.#context.config.address.url }, "taking over the backup, because the leader does not upload");
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * Compares a prefix of the cluster with its archived state, and writes the differences.
+ *
+ * Invariant: a key is written only if it is still as the comparison saw it. Each key gets its own
+ * revision, because Kubernetes takes a revision as the version of one object.
+ */
+import * as api from "../../api/index.ts";
+import type { ArchivedPrefix } from "../../archive/tools/read-prefix.ts";
+import { concatBytes, copyBytes, equalBytes, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
+import { ExitError } from "../cobra/command.ts";
+import type { Client } from "./client.ts";
+import { Status } from "./context.ts";
+import { GrpcError } from "./grpc-error.ts";
+import { type KeyRange, prefixRange } from "./key-ranges.ts";
+
+/** What has happened to a key since the archived point. "expired": deleted, with its lease gone. */
+export type Kind = "deleted" | "changed" | "created" | "expired" | "changed-expired";
+
+export interface Difference {
+  readonly kind: Kind;
+  readonly key: Uint8Array;
+  /** Undefined if the key did not exist at the archived point. */
+  readonly archived: api.KeyValue | undefined;
+  /** 0 if the key does not exist now. */
+  readonly modRevision: number;
+}
+
+const PAGE_KEYS = 200;
+const CONCURRENT_WRITES = 32;
+
+export class PrefixRestore {
+  readonly #client: Client;
+  readonly #options: { readonly timeoutMs: number };
+  readonly #range: KeyRange;
+  readonly #match: RegExp;
+
+  constructor(client: Client, timeoutMs: number, prefix: Uint8Array, match: RegExp) {
+    this.#client = client;
+    this.#options = { timeoutMs };
+    this.#range = prefixRange(prefix);
+    this.#match = match;
+  }
+
+  /** Fails before the long download if the cluster cannot be read. */
+  async checkAccess(): Promise<void> {
+    await this.#client.call(api.KvService.range, api.RangeRequest.create({ ...this.#range, limit: 1, keysOnly: true }), this.#options);
+  }
+
+  /** The differences are in key order. */
+  async compare({ kvs }: ArchivedPrefix): Promise<{ readonly differences: Difference[]; readonly equal: number }> {
+    const left = new Map(kvs.filter(({ key }) => this.#matches(key)).map((kv) => [keyStringOf(kv.key), kv]));
+    const alive = new Map([[0n, true]]);
+    for (const { lease } of left.values()) if (!alive.has(lease)) alive.set(lease, await this.#isAlive(lease));
+    const differences: Difference[] = [];
+    let equal = 0;
+    for await (const { key, value, lease, modRevision } of this.#current()) {
+      if (!this.#matches(key)) continue;
+      const archived = left.get(keyStringOf(key));
+      left.delete(keyStringOf(key));
+      const kind = archived === undefined ? "created" : alive.get(archived.lease) === true ? "changed" : "changed-expired";
+      if (archived?.lease === lease && equalBytes(archived.value, value)) equal += 1;
+      else differences.push({ kind, key: copyBytes(key), archived, modRevision });
+    }
+    for (const archived of left.values()) {
+      differences.push({ kind: alive.get(archived.lease) === true ? "deleted" : "expired", key: archived.key, archived, modRevision: 0 });
+    }
+    return { differences: differences.sort((a, b) => Buffer.compare(a.key, b.key)), equal };
+  }
+
+  /** Returns the differences that were not written, because the cluster has changed. */
+  async apply(differences: readonly Difference[], { ttlOf }: ArchivedPrefix, onDone: (count: number) => void): Promise<Difference[]> {
+    const conflicts: Difference[] = [];
+    const grants = new Map<bigint, Promise<void>>();
+    const write = async (difference: Difference): Promise<void> => {
+      const lease = difference.kind.endsWith("expired") ? (difference.archived?.lease ?? 0n) : 0n;
+      if (lease !== 0n && !grants.has(lease)) grants.set(lease, this.#grant(lease, ttlOf(lease)));
+      await grants.get(lease);
+      if (!(await this.#write(difference))) conflicts.push(difference);
+    };
+    for (let at = 0; at < differences.length; at += CONCURRENT_WRITES) {
+      onDone(at);
+      const outcomes = await Promise.allSettled(differences.slice(at, at + CONCURRENT_WRITES).map(write));
+      const error: unknown = outcomes.find((outcome) => outcome.status === "rejected")?.reason;
+      if (error === undefined) continue;
+      if (!(error instanceof GrpcError)) throw error;
+      throw new ExitError(Status.error, `${error.message}; some keys may be restored already: run the command again for the others`);
+    }
+    return conflicts;
+  }
+
+  #matches(key: Uint8Array): boolean {
+    return this.#match.test(utf8Text(key));
+  }
+
+  /** Each page is read at the newest revision, so a compaction cannot interrupt the comparison. */
+  async *#current(): AsyncGenerator<api.KeyValue, void, undefined> {
+    for (let { key } = this.#range; ; ) {
+      const request = api.RangeRequest.create({ ...this.#range, key, limit: PAGE_KEYS });
+      const { kvs, more } = await this.#client.call(api.KvService.range, request, this.#options);
+      yield* kvs;
+      if (!more) return;
+      key = concatBytes([(kvs.at(-1) as api.KeyValue).key, Uint8Array.of(0)]);
+    }
+  }
+
+  async #isAlive(id: bigint): Promise<boolean> {
+    const { ttl } = await this.#client.call(api.LeaseService.leaseTimeToLive, api.LeaseTimeToLiveRequest.create({ id }), this.#options);
+    return ttl >= 0;
+  }
+
+  /** A key may name a lease that did not exist. It then gets the shortest TTL. */
+  async #grant(id: bigint, ttl = 1): Promise<void> {
+    await this.#client
+      .call(api.LeaseService.leaseGrant, api.LeaseGrantRequest.create({ id, ttl }), this.#options)
+      .catch((error: unknown) => {
+        if (!isError(error, "lease-exists")) throw error;
+      });
+  }
+
+  async #write({ key, archived, modRevision }: Difference): Promise<boolean> {
+    const compare = api.Compare.create({ key, target: api.CompareTarget.MOD, result: api.CompareResult.EQUAL, modRevision });
+    const operation = api.RequestOp.create(
+      archived === undefined
+        ? { requestDeleteRange: api.DeleteRangeRequest.create({ key }) }
+        : { requestPut: api.PutRequest.create({ key, value: archived.value, lease: archived.lease }) },
+    );
+    try {
+      const request = api.TxnRequest.create({ compare: [compare], success: [operation] });
+      return (await this.#client.call(api.KvService.txn, request, this.#options)).succeeded;
+    } catch (error) {
+      if (isError(error, "lease-not-found")) return false;
+      throw error;
+    }
+  }
+}
+
+function isError(error: unknown, reason: keyof typeof api.RPC_ERRORS): boolean {
+  return error instanceof GrpcError && error.message.endsWith(api.RPC_ERRORS[reason][1]);
+}
