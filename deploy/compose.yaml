@@ -3,6 +3,8 @@
 x-member: &member
   image: ${HOLDFAST_IMAGE:-holdfast:0.3.0}
   entrypoint: [/usr/local/bin/etcd, join, "http://n1:2380,http://n2:2380,http://n3:2380"]
+  # For a continuous backup, put ETCD_BACKUP_URL and the bucket's credentials into this file.
+  env_file: [{ path: backup.env, required: false }]
   cap_drop: [ALL]
   read_only: true
   restart: unless-stopped

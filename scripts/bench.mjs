@@ -26,6 +26,10 @@ const { args, options } = chooseProgram("bench", {
     about: "a member inside the calling program",
     args: typescript("test/bench/embedded/main.ts", "--module", join(ROOT, "dist")),
   },
+  backup: {
+    about: "the continuous backup: its cost, the writes that a disaster loses, and the restore time",
+    args: typescript("test/bench/backup/main.ts", ...server),
+  },
   blocking: {
     about: "how long large requests block the event loop and delay small ones",
     args: typescript("test/bench/turns/main.ts", ...server),

@@ -42,6 +42,15 @@ const { args, options, isolated } = chooseProgram("suite", {
     about: "runs members, tools and npm scripts with Node for Windows, under Wine",
     args: [join(ROOT, "test/windows/run.mjs")],
   },
+  backup: {
+    about: "destroys a cluster after faults, and compares 200 points of its continuous backup",
+    args: typescript("test/archive/disaster-run.ts", ...server),
+  },
+  "restore-prefix": {
+    about: "brings a deleted namespace back under kube-apiserver; needs root",
+    args: typescript("test/archive/kubernetes-run.ts"),
+    isolated: true,
+  },
   kubeadm: {
     about: "follows docs/guides/replacing-etcd.md on a kubeadm cluster; needs root",
     args: typescript("test/backup/takeover/kubeadm/main.ts"),

@@ -18,3 +18,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} may run out of heap within a day"
           description: Keys, leases and watchers are held there; compaction (--auto-compaction-retention) frees what old revisions take.
+      - alert: HoldfastBackupLagging
+        expr: max by (url) (holdfast_backup_lag_seconds{job="etcd"}) > 60
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The backup at {{ $labels.url }} lacks {{ $value | humanizeDuration }} of changes"
+          description: Losing all members now would lose those writes. The metric holdfast_backup_error and the leader's log have the cause.
+      - alert: HoldfastBackupFailing
+        expr: count by (instance) (holdfast_backup_error{job="etcd"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backup fails on {{ $labels.instance }}"
+          description: The member cannot upload, check or prune the backup. The label of holdfast_backup_error has the cause.

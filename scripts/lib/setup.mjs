@@ -302,7 +302,11 @@ const OWN_REQUIRE = 'import { createRequire } from "node:module";\nconst require
 /** What differs in the build of a file of {@link ON_DEMAND}. */
 const ON_DEMAND_SETTINGS = {
   // fastify neither logs nor speaks HTTP/2 here.
-  fastify: { stdin: undefined, entryPoints: ["fastify"], alias: { ...UNUSED_BY_FASTIFY, ...leftOut("pino", "node:http2"), "find-my-way": "./scripts/lib/router.cjs" } },
+  fastify: {
+    stdin: undefined,
+    entryPoints: ["fastify"],
+    alias: { ...UNUSED_BY_FASTIFY, ...leftOut("pino", "node:http2"), "find-my-way": "./scripts/lib/router.cjs" },
+  },
   s3: {
     // Its ES modules allow unused commands to be left out.
     mainFields: ["module", "main"],

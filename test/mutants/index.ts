@@ -1,4 +1,5 @@
 /** All mutants. */
+import { ARCHIVE_MUTANTS } from "./archive.ts";
 import { AUTOPILOT_MUTANTS } from "./autopilot.ts";
 import { EXPLORER_MUTANTS } from "./explorer.ts";
 import { HISTORY_MUTANTS } from "./history.ts";
@@ -27,6 +28,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: LEASE_MUTANTS, file: "test/mutants/lease.ts", tests: "src/lease" },
   { mutants: WATCH_MUTANTS, file: "test/mutants/watch.ts", tests: "test/watch" },
   { mutants: HISTORY_MUTANTS, file: "test/mutants/history.ts" },
+  { mutants: ARCHIVE_MUTANTS, file: "test/mutants/archive.ts" },
   { mutants: AUTOPILOT_MUTANTS, file: "test/mutants/autopilot.ts" },
   { mutants: LOCK_MUTANTS, file: "test/mutants/locks.ts" },
   { mutants: SURROUNDINGS_MUTANTS, file: "test/mutants/surroundings.ts" },

@@ -8,10 +8,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
+import { S3_ENVIRONMENT, startS3Stub } from "../archive/s3-stub.ts";
 import { ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ProcessCluster } from "../support/process-cluster.ts";
 import { etcdKind } from "../support/server-process.ts";
+import { eventually } from "../support/waiting.ts";
 import { missing, released } from "./released.ts";
 
 const NAME = `holdfast-linux-${process.arch}`;
@@ -67,6 +69,21 @@ describe("the executable", { timeout: 300_000 }, () => {
     expect(await (await fetch(`${cluster.first.spec.clientUrl}/console/`, { headers: { accept: "text/html" } })).text()).toContain(
       "<title>",
     );
+  });
+
+  it("backs up to S3 with encryption, and restores", async () => {
+    using s3 = await startS3Stub();
+    const key = join(programs, "key");
+    const utl = (...args: string[]) => run(join(programs, "etcdutl"), ["backup", ...args], { env: S3_ENVIRONMENT });
+    const flags = ["--backup-url", s3.url, "--backup-recipient", (await utl("keygen", key)).stdout.trim()];
+    const variables = Object.entries(S3_ENVIRONMENT).map(([name, value]) => `${name}=${value}`);
+    const kind = { name: "etcd", command: ["env", ...variables, join(programs, "etcd")] } as const;
+    await using cluster = new ProcessCluster({ kind, portBase: await freePorts(2), flags });
+    await cluster.startAll();
+    await tool("etcdctl", "--endpoints", cluster.first.spec.clientUrl, "put", "a", "b");
+    await eventually("the write is uploaded", () => [...s3.objects.keys()].some((path) => path.includes("-r2-")));
+    const { stdout } = await utl("restore", s3.url, "--identity", key, "--output", join(cluster.directory, "out.db"));
+    expect(stdout).toContain("Restored revision 2");
   });
 
   it("serves clients by threads, which share their port with nobody else", async () => {

@@ -11,6 +11,7 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { SETTINGS } from "../../src/config/settings-table.ts";
+import { S3_ENVIRONMENT, startS3Stub } from "../archive/s3-stub.ts";
 import { inFull, someOf } from "../support/amounts.ts";
 import { checkedOnce, PACKAGE_TYPES } from "../support/known-good.ts";
 
@@ -24,7 +25,12 @@ interface Ended {
 
 function run(command: string, args: readonly string[], cwd: string): Promise<Ended> {
   return new Promise((resolve) => {
-    const options = { cwd, timeout: 60_000, maxBuffer: 1 << 24, env: { ...process.env, NODE_OPTIONS: "", NODE_NO_WARNINGS: "1" } };
+    const options = {
+      cwd,
+      timeout: 60_000,
+      maxBuffer: 1 << 24,
+      env: { ...process.env, ...S3_ENVIRONMENT, NODE_OPTIONS: "", NODE_NO_WARNINGS: "1" },
+    };
     execFile(command, args, options, (error: ExecFileException | null, stdout, stderr) => {
       resolve({ code: error === null ? 0 : typeof error.code === "number" ? error.code : -1, stdout, stderr });
     });
@@ -178,6 +184,26 @@ describe("the packed package", () => {
     const withScripts = Object.entries(packages).filter(([, { dev, hasInstallScript }]) => dev !== true && hasInstallScript === true);
     expect(withScripts.map(([path]) => path)).toEqual(["node_modules/classic-level"]);
   });
+
+  inFull(
+    "backs up to S3 with encryption, and restores",
+    async () => {
+      using s3 = await startS3Stub();
+      const directory = project("backup", "module");
+      const utl = (...words: string[]): Promise<Ended> =>
+        node([join(scratch, "node_modules/holdfast/dist/cli/etcdutl.js"), "backup", ...words], directory);
+      const backupRecipient = [(await utl("keygen", "key")).stdout.trim()];
+      const program = `import { startEtcd } from "holdfast";
+      const server = await startEtcd({ inMemory: true, listenClientUrls: [], listenPeerUrls: [], ...${JSON.stringify({ backupUrl: s3.url, backupRecipient })} });
+      await server.ready;
+      await server.client.put("a", "b");
+      while (!/holdfast_backup_revision.* 2\\n/.test(await server.metrics.text())) await new Promise((resolve) => setTimeout(resolve, 20));
+      await server.close();`;
+      expect(await node(["--input-type=module", "-e", program], directory)).toMatchObject({ code: 0, stderr: "" });
+      expect((await utl("restore", s3.url, "--identity", "key", "--output", "out.db")).stdout).toContain("Restored revision 2");
+    },
+    120_000,
+  );
 
   it("works in a CommonJS project", async () => {
     const directory = project("cjs", "commonjs");

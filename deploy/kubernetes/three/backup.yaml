@@ -1,4 +1,5 @@
 # A nightly backup, which replaces the previous one when it is complete. Keep copies elsewhere.
+# With a continuous backup (the secret holdfast-backup), this file can be left out.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

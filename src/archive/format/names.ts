@@ -56,7 +56,7 @@ export function historyOfTimeline(timeline: string): string | undefined {
   return timeline.split("-")[1];
 }
 
-export function timelineOf({ path }: Pick<ArchiveObject, "path">): string {
+export function timelineOf({ path }: ArchiveObject): string {
   return path.slice(0, path.indexOf("/"));
 }
 

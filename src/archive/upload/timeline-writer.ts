@@ -95,37 +95,58 @@ export class TimelineWriter {
 
   /**
    * Moves the tail to the state of the copy: from the journal, or else with a bridge, or else with a
-   * gap. Returns true for a gap or a new timeline, where the tail needs a snapshot.
+   * gap. Returns the point at which it began a timeline or ended a gap, if it did.
    */
-  async advanceTo(copy: StateCopy): Promise<boolean> {
+  async advanceTo(copy: StateCopy): Promise<ArchiveObject | undefined> {
     const { clock, defer } = this.#context.member.deps;
     const end: Mark = { index: copy.position.index, revision: copy.revision, timeMs: Math.ceil(clock.wallMs()) };
+    const origin = await this.#startAtOrigin();
     while (await this.append(end.index));
-    if (this.canAppend) return false;
+    if (this.canAppend) return origin;
     const chain = this.#chain;
     if (chain?.isOwn === true && copy.compactRevision <= chain.tail.revision) {
       await this.#extend(chain, end, bridgeBlocks(copy, chain.tail.revision, end, defer), {
         bridge: true,
         changedBytes: chain.changedBytes,
       });
-      return false;
+      return origin;
     }
+    return this.#start(end);
+  }
+
+  /** A new cluster's timeline begins with its empty store, so that its first writes are points too. */
+  async #startAtOrigin(): Promise<ArchiveObject | undefined> {
+    if (this.#chain !== undefined || !this.#journal.covers(0, this.#context.member.state.appliedIndex)) return undefined;
+    const timeMs = this.#journal.find(() => true)?.timeMs ?? Math.ceil(this.#context.member.deps.clock.wallMs());
+    const origin = await this.#start({ index: 0, revision: 1, timeMs });
+    await this.#putSnapshot([]);
+    return origin;
+  }
+
+  async #start(mark: Mark): Promise<ArchiveObject> {
+    const { member } = this.#context;
+    const parent = this.#chain?.tail;
     const timeline =
-      chain === undefined ? timelineName(end.timeMs, historyDigest(this.#context.member), this.#name) : timelineOf(chain.tail);
-    const tail = this.#objectAfter(timeline, chain?.tail, end, "start");
-    await this.#put({ path: tail.path, ...(await evidenceOf(this.#context.member, end)) }, []);
+      parent === undefined ? timelineName(member.deps.clock.wallMs(), historyDigest(member), this.#name) : timelineOf(parent);
+    const tail = this.#objectAfter(timeline, parent, mark, "start");
+    await this.#put({ path: tail.path, ...(await evidenceOf(member, mark)) }, []);
     this.#chain = { tail, isOwn: true, snapshot: undefined, changedBytes: 0 };
-    return true;
+    return tail;
   }
 
   /** The tail must be at the state of the copy. Changes may be appended meanwhile. */
   async putSnapshot(copy: StateCopy): Promise<ArchiveObject> {
+    const { tail } = this.#chain as Chain;
+    assert(tail.revision === copy.revision && tail.index <= copy.position.index, "a snapshot is not at the tail", { path: tail.path });
+    return this.#putSnapshot(snapshotBlocks(copy, this.#context.member.deps.defer));
+  }
+
+  async #putSnapshot(blocks: Blocks): Promise<ArchiveObject> {
     const chain = this.#chain as Chain;
     const { tail, changedBytes } = chain;
-    assert(tail.revision === copy.revision && tail.index <= copy.position.index, "a snapshot is not at the tail", { path: tail.path });
     const snapshot = objectAt(timelineOf(tail), tail, "snapshot");
     chain.nextSnapshot = snapshot;
-    await this.#put({ path: snapshot.path, previous: tail.path }, snapshotBlocks(copy, this.#context.member.deps.defer));
+    await this.#put({ path: snapshot.path, previous: tail.path }, blocks);
     chain.snapshot = snapshot;
     chain.changedBytes -= changedBytes;
     return snapshot;

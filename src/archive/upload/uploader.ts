@@ -1,5 +1,5 @@
 /**
- * Runs the continuous backup of one member (docs/internals/adr/0015-continuous-backup.md).
+ * Runs the continuous backup of one member (docs/internals/adr/0016-continuous-backup.md).
  *
  * The leader uploads. The other members check the bucket now and then, and take over if the archive
  * stops growing: the leader may be etcd, or lack the setting or the credentials. Nothing here is
@@ -25,6 +25,8 @@ import { Waiters } from "./waiters.ts";
 
 /** Between the starts of two uploads. This plus one upload is the most that can be lost. */
 const UPLOAD_INTERVAL_MS = 500;
+/** After a quiet time, this many uploads start without a pause. */
+const BURST_UPLOADS = 4;
 /** A healthy archive has every change that is older. */
 const HEALTHY_LAG_MS = 1000;
 const FLUSH_MS = 3000;
@@ -52,6 +54,8 @@ export class Uploader implements ContinuousBackup {
   /** When the uploader last looked for the tail, in monotonic ms. */
   #locatedMs = Number.NEGATIVE_INFINITY;
   #prunedMs = Number.NEGATIVE_INFINITY;
+  /** When the next upload may start, in monotonic ms. */
+  #nextUploadMs = Number.NEGATIVE_INFINITY;
   #flushes = 0;
   /** The newest point that this member has written or listed. */
   #archived: ArchiveObject | undefined;
@@ -187,6 +191,7 @@ export class Uploader implements ContinuousBackup {
   /** One round: uploads the pending changes, starts a snapshot if one is due, and waits for more. */
   async #upload(): Promise<void> {
     const startMs = this.#clock.monotonicMs();
+    const startWallMs = this.#clock.wallMs();
     const isOutdated = !this.#uploading || startMs - this.#locatedMs >= this.#context.limits.recheckMs;
     if (!this.#uploading) this.#locatedMs = Number.NEGATIVE_INFINITY;
     this.#uploading = true;
@@ -202,8 +207,11 @@ export class Uploader implements ContinuousBackup {
     if (!this.#writer.isSnapshotDue) this.#failures.forget("snapshot");
     this.#pruneIfDue(before);
     const isUrgent = (): boolean => this.#flushes > 0 && this.#hasChanges;
-    const isLate = this.#clock.wallMs() - (this.#pendingSinceMs ?? Number.POSITIVE_INFINITY) > UPLOAD_INTERVAL_MS;
-    if (!isLate) await this.#waiters.until(isUrgent, startMs + UPLOAD_INTERVAL_MS - this.#clock.monotonicMs());
+    const earliestMs = startMs - (BURST_UPLOADS - 1) * UPLOAD_INTERVAL_MS;
+    this.#nextUploadMs = Math.min(startMs, Math.max(this.#nextUploadMs, earliestMs)) + UPLOAD_INTERVAL_MS;
+    // A backlog of several objects is uploaded without pauses.
+    const isLate = (this.#pendingSinceMs ?? Number.POSITIVE_INFINITY) < startWallMs && this.#writer.uploadedBytes > before;
+    if (!isLate) await this.#waiters.until(isUrgent, this.#nextUploadMs - this.#clock.monotonicMs());
     const hasWork = (): boolean => this.#hasChanges || this.#wantsSnapshot || !this.#isResponsible;
     while (!hasWork() && !this.#isStopped) await this.#waiters.until(hasWork, this.#failures.waitMs("snapshot") || IDLE_MS);
   }
@@ -242,10 +250,10 @@ export class Uploader implements ContinuousBackup {
     const { url } = this.#context.config.address;
     let isPassedOn = false;
     try {
-      if (await this.#writer.advanceTo(copy)) {
-        const { sequence, revision, path } = this.#writer.tail as ArchiveObject;
-        const fields = { url, timeline: timelineOf({ path }), revision };
-        if (sequence === 0) logger.info(fields, "started a new timeline in the backup");
+      const start = await this.#writer.advanceTo(copy);
+      if (start !== undefined) {
+        const fields = { url, timeline: timelineOf(start), revision: start.revision };
+        if (start.sequence === 0) logger.info(fields, "started a new timeline in the backup");
         else logger.warn(fields, "the backup has a gap before this revision, and resumes from a new snapshot");
       }
       isPassedOn = this.#wantsSnapshot && !this.#isStopped;

@@ -102,6 +102,7 @@ export class Liveness {
     }
     await checkHashes(world);
     await world.oracle.checkDurability();
+    if (world.backup !== undefined) await world.backup.check();
     // Watchers have what their members have.
     await world.sleep(Math.max(2000, 2 * plan.settings.electionMs));
     this.finished = true;

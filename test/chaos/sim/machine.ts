@@ -89,6 +89,7 @@ export interface LifePorts {
   fetchMembers(machine: Machine, url: string, timeoutMs: number): Promise<RemoteMembers | undefined>;
   readonly postStandby?: ServerOptions["postStandby"];
   readonly observer: ServerObserver;
+  readonly createBackup?: ServerOptions["createBackup"];
   readonly logger: Logger;
   /** Runs in the process before the member starts, and may set the machine's cluster flags. */
   readonly place: ((life: Life, ports: Pick<ServerDependencies, "disk" | "clock" | "logger">) => Promise<void>) | undefined;
@@ -235,6 +236,7 @@ export class Machine {
       fetchMembers: (url, { timeoutMs }) => ports.fetchMembers(this, url, timeoutMs),
       postStandby: ports.postStandby,
       observer: ports.observer,
+      createBackup: ports.createBackup,
       onIdentity: (identity) => {
         if (!life.dead) ports.onIdentity(life, identity);
       },

@@ -119,6 +119,8 @@ const HUNTS: readonly Hunt[] = [
     plan: { ...three, faults: ["partition"], settings: tiny },
   },
   { name: "late-proposal-passed-on", plan: { ...leased, faults: [] } },
+  { name: "backup-skips-lost-journal", plan: { ...three, members: 1, faults: DEATHS, faultsEveryMs: 2000, backup: "faulty" } },
+  { name: "backup-forgets-revocations", plan: { ...three, members: 1, faults: [], leases: 4, backup: "healthy" } },
   { name: "histories-not-compared", plan: { ...three, etcd: 0, durationMs: 3000, faults: [], trial: "majority-wiped" } },
   { name: "join-reuses-cluster-id", plan: { ...tried, join: true, trial: "majority-wiped" } },
   { name: "restore-not-noticed", plan: { ...three, etcd: 0, faults: ["restore"] } },

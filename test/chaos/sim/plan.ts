@@ -228,6 +228,8 @@ export interface Plan {
   readonly uptimeMs?: number;
   readonly liveness: LivenessSettings;
   readonly trial?: Trial;
+  /** The members back up to such a bucket (backup-trial.ts). */
+  readonly backup?: "healthy" | "faulty";
   /** The autopilot trial takes the place of `faults`, `operator` and the liveness phase. */
   readonly autopilot?: AutopilotPlan;
 }
@@ -262,6 +264,7 @@ export interface PlanOptions {
   readonly settings?: Partial<MemberSettings> | undefined;
   readonly network?: Partial<NetworkSettings> | undefined;
   readonly trial?: TrialKind | "none" | undefined;
+  readonly backup?: Plan["backup"] | undefined;
   readonly autopilot?: AutopilotOptions | undefined;
   /** See cluster-shapes.ts. */
   readonly join?: boolean | undefined;
@@ -335,7 +338,7 @@ export function makePlan(seed: number, options: PlanOptions = {}): Plan {
     },
   };
   if (options.autopilot !== undefined) return withAutopilot(plan, options.autopilot, options);
-  return shaped(withTrial(withDataLoss(withStalls(withOneLearnerLimit(plan), options), options), options), options);
+  return shaped(withTrial(withDataLoss(withStalls(withOneLearnerLimit(withBackup(plan, options)), options), options), options), options);
 }
 
 function withSettings(plan: Plan, change: Partial<MemberSettings>): Plan {
@@ -366,6 +369,10 @@ function withDataLoss(plan: Plan, options: PlanOptions): Plan {
   if (changes.length === 0) return lossy;
   const operator = [...plan.operator, ...changes].filter(({ at }) => at < plan.durationMs).sort((a, b) => a.at - b.at);
   return withSettings({ ...lossy, operator, changesWhileHealing: true }, { strictReconfigCheck: true });
+}
+
+function withBackup(plan: Plan, { backup }: PlanOptions): Plan {
+  return backup === undefined ? plan : { ...plan, backup };
 }
 
 function withTrial(plan: Plan, options: PlanOptions): Plan {

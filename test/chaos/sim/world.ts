@@ -19,6 +19,7 @@ import type { CallContext, Services } from "../../../src/server/services/service
 import type { RemoteMembers } from "../../../src/server/start/running-members.ts";
 import { AutopilotChecks } from "./autopilot-checks.ts";
 import { autopilotConfig } from "./autopilot-plan.ts";
+import { BackupTrial } from "./backup-trial.ts";
 import { Dice, seedFor } from "./dice.ts";
 import type { History, ObservedLeader, Op } from "./history.ts";
 import { Joiner } from "./joiner.ts";
@@ -61,6 +62,7 @@ export class World implements History {
   readonly scheduler = new Scheduler(this.hash);
   readonly oracle: Oracle;
   readonly links: Links;
+  readonly backup: BackupTrial | undefined;
   readonly network: MemoryNetwork;
   readonly machines: Machine[] = [];
   readonly ops: Op[] = [];
@@ -90,6 +92,7 @@ export class World implements History {
     this.#trace = options.trace;
     this.#dice = new Dice(seedFor(plan.seed, 5));
     this.#joiner = plan.joinFounders === undefined ? undefined : new Joiner(this, plan.joinFounders);
+    this.backup = plan.backup === undefined ? undefined : new BackupTrial(this, plan.backup);
     this.links = new Links(plan, this.scheduler);
     this.oracle = new Oracle({
       now: () => this.scheduler.now,
@@ -265,11 +268,13 @@ export class World implements History {
         onEntry: (entry, state) => {
           const { life } = machine;
           if (life !== undefined && !machine.isOutsider) this.oracle.applied(life, entry, state);
+          if (life?.dead === false && !machine.isOutsider) this.backup?.applied(state);
         },
         ...(this.#trace === undefined
           ? {}
           : { onLeaderChange: (leader: MemberId) => this.trace(machine.name, `follows ${this.nameOf(leader)}`) }),
       },
+      createBackup: this.backup?.creator(machine),
       logger: machineLogger(this.#trace === undefined ? undefined : (what) => this.trace(machine.name, what)),
       onIdentity: (_life, { memberId, clusterId }) => {
         joiner?.identified(machine, clusterId);

@@ -1,0 +1,25 @@
+import { expect, it } from "vitest";
+import { parseBucketUrl } from "./backup-settings.ts";
+import { resolveConfig } from "./config.ts";
+
+it.each([
+  ["s3://bucket", { bucket: "bucket", prefix: "", endpoint: undefined }],
+  ["s3://bucket//a%20b/c/", { prefix: "a b/c/" }],
+  ["s3://b/p?endpoint=http://minio:9000&region=r&force-path-style=false", { endpoint: "http://minio:9000", region: "r", pathStyle: false }],
+  ["file:///var/a%20b", { directory: "/var/a b" }],
+])("parses the backup URL %s", (url, expected) => {
+  expect(parseBucketUrl(url)).toMatchObject(expected);
+});
+
+it.each([
+  [{ backupUrl: "/var/backup" }, "neither file:///absolute/directory nor s3://bucket/prefix"],
+  [{ backupUrl: "file://relative/backup" }, "neither"],
+  [{ backupUrl: "s3://bucket/%zz" }, "neither"],
+  [{ backupUrl: "s3://bucket?endpont=x" }, 'unknown parameter "endpont"'],
+  [{ backupUrl: "s3://bucket?endpoint=minio:9000" }, "starts with https://"],
+  [{ backupUrl: "s3://key:SE/CRET@bucket" }, /^(?!.*CRET@).*must not contain credentials/s],
+  [{ backupRecipient: ["AGE-SECRET-KEY-1ABC"] }, /^(?!.*1ABC).*takes public keys/s],
+  [{ backupSnapshotInterval: 0 }, "greater than 0"],
+])("rejects %j", (config, message) => {
+  expect(() => resolveConfig(config)).toThrow(message);
+});

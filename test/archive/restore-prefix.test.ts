@@ -1,0 +1,68 @@
+import { expect, it } from "vitest";
+import * as api from "../../src/api/index.ts";
+import { runTool } from "../../src/cli/cobra/command.ts";
+import { ctlTool } from "../../src/cli/ctl/tool.ts";
+import { recordingIo } from "../cli/ctl/support.ts";
+import { get, put, text } from "../support/cluster.ts";
+import { archived, Site } from "./support.ts";
+
+it("restore-prefix brings deleted keys back after a compaction, and touches others only when asked", async () => {
+  await using site = new Site();
+  const member = await site.start("data", { listenClientUrls: ["http://127.0.0.1:0"] });
+  const { kv, lease } = member.services;
+  for (const key of ["app/changed", "app/deleted", "app/raced", "app/same", "apple"]) await put(member, key, "old");
+  for (const [key, id] of [
+    ["app/leased", 1n],
+    ["app/expired", 2n],
+  ] as const) {
+    await lease.leaseGrant(api.LeaseGrantRequest.create({ id, ttl: 600 }), {});
+    await kv.put(api.PutRequest.create({ key: text(key), value: text("old"), lease: id }), {});
+  }
+  const { revision } = member.server.store;
+  for (const key of ["app/deleted", "app/raced", "app/leased", "apple"]) await member.client.delete(key);
+  await lease.leaseRevoke(api.LeaseRevokeRequest.create({ id: 2n }), {});
+  for (const key of ["app/changed", "app/created"]) await put(member, key, "new");
+  await kv.compact(api.CompactionRequest.create({ revision: member.server.store.revision, physical: true }), {});
+  await archived(member);
+
+  const run = async (flags: readonly string[], answer?: () => Promise<string>): Promise<{ status: number; output: string }> => {
+    const recorded = recordingIo();
+    const io = { ...recorded.io, stdin: { ...recorded.io.stdin, readLine: async () => answer?.() } };
+    const words = ["--endpoints", member.clientUrls[0] as string, "--command-timeout", "60s", "restore-prefix", "app/", "--from", site.url];
+    const status = await runTool(ctlTool, [...words, "--to-revision", String(revision), ...flags], io, io);
+    return { status, output: recorded.stdout().toString() + recorded.stderr() };
+  };
+  const keys = ["changed", "created", "deleted", "expired", "leased", "raced"];
+  const values = (): Promise<unknown[]> => Promise.all(keys.map((key) => get(member, `app/${key}`)));
+  const before = member.server.store.revision;
+
+  expect((await run(["--dry-run"])).output.split("\n").slice(1)).toEqual([
+    'skip      "app/changed" (changed since then; needs --overwrite)',
+    'skip      "app/created" (created since then; needs --delete-new)',
+    'create    "app/deleted" (deleted since then)',
+    'skip      "app/expired" (deleted, and its lease is gone; needs --grant-leases)',
+    'create    "app/leased" (deleted since then)',
+    'create    "app/raced" (deleted since then)',
+    "3 to restore, 3 skipped, 1 unchanged",
+    "",
+  ]);
+  expect((await run(["--dry-run", "--match", "ed$(?<!(chang|creat|expir|leas)ed)"])).output).toContain(
+    "2 to restore, 0 skipped, 0 unchanged",
+  );
+  expect(await run([])).toMatchObject({ status: 1, output: expect.stringContaining("nothing was written") });
+  expect(member.server.store.revision).toBe(before);
+
+  const raced = await run([], () => put(member, "app/raced", "new").then(() => "y"));
+  expect(raced).toMatchObject({ status: 1, output: expect.stringContaining('conflict  "app/raced"') });
+  expect(await values()).toEqual(["new", "new", "old", undefined, "old", "new"]);
+  expect(member.server.store.revision).toBe(before + 3);
+
+  expect(await run(["--yes", "--overwrite", "--delete-new", "--grant-leases"])).toMatchObject({ status: 0 });
+  expect(await values()).toEqual(["old", undefined, "old", "old", "old", "old"]);
+  expect(await get(member, "apple")).toBeUndefined();
+  for (const id of [1n, 2n]) {
+    const { grantedTtl, keys: attached } = await lease.leaseTimeToLive(api.LeaseTimeToLiveRequest.create({ id, keys: true }), {});
+    expect([grantedTtl, attached.length]).toEqual([600, 1]);
+  }
+  expect((await run([])).output).toContain("0 to restore, 0 skipped, 6 unchanged");
+});

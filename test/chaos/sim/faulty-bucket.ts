@@ -1,0 +1,91 @@
+/** An object store in memory that fails, hangs, loses responses and applies requests late. */
+import type { Bucket } from "../../../src/archive/bucket/bucket.ts";
+import { DamagedObjectError } from "../../../src/archive/errors.ts";
+import { concatBytes } from "../../../src/base/bytes/bytes.ts";
+import type { Dice } from "./dice.ts";
+import type { Life, Machine } from "./machine.ts";
+import { Phase } from "./scheduler.ts";
+import type { World } from "./world.ts";
+
+export interface StoredObject {
+  readonly bytes: Uint8Array;
+  /** Its writer may belong to a second cluster. */
+  readonly byOutsider: boolean;
+}
+
+type Fate = "done" | "rejected" | "hung" | "response-lost" | "late";
+
+export class FaultyBucket {
+  readonly objects = new Map<string, StoredObject>();
+  /** Requests that change something. */
+  writes = 0;
+  readonly #world: World;
+  readonly #dice: Dice;
+  readonly #faultPercent: number;
+  #downUntil = 0;
+
+  constructor(world: World, dice: Dice, faultPercent: number) {
+    this.#world = world;
+    this.#dice = dice;
+    this.#faultPercent = faultPercent;
+  }
+
+  /** The bucket as one process sees it. Without a process, it responds immediately. */
+  view(owner?: { readonly machine: Machine; readonly life: Life }): Bucket {
+    const { objects } = this;
+    const request = async <T>(effect: () => T): Promise<T> => (owner === undefined ? effect() : this.#request(owner.life, effect));
+    return {
+      put: async (path, chunks) => {
+        const pieces: Uint8Array[] = [];
+        for await (const chunk of chunks) pieces.push(chunk);
+        const byOutsider = owner?.machine.isOutsider === true;
+        this.writes += 1;
+        await request(() => objects.set(path, { bytes: concatBytes(pieces), byOutsider }));
+      },
+      async *get(path, _signal, offset = 0) {
+        const object = await request(() => objects.get(path));
+        if (object === undefined) throw new DamagedObjectError(path, "is missing");
+        yield object.bytes.subarray(offset);
+      },
+      list: (folder) =>
+        request(() => {
+          const paths = [...objects.keys()].filter((path) => path.startsWith(folder));
+          return [...new Set(paths.map((path) => path.slice(folder.length).split("/")[0] as string))];
+        }),
+      remove: async (path) => {
+        this.writes += 1;
+        await request(() => objects.delete(path));
+      },
+      close: () => undefined,
+    };
+  }
+
+  /** A request takes effect even if its process dies meanwhile. */
+  #request<T>(life: Life, effect: () => T): Promise<T> {
+    const world = this.#world;
+    const dice = this.#dice;
+    const fate = life.dead ? "hung" : this.#fate();
+    if (fate !== "done" && !life.dead) world.count(`bucket request ${fate}`);
+    return new Promise((resolve, reject) => {
+      const respond = (settle: () => void): void => void world.scheduler.after(dice.between(1, 20), settle, life, Phase.input);
+      const fail = (): void => respond(() => reject(new Error("the bucket is unavailable")));
+      if (fate === "rejected" || fate === "late") fail();
+      if (fate === "rejected" || fate === "hung") return;
+      world.after(fate === "late" ? dice.between(100, 15_000) : dice.between(1, 20), () => {
+        const result = effect();
+        if (fate === "done") respond(() => resolve(result));
+        else if (fate === "response-lost") fail();
+      });
+    });
+  }
+
+  #fate(): Fate {
+    const { calm, now } = this.#world;
+    const dice = this.#dice;
+    if (calm || this.#faultPercent === 0) return "done";
+    if (now < this.#downUntil) return "rejected";
+    if (!dice.percent(this.#faultPercent)) return "done";
+    if (dice.percent(10)) this.#downUntil = now + dice.between(1000, 20_000);
+    return dice.weighted({ rejected: 4, hung: 1, "response-lost": 3, late: 2 });
+  }
+}
