@@ -1,5 +1,6 @@
 /** Continuous backup, as a member runs it. The restore commands use `tools/`. */
 import { threadedCodec } from "../backend/segments/codec.ts";
+import { memoryBytes } from "../base/system/memory.ts";
 import type { BackupConfig } from "../config/backup-settings.ts";
 import type { ServerOptions } from "../server/index.ts";
 import { openBucket } from "./bucket/open-bucket.ts";
@@ -15,8 +16,9 @@ export async function prepareBackup(config: BackupConfig): Promise<ServerOptions
   const { address, recipients } = config;
   const cipher = recipients.length === 0 ? undefined : (await import("./format/encryption.ts")).encryptTo(recipients);
   const opened = await openBucket(address);
+  const limits = { ...DEFAULT_LIMITS, journalBytes: Math.min(DEFAULT_LIMITS.journalBytes, memoryBytes() / 16) };
   return (member) => {
     const bucket = new TimedBucket(opened, address.url, member.deps.clock);
-    return new Uploader({ member, config, limits: DEFAULT_LIMITS, bucket, coding: { codec: threadedCodec, cipher } });
+    return new Uploader({ member, config, limits, bucket, coding: { codec: threadedCodec, cipher } });
   };
 }

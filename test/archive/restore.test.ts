@@ -52,7 +52,7 @@ describe("a restore", () => {
     expect((await restored.services.auth.userGet(api.AuthUserGetRequest.create({ name: "kept" }), {})).roles).toEqual(["readers"]);
   });
 
-  it("reaches each revision and time, across compactions, restarts and a deletion in slices", async () => {
+  inFull("reaches each revision and time, across compactions, restarts and a deletion in slices", async () => {
     await using site = new Site();
     let member = await site.start("old", { maxTxnOps: 3000 });
     await archived(member);
@@ -130,7 +130,7 @@ describe("a restore", () => {
     expect(readdirSync(site.directory).sort()).toEqual(["bucket", "old"]);
   });
 
-  it("starts on etcd", async ({ skip }) => {
+  inFull("starts on etcd", async ({ skip }) => {
     const etcdutl = process.env.HOLDFAST_ORACLE_ETCDUTL;
     if (ORACLE_ETCD === undefined || etcdutl === undefined) return skip(ORACLE_MISSING);
     await using site = new Site();
@@ -239,7 +239,7 @@ describe("an encrypted backup", () => {
 });
 
 describe("the uploader", () => {
-  it("continues one timeline without a gap when the leader changes", async () => {
+  inFull("continues one timeline without a gap when the leader changes", async () => {
     await using site = new Site();
     const cluster = await startCluster(["a", "b", "c"], { backupUrl: site.url });
     try {
@@ -322,7 +322,7 @@ describe("the uploader", () => {
     expect(await site.restored(toRevision(theirs as KeyState))).toEqual(theirs);
   });
 
-  it("does not hide the data behind an empty cluster that was founded again", async () => {
+  inFull("does not hide the data behind an empty cluster that was founded again", async () => {
     await using site = new Site();
     const old = await site.start("old");
     const [state] = await writeEach(old, ["1"]);
