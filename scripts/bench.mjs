@@ -30,6 +30,14 @@ const { args, options } = chooseProgram("bench", {
     about: "the continuous backup: its cost, the writes that a disaster loses, and the restore time",
     args: typescript("test/bench/backup/main.ts", ...server),
   },
+  queue: {
+    about: "a work queue on three embedded members; --bullmq DIR also measures BullMQ on Redis",
+    args: typescript("test/bench/recipes/queue.bench.ts", "--module", join(ROOT, "dist")),
+  },
+  schedule: {
+    about: "the time until a schedule's next run after kill -9 of a replica",
+    args: typescript("test/bench/recipes/schedule.bench.ts", "--module", join(ROOT, "dist")),
+  },
   blocking: {
     about: "how long large requests block the event loop and delay small ones",
     args: typescript("test/bench/turns/main.ts", ...server),

@@ -15,8 +15,12 @@ const { args, options, isolated } = chooseProgram("suite", {
     args: typescript("test/raft/explorer/main.ts"),
   },
   recipes: {
-    about: "runs locks, elections and queues under simulated faults",
+    about: "runs locks, elections, schedules and queues under simulated faults",
     args: typescript("test/client/concurrency/main.ts"),
+  },
+  schedules: {
+    about: "checks 100,000 scheduled runs while simulated replicas and members are killed",
+    args: typescript("test/client/concurrency/schedules-run.ts"),
   },
   "real-input": {
     about: "stores the manifests and READMEs of node_modules, and reads them back",

@@ -1,7 +1,12 @@
 /** Thin wrappers around the Cluster, Maintenance and Auth services. IDs are bigints. */
+
 import * as api from "../api/index.ts";
+import { SELECTION_NAMES } from "./call-options.ts";
 import type { KeyRange, KeySelection } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
+import { InvalidUseError } from "./errors.ts";
+import { type MemberInput, memberIds, stringifiableCopy } from "./ids.ts";
+import { CALL_NAMES, OptionNames } from "./option-names.ts";
 import type { Caller } from "./retrying-caller.ts";
 
 /** Options for calls that apply to a single member. */
@@ -15,13 +20,34 @@ type Unary = <Request extends object, Response extends object>(
   request: Request,
   options: MemberCallOptions | undefined,
   kind: "read" | "write",
+  names?: Pick<OptionNames<unknown>, "warn">,
 ) => Promise<Response>;
 
+const MEMBER_CALL_NAMES = { endpoint: true, ...CALL_NAMES } as const;
+const MEMBER_CALL_OPTIONS = new OptionNames<MemberCallOptions>(MEMBER_CALL_NAMES);
+const MEMBERS_OPTIONS = new OptionNames<MemberCallOptions & { linearizable: boolean }>({ linearizable: true, ...MEMBER_CALL_NAMES });
+const HASH_OPTIONS = new OptionNames<MemberCallOptions & { revision: number }>({ revision: true, ...MEMBER_CALL_NAMES });
+/** `addMember` also takes an entry of `members()`, whose other fields the cluster assigns. */
+const MEMBER_FIELDS = new OptionNames<api.Member>({ peerUrls: true, isLearner: true, id: true, name: true, clientUrls: true });
+const PERMISSION_FIELDS = new OptionNames<KeyChoice & { type: string }>({ key: true, type: true, ...SELECTION_NAMES });
+
 function unaryOf(caller: Caller): Unary {
-  return (method, request, options, kind) =>
-    options?.endpoint === undefined
-      ? caller.unary(method, request, options, kind)
-      : caller.unaryAt(options.endpoint, method, request, options);
+  return async (method, request, options, kind, names = MEMBER_CALL_OPTIONS) => {
+    names.warn(method.name, options);
+    const response =
+      options?.endpoint === undefined
+        ? caller.unary(method, request, options, kind)
+        : caller.unaryAt(options.endpoint, method, request, options);
+    return stringifiableCopy(await response);
+  };
+}
+
+/** The member list decides whether a short string of digits is hexadecimal or decimal. */
+async function memberId(unary: Unary, member: MemberInput, options: CallOptions | undefined): Promise<bigint> {
+  const ids = memberIds(member);
+  if (ids.length === 1) return ids[0];
+  const { members } = await unary(api.ClusterService.memberList, { linearizable: false }, options, "read");
+  return ids.find((id) => members.some((one) => one.id === id)) ?? ids[0];
 }
 
 /** Lists and changes the cluster's members. */
@@ -35,24 +61,28 @@ export class ClusterClient {
   /** @param options.linearizable whether a quorum must confirm the list. Default true. */
   async members(options?: MemberCallOptions & { readonly linearizable?: boolean }): Promise<readonly api.Member[]> {
     const request = { linearizable: options?.linearizable ?? true };
-    return (await this.#unary(api.ClusterService.memberList, request, options, "read")).members;
+    return (await this.#unary(api.ClusterService.memberList, request, options, "read", MEMBERS_OPTIONS)).members;
   }
 
   async addMember(member: { peerUrls: readonly string[]; isLearner?: boolean }, options?: CallOptions): Promise<api.MemberAddResponse> {
+    MEMBER_FIELDS.warn("addMember", member);
     const request = { peerUrls: [...member.peerUrls], isLearner: member.isLearner ?? false };
     return this.#unary(api.ClusterService.memberAdd, request, options, "write");
   }
 
-  async removeMember(id: bigint, options?: CallOptions): Promise<api.MemberRemoveResponse> {
+  async removeMember(member: MemberInput, options?: CallOptions): Promise<api.MemberRemoveResponse> {
+    const id = await memberId(this.#unary, member, options);
     return this.#unary(api.ClusterService.memberRemove, { id }, options, "write");
   }
 
-  async updateMember(id: bigint, peerUrls: readonly string[], options?: CallOptions): Promise<api.MemberUpdateResponse> {
+  async updateMember(member: MemberInput, peerUrls: readonly string[], options?: CallOptions): Promise<api.MemberUpdateResponse> {
+    const id = await memberId(this.#unary, member, options);
     return this.#unary(api.ClusterService.memberUpdate, { id, peerUrls: [...peerUrls] }, options, "write");
   }
 
   /** Promotes a learner to a voting member. */
-  async promoteMember(id: bigint, options?: CallOptions): Promise<api.MemberPromoteResponse> {
+  async promoteMember(member: MemberInput, options?: CallOptions): Promise<api.MemberPromoteResponse> {
+    const id = await memberId(this.#unary, member, options);
     return this.#unary(api.ClusterService.memberPromote, { id }, options, "write");
   }
 }
@@ -77,8 +107,14 @@ export class MaintenanceClient {
     return (await this.#unary(api.MaintenanceService.alarm, request, options, "read")).alarms;
   }
 
-  async disarm(alarm: { memberId: bigint; alarm: AlarmName }, options?: CallOptions): Promise<readonly api.AlarmMember[]> {
-    const request = { action: api.AlarmAction.DEACTIVATE, memberId: alarm.memberId, alarm: api.AlarmType[alarm.alarm] };
+  /** Clears an alarm, given by name or as {@link alarms} returned it. */
+  async disarm(
+    alarm: { memberId: bigint | string; alarm: AlarmName | number },
+    options?: CallOptions,
+  ): Promise<readonly api.AlarmMember[]> {
+    const type = typeof alarm.alarm === "number" ? alarm.alarm : api.AlarmType[alarm.alarm];
+    if (type === undefined) throw new InvalidUseError(`alarm must be "NOSPACE" or "CORRUPT", not ${alarm.alarm}`);
+    const request = { action: api.AlarmAction.DEACTIVATE, memberId: await memberId(this.#unary, alarm.memberId, options), alarm: type };
     return (await this.#unary(api.MaintenanceService.alarm, request, options, "write")).alarms;
   }
 
@@ -89,16 +125,18 @@ export class MaintenanceClient {
 
   /** @param options.revision the revision to hash. If 0 or absent, the current one. */
   hashKv(options?: MemberCallOptions & { readonly revision?: number }): Promise<api.HashKVResponse> {
-    return this.#unary(api.MaintenanceService.hashKv, { revision: options?.revision ?? 0 }, options, "read");
+    return this.#unary(api.MaintenanceService.hashKv, { revision: options?.revision ?? 0 }, options, "read", HASH_OPTIONS);
   }
 
   /** Transfers leadership. The request must go to the leader, so select it with `endpoint`. */
-  async moveLeader(targetId: bigint, options?: MemberCallOptions): Promise<void> {
+  async moveLeader(target: MemberInput, options?: MemberCallOptions): Promise<void> {
+    const targetId = await memberId(this.#unary, target, options);
     await this.#unary(api.MaintenanceService.moveLeader, { targetId }, options, "write");
   }
 
   /** Streams a backup of one member in chunks. The last 32 bytes are the SHA-256 of the rest. */
   async *snapshot(options?: MemberCallOptions): AsyncGenerator<Uint8Array, void, undefined> {
+    MEMBER_CALL_OPTIONS.warn("snapshot", options);
     const caller = this.#caller;
     const channel = options?.endpoint === undefined ? caller.endpoints.pick().channel : caller.endpoints.named(options.endpoint);
     const deadline = new Deadline(caller.clock, options?.timeoutMs ?? 0, options?.signal, caller.closing);
@@ -192,14 +230,28 @@ export class AuthClient {
     return (await this.#unary(api.AuthService.roleList, {}, options, "read")).roles;
   }
 
-  /** Keys are relative to the client's namespace, if it has one. */
-  async grantPermission(role: string, permission: KeyChoice & { readonly type: PermissionName }, options?: CallOptions): Promise<void> {
-    const perm = api.Permission.create({ permType: api.PermissionType[permission.type], ...this.#range(permission) });
+  /**
+   * Keys are relative to the client's namespace, if it has one. An entry of {@link permissionsOf}
+   * is used as it is.
+   */
+  async grantPermission(
+    role: string,
+    permission: (KeyChoice & { readonly type: PermissionName }) | api.Permission,
+    options?: CallOptions,
+  ): Promise<void> {
+    const permType = "permType" in permission ? permission.permType : api.PermissionType[permission.type];
+    const perm = api.Permission.create({ permType, ...this.#rangeOf("grantPermission", permission) });
     await this.#unary(api.AuthService.roleGrantPermission, { name: role, perm }, options, "write");
   }
 
   /** The key range must be exactly the one that was granted. */
-  async revokePermission(role: string, permission: KeyChoice, options?: CallOptions): Promise<void> {
-    await this.#unary(api.AuthService.roleRevokePermission, { role, ...this.#range(permission) }, options, "write");
+  async revokePermission(role: string, permission: KeyChoice | api.Permission, options?: CallOptions): Promise<void> {
+    await this.#unary(api.AuthService.roleRevokePermission, { role, ...this.#rangeOf("revokePermission", permission) }, options, "write");
+  }
+
+  #rangeOf(call: string, permission: KeyChoice | api.Permission): KeyRange {
+    if ("permType" in permission) return { key: permission.key, rangeEnd: permission.rangeEnd };
+    PERMISSION_FIELDS.warn(call, permission);
+    return this.#range(permission);
   }
 }

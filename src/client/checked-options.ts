@@ -2,7 +2,11 @@
  * Validates client options at run time, since untyped programs and configuration files can pass
  * anything. Errors name the invalid option and are thrown before anything is sent.
  */
+
 import { InvalidUseError } from "./errors.ts";
+import { describe } from "./ids.ts";
+import { OptionNames } from "./option-names.ts";
+import type { ClientTls } from "./tls.ts";
 
 const NAMES = ["endpoints", "transport", "tls", "credentials", "timeoutMs", "watchSilenceMs", "clock"];
 /** Names that other clients use for the same options, for "did you mean" hints. */
@@ -14,6 +18,15 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
   timeout: "timeoutMs",
   dialTimeout: "timeoutMs",
 };
+
+export const TLS_OPTIONS = new OptionNames<ClientTls>({
+  ca: true,
+  cert: true,
+  key: true,
+  passphrase: true,
+  serverName: true,
+  rejectUnauthorized: true,
+});
 
 /** @throws InvalidUseError */
 export function checkOptions(options: object): void {
@@ -45,16 +58,4 @@ function checkCredentials(credentials: unknown): void {
   // Never include the value in the error: it may contain the password.
   if (typeof username === "string" && typeof password === "string") return;
   throw new InvalidUseError("credentials must be { username, password }, both strings");
-}
-
-/** Validates a lease ID. It must be a bigint, because a number cannot hold 64 bits. */
-export function leaseId(value: bigint | undefined): bigint {
-  if (value === undefined) return 0n;
-  if (typeof value === "bigint") return value;
-  throw new InvalidUseError(`lease must be a lease ID (a bigint, such as lease.id), not ${describe(value)}`);
-}
-
-function describe(value: unknown): string {
-  if (typeof value === "string") return JSON.stringify(value);
-  return typeof value === "object" && value !== null ? "an object" : String(value);
 }

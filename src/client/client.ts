@@ -1,7 +1,9 @@
 /** The client API, which is the same for every transport. */
+
 import * as api from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
 import { AuthClient, ClusterClient, MaintenanceClient, type MemberCallOptions } from "./admin.ts";
+import { KV_OPTIONS } from "./call-options.ts";
 import { rethrowWithCallerStack } from "./caller-stack.ts";
 import { portableClock } from "./clock.ts";
 import { bytes, type Codec, utf8 } from "./codec.ts";
@@ -9,7 +11,9 @@ import { Coding, type KeyInput, type KeyValue, type ValueInput, verbatim } from 
 import type { CallOptions } from "./deadline.ts";
 import { Endpoints } from "./endpoints.ts";
 import { type DeletedPair, deletedBelow, historyOf } from "./history.ts";
+import type { LeaseInput } from "./ids.ts";
 import { type Lease, LeaseClient, type LeaseOptions } from "./lease.ts";
+import { CALL_OPTIONS } from "./option-names.ts";
 import { type PageOptions, pages } from "./pages.ts";
 import {
   counter,
@@ -37,7 +41,7 @@ import {
 import { Caller } from "./retrying-caller.ts";
 import { hasTtl, TtlWriter } from "./time-to-live.ts";
 import type { Credentials } from "./tokens.ts";
-import type { Transport } from "./transport.ts";
+import type { Embedding, Transport } from "./transport.ts";
 import { TxnBuilder, type TxnRunner, txnRunner } from "./txn.ts";
 import { CodecByKey, type Schemas, type TypedKeysClient } from "./typed-keys.ts";
 import { View, type ViewOptions } from "./view.ts";
@@ -76,6 +80,7 @@ interface Shared {
   readonly caller: Caller;
   readonly hub: WatchHub;
   readonly ttlWriter: TtlWriter;
+  readonly embedding: Embedding | undefined;
   readonly cluster: ClusterClient;
   readonly maintenance: MaintenanceClient;
 }
@@ -180,6 +185,7 @@ export class EtcdClient<V = string, K = string> {
    * `serializable` is set.
    */
   get(key: KeyInput<K>, options?: GetOptions): Promise<KeyValue<V, K> | undefined> {
+    KV_OPTIONS.get.warn("get", options);
     try {
       return this.#caller
         .unary(api.KvService.range, getRequest(this.#coding, key, options), options, "read")
@@ -191,18 +197,21 @@ export class EtcdClient<V = string, K = string> {
 
   /** Reads a range at a single revision. For more than a few thousand keys, use {@link pages}. */
   async range(key: KeyInput<K>, options?: RangeOptions<K>): Promise<RangeResult<V, K>> {
+    KV_OPTIONS.range.warn("range", options);
     const request = rangeRequest(this.#coding, key, options);
     return rangeResult(this.#coding, await this.#caller.unary(api.KvService.range, request, options, "read"));
   }
 
   /** Like {@link range}, but does not transfer values. */
   async keys(key: KeyInput<K>, options?: RangeOptions<K>): Promise<KeysResult<K>> {
+    KV_OPTIONS.range.warn("keys", options);
     const request = { ...rangeRequest(this.#coding, key, options), keysOnly: true };
     return keysResult(this.#coding, await this.#caller.unary(api.KvService.range, request, options, "read"));
   }
 
   /** Counts the keys in a range. */
   async count(key: KeyInput<K>, options?: RangeOptions<K>): Promise<number> {
+    KV_OPTIONS.range.warn("count", options);
     const request = rangeRequest(this.#coding, key, { ...options, countOnly: true });
     return (await this.#caller.unary(api.KvService.range, request, options, "read")).count;
   }
@@ -212,6 +221,7 @@ export class EtcdClient<V = string, K = string> {
    * if that revision is compacted in the meantime.
    */
   pages(key: KeyInput<K>, options: PageOptions<K> = {}): AsyncGenerator<RangeResult<V, K>, void, undefined> {
+    KV_OPTIONS.pages.warn("pages", options);
     return pages(this.#coding, this.#caller, key, options);
   }
 
@@ -222,6 +232,7 @@ export class EtcdClient<V = string, K = string> {
 
   /** Writes a key. A rejected write may still have been applied: see `mayHaveHappened`. */
   put(key: KeyInput<K>, value: ValueInput<V>, options?: PutOptions): Promise<PutResult<V, K>> {
+    KV_OPTIONS.put.warn("put", options);
     // This is the hottest in-process call, and `async` would cost two more promises.
     try {
       const request = putRequest(this.#coding, key, value, options);
@@ -245,13 +256,15 @@ export class EtcdClient<V = string, K = string> {
    * key's lease (0n detaches it).
    * @throws RpcError `key-not-found`
    */
-  async touch(key: KeyInput<K>, options?: CallOptions & { readonly lease?: bigint }): Promise<PutResult<V, K>> {
+  async touch(key: KeyInput<K>, options?: CallOptions & { readonly lease?: LeaseInput }): Promise<PutResult<V, K>> {
+    KV_OPTIONS.touch.warn("touch", options);
     return this.#caller
       .unary(api.KvService.put, touchRequest(this.#coding, key, options?.lease), options, "write")
       .then(this.#putResult, rethrowWithCallerStack);
   }
 
   async delete(key: KeyInput<K>, options?: DeleteOptions<K>): Promise<DeleteResult<V, K>> {
+    KV_OPTIONS.delete.warn("delete", options);
     const request = deleteRequest(this.#coding, key, options);
     return deleteResult(this.#coding, await this.#caller.unary(api.KvService.deleteRange, request, options, "write"));
   }
@@ -269,12 +282,14 @@ export class EtcdClient<V = string, K = string> {
    * @param options.physical resolve only after the space has been freed
    */
   async compact(revision: number, options?: CallOptions & { readonly physical?: boolean }): Promise<void> {
+    KV_OPTIONS.compact.warn("compact", options);
     const request = { revision: counter(revision, "revision"), physical: options?.physical === true };
     await this.#caller.unary(api.KvService.compact, request, options, "write");
   }
 
   /** Returns the store's current revision, using a linearizable read. */
   async revision(options?: CallOptions): Promise<number> {
+    CALL_OPTIONS.warn("revision", options);
     const request = api.RangeRequest.create({ key: new Uint8Array(1), countOnly: true });
     return headerOf(await this.#caller.unary(api.KvService.range, request, options, "read")).revision;
   }
@@ -283,6 +298,7 @@ export class EtcdClient<V = string, K = string> {
 
   /** Watches a key or range for changes, starting now or at a given revision. */
   watch(key: KeyInput<K>, options?: WatchOptions<K>): Watcher<V, K> {
+    KV_OPTIONS.watch.warn("watch", options);
     return new Watcher(this.#shared.hub, this.#coding, key, options);
   }
 
@@ -291,6 +307,7 @@ export class EtcdClient<V = string, K = string> {
    * transport. The default timeout is one minute.
    */
   history(key: KeyInput<K>, options?: CallOptions): Promise<WatchEvent<V, K>[]> {
+    CALL_OPTIONS.warn("history", options);
     return historyOf(this.#caller, this.#shared.hub, this.#coding, key, options);
   }
 
@@ -300,6 +317,7 @@ export class EtcdClient<V = string, K = string> {
    * {@link history}.
    */
   deleted(prefix: KeyInput<K> = "", options?: CallOptions): Promise<DeletedPair<V, K>[]> {
+    CALL_OPTIONS.warn("deleted", options);
     return deletedBelow(this.#caller, this.#shared.hub, this.#coding, prefix, options);
   }
 
@@ -308,6 +326,7 @@ export class EtcdClient<V = string, K = string> {
    * another selection. Await its `ready` before reading it.
    */
   view(key: KeyInput<K> = "", options?: ViewOptions<K>): View<V, K> {
+    KV_OPTIONS.view.warn("view", options);
     return new View(this.#shared.hub, this.#coding, key, options);
   }
 
@@ -330,6 +349,11 @@ export class EtcdClient<V = string, K = string> {
     const whole = method.request.create(request);
     if (options?.endpoint !== undefined) return this.#caller.unaryAt(options.endpoint, method, whole, options);
     return this.#caller.unary(method, whole, options, "write");
+  }
+
+  /** @internal */
+  get embedding(): Embedding | undefined {
+    return this.#shared.embedding;
   }
 
   get endpoints(): readonly string[] {
@@ -384,6 +408,13 @@ export function clientOver(options: ClientOptions): EtcdClient {
   const hub = new WatchHub(caller, options.watchSilenceMs ?? WATCH_SILENCE_MS);
   const coding = new Coding(utf8, utf8);
   const ttlWriter = new TtlWriter(new LeaseClient(caller, coding), clock);
-  const shared: Shared = { caller, hub, ttlWriter, cluster: new ClusterClient(caller), maintenance: new MaintenanceClient(caller) };
+  const shared: Shared = {
+    caller,
+    hub,
+    ttlWriter,
+    embedding: transport.embedding,
+    cluster: new ClusterClient(caller),
+    maintenance: new MaintenanceClient(caller),
+  };
   return new EtcdClient(shared, coding);
 }

@@ -2,10 +2,12 @@
  * Converts keys and values to and from their wire form, applying codecs, the namespace prefix and
  * range selection.
  */
+
 import * as api from "../api/index.ts";
 import { concatBytes, copyBytes, EMPTY_BYTES, utf8Bytes } from "../base/bytes/bytes.ts";
 import { type Codec, decoderOf } from "./codec.ts";
 import { InvalidUseError, UndecodableError } from "./errors.ts";
+import { stringifiable } from "./ids.ts";
 import { CodecByKey } from "./typed-keys.ts";
 
 /**
@@ -139,14 +141,14 @@ export class Coding<V, K> {
 
   pair(kv: api.KeyValue): KeyValue<V, K> {
     const key = this.keyOf(kv.key);
-    return {
+    return stringifiable({
       key,
       value: this.values instanceof CodecByKey ? this.#valueFor(this.values, key, kv.value) : this.#decodeValue(kv.value),
       createRevision: kv.createRevision,
       modRevision: kv.modRevision,
       version: kv.version,
       lease: kv.lease,
-    };
+    });
   }
 
   pairOrNone(kv: api.KeyValue | undefined): KeyValue<V, K> | undefined {

@@ -11,6 +11,7 @@ import { EtcdError } from "../base/errors.ts";
 import { BadAnswerError, canceledError, errorOfAnswer, InvalidUseError, UnavailableError } from "./errors.ts";
 import { type ClosableFetch, fetchOver, hasHttps } from "./https-fetch.ts";
 import { lines } from "./lines.ts";
+import { OptionNames } from "./option-names.ts";
 import { type ClientTls, certificateErrorOf, isCertificateRefused } from "./tls.ts";
 import type { CallContext, Channel, Transport, WatchSession } from "./transport.ts";
 
@@ -49,6 +50,7 @@ const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
  * path prefix that precedes `/v3`.
  */
 export function httpJson(options: HttpJsonOptions = {}): Transport {
+  new OptionNames<HttpJsonOptions>({ fetch: true, headers: true, messageBytesMax: true }).warn("httpJson", options);
   return {
     local: false,
     connect: (endpoint, tls) => new HttpChannel(endpoint, options, tls),

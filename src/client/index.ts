@@ -1,6 +1,6 @@
 /** `holdfast/client`: a client for any etcd v3 cluster. It does not depend on Node. */
 import type { Clock } from "../base/clock.ts";
-import { checkOptions } from "./checked-options.ts";
+import { checkOptions, TLS_OPTIONS } from "./checked-options.ts";
 import { clientOver, type EtcdClient } from "./client.ts";
 import type { CallOptions } from "./deadline.ts";
 import { httpJson } from "./http.ts";
@@ -31,6 +31,7 @@ export {
 } from "./errors.ts";
 export type { DeletedPair } from "./history.ts";
 export { type Fetch, type HttpJsonOptions, httpJson } from "./http.ts";
+export type { LeaseInput, MemberInput } from "./ids.ts";
 export { inProcess, type LocalMember, type LocalServices } from "./in-process.ts";
 export { type GrantOptions, Lease, LeaseClient, type LeaseEnd, LeaseLostError, type LeaseOptions, type TimeToLive } from "./lease.ts";
 export { type LocalClientOptions, localClient } from "./local.ts";
@@ -75,6 +76,7 @@ export interface ConnectOptions {
 /** Creates a network client. It connects on the first call. Close it when done. */
 export function createClient(options: ConnectOptions): EtcdClient {
   checkOptions(options);
+  TLS_OPTIONS.warn("tls", options.tls);
   const { tls, transport = httpJson(), ...rest } = options;
   if (tls === undefined) return clientOver({ ...rest, transport });
   return clientOver({ ...rest, transport: { local: transport.local, connect: (endpoint) => transport.connect(endpoint, tls) } });

@@ -2,6 +2,7 @@
  * Leases: granting, background keep-alives, and reporting a loss before the cluster can expire
  * them.
  */
+
 import * as api from "../api/index.ts";
 import type { Timer } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
@@ -9,6 +10,8 @@ import type { Coding } from "./coding.ts";
 import { type CallOptions, Deadline, pause } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { ClientError, ClosedError, InvalidUseError } from "./errors.ts";
+import { type LeaseInput, leaseId, stringifiable } from "./ids.ts";
+import { CALL_NAMES, CALL_OPTIONS, OptionNames } from "./option-names.ts";
 import type { Caller } from "./retrying-caller.ts";
 
 export interface GrantOptions extends CallOptions {
@@ -49,6 +52,7 @@ export class LeaseLostError extends ClientError {
     this.name = "LeaseLostError";
     this.lease = facts.lease;
     this.end = facts.end;
+    stringifiable(this);
   }
 }
 
@@ -59,6 +63,11 @@ export interface TimeToLive<K = string> {
   /** The attached keys within the client's namespace. Empty unless requested. */
   readonly keys: readonly K[];
 }
+
+const GRANT_NAMES = { ttlSeconds: true, id: true, ...CALL_NAMES } as const;
+const GRANT_OPTIONS = new OptionNames<GrantOptions>(GRANT_NAMES);
+const LEASE_OPTIONS = new OptionNames<LeaseOptions>({ ...GRANT_NAMES, keepAlive: true });
+const TIME_TO_LIVE_OPTIONS = new OptionNames<CallOptions & { keys: boolean }>({ keys: true, ...CALL_NAMES });
 
 /** The number of keep-alives per TTL. */
 const RENEWALS_PER_TTL = 3;
@@ -97,6 +106,7 @@ export class Lease {
     this.id = facts.id;
     this.ttlSeconds = facts.ttlSeconds;
     this.#safeUntilMs = 0;
+    stringifiable(this);
     this.#confirmed(facts.sentMs);
     if (facts.keepAlive) this.#scheduleRenewal();
     this.#releaseClient = caller.closing.onEnd(() => this.abandon());
@@ -129,6 +139,7 @@ export class Lease {
    * @throws LeaseLostError if the lease has expired
    */
   async renew(options?: CallOptions): Promise<void> {
+    CALL_OPTIONS.warn("renew", options);
     if (this.lost.aborted) throw this.lost.reason;
     const sentMs = this.#caller.clock.monotonicMs();
     const ttlSeconds = await keepAliveOnce(this.#caller, this.id, options, this.#closing);
@@ -150,6 +161,7 @@ export class Lease {
    * Revokes the lease, which deletes its keys. Also succeeds if it has already expired. Idempotent.
    */
   close(options?: CallOptions): Promise<void> {
+    CALL_OPTIONS.warn("close", options);
     this.#closed ??= this.#close(options);
     return this.#closed;
   }
@@ -273,44 +285,55 @@ export class LeaseClient<K> {
 
   /** Grants a lease, and by default keeps it alive. */
   async open(options: LeaseOptions): Promise<Lease> {
+    LEASE_OPTIONS.warn("lease", options);
     const sentMs = this.#caller.clock.monotonicMs();
-    const { id, ttlSeconds } = await this.grant(options);
+    const { id, ttlSeconds } = await this.#grant(options);
     return new Lease(this.#caller, { id, ttlSeconds, sentMs, keepAlive: options.keepAlive ?? true });
   }
 
   /** Keeps an existing lease alive, whichever client granted it. */
-  async adopt(id: bigint, options?: CallOptions): Promise<Lease> {
+  async adopt(lease: LeaseInput, options?: CallOptions): Promise<Lease> {
+    CALL_OPTIONS.warn("adopt", options);
+    const id = leaseId(lease);
     const sentMs = this.#caller.clock.monotonicMs();
-    const ttlSeconds = await this.keepAliveOnce(id, options);
+    const ttlSeconds = await keepAliveOnce(this.#caller, id, options);
     if (ttlSeconds <= 0) throw new LeaseLostError({ lease: id, end: "expired" });
     return new Lease(this.#caller, { id, ttlSeconds, sentMs, keepAlive: true });
   }
 
   /** Grants a lease without keeping it alive. */
-  async grant(options: GrantOptions): Promise<{ readonly id: bigint; readonly ttlSeconds: number }> {
+  grant(options: GrantOptions): Promise<{ readonly id: bigint; readonly ttlSeconds: number }> {
+    GRANT_OPTIONS.warn("grant", options);
+    return this.#grant(options);
+  }
+
+  async #grant(options: GrantOptions): Promise<{ readonly id: bigint; readonly ttlSeconds: number }> {
     if (!Number.isSafeInteger(options.ttlSeconds))
       throw new InvalidUseError(`ttlSeconds must be a whole number, not ${options.ttlSeconds}`);
     const request = { id: options.id ?? 0n, ttl: options.ttlSeconds };
     const { id, ttl } = await this.#caller.unary(api.LeaseService.leaseGrant, request, options, "write");
-    return { id, ttlSeconds: ttl };
+    return stringifiable({ id, ttlSeconds: ttl });
   }
 
   /**
    * Revokes a lease and deletes its keys.
    * @throws RpcError `lease-not-found`
    */
-  async revoke(id: bigint, options?: CallOptions): Promise<void> {
-    await this.#caller.unary(api.LeaseService.leaseRevoke, { id }, options, "write");
+  async revoke(lease: LeaseInput, options?: CallOptions): Promise<void> {
+    CALL_OPTIONS.warn("revoke", options);
+    await this.#caller.unary(api.LeaseService.leaseRevoke, { id: leaseId(lease) }, options, "write");
   }
 
   /** Sends one keep-alive. Returns the new TTL in seconds, or 0 if the lease does not exist. */
-  keepAliveOnce(id: bigint, options?: CallOptions): Promise<number> {
-    return keepAliveOnce(this.#caller, id, options);
+  async keepAliveOnce(lease: LeaseInput, options?: CallOptions): Promise<number> {
+    CALL_OPTIONS.warn("keepAliveOnce", options);
+    return keepAliveOnce(this.#caller, leaseId(lease), options);
   }
 
   /** Returns undefined if the lease does not exist. */
-  async timeToLive(id: bigint, options?: CallOptions & { readonly keys?: boolean }): Promise<TimeToLive<K> | undefined> {
-    const request = { id, keys: options?.keys === true };
+  async timeToLive(lease: LeaseInput, options?: CallOptions & { readonly keys?: boolean }): Promise<TimeToLive<K> | undefined> {
+    TIME_TO_LIVE_OPTIONS.warn("timeToLive", options);
+    const request = { id: leaseId(lease), keys: options?.keys === true };
     const response = await this.#caller.unary(api.LeaseService.leaseTimeToLive, request, options, "read");
     if (response.ttl < 0) return undefined;
     const { prefix } = this.#coding;
@@ -320,8 +343,9 @@ export class LeaseClient<K> {
 
   /** Returns the IDs of all leases, as seen by one member. */
   async list(options?: CallOptions): Promise<readonly bigint[]> {
+    CALL_OPTIONS.warn("list", options);
     const { leases } = await this.#caller.unary(api.LeaseService.leaseLeases, {}, options, "read");
-    return leases.map(({ id }) => id);
+    return stringifiable(leases.map(({ id }) => id));
   }
 }
 

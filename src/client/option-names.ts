@@ -12,6 +12,7 @@ const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
   tz: ["timeZone"],
   jobid: ["id"],
   max: ["limit"],
+  learner: ["isLearner"],
   prevkv: ["previous"],
   rangeend: ["end"],
   rev: ["revision", "fromRevision"],
@@ -63,5 +64,13 @@ export class OptionNames<Options> {
 export const WAIT_NAMES = { signal: true, timeoutMs: true } as const;
 export const CALL_NAMES = { ...WAIT_NAMES, retry: true, requireLeader: true } as const;
 
-export const WAIT_OPTIONS = new OptionNames<typeof WAIT_NAMES>(WAIT_NAMES);
 export const CALL_OPTIONS = new OptionNames<typeof CALL_NAMES>(CALL_NAMES);
+/** Programs pass one `CallOptions` object to all calls, so a wait tolerates all its fields. */
+export const WAIT_OPTIONS = CALL_OPTIONS;
+export const SIGNAL_OPTION = new OptionNames<{ signal: true }>({ signal: true });
+
+/** For an option that takes one of a few strings, where any other is treated like `fallback`. */
+export function warnUnlessOneOf(name: string, value: string | undefined, choices: readonly string[], fallback: string): void {
+  if (value === undefined || choices.includes(value)) return;
+  warnOnce("HOLDFAST_UNKNOWN_OPTION", `${name} must be one of ${choices.join(", ")}, not ${value}; it is treated as ${fallback}`);
+}

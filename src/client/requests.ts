@@ -1,10 +1,12 @@
 /** Builds KV requests from call options. */
 import * as api from "../api/index.ts";
 import { EMPTY_BYTES } from "../base/bytes/bytes.ts";
-import { leaseId } from "./checked-options.ts";
+import { KV_OPTIONS } from "./call-options.ts";
 import type { Coding, KeyInput, KeySelection, ValueInput } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
+import { type LeaseInput, leaseId } from "./ids.ts";
+import { warnUnlessOneOf } from "./option-names.ts";
 
 export interface GetOptions extends CallOptions {
   /** The revision to read at. If 0 or absent, the current one. */
@@ -33,8 +35,8 @@ export interface RangeOptions<K = string> extends GetOptions, KeySelection<K> {
 }
 
 export interface PutOptions extends CallOptions {
-  /** The ID of the lease to attach. If absent, any current lease is detached. */
-  readonly lease?: bigint | undefined;
+  /** The lease to attach. If absent, any current lease is detached. */
+  readonly lease?: LeaseInput | undefined;
   /**
    * Deletes the key after this time, unless it is written again. The client attaches a lease, so
    * the cluster's minimum TTL applies (2 s by default).
@@ -51,6 +53,7 @@ export interface DeleteOptions<K = string> extends CallOptions, KeySelection<K> 
   readonly previous?: boolean | undefined;
 }
 
+const ORDERS = ["ascending", "descending"];
 const SORT_TARGETS: Readonly<Record<SortBy, number>> = {
   key: api.SortTarget.KEY,
   version: api.SortTarget.VERSION,
@@ -87,6 +90,8 @@ export function getRequest<V, K>(coding: Coding<V, K>, key: KeyInput<K>, options
 export function rangeRequest<V, K>(coding: Coding<V, K>, key: KeyInput<K>, options: RangeOptions<K> = {}): api.RangeRequest {
   const request = coding.range(key, options);
   const { sort } = options;
+  KV_OPTIONS.sort.warn("sort", sort);
+  warnUnlessOneOf("sort.order", sort?.order, ORDERS, "ascending");
   const by = sort?.by ?? "key";
   const target = SORT_TARGETS[by];
   if (target === undefined) throw new InvalidUseError(`cannot sort by ${by}`);
@@ -132,7 +137,7 @@ export function deleteRequest<V, K>(coding: Coding<V, K>, key: KeyInput<K>, opti
  * A put that keeps the value and changes only the revision and, optionally, the lease. The key must
  * exist.
  */
-export function touchRequest<V, K>(coding: Coding<V, K>, key: KeyInput<K>, lease: bigint | undefined): api.PutRequest {
+export function touchRequest<V, K>(coding: Coding<V, K>, key: KeyInput<K>, lease: LeaseInput | undefined): api.PutRequest {
   return {
     key: coding.key(key),
     value: EMPTY_BYTES,

@@ -1,6 +1,8 @@
 /** The result types of KV calls. */
+
 import type * as api from "../api/index.ts";
 import type { Coding, KeyInfo, KeyValue } from "./coding.ts";
+import { stringifiable } from "./ids.ts";
 
 /** Identifies the responding member and the store's revision. */
 export interface ResponseHeader {
@@ -42,10 +44,12 @@ export interface DeleteResult<V = string, K = string> {
   readonly header: ResponseHeader;
 }
 
-const NO_HEADER: ResponseHeader = Object.freeze({ clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 });
+const NO_HEADER: ResponseHeader = Object.freeze(stringifiable({ clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 }));
 
 export function headerOf(message: { header: api.ResponseHeader | undefined }): ResponseHeader {
-  return message.header ?? NO_HEADER;
+  if (message.header === undefined) return NO_HEADER;
+  const { clusterId, memberId, revision, raftTerm } = message.header;
+  return stringifiable({ clusterId, memberId, revision, raftTerm });
 }
 
 export function putResult<V, K>(coding: Coding<V, K>, response: api.PutResponse): PutResult<V, K> {

@@ -10,6 +10,7 @@
  *
  * `endpoints.ts` provides the backoff between attempts.
  */
+
 import { type MethodDescriptor, rpcError } from "../api/index.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
@@ -18,6 +19,7 @@ import { type CallOptions, Deadline, unlessAborted } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { ClosedError, canceledError, mayHaveHappened, UnavailableError } from "./errors.ts";
+import { warnUnlessOneOf } from "./option-names.ts";
 import { isCertificateRefused } from "./tls.ts";
 import { type Credentials, Tokens, wantsNewToken } from "./tokens.ts";
 import type { CallContext, Channel } from "./transport.ts";
@@ -46,6 +48,7 @@ export interface CallerOptions {
 const ATTEMPT_MS = 5000;
 /** How long a call without a deadline is retried. */
 const RETRY_WINDOW_MS = 15_000;
+const RETRY_POLICIES = ["safe", "always", "never"];
 const PLAIN: CallContext = {};
 
 export type Kind = "read" | "write";
@@ -103,6 +106,7 @@ export class Caller {
   ): Promise<Response> {
     const signal = options?.signal;
     if (signal?.aborted === true) return Promise.reject(canceledError(signal));
+    warnUnlessOneOf("retry", options?.retry, RETRY_POLICIES, "safe");
     const idempotent = kind === "read" ? options?.retry !== "never" : options?.retry === "always";
     const direct = this.#direct;
     if (direct === undefined || this.closed || (options?.timeoutMs ?? 0) > 0) {

@@ -1,8 +1,10 @@
 /** The `ttlSeconds` option of puts. It is replaced by a lease before the request is sent. */
+
 import type { Clock } from "../base/clock.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { ExpiringLeases, type Lifetime } from "./expiring-leases.ts";
+import { leaseId } from "./ids.ts";
 import type { LeaseClient } from "./lease.ts";
 import type { PutOptions } from "./requests.ts";
 import type { Op } from "./txn.ts";
@@ -14,7 +16,7 @@ const SLACK_PARTS = 100;
 /** Whether a put needs a lease for its `ttlSeconds`. */
 export function hasTtl(options: PutOptions | undefined): options is PutOptions & { readonly ttlSeconds: number } {
   if (options?.ttlSeconds === undefined) return false;
-  if ((options.lease ?? 0n) === 0n && options.keepLease !== true) return true;
+  if (leaseId(options.lease) === 0n && options.keepLease !== true) return true;
   warnOnce("HOLDFAST_IGNORED_OPTION", "put ignores ttlSeconds when lease or keepLease is set; pass only one of them");
   return false;
 }

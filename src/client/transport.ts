@@ -54,9 +54,17 @@ export interface Channel {
   close(): void;
 }
 
+/** Marks the client that an embedded member provides as `server.client`. */
+export interface Embedding {
+  /** The member's ID in hexadecimal. It is requested only after a call has succeeded. */
+  memberId(): string;
+}
+
 /** Creates channels. `connect` does no I/O and throws only for an invalid endpoint. */
 export interface Transport {
   /** True for in-process members. They enforce their own deadlines, so the client adds none. */
   readonly local: boolean;
+  /** @internal */
+  readonly embedding?: Embedding | undefined;
   connect(endpoint: string, tls?: ClientTls): Channel;
 }

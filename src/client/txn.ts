@@ -3,10 +3,14 @@
  * at one revision. Nothing is sent until `commit`. A builder is not a promise, so awaiting one by
  * mistake does nothing.
  */
+
 import * as api from "../api/index.ts";
+import { TXN_OPTIONS } from "./call-options.ts";
 import type { Coding, KeyInput, KeySelection, KeyValue, ValueInput } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
 import { BadAnswerError } from "./errors.ts";
+import { type LeaseInput, leaseId } from "./ids.ts";
+import { CALL_OPTIONS } from "./option-names.ts";
 import {
   type DeleteOptions,
   deleteRequest,
@@ -68,8 +72,8 @@ export const compare = {
   value: <V, K>(key: KeyInput<K>, relation: Relation, to: V, selection?: KeySelection<K>): Compare<OwnValue<V>, OwnKey<K>> =>
     condition("value", key, relation, to as ValueInput<OwnValue<V>>, selection),
   /** A missing key, or a key without a lease, has lease 0n. */
-  lease: <K>(key: KeyInput<K>, relation: Relation, to: bigint, selection?: KeySelection<K>): Compare<never, OwnKey<K>> =>
-    condition<never, K>("lease", key, relation, to, selection),
+  lease: <K>(key: KeyInput<K>, relation: Relation, to: LeaseInput, selection?: KeySelection<K>): Compare<never, OwnKey<K>> =>
+    condition<never, K>("lease", key, relation, typeof to === "number" ? to : leaseId(to), selection),
 } as const;
 
 function condition<V, K>(
@@ -129,7 +133,10 @@ export const op = {
     readonly if?: readonly Compare[];
     readonly do?: S;
     readonly else?: F;
-  }): TxnOp<S, F> => ({ op: "txn", if: inner.if ?? [], do: (inner.do ?? []) as unknown as S, else: (inner.else ?? []) as unknown as F }),
+  }): TxnOp<S, F> => {
+    TXN_OPTIONS.txn.warn("op.txn", inner);
+    return { op: "txn", if: inner.if ?? [], do: (inner.do ?? []) as unknown as S, else: (inner.else ?? []) as unknown as F };
+  },
 } as const;
 
 /** The result type of an operation. */
@@ -197,6 +204,7 @@ export class TxnBuilder<V, K, S extends readonly Op<V, K>[] = [], F extends read
    * only if it certainly had no effect, or with `retry: "always"`.
    */
   async commit(options?: CallOptions): Promise<TxnResult<S, F, V, K>> {
+    CALL_OPTIONS.warn("commit", options);
     return (await this.#run(this.#if, this.#do, this.#else, options)) as TxnResult<S, F, V, K>;
   }
 }
@@ -259,6 +267,7 @@ const TARGETS: Readonly<Record<Target, number>> = {
 };
 
 function compareMessage<V, K>(coding: Coding<V, K>, { target, key, relation, to, selection }: Compare<V, K>): api.Compare {
+  TXN_OPTIONS.compare.warn("compare", selection);
   return api.Compare.create({
     ...coding.range(key, selection),
     result: RESULTS[relation],
@@ -271,15 +280,19 @@ function opMessage<V, K>(coding: Coding<V, K>, operation: Op<V, K>): api.Request
   const message: api.RequestOp = { requestRange: undefined, requestPut: undefined, requestDeleteRange: undefined, requestTxn: undefined };
   switch (operation.op) {
     case "get":
+      TXN_OPTIONS.get.warn("op.get", operation.options);
       message.requestRange = getRequest(coding, operation.key, operation.options);
       return message;
     case "range":
+      TXN_OPTIONS.range.warn("op.range", operation.options);
       message.requestRange = rangeRequest(coding, operation.key, operation.options);
       return message;
     case "put":
+      TXN_OPTIONS.put.warn("op.put", operation.options);
       message.requestPut = putRequest(coding, operation.key, operation.value, operation.options);
       return message;
     case "delete":
+      TXN_OPTIONS.delete.warn("op.delete", operation.options);
       message.requestDeleteRange = deleteRequest(coding, operation.key, operation.options);
       return message;
     case "txn":

@@ -2,6 +2,7 @@
  * An in-memory copy of a key range, kept up to date by a watch. It always reflects a single
  * revision.
  */
+
 import * as api from "../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import { compareBytes, copyBytes, type KeyString, keyStringOf, utf8Text } from "../base/bytes/bytes.ts";
@@ -10,6 +11,7 @@ import type { Coding, KeyInput, KeyRange, KeySelection, KeyValue } from "./codin
 import { type CallOptions, Deadline, pause } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { BadAnswerError, ClosedError, canceledError, UndecodableError } from "./errors.ts";
+import { WAIT_OPTIONS } from "./option-names.ts";
 import { PAGE_SIZE, rawPages } from "./pages.ts";
 import { headerOf } from "./results.ts";
 import type { Caller } from "./retrying-caller.ts";
@@ -162,6 +164,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
    * @throws `canceled`, `deadline-exceeded`, or the error that ended the view
    */
   async atLeast(revision: number, options?: Pick<CallOptions, "signal" | "timeoutMs">): Promise<this> {
+    WAIT_OPTIONS.warn("atLeast", options);
     if (this.#end !== undefined) throw this.#end;
     if (this.#revision >= revision) return this;
     const deadline = new Deadline(this.#caller.clock, options?.timeoutMs ?? 0, options?.signal, this.#over);
@@ -189,6 +192,7 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
    * @throws `canceled`, `deadline-exceeded`, or the error that ended the view
    */
   async until<T>(condition: (view: this) => T | undefined, options?: Pick<CallOptions, "signal" | "timeoutMs">): Promise<T> {
+    WAIT_OPTIONS.warn("until", options);
     if (this.#end !== undefined) throw this.#end;
     const now = condition(this);
     if (now !== undefined) return now;

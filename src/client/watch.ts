@@ -5,6 +5,7 @@ import { addAbortListener, removeAbortListener } from "../base/async/abort-liste
 import { EtcdError } from "../base/errors.ts";
 import type { Coding, KeyInput, KeySelection, KeyValue } from "./coding.ts";
 import { BadAnswerError, canceledError } from "./errors.ts";
+import { warnUnlessOneOf } from "./option-names.ts";
 import { counter } from "./requests.ts";
 import type { WatchHandle, WatchHub } from "./watch-hub.ts";
 
@@ -74,6 +75,7 @@ export function watchEvent<V, K>(coding: Coding<V, K>, event: api.Event): WatchE
 
 export function filtersOf(only: "puts" | "deletes" | undefined): readonly number[] {
   if (only === undefined) return [];
+  warnUnlessOneOf("only", only, ["puts", "deletes"], "deletes");
   return [only === "puts" ? api.FilterType.NODELETE : api.FilterType.NOPUT];
 }
 

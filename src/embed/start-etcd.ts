@@ -190,7 +190,7 @@ class EmbeddedMember implements EtcdServer {
   get client(): EtcdClient {
     if (this.#client === undefined) {
       const member = { name: this.name, services: () => this.services, explain: limitExplainer(this.#context.config.server) };
-      this.#client = localClient({ members: [member], clock: this.#context.clock });
+      this.#client = localClient({ members: [member], clock: this.#context.clock, embedding: { memberId: () => this.id } });
       if (this.#closing !== undefined) this.#client.close();
     }
     return this.#client;

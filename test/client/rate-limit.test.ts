@@ -6,10 +6,9 @@ import { rateLimit } from "express-rate-limit";
 import { fastify } from "fastify";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { expressRateLimitStore, fastifyRateLimitStore, RateLimiter } from "../../src/client/concurrency/index.ts";
-import { createClient } from "../../src/client/index.ts";
 import { startTestEtcd } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";
-import { failureOf, faultyMembers } from "./support.ts";
+import { failureOf, faultyClient } from "./support.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -46,8 +45,7 @@ describe("a rate limiter", { timeout: 90_000 }, () => {
     await using etcd = await startTestEtcd();
     let [losses, down] = [0, false];
     const faults = { loseAnswer: (path: string) => path.endsWith("/Txn") && losses-- > 0, refuse: () => down };
-    const transport = faultyMembers([{ name: "m", services: () => etcd.server.services }], faults);
-    await using client = createClient({ endpoints: ["m"], transport });
+    await using client = faultyClient(etcd, faults);
     const limiter = new RateLimiter(client, "api", { limit: 10, windowMs: HOUR_MS, timeoutMs: 60_000 });
     losses = 1;
     expect((await limiter.consume("a")).remaining).toBe(8);

@@ -1,5 +1,6 @@
 /** What the tests of the client share: the ways to a member, and ways that break when told to. */
 
+import { onTestFinished } from "vitest";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { inProcess } from "../../src/client/in-process.ts";
 import {
@@ -69,6 +70,23 @@ export function faultyMembers(
   faults: Faults,
 ): Transport {
   return { ...faulty(inProcess(members), faults), local: false };
+}
+
+/** A client with faults, on the clock of `etcd`. */
+export function faultyClient(etcd: TestEtcd, faults: Faults): EtcdClient {
+  const transport = faultyMembers([{ name: "m", services: () => etcd.server.services }], faults);
+  return createClient({ endpoints: ["m"], transport, clock: etcd.clock });
+}
+
+/** Collects the texts of the process warnings with `code` until the test ends. */
+export function warningsOf(code: string): string[] {
+  const texts: string[] = [];
+  const collect = (warning: Error & { code?: string }): void => {
+    if (warning.code === code) texts.push(warning.message);
+  };
+  process.on("warning", collect);
+  onTestFinished(() => void process.off("warning", collect));
+  return texts;
 }
 
 class FaultyChannel implements Channel {

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
 import { type Job, WorkQueue } from "../../src/client/concurrency/index.ts";
-import { compare, createClient, type EtcdClient, json, localClient, op } from "../../src/client/index.ts";
+import { compare, type EtcdClient, json, localClient, op } from "../../src/client/index.ts";
 import { msgpack } from "../../src/client/msgpack.ts";
 import { startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";
-import { type Faults, failureOf, faultyMembers, WAYS } from "./support.ts";
+import { failureOf, faultyClient, WAYS } from "./support.ts";
 
 const EMPTY = { waiting: 0, delayed: 0, active: 0, dead: 0 };
 const quiet = { onError: () => undefined };
@@ -13,10 +13,6 @@ const never = (): Promise<never> => new Promise(() => undefined);
 /** A client that stands for another process. Closing it is like killing that process. */
 function processOf(etcd: TestEtcd): EtcdClient {
   return localClient({ members: [{ name: "test", services: () => etcd.server.services }], clock: etcd.clock });
-}
-
-function clientWith(etcd: TestEtcd, faults: Faults): EtcdClient {
-  return createClient({ endpoints: ["m"], transport: faultyMembers([{ name: "m", services: () => etcd.server.services }], faults) });
 }
 
 function drained<V>(queue: WorkQueue<V>, dead = 0): Promise<boolean> {
@@ -170,7 +166,7 @@ describe("a work queue", { timeout: 90_000 }, () => {
   it("adds, runs and commits each job once when every other response is lost", async () => {
     await using etcd = await startTestEtcd();
     let calls = 0;
-    await using client = clientWith(etcd, { loseAnswer: (path) => path.endsWith("/Txn") && ++calls % 2 === 1 });
+    await using client = faultyClient(etcd, { loseAnswer: (path) => path.endsWith("/Txn") && ++calls % 2 === 1 });
     const errors: unknown[] = [];
     const queue = new WorkQueue(client, "q", { onError: (error) => errors.push(error) });
     const seen: string[] = [];

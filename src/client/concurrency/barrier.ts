@@ -1,9 +1,12 @@
 /** A barrier with the same key layout as etcd's recipe: it is held while its key exists. */
+
 import type { EtcdClient } from "../client.ts";
 import { type CallOptions, Deadline } from "../deadline.ts";
+import { WAIT_OPTIONS } from "../option-names.ts";
 import { compare, op } from "../txn.ts";
 import { untilDeleted } from "./claim.ts";
 import { BarrierHeldError } from "./errors.ts";
+import { despiteOutages } from "./outages.ts";
 import type { WaitOptions } from "./session.ts";
 
 /**
@@ -42,12 +45,14 @@ export class Barrier {
    * @throws `canceled`, `deadline-exceeded`
    */
   async wait(options?: WaitOptions): Promise<void> {
+    WAIT_OPTIONS.warn("wait", options);
     const deadline = new Deadline(this.#client.clock, options?.timeoutMs ?? 0, options?.signal);
+    const { signal } = deadline;
     try {
       for (;;) {
-        const { kvs, revision } = await this.#client.range(this.name, { signal: deadline.signal });
+        const { kvs, revision } = await despiteOutages(this.#client.clock, signal, () => this.#client.range(this.name, { signal }));
         if (kvs.length === 0) return;
-        await untilDeleted({ raw: this.#client }, this.name, revision + 1, deadline.signal);
+        await untilDeleted({ raw: this.#client }, this.name, revision + 1, signal);
       }
     } catch (error) {
       throw deadline.error ?? error;

@@ -3,21 +3,27 @@
  * queued with other sessions' keys under a common prefix. The claim with the lowest create revision
  * is the holder. That revision is also the fencing token, since it increases with each holder.
  */
-import { equalBytes, utf8Text } from "../../base/bytes/bytes.ts";
+
+import { equalBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { hexLease } from "../coding.ts";
 import { type CallOptions, Deadline, unlessAborted } from "../deadline.ts";
+import { WAIT_OPTIONS } from "../option-names.ts";
 import type { RangeResult } from "../results.ts";
 import { type AnyTxnResult, type Compare, compare, type Op, op, TxnBuilder } from "../txn.ts";
 import { warn } from "../warning.ts";
+import { isPredecessor } from "./embedded-holder.ts";
 import { LockLostError } from "./errors.ts";
+import { despiteOutages } from "./outages.ts";
 import type { Session, WaitOptions } from "./session.ts";
 
 const EMPTY = new Uint8Array(0);
 const RELEASE_MS_MIN = 100;
+/** How long one holder may block a lock without a timeout before the waiter emits a warning. */
+const SILENT_WAIT_MS = 5000;
 
 /** Identifies a claim and the queue that it waits in. */
-interface ClaimQueue {
+export interface ClaimQueue {
   readonly key: string;
   /** The prefix of the claims to wait for. Those created earlier are ahead of this one. */
   readonly ahead: string;
@@ -26,6 +32,8 @@ interface ClaimQueue {
    * of nested locks, do not block.
    */
   readonly isClaim: (key: string, lease: bigint) => boolean;
+  /** A candidate's value. A lock has none, and its key names the session's holder instead. */
+  readonly value?: Uint8Array | undefined;
 }
 
 /** Matches the claims of mutexes and elections: `name/<lease in hex>`, attached to that lease. */
@@ -36,10 +44,6 @@ export function isSessionKey(ahead: string): ClaimQueue["isClaim"] {
 /** Treats every leased key under the prefix as a claim. */
 export function hasLease(_key: string, lease: bigint): boolean {
   return lease !== 0n;
-}
-
-export interface ClaimOptions extends ClaimQueue {
-  readonly value?: Uint8Array | undefined;
 }
 
 /** A position in a lock's queue, from its creation to its release. */
@@ -222,14 +226,14 @@ export class Claim<V, K> {
  * @throws `canceled`, `deadline-exceeded`, `lease-lost`, or LockLostError if the key was deleted
  * while waiting
  */
-export async function claim<V, K>(session: Session<V, K>, options: ClaimOptions, wait: WaitOptions | undefined): Promise<Claim<V, K>> {
+export async function claim<V, K>(session: Session<V, K>, options: ClaimQueue, wait: WaitOptions | undefined): Promise<Claim<V, K>> {
   return (await take(session, options, wait, true)) as Claim<V, K>;
 }
 
 /** Like {@link claim}, but returns undefined instead of waiting if another claim is ahead. */
 export function tryClaim<V, K>(
   session: Session<V, K>,
-  options: ClaimOptions,
+  options: ClaimQueue,
   wait: WaitOptions | undefined,
 ): Promise<Claim<V, K> | undefined> {
   return take(session, options, wait, false);
@@ -237,28 +241,30 @@ export function tryClaim<V, K>(
 
 async function take<V, K>(
   session: Session<V, K>,
-  queue: ClaimOptions,
+  queue: ClaimQueue,
   wait: WaitOptions | undefined,
   waitsInQueue: boolean,
 ): Promise<Claim<V, K> | undefined> {
-  const { key, ahead, value = EMPTY } = queue;
+  WAIT_OPTIONS.warn(queue.value === undefined ? "lock" : "campaign", wait);
+  const { key, ahead, value = session.holder === undefined ? EMPTY : utf8Bytes(session.holder) } = queue;
   const deadline = new Deadline(session.client.clock, wait?.timeoutMs ?? 0, wait?.signal, session.over);
   let leave: (() => void) | undefined;
   let token: number | undefined;
+  const join = () => despiteOutages(session.client.clock, deadline.signal, () => create(session, key, ahead, value, deadline.signal));
   try {
     deadline.throwIfOver();
     if (!waitsInQueue && session.turns.taken(key)) return undefined;
     leave = await session.turns.take(key, deadline.signal);
-    let first = await create(session, key, ahead, value, deadline.signal);
+    let first = await join();
     while (first === undefined) {
       // This request overtook the one that deletes the previous claim's key.
       await unlessAborted(session.leaving.get(key)?.gone ?? Promise.resolve(), deadline.signal);
-      first = await create(session, key, ahead, value, deadline.signal);
+      first = await join();
     }
     token = first.token;
     if (!first.isFirst) {
       if (waitsInQueue) {
-        await untilFirst(session, queue, token, deadline.signal);
+        await untilFirst(session, queue, token, deadline);
       } else if ((await nextAhead(session, queue, token, deadline.signal)) !== undefined) {
         giveUp(session, key, token, leave);
         return undefined;
@@ -316,12 +322,32 @@ async function create<V, K>(
 }
 
 /** Waits for the claim directly ahead, then checks again. A release thus wakes only one waiter. */
-async function untilFirst<V, K>(session: Session<V, K>, queue: ClaimQueue, token: number, signal: AbortSignal): Promise<void> {
+async function untilFirst<V, K>(session: Session<V, K>, queue: ClaimQueue, token: number, deadline: Deadline): Promise<void> {
+  const { signal } = deadline;
+  // Candidates wait for a long time by design, and a wait with a timeout ends with an error.
+  const warns = queue.value === undefined && deadline.leftMs === undefined;
   for (;;) {
     const next = await nextAhead(session, queue, token, signal);
     if (next === undefined) return;
-    await untilDeleted(session, next.key, next.revision + 1, signal);
+    const timer = warns ? session.client.clock.timer(SILENT_WAIT_MS, () => warnAboutWait(session.client, next.key)) : undefined;
+    try {
+      await untilDeleted(session, next.key, next.revision + 1, signal);
+    } finally {
+      timer?.cancel();
+    }
   }
+}
+
+const warnedAboutWait = new WeakSet<object>();
+
+/** Warns once per client, since long waits are normal in some programs. */
+function warnAboutWait(client: object, key: Uint8Array): void {
+  if (warnedAboutWait.has(client)) return;
+  warnedAboutWait.add(client);
+  warn(
+    "HOLDFAST_LOCK_WAIT",
+    `a lock has waited ${SILENT_WAIT_MS / 1000} s for the key ${JSON.stringify(utf8Text(key))}; if its process has died, the wait ends when its session expires (ttlSeconds, 60 by default); pass timeoutMs to limit the wait`,
+  );
 }
 
 const SCAN_LIMIT_FIRST = 1;
@@ -333,24 +359,34 @@ const SCAN_LIMIT_MAX = 128;
  */
 async function nextAhead<V, K>(
   session: Session<V, K>,
-  { key, ahead, isClaim }: ClaimQueue,
+  { key, ahead, isClaim, value }: ClaimQueue,
   token: number,
   signal: AbortSignal,
 ): Promise<{ readonly key: Uint8Array; readonly revision: number } | undefined> {
-  const { raw } = session;
+  const { raw, holder } = session;
   let below = token;
   for (let limit = SCAN_LIMIT_FIRST; ; limit = Math.min(limit * 8, SCAN_LIMIT_MAX)) {
     const older = { prefix: true, maxCreateRevision: below - 1, sort: { by: "createRevision", order: "descending" }, limit } as const;
     // Read both atomically. An empty queue ahead counts only if our own key still exists, and the
     // lease may have expired during the wait.
-    const { results, revision } = await raw.txn().do(op.get(key), op.range(ahead, older)).commit({ signal });
+    const read = raw.txn().do(op.get(key), op.range(ahead, older));
+    const { results, revision } = await despiteOutages(raw.clock, signal, () => read.commit({ signal }));
     const [own, others] = results as readonly [{ createRevision: number } | undefined, RangeResult<Uint8Array, Uint8Array>];
     if (own?.createRevision !== token) throw new LockLostError({ key });
     const { kvs } = others;
     for (const kv of kvs) {
       const name = utf8Text(kv.key);
-      if (isClaim(name, kv.lease)) return { key: kv.key, revision };
       if (kv.lease === 0n) warnAboutUnrelatedKey(session, ahead, name);
+      if (!isClaim(name, kv.lease)) continue;
+      const abandoned = value === undefined && holder !== undefined && isPredecessor(holder, utf8Text(kv.value));
+      if (!abandoned) return { key: kv.key, revision };
+      const removal = raw
+        .txn()
+        .if(compare.modRevision(kv.key, "=", kv.modRevision))
+        .do(op.delete(kv.key));
+      await despiteOutages(raw.clock, signal, () => removal.commit({ signal }));
+      // Read again, because the claim may have changed, and this claim's lease may have ended.
+      return nextAhead(session, { key, ahead, isClaim }, token, signal);
     }
     const last = kvs[kvs.length - 1];
     if (last === undefined || kvs.length < limit) return undefined;

@@ -1,7 +1,9 @@
 /** Distributed counters and sequences. */
+
 import type { EtcdClient } from "../client.ts";
 import type { CallOptions } from "../deadline.ts";
 import { BadAnswerError, InvalidUseError } from "../errors.ts";
+import { OptionNames } from "../option-names.ts";
 import { compare, op } from "../txn.ts";
 import { KeyedMutex } from "./keyed-mutex.ts";
 
@@ -98,6 +100,7 @@ export class Sequence {
   #known: { value: number; revision: number } | undefined;
 
   constructor(client: Pick<EtcdClient, "text">, key: string, options: SequenceOptions = {}) {
+    new OptionNames<SequenceOptions>({ block: true }).warn("Sequence", options);
     const { block = 1 } = options;
     if (!Number.isSafeInteger(block) || block < 1) throw new InvalidUseError(`block must be a positive integer, not ${block}`);
     this.#client = client.text();

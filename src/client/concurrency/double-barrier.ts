@@ -2,12 +2,15 @@
  * A double barrier with the same key layout as etcd's recipe: `name/waiters/<nanoseconds>` for each
  * participant, and `name/ready` once all have entered.
  */
+
 import { EtcdError } from "../../base/errors.ts";
-import { Deadline } from "../deadline.ts";
+import { type CallOptions, Deadline } from "../deadline.ts";
 import { ClosedError, InvalidUseError } from "../errors.ts";
+import { WAIT_OPTIONS } from "../option-names.ts";
 import { compare, op } from "../txn.ts";
 import { untilDeleted } from "./claim.ts";
 import { LockLostError, TooManyClientsError } from "./errors.ts";
+import { despiteOutages } from "./outages.ts";
 import type { Session, WaitOptions } from "./session.ts";
 import { uniqueNanos } from "./unique-key.ts";
 
@@ -36,6 +39,7 @@ export class DoubleBarrier<V = string, K = string> {
    * @throws TooManyClientsError, `canceled`, `deadline-exceeded`, `lease-lost`
    */
   async enter(options?: WaitOptions): Promise<void> {
+    WAIT_OPTIONS.warn("enter", options);
     if (this.#own !== undefined) throw new InvalidUseError("this participant has already entered");
     const session = this.#session;
     const { raw } = session;
@@ -49,18 +53,18 @@ export class DoubleBarrier<V = string, K = string> {
       deadline.throwIfOver();
       if ((await this.#waiters(signal)).length >= this.count) throw new TooManyClientsError(this.name);
       taken = true;
-      const put = await raw
+      const join = raw
         .txn()
         .if(compare.absent(key))
         .do(op.put(key, new Uint8Array(0), { lease: session.lease.id }))
-        .else(op.get(key))
-        .commit({ retry: "always", signal });
+        .else(op.get(key));
+      const put = await this.#retried(signal, (call) => join.commit(call));
       revision = put.succeeded ? put.revision : put.results[0]?.createRevision;
       if (revision === undefined) throw new LockLostError({ key });
       const waiters = await this.#waiters(signal);
       const last = waiters[this.count - 1];
       if (last !== undefined && revision > last.createRevision) throw new TooManyClientsError(this.name);
-      if (last?.createRevision === revision) await raw.put(ready, new Uint8Array(0), { retry: "always", signal });
+      if (last?.createRevision === revision) await this.#retried(signal, (call) => raw.put(ready, new Uint8Array(0), call));
       else await this.#untilReady(ready, revision, signal);
       this.#own = { key, revision };
     } catch (error) {
@@ -77,6 +81,7 @@ export class DoubleBarrier<V = string, K = string> {
    * left, so call it again.
    */
   async leave(options?: WaitOptions): Promise<void> {
+    WAIT_OPTIONS.warn("leave", options);
     const own = this.#own;
     if (own === undefined) throw new InvalidUseError("this participant has not entered");
     const session = this.#session;
@@ -93,13 +98,13 @@ export class DoubleBarrier<V = string, K = string> {
         if (lowest === undefined || highest === undefined) break;
         const isLowest = lowest.name === own.key;
         if (isLowest && waiters.length === 1) {
-          await raw.delete(`${this.name}/ready`, { retry: "always", signal });
-          await raw.delete(own.key, { retry: "always", signal });
+          await this.#retried(signal, (call) => raw.delete(`${this.name}/ready`, call));
+          await this.#retried(signal, (call) => raw.delete(own.key, call));
           break;
         }
         // The first participant waits for the last. All others delete their keys and wait for the
         // first. Each thus sees all the others leave, and dead participants do not block.
-        if (!isLowest) await raw.delete(own.key, { retry: "always", signal });
+        if (!isLowest) await this.#retried(signal, (call) => raw.delete(own.key, call));
         const other = isLowest ? highest : lowest;
         await untilDeleted(session, other.name, other.revision + 1, signal);
       }
@@ -111,13 +116,17 @@ export class DoubleBarrier<V = string, K = string> {
     }
   }
 
+  /** Every request of the barrier is idempotent. */
+  #retried<T>(signal: AbortSignal, request: (options: CallOptions) => Promise<T>): Promise<T> {
+    return despiteOutages(this.#session.client.clock, signal, () => request({ retry: "always", signal }));
+  }
+
   /** The participants in order of entry. */
   async #waiters(signal: AbortSignal): Promise<{ name: string; createRevision: number; revision: number }[]> {
-    const { keys, revision } = await this.#session.client.withTextKeys().keys(`${this.name}/waiters`, {
-      prefix: true,
-      sort: { by: "createRevision" },
-      signal,
-    });
+    const client = this.#session.client.withTextKeys();
+    const { keys, revision } = await this.#retried(signal, (call) =>
+      client.keys(`${this.name}/waiters`, { ...call, prefix: true, sort: { by: "createRevision" } }),
+    );
     return keys.map(({ key, createRevision }) => ({ name: key, createRevision, revision }));
   }
 
@@ -130,7 +139,7 @@ export class DoubleBarrier<V = string, K = string> {
       // If the put has been compacted, read the key instead. It exists until all participants have
       // left.
       if (!EtcdError.is(error) || error.reason !== "compacted") throw error;
-      const present = await this.#session.raw.range(ready, { signal });
+      const present = await this.#retried(signal, (call) => this.#session.raw.range(ready, call));
       if (present.kvs.length === 0) await this.#untilReady(ready, present.revision + 1, signal);
     } finally {
       watch.close();

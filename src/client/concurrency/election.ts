@@ -2,14 +2,18 @@
  * Leader election with the same key layout as etcd's recipe. Each candidate has a key
  * `name/<lease>` with its value, and the oldest candidate is the leader.
  */
+
 import type { EtcdError } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyValue, ValueInput } from "../coding.ts";
 import type { CallOptions } from "../deadline.ts";
 import { canceledError } from "../errors.ts";
+import { stringifiable } from "../ids.ts";
+import { CALL_OPTIONS, SIGNAL_OPTION } from "../option-names.ts";
 import { op, type TxnBuilder } from "../txn.ts";
 import type { View } from "../view.ts";
 import { type Claim, claim, isSessionKey } from "./claim.ts";
+import { despiteOutages } from "./outages.ts";
 import type { Session, WaitOptions } from "./session.ts";
 
 /** The current leader and its latest value. */
@@ -125,11 +129,12 @@ function encodeValue<V, K>(client: EtcdClient<V, K>, value: ValueInput<V>): Uint
 }
 
 function leaderFrom<V>(kv: KeyValue<V, string>): Leader<V> {
-  return { value: kv.value, key: kv.key, token: kv.createRevision, revision: kv.modRevision, lease: kv.lease };
+  return stringifiable({ value: kv.value, key: kv.key, token: kv.createRevision, revision: kv.modRevision, lease: kv.lease });
 }
 
 /** Returns the current leader, or undefined if there is none. */
 export async function leaderOf<V, K>(client: EtcdClient<V, K>, name: string, options?: CallOptions): Promise<Leader<V> | undefined> {
+  CALL_OPTIONS.warn("leaderOf", options);
   const ahead = `${name}/`;
   const isCandidate = isSessionKey(ahead);
   // Read raw bytes, because other keys under the prefix may not be decodable.
@@ -152,9 +157,14 @@ export async function* observeLeader<V, K>(
   name: string,
   options: { readonly signal?: AbortSignal | undefined } = {},
 ): AsyncGenerator<Leader<V>, void, undefined> {
+  SIGNAL_OPTION.warn("observeLeader", options);
   const { signal } = options;
   if (signal?.aborted === true) throw canceledError(signal);
-  const view: View<V, string> = client.withTextKeys().view(`${name}/`, { signal });
+  const view: View<V, string> = await despiteOutages(client.clock, signal, async () => {
+    const opened = client.withTextKeys().view(`${name}/`, { signal });
+    await opened.ready;
+    return opened;
+  });
   const isCandidate = isSessionKey(`${name}/`);
   let wake: (() => void) | undefined;
   let ended: EtcdError | undefined;
@@ -164,7 +174,6 @@ export async function* observeLeader<V, K>(
     wake?.();
   });
   try {
-    await view.ready;
     let lastYielded: Leader<V> | undefined;
     for (;;) {
       const oldest = first(view, isCandidate);

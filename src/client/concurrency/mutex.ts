@@ -5,7 +5,7 @@
 import { rpcError } from "../../api/index.ts";
 import { linked } from "../deadline.ts";
 import type { Op, TxnBuilder } from "../txn.ts";
-import { type Claim, type ClaimOptions, claim, isSessionKey, tryClaim } from "./claim.ts";
+import { type Claim, type ClaimQueue, claim, isSessionKey, tryClaim } from "./claim.ts";
 import { LockLostError } from "./errors.ts";
 import type { Session, WaitOptions } from "./session.ts";
 
@@ -90,7 +90,7 @@ export class Mutex<V = string, K = string> {
     return result;
   }
 
-  get #place(): ClaimOptions {
+  get #place(): ClaimQueue {
     const ahead = `${this.name}/`;
     return { key: ahead + this.#session.suffix, ahead, isClaim: isSessionKey(ahead) };
   }

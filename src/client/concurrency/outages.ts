@@ -8,16 +8,14 @@ const ATTEMPT_FIRST_MS = 1000;
 const ATTEMPT_MAX_MS = 8000;
 const PAUSE_FIRST_MS = 20;
 const PAUSE_MAX_MS = 500;
+/** etcd reports these with the status code Unknown. */
+const OUTAGE_REASONS: ReadonlySet<string> = new Set(["too-many-requests", "raft-proposal-dropped", "raft-stopped", "not-primary-lessor"]);
 
 /** Whether the cluster was unreachable, without a leader or overloaded. */
 export function isOutage(error: unknown): boolean {
   if (!EtcdError.is(error)) return false;
-  if (error.grpcCode === GrpcCode.Unavailable || error.grpcCode === GrpcCode.DeadlineExceeded) return true;
-  // etcd reports some of these with the status code Unknown.
-  return error.reason.startsWith("timeout") || TEMPORARY_REASONS.has(error.reason);
+  return error.grpcCode === GrpcCode.Unavailable || error.grpcCode === GrpcCode.DeadlineExceeded || OUTAGE_REASONS.has(error.reason);
 }
-
-const TEMPORARY_REASONS: ReadonlySet<string> = new Set(["too-many-requests", "raft-proposal-dropped", "not-primary-lessor"]);
 
 /** Whether a session ended or could not be opened, so that a new session may work. */
 export function needsNewSession(error: unknown): boolean {
@@ -26,19 +24,25 @@ export function needsNewSession(error: unknown): boolean {
 
 /**
  * Sends an idempotent request until the cluster responds or `signal` is aborted.
+ * @param request receives 1 in the first attempt, and twice as much in each further one
  * @throws the signal's error, or any error that is not an outage
  */
-export async function untilAnswered<T>(
+export async function despiteOutages<T>(
   clock: Clock,
   signal: AbortSignal | undefined,
-  request: (options: CallOptions) => Promise<T>,
+  request: (factor: number) => Promise<T>,
 ): Promise<T> {
   for (let factor = 1; ; factor *= 2) {
     try {
-      return await request({ signal, timeoutMs: Math.min(ATTEMPT_FIRST_MS * factor, ATTEMPT_MAX_MS) });
+      return await request(factor);
     } catch (error) {
       if (!isOutage(error)) throw error;
     }
     await pause(clock, Math.min(PAUSE_FIRST_MS * factor, PAUSE_MAX_MS), signal);
   }
+}
+
+/** Like {@link despiteOutages}, with short timeouts at first, for a quick failover. */
+export function untilAnswered<T>(clock: Clock, signal: AbortSignal | undefined, request: (options: CallOptions) => Promise<T>): Promise<T> {
+  return despiteOutages(clock, signal, (factor) => request({ signal, timeoutMs: Math.min(ATTEMPT_FIRST_MS * factor, ATTEMPT_MAX_MS) }));
 }

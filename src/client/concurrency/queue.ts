@@ -1,13 +1,17 @@
 /** Distributed queues with the same key layout as etcd's recipes, so Go programs can share them. */
+
 import { equalBytes, utf8Bytes } from "../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyValue, ValueInput } from "../coding.ts";
 import { type CallOptions, Deadline, pause } from "../deadline.ts";
 import { ClientError, canceledError, InvalidUseError } from "../errors.ts";
+import { CALL_OPTIONS, OptionNames, WAIT_OPTIONS } from "../option-names.ts";
 import type { RangeOptions } from "../requests.ts";
+import type { RangeResult } from "../results.ts";
 import { compare, op } from "../txn.ts";
 import { KeyedMutex } from "./keyed-mutex.ts";
+import { despiteOutages } from "./outages.ts";
 import type { Session, WaitOptions } from "./session.ts";
 import { uniqueNanos } from "./unique-key.ts";
 
@@ -65,7 +69,9 @@ abstract class Queued<V, K> {
   /** Serializes this process's consumers, so that they do not contend for the same item. */
   readonly #localLocks = new KeyedMutex();
 
-  constructor(client: EtcdClient<V, K>, name: string, order: Order, { session }: QueueOptions) {
+  constructor(client: EtcdClient<V, K>, name: string, order: Order, options: QueueOptions) {
+    new OptionNames<QueueOptions>({ session: true }).warn("Queue", options);
+    const { session } = options;
     this.client = client.withTextKeys();
     this.prefix = `${name}/`;
     this.#order = order;
@@ -81,15 +87,17 @@ abstract class Queued<V, K> {
    * @throws `canceled`, `deadline-exceeded`
    */
   async dequeue(options?: WaitOptions): Promise<QueueItem<V>> {
+    WAIT_OPTIONS.warn("dequeue", options);
     const deadline = new Deadline(this.client.clock, options?.timeoutMs ?? 0, options?.signal);
     let leave: (() => void) | undefined;
     try {
       deadline.throwIfOver();
       leave = await this.#localLocks.take("", deadline.signal);
       for (;;) {
-        const { item, revision, contended } = await this.#tryTake(deadline.signal);
+        const { kvs, revision } = await despiteOutages(this.client.clock, deadline.signal, () => this.#front({ signal: deadline.signal }));
+        const item = await this.#takeOne(kvs, deadline.signal);
         if (item !== undefined) return item;
-        if (!contended) await this.#untilPut(revision + 1, deadline.signal);
+        if (kvs.length === 0) await this.#untilPut(revision + 1, deadline.signal);
       }
     } catch (error) {
       throw deadline.error ?? error;
@@ -101,9 +109,11 @@ abstract class Queued<V, K> {
 
   /** Removes and returns the first item, or returns undefined if the queue is empty. */
   async tryDequeue(options?: CallOptions): Promise<QueueItem<V> | undefined> {
+    CALL_OPTIONS.warn("tryDequeue", options);
     for (;;) {
-      const { item, contended } = await this.#tryTake(options?.signal);
-      if (item !== undefined || !contended) return item;
+      const { kvs } = await this.#front(options);
+      const item = await this.#takeOne(kvs, options?.signal);
+      if (item !== undefined || kvs.length === 0) return item;
     }
   }
 
@@ -112,10 +122,13 @@ abstract class Queued<V, K> {
     return this.client.count(this.prefix, { ...options, prefix: true });
   }
 
-  async #tryTake(signal: AbortSignal | undefined): Promise<{ item?: QueueItem<V>; revision: number; contended: boolean }> {
-    const { kvs, revision } = await this.client.range(this.prefix, { ...this.#order, prefix: true, limit: LOOK_AHEAD, signal });
-    for (const kv of kvs) if (await this.#claim(kv, signal)) return { item: itemOf(kv), revision, contended: false };
-    return { revision, contended: kvs.length > 0 };
+  #front(options: CallOptions | undefined): Promise<RangeResult<V, string>> {
+    return this.client.range(this.prefix, { ...options, ...this.#order, prefix: true, limit: LOOK_AHEAD });
+  }
+
+  async #takeOne(kvs: readonly KeyValue<V, string>[], signal: AbortSignal | undefined): Promise<QueueItem<V> | undefined> {
+    for (const kv of kvs) if (await this.#claim(kv, signal)) return itemOf(kv);
+    return undefined;
   }
 
   async #claim(kv: KeyValue<V, string>, signal: AbortSignal | undefined): Promise<boolean> {

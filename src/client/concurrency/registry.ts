@@ -2,12 +2,14 @@
  * Service registration and discovery. Keys are `service/<id>`, and values use the JSON format of
  * etcd's naming package, so gRPC clients in Go can resolve the same services.
  */
+
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
-import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import { Deadline, linked, pause, unlessAborted } from "../deadline.ts";
 import { ClosedError, InvalidUseError } from "../errors.ts";
+import { OptionNames, SIGNAL_OPTION } from "../option-names.ts";
 import type { View } from "../view.ts";
+import { needsNewSession } from "./outages.ts";
 import { openSession, type Session, type WaitOptions } from "./session.ts";
 
 /** One instance of a service. */
@@ -35,6 +37,14 @@ export interface RegisterOptions {
   readonly healthEveryMs?: number | undefined;
 }
 
+const REGISTER_OPTIONS = new OptionNames<RegisterOptions>({
+  id: true,
+  address: true,
+  metadata: true,
+  ttlSeconds: true,
+  health: true,
+  healthEveryMs: true,
+});
 const TTL_SECONDS = 10;
 const HEALTH_EVERY_MS = 2000;
 const RETRY_MS = 500;
@@ -53,11 +63,13 @@ export class ServiceRegistry {
    * to know that it is registered.
    */
   register(service: string, options: RegisterOptions): Registration {
+    REGISTER_OPTIONS.warn("register", options);
     return new Registration(this.#client, service, options);
   }
 
   /** Watches the providers of a service. Await its `ready`. */
   discover(service: string, options?: { readonly signal?: AbortSignal | undefined }): ServiceView {
+    SIGNAL_OPTION.warn("discover", options);
     return new ServiceView(this.#client.view(`${service}/`, { signal: options?.signal }), `${service}/`);
   }
 }
@@ -131,7 +143,7 @@ export class Registration {
           await this.#session();
         } catch (error) {
           if (signal.aborted) break;
-          if (!isTransient(error)) throw error;
+          if (!needsNewSession(error)) throw error;
         }
         this.#announced = false;
         await pause(this.#client.clock, RETRY_MS, signal);
@@ -207,12 +219,6 @@ export class Registration {
       this.#wake = undefined;
     }
   }
-}
-
-function isTransient(error: unknown): boolean {
-  if (!EtcdError.is(error)) return false;
-  if (error.reason === "lease-lost" || error.reason === "lease-not-found") return true;
-  return error.grpcCode === GrpcCode.Unavailable || error.grpcCode === GrpcCode.DeadlineExceeded;
 }
 
 /** The providers of one service, kept up to date. */

@@ -1,12 +1,14 @@
 /** Campaigns in a session of its own, and runs a function while this process leads. */
 
-import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import type { ValueInput } from "../coding.ts";
 import { linked, pause } from "../deadline.ts";
 import { canceledError } from "../errors.ts";
+import { OptionNames } from "../option-names.ts";
 import type { TxnBuilder } from "../txn.ts";
+import { warn } from "../warning.ts";
 import { LockLostError } from "./errors.ts";
+import { isOutage, needsNewSession } from "./outages.ts";
 import { revokePreviousInstance } from "./previous-instance.ts";
 import { openSession } from "./session.ts";
 
@@ -39,6 +41,7 @@ export interface LeaderOptions<V> {
   readonly signal?: AbortSignal | undefined;
 }
 
+const OPTIONS = new OptionNames<LeaderOptions<unknown>>({ ttlSeconds: true, value: true, identity: true, signal: true });
 const CAMPAIGN_PAUSE_MS = 500;
 /** Shorter than the session default, so that failover does not take a minute. */
 const LEADER_TTL_SECONDS = 15;
@@ -49,6 +52,9 @@ const LEADER_TTL_SECONDS = 15;
  * If `fn` returns or throws while still leader, the process resigns and the promise settles with
  * that result. It rejects with `canceled` if the signal is aborted. `fn` never runs concurrently
  * with itself: after a loss, its signal is aborted and the next campaign waits for it to finish.
+ *
+ * An outage does not end the call. If `fn` throws an `EtcdError` because the cluster is unavailable
+ * or a request timed out, the process resigns and campaigns again.
  */
 export async function runWhileLeader<V, K, T>(
   client: EtcdClient<V, K>,
@@ -56,6 +62,7 @@ export async function runWhileLeader<V, K, T>(
   fn: (leader: LeaderContext<V, K>) => Promise<T> | T,
   options: LeaderOptions<V> = {},
 ): Promise<T> {
+  OPTIONS.warn("runWhileLeader", options);
   const { signal } = options;
   const throwIfAborted = (): void => {
     if (signal?.aborted === true) throw canceledError(signal);
@@ -67,20 +74,10 @@ export async function runWhileLeader<V, K, T>(
     } catch (error) {
       if (error instanceof FnError) throw error.cause;
       throwIfAborted();
-      if (client.closed || !mayRecover(error)) throw error;
+      if (client.closed || !needsNewSession(error)) throw error;
     }
     await pause(client.clock, CAMPAIGN_PAUSE_MS, signal);
   }
-}
-
-/**
- * Whether the leadership was lost or the cluster was unavailable, so that campaigning again may
- * work.
- */
-function mayRecover(error: unknown): boolean {
-  if (!EtcdError.is(error)) return false;
-  if (error.reason === "lock-lost" || error.reason === "lease-lost" || error.reason === "lease-not-found") return true;
-  return error.grpcCode === GrpcCode.Unavailable || error.grpcCode === GrpcCode.DeadlineExceeded;
 }
 
 /** Distinguishes errors thrown by the application's function from errors of the election. */
@@ -95,7 +92,7 @@ async function lead<V, K, T>(
   const { value = new Uint8Array(0), identity, signal, ttlSeconds = LEADER_TTL_SECONDS } = options;
   const session = await openSession(client, { signal, ttlSeconds });
   try {
-    if (identity !== undefined) await revokePreviousInstance(session, name, identity, signal);
+    await revokePreviousInstance(session, name, identity, signal);
     const leadership = await session.election(name).campaign(value, { signal });
     const stop = linked(leadership.signal, signal);
     try {
@@ -110,6 +107,11 @@ async function lead<V, K, T>(
     } catch (error) {
       // An error after the stop signal is just how `fn` stopped.
       if (stop.signal.aborted) throw new LockLostError({ key: leadership.key }, { cause: error });
+      // A request times out long before the lease does, so `fn` is the first to notice an outage.
+      if (isOutage(error)) {
+        warn("HOLDFAST_LEADER_RESTART", `the leader's function in the election ${name} failed with "${error}"; campaigning again`);
+        throw error;
+      }
       throw new FnError("", { cause: error });
     } finally {
       stop.done();

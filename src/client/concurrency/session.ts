@@ -2,16 +2,20 @@
  * A session is a lease that is kept alive and owns locks, elections and barriers. If the process
  * dies, they are all released when the lease expires.
  */
+
 import { addAbortListener } from "../../base/async/abort-listeners.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import { hexLease } from "../coding.ts";
 import { type CallOptions, pause } from "../deadline.ts";
 import { Ending } from "../ending.ts";
+import type { LeaseInput } from "../ids.ts";
 import type { Lease } from "../lease.ts";
+import { CALL_NAMES, OptionNames } from "../option-names.ts";
 import { compare, op } from "../txn.ts";
 import { DoubleBarrier } from "./double-barrier.ts";
 import { Election } from "./election.ts";
+import { holderOf } from "./embedded-holder.ts";
 import { KeyedMutex } from "./keyed-mutex.ts";
 import { type LockContext, Mutex } from "./mutex.ts";
 import { RwMutex } from "./rw-mutex.ts";
@@ -23,12 +27,13 @@ export interface SessionOptions extends CallOptions {
    */
   readonly ttlSeconds?: number | undefined;
   /** An existing lease to use instead of granting a new one. */
-  readonly lease?: bigint | undefined;
+  readonly lease?: LeaseInput | undefined;
 }
 
 /** Options for calls that wait for other clients. Without a timeout, they wait indefinitely. */
 export type WaitOptions = Pick<CallOptions, "signal" | "timeoutMs">;
 
+const OPTIONS = new OptionNames<SessionOptions>({ ttlSeconds: true, lease: true, ...CALL_NAMES });
 const TTL_SECONDS = 60;
 const DISCARD_ATTEMPT_MS = 5000;
 const DISCARD_PAUSE_MS = 250;
@@ -57,8 +62,15 @@ export class Session<V = string, K = string> {
    */
   readonly leaving = new Map<string, { readonly token: number; readonly gone: Promise<void> }>();
 
+  /**
+   * Set if the session cannot outlive the embedded member of its client.
+   * @internal
+   */
+  readonly holder: string | undefined;
+
   /** Use {@link openSession}. */
-  constructor(client: EtcdClient<V, K>, lease: Lease) {
+  constructor(client: EtcdClient<V, K>, lease: Lease, holder?: string) {
+    this.holder = holder;
     this.client = client;
     this.raw = client.raw();
     this.lease = lease;
@@ -149,9 +161,10 @@ export class Session<V = string, K = string> {
 
 /** Opens a session: grants a lease and keeps it alive. Close the session when done. */
 export async function openSession<V, K>(client: EtcdClient<V, K>, options: SessionOptions = {}): Promise<Session<V, K>> {
-  const { ttlSeconds = TTL_SECONDS, lease, ...call } = options;
-  return new Session(
-    client,
-    lease === undefined ? await client.leases.open({ ...call, ttlSeconds }) : await client.leases.adopt(lease, call),
-  );
+  OPTIONS.warn("openSession", options);
+  const { ttlSeconds = TTL_SECONDS, lease, signal, timeoutMs, retry, requireLeader } = options;
+  const call = { signal, timeoutMs, retry, requireLeader };
+  // Another process may keep an adopted lease alive, so its locks can outlive this one.
+  if (lease !== undefined) return new Session(client, await client.leases.adopt(lease, call));
+  return new Session(client, await client.leases.open({ ...call, ttlSeconds }), holderOf(client));
 }

@@ -3,12 +3,15 @@
  * if nothing that it read has changed. Otherwise it runs again. The four isolation levels are those
  * of etcd's concurrency package.
  */
+
 import { isRpcError } from "../../api/index.ts";
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyInput, KeyValue, ValueInput } from "../coding.ts";
 import { type CallOptions, Deadline } from "../deadline.ts";
 import { InvalidUseError } from "../errors.ts";
+import { CALL_NAMES, OptionNames, warnUnlessOneOf } from "../option-names.ts";
+import type { PutOptions } from "../requests.ts";
 import { type Compare, compare, type Op, op } from "../txn.ts";
 import { StmConflictError } from "./errors.ts";
 import { KeyedMutex } from "./keyed-mutex.ts";
@@ -43,7 +46,7 @@ export interface Transaction<V = string, K = string> {
    * as a read.
    */
   revision(key: KeyInput<K>): Promise<number>;
-  put(key: KeyInput<K>, value: ValueInput<V>, options?: { readonly lease?: bigint }): void;
+  put(key: KeyInput<K>, value: ValueInput<V>, options?: Pick<PutOptions, "lease" | "ttlSeconds">): void;
   delete(key: KeyInput<K>): void;
 }
 
@@ -55,6 +58,8 @@ export interface StmResult<T> {
   readonly attempts: number;
 }
 
+const OPTIONS = new OptionNames<StmOptions & CallOptions>({ isolation: true, attemptsMax: true, ...CALL_NAMES });
+const ISOLATIONS: readonly Isolation[] = ["serializable-snapshot", "serializable", "repeatable-reads", "read-committed"];
 const BACKOFF_FIRST_MS = 1;
 const BACKOFF_MAX_MS = 100;
 /**
@@ -74,6 +79,8 @@ export async function stm<V, K, T>(
   fn: (transaction: Transaction<V, K>) => Promise<T> | T,
   options: StmOptions = {},
 ): Promise<StmResult<T>> {
+  OPTIONS.warn("stm", options);
+  warnUnlessOneOf("isolation", options.isolation, ISOLATIONS, "repeatable-reads");
   const { isolation = "serializable-snapshot", attemptsMax = Number.POSITIVE_INFINITY } = options;
   const deadline = new Deadline(client.clock, options.timeoutMs ?? 0, options.signal);
   try {
@@ -203,7 +210,7 @@ class Attempt<V, K> implements Transaction<V, K> {
     return kvs[0];
   }
 
-  put(key: KeyInput<K>, value: ValueInput<V>, options?: { readonly lease?: bigint }): void {
+  put(key: KeyInput<K>, value: ValueInput<V>, options?: Pick<PutOptions, "lease" | "ttlSeconds">): void {
     this.#throwIfOver();
     // Encode now: the caller may mutate the value later, and reads must see what will be stored.
     const encoded = this.#client.encodeValue(value);

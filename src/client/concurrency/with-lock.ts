@@ -2,8 +2,13 @@
 
 import type { EtcdClient } from "../client.ts";
 import type { CallOptions } from "../deadline.ts";
+import { CALL_NAMES, OptionNames } from "../option-names.ts";
 import type { LockContext } from "./mutex.ts";
 import { openSession, type SessionOptions, type WaitOptions } from "./session.ts";
+
+type LockOptions = WaitOptions & Pick<SessionOptions, "ttlSeconds">;
+
+const OPTIONS = new OptionNames<LockOptions & CallOptions>({ ttlSeconds: true, ...CALL_NAMES });
 
 /**
  * Runs `fn` while holding the lock `name`, using a new session: see `Mutex.run`. If you lock
@@ -13,11 +18,12 @@ export async function withLock<V, K, T>(
   client: EtcdClient<V, K>,
   name: string,
   fn: (lock: LockContext<V, K>) => Promise<T> | T,
-  options: WaitOptions & Pick<SessionOptions, "ttlSeconds"> = {},
+  options: LockOptions = {},
 ): Promise<T> {
-  const { ttlSeconds, ...wait } = options;
-  const opening: CallOptions & SessionOptions = { ...wait, ...(ttlSeconds === undefined ? {} : { ttlSeconds }) };
-  const session = await openSession(client, opening);
+  OPTIONS.warn("withLock", options);
+  const { ttlSeconds, signal, timeoutMs, retry, requireLeader }: LockOptions & CallOptions = options;
+  const wait = { signal, timeoutMs };
+  const session = await openSession(client, { ...wait, retry, requireLeader, ttlSeconds });
   try {
     return await session.withLock(name, fn, wait);
   } finally {

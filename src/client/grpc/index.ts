@@ -2,10 +2,13 @@
  * `holdfast/grpc`: the gRPC transport for Node. Use it as `createClient({ endpoints, transport:
  * grpc() })`.
  */
+
 import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
 import { addressOf, CLIENT_PORT } from "../../grpc/index.ts";
+import { TLS_OPTIONS } from "../checked-options.ts";
 import { portableClock } from "../clock.ts";
 import { InvalidUseError } from "../errors.ts";
+import { OptionNames } from "../option-names.ts";
 import type { ClientTls } from "../tls.ts";
 import type { Transport } from "../transport.ts";
 import { GrpcChannel } from "./grpc-channel.ts";
@@ -38,6 +41,8 @@ const USER_AGENT = "holdfast-client";
  * closed.
  */
 export function grpc(options: GrpcOptions = {}): Transport {
+  new OptionNames<GrpcOptions>({ tls: true, connectTimeoutMs: true, messageBytesMax: true, headers: true }).warn("grpc", options);
+  TLS_OPTIONS.warn("tls", options.tls);
   const { connectTimeoutMs = CONNECT_TIMEOUT_MS, messageBytesMax = MESSAGE_BYTES_MAX } = options;
   const headers = { "user-agent": USER_AGENT, ...options.headers };
   return {

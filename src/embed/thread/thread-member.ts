@@ -165,7 +165,7 @@ class ThreadMember implements EtcdServer {
   }
 
   get client(): EtcdClient {
-    const transport = { local: true, connect: () => explaining(this.#channel, this.#explain) };
+    const transport = { local: true, connect: () => explaining(this.#channel, this.#explain), embedding: { memberId: () => this.id } };
     this.#client ??= createClient({ endpoints: [this.name], clock: systemClock(), transport });
     if (this.#closing !== undefined) this.#client.close();
     return this.#client;

@@ -145,7 +145,8 @@ export class Joiner {
         call(({ cluster }, context) =>
           cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: [...peerUrls], isLearner: isLearner === true }), context),
         ),
-      removeMember: (id) => call(({ cluster }, context) => cluster.memberRemove(api.MemberRemoveRequest.create({ id }), context)),
+      removeMember: (id) =>
+        call(({ cluster }, context) => cluster.memberRemove(api.MemberRemoveRequest.create({ id: id as bigint }), context)),
     };
     return client as ClusterClient;
   }

@@ -16,47 +16,10 @@ import {
   type Session,
   stm,
 } from "../../../src/client/concurrency/index.ts";
-import { type EtcdClient, EtcdError, op } from "../../../src/client/index.ts";
+import { type EtcdClient, op } from "../../../src/client/index.ts";
 import type { FaultRun } from "../../../src/testing/index.ts";
-
-/** Something that must never be seen was seen. */
-class BrokenPromiseError extends Error {}
-
-function check(holds: boolean, what: string): void {
-  if (!holds) throw new BrokenPromiseError(what);
-}
-
-/** What the cluster and the way to it may do to a call. Everything else is a finding. */
-function isExpected(error: unknown): boolean {
-  return EtcdError.is(error) && error.reason !== "invalid-use" && error.reason !== "bad-answer";
-}
-
-/** Repeats until the faults are over; errors that faults cause are part of the game. */
-async function untilOver(run: FaultRun, step: () => Promise<void>): Promise<void> {
-  while (!run.signal.aborted) {
-    try {
-      await step();
-    } catch (error) {
-      if (!isExpected(error)) throw error;
-      await run.sleep(20 + run.random.below(200));
-    }
-    await run.sleep(run.random.below(50));
-  }
-}
-
-/** Waits until it is so; the cluster is well again by then. */
-async function settle(run: FaultRun, what: string, holds: () => Promise<boolean>): Promise<void> {
-  const endMs = run.clock.monotonicMs() + 60_000;
-  for (;;) {
-    try {
-      if (await holds()) return;
-    } catch (error) {
-      if (!isExpected(error)) throw error;
-    }
-    check(run.clock.monotonicMs() < endMs, `not within a minute after all faults: ${what}`);
-    await run.sleep(500);
-  }
-}
+import { check, isExpected, settle, untilOver } from "./checks.ts";
+import { rateLimits, schedules, workQueues } from "./service-bodies.ts";
 
 /** Sessions that are lost are replaced. */
 class Sessions {
@@ -554,4 +517,7 @@ export const BODIES: Readonly<Record<string, (run: FaultRun) => Promise<number>>
   "priority-queues": priorityQueues,
   transactions,
   sequences,
+  schedules,
+  "work-queues": workQueues,
+  "rate-limits": rateLimits,
 };

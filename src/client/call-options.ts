@@ -1,0 +1,46 @@
+/** The option names of the key-value calls, for warnings about unknown ones. */
+import type { KeySelection } from "./coding.ts";
+import type { CallOptions } from "./deadline.ts";
+import { CALL_NAMES, OptionNames } from "./option-names.ts";
+import type { PageOptions } from "./pages.ts";
+import type { DeleteOptions, GetOptions, PutOptions, RangeOptions } from "./requests.ts";
+import type { ViewOptions } from "./view.ts";
+import type { WatchOptions } from "./watch.ts";
+
+export const SELECTION_NAMES = { prefix: true, end: true, fromKey: true } as const;
+const GET = { revision: true, serializable: true } as const;
+const FILTERS = { minModRevision: true, maxModRevision: true, minCreateRevision: true, maxCreateRevision: true } as const;
+const RANGE = { ...SELECTION_NAMES, ...GET, limit: true, sort: true, countOnly: true, ...FILTERS } as const;
+const PUT = { lease: true, ttlSeconds: true, previous: true, keepLease: true } as const;
+const DELETE = { ...SELECTION_NAMES, previous: true } as const;
+const FOLLOW = { ...SELECTION_NAMES, requireLeader: true, signal: true } as const;
+
+export const KV_OPTIONS = {
+  get: new OptionNames<GetOptions>({ ...GET, ...CALL_NAMES }),
+  range: new OptionNames<RangeOptions>({ ...RANGE, ...CALL_NAMES }),
+  sort: new OptionNames<NonNullable<RangeOptions["sort"]>>({ by: true, order: true }),
+  pages: new OptionNames<PageOptions>({ ...SELECTION_NAMES, ...GET, pageSize: true, descending: true, ...CALL_NAMES }),
+  put: new OptionNames<PutOptions>({ ...PUT, ...CALL_NAMES }),
+  touch: new OptionNames<CallOptions & Pick<PutOptions, "lease">>({ lease: true, ...CALL_NAMES }),
+  delete: new OptionNames<DeleteOptions>({ ...DELETE, ...CALL_NAMES }),
+  compact: new OptionNames<CallOptions & { physical: boolean }>({ physical: true, ...CALL_NAMES }),
+  watch: new OptionNames<WatchOptions>({
+    ...FOLLOW,
+    fromRevision: true,
+    previous: true,
+    only: true,
+    progress: true,
+    bufferedEventsMax: true,
+  }),
+  view: new OptionNames<ViewOptions>({ ...FOLLOW, onUndecodable: true }),
+} as const;
+
+/** Inside a transaction, operations have no timeout or signal of their own. */
+export const TXN_OPTIONS = {
+  compare: new OptionNames<KeySelection>(SELECTION_NAMES),
+  get: new OptionNames<Omit<GetOptions, keyof CallOptions>>(GET),
+  range: new OptionNames<Omit<RangeOptions, keyof CallOptions>>(RANGE),
+  put: new OptionNames<Omit<PutOptions, keyof CallOptions>>(PUT),
+  delete: new OptionNames<Omit<DeleteOptions, keyof CallOptions>>(DELETE),
+  txn: new OptionNames<Record<"if" | "do" | "else", unknown>>({ if: true, do: true, else: true }),
+} as const;
