@@ -15,7 +15,7 @@ const HOUR_MS = 3_600_000;
 describe("a rate limiter", { timeout: 90_000 }, () => {
   it("allows exactly the limit across processes, and combines concurrent hits", async () => {
     await using etcd = await startTestEtcd();
-    const limiters = [1, 2, 3].map(() => new RateLimiter(etcd.client, "api", { limit: 100, windowMs: HOUR_MS }));
+    const limiters = [1, 2, 3].map(() => new RateLimiter(etcd.client, "api", { limit: 100, windowMs: HOUR_MS, timeoutMs: 60_000 }));
     const before = await etcd.client.revision();
     const hits = await Promise.all(limiters.flatMap((limiter) => Array.from({ length: 60 }, () => limiter.consume("ip"))));
     const allowed = hits.filter((hit) => hit.allowed).map(({ remaining }) => remaining);
@@ -25,7 +25,7 @@ describe("a rate limiter", { timeout: 90_000 }, () => {
 
   it("counts costs and refunds, starts a new window, and forgets idle keys", async () => {
     await using etcd = await startTestEtcd();
-    const limiter = new RateLimiter(etcd.client, "api", { limit: 5, windowMs: HOUR_MS });
+    const limiter = new RateLimiter(etcd.client, "api", { limit: 5, windowMs: HOUR_MS, timeoutMs: 60_000 });
     expect(await limiter.consume("a", 4)).toMatchObject({ allowed: true, remaining: 1, retryAfterMs: 0 });
     const rejected = await limiter.consume("a", 2);
     expect([rejected.allowed, rejected.remaining, Math.round(rejected.retryAfterMs / HOUR_MS)]).toEqual([false, 1, 1]);

@@ -11,20 +11,21 @@ import { EMPTY_BYTES } from "../../../base/bytes/bytes.ts";
 import { Deadline } from "../../deadline.ts";
 import { mayHaveHappened } from "../../errors.ts";
 import { ExpiringLeases } from "../../expiring-leases.ts";
-import { compare, op, type TxnOp } from "../../txn.ts";
+import { compare, type Op, op, type TxnOp } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
 import { untilAnswered } from "../outages.ts";
 import type { RecordClient } from "../records.ts";
 import type { QueueLayout } from "./layout.ts";
 
-const BATCH_MAX = 96;
+/** With the receipt and nested operations, this fits the default limit of 128 operations. */
+const BATCH_OPS_MAX = 120;
 const BATCH_BYTES_MAX = 512 * 1024;
 /** How long a batch is retried during an outage. */
 const TIMEOUT_MS = 15_000;
 const RECEIPT_LIFETIME = { ttlSeconds: 30, slackSeconds: 30 };
 
 interface Addition {
-  readonly operation: TxnOp;
+  readonly ops: readonly Op<never, never>[];
   readonly bytes: number;
 }
 
@@ -44,7 +45,7 @@ export class Producer {
     this.#layout = layout;
     this.#leases = new ExpiringLeases(client.leases, client.clock);
     this.#batcher = new Batcher({
-      share: ({ bytes }) => Math.max(1 / BATCH_MAX, bytes / BATCH_BYTES_MAX),
+      share: ({ ops, bytes }) => Math.max(ops.length / BATCH_OPS_MAX, bytes / BATCH_BYTES_MAX),
       send: (additions) => this.#send(additions),
     });
   }
@@ -62,15 +63,17 @@ export class Producer {
     return this.#layout.add(id, payload, nowMs + delayMs, this.#order);
   }
 
-  add(id: string, payload: Uint8Array, delayMs: number): Promise<void> {
-    return this.#batcher.submit({ operation: this.operation(id, payload, delayMs), bytes: payload.length });
+  /** @param isNew the ID comes from {@link newId}, so the check for a duplicate can be left out */
+  add(id: string, isNew: boolean, payload: Uint8Array, delayMs: number): Promise<void> {
+    const operation = this.operation(id, payload, delayMs);
+    return this.#batcher.submit({ ops: isNew ? (operation.do as Op<never, never>[]) : [operation], bytes: payload.length });
   }
 
   async #send(additions: readonly Addition[]): Promise<undefined[]> {
     const { clock } = this.#client;
     const receipt = `${this.#layout.prefix}added/${this.newId()}`;
     const deadline = new Deadline(clock, TIMEOUT_MS, undefined);
-    const operations = additions.map(({ operation }) => operation);
+    const operations = additions.flatMap(({ ops }) => ops);
     let uncertain = false;
     const commit = (lease: bigint | undefined): Promise<unknown> => {
       const txn = this.#client

@@ -7,9 +7,9 @@ import type { QueueLayout } from "./layout.ts";
 
 /** The number of jobs that the window is filled to. */
 export const WINDOW_SIZE = 1024;
-/** How long each worker waits before the next one in line may take a job. */
-const STEAL_STEP_MS = 10;
-const STEAL_STEPS_MAX = 10;
+/** Bounds the time that each worker gets to claim a job before the next one in line may. */
+const STEAL_STEP_MS = { min: 10, max: 100 } as const;
+const STEAL_STEPS_MAX = 5;
 
 export interface ReadyJob {
   readonly key: string;
@@ -33,6 +33,8 @@ export interface Demand {
   readonly workers: number;
   /** The IDs of jobs that this worker is claiming or running. */
   readonly held: ReadonlySet<string>;
+  /** How long this worker's last write took. */
+  readonly writeMs: number;
   readonly wallMs: number;
   readonly monotonicMs: number;
 }
@@ -92,13 +94,15 @@ export class ReadyWindow {
     const others: ReadyJob[] = [];
     let waitMs = Number.POSITIVE_INFINITY;
     let lookAhead = 2 * demand.capacity * workers;
+    // A claim may wait for the worker's current write before it is sent.
+    const stepMs = Math.min(Math.max(2 * demand.writeMs, STEAL_STEP_MS.min), STEAL_STEP_MS.max);
     for (const job of this.#jobs) {
       if (job.dueAt > wallMs) waitMs = Math.min(waitMs, job.dueAt - wallMs);
       if (job.dueAt > wallMs || own.length === count || lookAhead === 0) break;
       if (job.tried || held.has(job.id)) continue;
       lookAhead -= 1;
       const distance = (job.hash + rank) % workers;
-      const leftMs = Math.min(distance, STEAL_STEPS_MAX) * STEAL_STEP_MS - Math.min(monotonicMs - job.seenMs, wallMs - job.dueAt);
+      const leftMs = Math.min(distance, STEAL_STEPS_MAX) * stepMs - Math.min(monotonicMs - job.seenMs, wallMs - job.dueAt);
       if (distance === 0) own.push(job);
       else if (leftMs <= 0) others.push(job);
       else waitMs = Math.min(waitMs, leftMs);

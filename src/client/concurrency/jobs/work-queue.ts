@@ -110,7 +110,8 @@ export class WorkQueue<V = string, K = string> {
   async add(value: ValueInput<V>, options: JobOptions & WaitOptions = {}): Promise<string> {
     ADD_OPTIONS.check("add", options);
     const { id = this.#producer.newId(), delayMs = 0, signal, timeoutMs } = options;
-    const add = (): Promise<void> => this.#producer.add(encodeId(id), this.#client.encodeValue(value), milliseconds("delayMs", delayMs));
+    const add = (): Promise<void> =>
+      this.#producer.add(encodeId(id), options.id === undefined, this.#client.encodeValue(value), milliseconds("delayMs", delayMs));
     const deadline = signal === undefined && timeoutMs === undefined ? undefined : new Deadline(this.#client.clock, timeoutMs ?? 0, signal);
     try {
       deadline?.throwIfOver();

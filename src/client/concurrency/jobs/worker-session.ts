@@ -53,6 +53,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
   #workers: string[] = [];
   readonly #held = new Set<string>();
   readonly #attempts = new Set<Attempt<V, K>>();
+  #writeMs = 0;
   #dispatchDue = false;
   #timer: Timer | undefined;
 
@@ -175,7 +176,8 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
     if (count === 0) return;
     const { clock } = this.client;
     const workers = this.#workers.length;
-    const demand = { count, capacity, rank, workers, held: this.#held, wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
+    const times = { writeMs: this.#writeMs, wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs() };
+    const demand = { count, capacity, rank, workers, held: this.#held, ...times };
     const { jobs, waitMs } = this.#window.choose(demand);
     let next = 0;
     for (const consumer of this.#consumers)
@@ -248,7 +250,9 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
 
   async #send(moves: readonly TxnOp[]): Promise<MoveResult[]> {
     const txn = this.#records.txn().do(...moves);
+    const sentMs = this.client.clock.monotonicMs();
     const { results, revision } = await this.#request(this.stopped, (options) => txn.commit(options));
+    this.#writeMs = this.client.clock.monotonicMs() - sentMs;
     return (results as readonly MoveResult[]).map((one) => ({ succeeded: one.succeeded, results: one.results, revision }));
   }
 

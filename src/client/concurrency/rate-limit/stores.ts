@@ -39,8 +39,7 @@ export function expressRateLimitStore(
     prefix: `${name}/`,
     localKeys: false,
     init(settings) {
-      // The library passes what the program gave it, which may omit the default.
-      windowMs = settings.windowMs ?? windowMs;
+      windowMs = settings.windowMs;
     },
     async get(key) {
       const { after } = await windows.read(key);

@@ -10,7 +10,7 @@ import { type CallOptions, Deadline } from "../../deadline.ts";
 import { ExpiringLeases, type Lifetime } from "../../expiring-leases.ts";
 import { compare, type Op, op } from "../../txn.ts";
 import { Batcher } from "../batcher.ts";
-import { untilAnswered } from "../outages.ts";
+import { despiteOutages, untilAnswered } from "../outages.ts";
 import { milliseconds, prefixOf } from "../recipe-input.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
 
@@ -96,8 +96,8 @@ export class Windows {
     const deadline = new Deadline(clock, this.#timeoutMs, undefined);
     const { signal } = deadline;
     try {
-      if (changes.some(({ isRefund }) => isRefund)) return await this.#swap(key, changes, { signal });
-      return await untilAnswered(clock, signal, (options) => this.#swap(key, changes, options));
+      if (changes.some(({ isRefund }) => isRefund)) return await this.#swap(key, changes, signal);
+      return await despiteOutages(clock, signal, () => this.#swap(key, changes, signal));
     } catch (error) {
       throw deadline.error ?? error;
     } finally {
@@ -105,8 +105,10 @@ export class Windows {
     }
   }
 
-  async #swap(key: string, changes: readonly Change[], options: CallOptions): Promise<Changed[]> {
-    let stored = await this.#client.get(key, options);
+  async #swap(key: string, changes: readonly Change[], signal: AbortSignal): Promise<Changed[]> {
+    let stored = await untilAnswered(this.#client.clock, signal, (call) => this.#client.get(key, call));
+    // Writes get no short timeout, because a write that is only slow would then count twice.
+    const options = { signal };
     for (;;) {
       const nowMs = Math.floor(this.#client.clock.wallMs());
       const { count = 0, resetAt = 0 } = stored === undefined ? {} : decodeRecord<Window>(stored.value);
