@@ -379,7 +379,7 @@ function bundleServer(buildSync, settings, built) {
     entryPoints: { "cli/holdfast": join(built, "cli/holdfast.js"), "cli/server": join(built, "cli/etcd.js") },
     outExtension: { ".js": ".cjs" },
     format: "cjs",
-    external: [join(ROOT, "node_modules", NATIVE), ...Object.values(ON_DEMAND).flat()],
+    external: [`./node_modules/${NATIVE}`, ...Object.values(ON_DEMAND).flat()],
     // What is imported on demand is in the file as well.
     supported: { "dynamic-import": false },
     define: { "import.meta.url": "importMetaUrl" },
@@ -409,7 +409,9 @@ function pointToOnDemand(text) {
 
 /** The package may be installed anywhere, and that one beside it. */
 function pointToNative(text) {
-  return text.replace(new RegExp(`"(?:\\.\\./)+node_modules/${NATIVE}"`, "g"), `"${NATIVE}"`);
+  const pointed = text.replace(new RegExp(`"(?:\\.\\./)+node_modules/${NATIVE}"`, "g"), `"${NATIVE}"`);
+  if (pointed === text) throw new Error(`the server's bundle does not require ${NATIVE} as expected`);
+  return pointed;
 }
 
 /** Of the packages that files were taken from. */

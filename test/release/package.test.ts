@@ -157,8 +157,10 @@ describe("the packed package", () => {
     expect(JSON.parse(stdout)).toEqual(EXPECTED);
   }, 60_000);
 
-  it("routes HTTP in the same way when Node forbids code generation", async () => {
-    const program = `import { startEtcd } from "holdfast";
+  inFull(
+    "routes HTTP in the same way when Node forbids code generation",
+    async () => {
+      const program = `import { startEtcd } from "holdfast";
       const listenClientUrls = ["http://127.0.0.1:0"];
       const server = await startEtcd({ inMemory: true, listenClientUrls, listenPeerUrls: [], console: "auto", enablePprof: true });
       await server.ready;
@@ -170,12 +172,14 @@ describe("the packed package", () => {
         console.log(method, path, accept, response.status, response.headers.get("content-type"), response.headers.get("location"));
       }
       await server.close();`;
-    const runWith = (...flags: string[]): Promise<Ended> => node([...flags, "--input-type=module", "-e", program], scratch);
-    const [plain, compiled] = await Promise.all([runWith("--disallow-code-generation-from-strings"), runWith()]);
-    expect(plain).toEqual(compiled);
-    expect(plain.stdout).toContain("GET /health */* 200");
-    expect(plain.stdout).toContain("GET /console/ text/html 200");
-  }, 60_000);
+      const runWith = (...flags: string[]): Promise<Ended> => node([...flags, "--input-type=module", "-e", program], scratch);
+      const [plain, compiled] = await Promise.all([runWith("--disallow-code-generation-from-strings"), runWith()]);
+      expect(plain).toEqual(compiled);
+      expect(plain.stdout).toContain("GET /health */* 200");
+      expect(plain.stdout).toContain("GET /console/ text/html 200");
+    },
+    60_000,
+  );
 
   it("needs no install script but that of LevelDB, for which the manual has a pnpm flag", () => {
     const { packages } = JSON.parse(readFileSync(join(ROOT, "package-lock.json"), "utf8")) as {

@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
-import { type FileHandle, link, mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
+import { type FileHandle, link, mkdir, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import type { Disk, DiskFile } from "../disk.ts";
+import { openFile } from "./open-file.ts";
 import { flushDirectory, IS_WINDOWS, rejectDirectory, retryWhileShared } from "./windows.ts";
 
 /**
@@ -11,7 +12,7 @@ export function readOnlyDisk(): Disk {
   const refuse = (): Promise<never> => Promise.reject(new Error("this disk is read-only"));
   return {
     ...systemDisk(),
-    open: async (path) => new SystemFile(await open(path, fs.constants.O_RDONLY)),
+    open: async (path) => new SystemFile(await openFile(path, fs.constants.O_RDONLY)),
     makeDirectory: refuse,
     rename: refuse,
     link: refuse,
@@ -38,7 +39,7 @@ export function systemDisk(): Disk {
     async open(path, options = {}) {
       const { O_RDONLY, O_RDWR, O_CREAT } = fs.constants;
       const flags = options.readOnly === true ? O_RDONLY : O_RDWR | (options.create === true ? O_CREAT : 0);
-      const handle = await open(path, flags, 0o600);
+      const handle = await openFile(path, flags, 0o600);
       if (IS_WINDOWS && options.readOnly !== true) await rejectDirectory(handle, path);
       return new SystemFile(handle);
     },
@@ -56,7 +57,7 @@ export function systemDisk(): Disk {
     },
     async syncDirectory(path) {
       if (IS_WINDOWS) return flushDirectory(path);
-      const handle = await open(path, "r");
+      const handle = await openFile(path, "r");
       try {
         await handle.sync();
       } finally {

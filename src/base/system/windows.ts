@@ -1,7 +1,9 @@
 /** File system operations that differ on Windows. See docs/operations/install.md, "Windows". */
-import { type FileHandle, open } from "node:fs/promises";
+
+import type { FileHandle } from "node:fs/promises";
 import { pause } from "../async/waiting.ts";
 import { systemClock } from "./clock.ts";
+import { openFile } from "./open-file.ts";
 
 export const IS_WINDOWS: boolean = process.platform === "win32";
 
@@ -18,7 +20,7 @@ const RETRY_DELAYS_MS = [10, 20, 40, 80, 160, 320, 640, 1280];
  */
 export async function flushDirectory(path: string): Promise<void> {
   try {
-    const handle = await open(path, "r+");
+    const handle = await openFile(path, "r+");
     await handle.sync().finally(() => handle.close());
   } catch (error) {
     if (!CANNOT_FLUSH.has((error as NodeJS.ErrnoException).code)) throw error;

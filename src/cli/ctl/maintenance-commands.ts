@@ -1,8 +1,10 @@
 /** alarm, defrag, move-leader, downgrade and snapshot. */
+
 import { createHash } from "node:crypto";
-import { open, rename, rm } from "node:fs/promises";
+import { rename, rm } from "node:fs/promises";
 import * as api from "../../api/index.ts";
 import { hexId } from "../../base/ids.ts";
+import { openFile } from "../../base/system/open-file.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { NumberError, parseInteger } from "../cobra/flags.ts";
@@ -207,7 +209,7 @@ const save: Command<ToolIo> = {
  */
 async function download(client: Client, path: string, timeoutMs: number | undefined, { io }: Ctl): Promise<string> {
   const part = `${path}.part`;
-  const file = await open(part, "w", 0o600).catch((error: unknown) => {
+  const file = await openFile(part, "w", 0o600).catch((error: unknown) => {
     const { code, message } = error as NodeJS.ErrnoException;
     const why = code === "ENOENT" ? `open ${part}: no such file or directory` : message;
     throw new ExitError(Status.interrupted, `could not open ${part} (${why})`);
