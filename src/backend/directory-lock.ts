@@ -5,7 +5,7 @@
  */
 
 import { closeSync, constants, existsSync, fstatSync, mkdirSync, openSync, realpathSync, rmdirSync, statSync, unlinkSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, toNamespacedPath } from "node:path";
 import { pause } from "../base/async/waiting.ts";
 import { systemClock } from "../base/system/clock.ts";
 import { IS_WINDOWS } from "../base/system/windows.ts";
@@ -200,7 +200,8 @@ function removeEmpty(directory: string, last: string): void {
       // Another process has created a file there meanwhile.
       return;
     }
-    if (at === last) return;
+    // On Windows, mkdir may return its path in the `\\?\` form.
+    if (toNamespacedPath(at) === toNamespacedPath(last)) return;
   }
 }
 

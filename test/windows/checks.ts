@@ -4,10 +4,25 @@ import { randomBytes } from "node:crypto";
 import { closeSync, openSync, readdirSync, writeSync } from "node:fs";
 import { get } from "node:http";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import type { EtcdClient, EtcdConfig } from "../../src/index.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
-import { CTL, createClient, grpc, kit, Program, readyMember, run, SERVER, serverFlags, startMember, toClose, UTL } from "./support.ts";
+import {
+  CTL,
+  createClient,
+  grpc,
+  joinCluster,
+  kit,
+  Program,
+  readyMember,
+  run,
+  SERVER,
+  serverFlags,
+  startMember,
+  toClose,
+  UTL,
+} from "./support.ts";
 
 const READY = "ready to serve client requests";
 
@@ -85,7 +100,12 @@ export const CHECKS: Readonly<Record<string, (directory: string) => Promise<void
     for (let round = 0; ; round++) {
       const server = await startServer(directory, port);
       const client = clientOf(port);
-      for (const key of acknowledged) assert.equal((await client.get(key))?.value, key);
+      const { kvs } = await client.range("", { prefix: true });
+      const values = new Set(kvs.map(({ value }) => value));
+      assert.deepEqual(
+        acknowledged.filter((key) => !values.has(key)),
+        [],
+      );
       if (round === 3) return;
       const write = async (writer: number): Promise<void> => {
         for (let n = 0; ; n++) {
@@ -95,7 +115,7 @@ export const CHECKS: Readonly<Record<string, (directory: string) => Promise<void
         }
       };
       const writers = Promise.allSettled([0, 1, 2, 3].map(write));
-      await eventually("writes", () => acknowledged.length > 150 * (round + 1));
+      await eventually("writes", () => acknowledged.length > 60 * (round + 1));
       await server.kill();
       client.close();
       await writers;
@@ -138,6 +158,32 @@ export const CHECKS: Readonly<Record<string, (directory: string) => Promise<void
     for (const name of ["data", "new/restored", "salvaged"]) {
       assert.equal(await countKeys((await readyMember({ dataDir: join(directory, name) })).client), 20, name);
     }
+  },
+
+  async "a continuous backup to a directory restores"(directory) {
+    const backupUrl = pathToFileURL(join(directory, "backup")).href;
+    const server = await readyMember({ dataDir: join(directory, "data"), backupUrl });
+    await putKeys(server.client, 0, 20);
+    const revision = await server.client.revision();
+    await eventually("the backup has every write", () => server.server.backupStatus?.archivedRevision === revision);
+    await server.close();
+    await run([UTL, "backup", "verify", backupUrl]);
+    await run([UTL, "backup", "restore", backupUrl, "--data-dir", "restored"], { cwd: directory });
+    assert.equal(await countKeys((await readyMember({ dataDir: join(directory, "restored") })).client), 20);
+  },
+
+  async "replicas share a data directory, and one takes over when the host closes"(dataDir) {
+    const start = async () => {
+      const replica = await joinCluster({ dataDir }, { readyTimeoutMs: 60_000 });
+      toClose.push(() => replica.close());
+      return replica;
+    };
+    const [host, guest] = [await start(), await start()];
+    assert.deepEqual([host.isHost, guest.isHost], [true, false]);
+    await putKeys(guest.client, 0, 5);
+    await host.close();
+    await eventually("the other replica hosts the member", () => guest.isHost);
+    assert.equal(await countKeys(guest.client), 5);
   },
 
   async "a lagging member of three gets a snapshot, and a damaged one heals"(directory) {

@@ -12,7 +12,7 @@ export const CTL = resolve("dist/cli/etcdctl.js");
 export const UTL = resolve("dist/cli/etcdutl.js");
 
 const load = (path: string): Promise<unknown> => import(pathToFileURL(resolve("dist", path)).href);
-export const { startEtcd } = (await load("index.js")) as typeof import("../../src/index.ts");
+export const { joinCluster, startEtcd } = (await load("index.js")) as typeof import("../../src/index.ts");
 export const { createClient } = (await load("client/index.js")) as typeof import("../../src/client/index.ts");
 export const { grpc } = (await load("client/grpc/index.js")) as typeof import("../../src/client/grpc/index.ts");
 export const kit = (await load("testing/index.js")) as typeof import("../../src/testing/index.ts");

@@ -4,10 +4,12 @@
  * Invariant: at most one system call runs at a time, also after its caller has given up. The calls
  * share the thread pool with the WAL's fsync, so a hung network file system must not fill it.
  */
-import { type FileHandle, mkdir, open, readdir, rename, rm, rmdir } from "node:fs/promises";
+
+import { type FileHandle, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { unlessAborted } from "../../base/async/waiting.ts";
 import { systemDisk } from "../../base/system/disk.ts";
+import { openFile } from "../../base/system/open-file.ts";
 import { DamagedObjectError } from "../errors.ts";
 import type { Bucket } from "./bucket.ts";
 
@@ -29,7 +31,7 @@ export class FileBucket implements Bucket {
     const temporary = `${target}.part`;
     const file = await this.#call(signal, async () => {
       await this.#makeFolder(dirname(target));
-      return open(temporary, "w", 0o600);
+      return openFile(temporary, "w", 0o600);
     });
     try {
       await this.#fill(file, chunks, signal).finally(() => this.#call(undefined, () => file.close()));
@@ -62,7 +64,7 @@ export class FileBucket implements Bucket {
   }
 
   async *get(path: string, signal: AbortSignal, offset = 0): AsyncGenerator<Uint8Array, void, undefined> {
-    const file = await this.#call(signal, () => open(join(this.#directory, path), "r")).catch((error: unknown) => {
+    const file = await this.#call(signal, () => openFile(join(this.#directory, path), "r")).catch((error: unknown) => {
       throw hasCode(error, "ENOENT") ? new DamagedObjectError(path, "is missing") : error;
     });
     try {

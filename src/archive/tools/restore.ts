@@ -1,10 +1,12 @@
 /** `backup restore`: a point of an archive as a snapshot file, or as a data directory. */
-import { type FileHandle, mkdir, open, rename, rm } from "node:fs/promises";
+
+import { type FileHandle, mkdir, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { Restored } from "../../backup/index.ts";
 import { type Patience, type RestoreSettings, restoreGenerated } from "../../backup/tools/store-tools.ts";
 import type { Revision } from "../../base/ids.ts";
 import { systemDisk } from "../../base/system/disk.ts";
+import { openFile } from "../../base/system/open-file.ts";
 import { ArchiveError } from "../errors.ts";
 import { replay } from "../restore/replay.ts";
 import { writeSnapshotFile } from "../restore/snapshot-file.ts";
@@ -32,7 +34,7 @@ const BUMP_MARGIN = 1_000_000_000;
 /** Replaces `path` only with a complete file. */
 export async function restoreToFile(path: string, options: RestorePointOptions): Promise<RestoredPoint> {
   const temporary = `${path}.part`;
-  const file = await open(temporary, "w", 0o600);
+  const file = await openFile(temporary, "w", 0o600);
   try {
     const point = await writePoint(file, dirname(path), options);
     await file.sync();
