@@ -2,7 +2,6 @@ import type { Mutant } from "./mutant.ts";
 
 const DECIDE = "src/server/autopilot/decide.ts";
 const HEALTH = "src/server/autopilot/health.ts";
-const ADMISSIONS = "src/server/autopilot/admissions.ts";
 
 export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
   {
@@ -58,11 +57,6 @@ export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
       { file: DECIDE, from: "priority > own;", to: "priority >= own;" },
       { file: DECIDE, from: "isPreferred(one) &&", to: "one.id !== leader && isPreferred(one) &&" },
     ],
-  },
-  {
-    name: "autopilot-admits-other-history",
-    breaks: "a member never gives up data that the cluster does not have",
-    edits: [{ file: ADMISSIONS, from: 'compareHistories(consensus.guard.history, history) === "other"', to: "false" }],
   },
   {
     name: "autopilot-deletes-replaced-data",

@@ -74,6 +74,8 @@ function untilMembers(wanted: string): Promise<boolean> {
   );
 }
 
+const postStandby = (name: string, body: string, type = "application/json"): Promise<Response> =>
+  fetch(`${urlOf(name)}/members/standby`, { method: "POST", body, headers: { "content-type": type } });
 const untilLogged = (text: RegExp): Promise<string> => eventually(String(text), () => logged.find((line) => text.test(line)));
 const put = (name: string, key: string): Promise<unknown> => eventually("a write", () => member(name).client.put(key, "v"));
 
@@ -86,6 +88,18 @@ inFull("a standby replaces a dead voter, which returns as the standby and keeps 
   await untilMembers("a b s");
   await untilLogged(new RegExp(`autopilot action removed member c \\(${formerId}\\) it has been unreachable .* the standby s `));
   await put("s", "after");
+
+  // With data that the cluster may not have, the same member would not be admitted.
+  const rejection = (more: object): Promise<string> =>
+    eventually("a rejection", async () => {
+      const leader = [...running.values()].find(({ isLeader }) => isLeader) as EtcdServer;
+      const previous = { memberId: formerId, clusterId: leader.clusterId, commitIndex: 1, stamp: "{}", ...more };
+      const response = await postStandby(leader.name, JSON.stringify({ name: "c", peerUrls: [urlOf("c")], previous }));
+      const { outcome, reason } = (await response.json()) as { outcome: string; reason: string };
+      return outcome === "rejected" && reason;
+    });
+  expect(await rejection({ stamp: JSON.stringify({ history: { origin: "a backup", settled: false } }) })).toContain("another history");
+  expect(await rejection({ commitIndex: 1e9 })).toContain("has committed index 1000000000");
 
   await start(["c"]);
   await untilMembers("(c) a b s");
@@ -159,8 +173,7 @@ it("a standby says why it waits, and its start can be aborted", { timeout: PATIE
 
 it("invalid standby requests change nothing", { timeout: PATIENCE_MS }, async () => {
   await start(["a"], () => ({ initialCluster: `a=${urlOf("a")}` }));
-  const post = (body: string, type = "application/json"): Promise<Response> =>
-    fetch(`${urlOf("a")}/members/standby`, { method: "POST", body, headers: { "content-type": type } });
+  const post = (body: string, type?: string): Promise<Response> => postStandby("a", body, type);
   const valid = { name: "s", peerUrls: [urlOf("s")] };
   const { id, clusterId } = member("a");
   const previous = { memberId: id, clusterId, commitIndex: 1, stamp: "{}" };

@@ -252,7 +252,8 @@ export class AutopilotTrial {
     const withinMs = (world.machines.length + 1) * (this.#plan.deadAfterMs + 100 * this.#electionMs);
     // Damage may be latent, or such that the member does not start.
     for (const machine of world.machines.filter(({ damaged }) => damaged)) {
-      const isBroken = (): boolean => machine.retired !== undefined || (machine.damaged && this.#isCurrent(machine));
+      const isBroken = (): boolean =>
+        machine.retired !== undefined || world.recovery.hasOwnHistory(machine) || (machine.damaged && this.#isCurrent(machine));
       await world.until(() => !machine.damaged || isBroken(), withinMs, this.#electionMs);
       if (!isBroken()) continue;
       await this.#swapDisk(machine);

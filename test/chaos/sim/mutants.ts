@@ -136,7 +136,6 @@ const HUNTS: readonly Hunt[] = [
   { name: "autopilot-trusts-responses", plan: unattended("one-dies") },
   { name: "autopilot-without-cooldown", plan: unattended("bad-favorite") },
   { name: "autopilot-equal-priorities-swap", plan: unattended("faults") },
-  { name: "autopilot-admits-other-history", plan: unattended("restored") },
   { name: "autopilot-deletes-replaced-data", plan: unattended("one-dies") },
 ];
 
