@@ -23,20 +23,17 @@ export function nameOptionsIn(error: unknown): unknown {
 /** Returns a function that rethrows an error, with the limit that was hit after etcd's text. */
 export function limitExplainer(config: ServerConfig): (error: unknown) => never {
   const limits = new Map([
-    ["request-too-large", `maxRequestBytes is ${config.maxRequestBytes}`],
-    ["too-many-ops", `maxTxnOps is ${config.maxTxnOps}`],
-    ["too-many-learners", `maxLearners is ${config.maxLearners}`],
-    ["lease-ttl-too-large", `the longest is ${LEASE_TTL_SECONDS_MAX} seconds`],
-    [
-      "no-space",
-      `a member reached quotaBackendBytes, here ${quotaBytes(config.quotaBackendBytes)}, or its memory limit; ` +
-        "delete keys or compact, then disarm the NOSPACE alarm",
-    ],
+    ["request-too-large", ` (maxRequestBytes is ${config.maxRequestBytes})`],
+    ["too-many-ops", ` (maxTxnOps is ${config.maxTxnOps})`],
+    ["too-many-learners", ` (maxLearners is ${config.maxLearners})`],
+    ["lease-ttl-too-large", ` (the longest is ${LEASE_TTL_SECONDS_MAX} seconds)`],
+    // The client continues this one with advice.
+    ["no-space", `. This member's quotaBackendBytes is ${quotaBytes(config.quotaBackendBytes)}`],
   ]);
   return (error) => {
     if (!EtcdError.is(error)) throw error;
     const limit = limits.get(error.reason);
-    if (limit !== undefined && !error.message.includes(limit)) reword(error, `${error.message} (${limit})`);
+    if (limit !== undefined && !error.message.includes(limit)) reword(error, error.message + limit);
     throw error;
   };
 }

@@ -92,7 +92,7 @@ describe("errors state the limit", () => {
     const fill = async (): Promise<void> => {
       for (let n = 0; n < 100; n++) await client.put(`key/${n}`, large.slice(10_000));
     };
-    expect((await failureOf(fill())).message).toContain("quotaBackendBytes, here 200000");
+    expect((await failureOf(fill())).message).toContain("quotaBackendBytes is 200000");
   });
 });
 
