@@ -286,9 +286,12 @@ function onDemandFile(name) {
 
 /**
  * An esbuild `alias` that leaves out what fastify needs only for schemas, `inject` and the version
- * checks of third-party plugins. That is more than half of its size.
+ * checks of third-party plugins. That is more than half of its size. It also wraps the router.
  */
-export const UNUSED_BY_FASTIFY = leftOut("@fastify/ajv-compiler", "@fastify/fast-json-stringify-compiler", "light-my-request", "semver");
+export const FASTIFY_ALIASES = {
+  ...leftOut("@fastify/ajv-compiler", "@fastify/fast-json-stringify-compiler", "light-my-request", "semver"),
+  "find-my-way": "./scripts/lib/router.cjs",
+};
 
 function leftOut(...names) {
   return Object.fromEntries(names.map((name) => [name, "./scripts/lib/unused.cjs"]));
@@ -305,7 +308,7 @@ const ON_DEMAND_SETTINGS = {
   fastify: {
     stdin: undefined,
     entryPoints: ["fastify"],
-    alias: { ...UNUSED_BY_FASTIFY, ...leftOut("pino", "node:http2"), "find-my-way": "./scripts/lib/router.cjs" },
+    alias: { ...FASTIFY_ALIASES, ...leftOut("pino", "node:http2") },
   },
   s3: {
     // Its ES modules allow unused commands to be left out.

@@ -1,7 +1,7 @@
 /** The programs as one file of JavaScript each, with all packages in it, for the executable. */
 import { join } from "node:path";
 import { build } from "esbuild";
-import { ROOT, UNUSED_BY_FASTIFY } from "../lib/setup.mjs";
+import { FASTIFY_ALIASES, ROOT } from "../lib/setup.mjs";
 
 const EXECUTABLE = join(ROOT, "src/cli/executable");
 
@@ -51,7 +51,7 @@ export async function bundle(entry) {
     entryPoints: [entry],
     // What is imported on demand is in the file as well.
     supported: { "dynamic-import": false },
-    alias: UNUSED_BY_FASTIFY,
+    alias: FASTIFY_ALIASES,
     plugins: [inExecutable],
   });
   return { text: outputFiles[0].text, inputs: Object.keys(metafile.inputs) };
