@@ -1,4 +1,5 @@
 /** Reads `cluster.config.json`. Users write it, so each error names the file and the field. */
+import { userText } from "./user-text.ts";
 
 export interface ClusterMember {
   readonly name: string;
@@ -17,7 +18,7 @@ const MEMBER_FIELDS = ["name", "clientUrl", "peerUrl", "dataDir"] as const;
 /** @throws Error with a message for the user */
 export function parseClusterFile(bytes: Uint8Array, path: string): Cluster {
   try {
-    const cluster = objectAt("the file", parseJson(bytes), ["token", "members"], "");
+    const cluster = objectAt("the file", parseJson(userText(bytes)), ["token", "members"], "");
     const token = textAt("token", cluster.token);
     const { members } = cluster;
     if (!Array.isArray(members) || members.length === 0) throw wrong("members", members, "a list of at least one member");
@@ -27,9 +28,7 @@ export function parseClusterFile(bytes: Uint8Array, path: string): Cluster {
   }
 }
 
-/** Windows editors write a byte order mark, and PowerShell writes UTF-16. The decoder drops the mark. */
-function parseJson(bytes: Uint8Array): unknown {
-  const text = new TextDecoder(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-8").decode(bytes);
+function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {

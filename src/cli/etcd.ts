@@ -9,6 +9,7 @@ import { LogOutputs } from "./log-outputs.ts";
 import { ownerText } from "./owner-text.ts";
 import { type Ending, type EndingSignal, type ProcessIo, runCli } from "./run.ts";
 import { notifySystemd } from "./systemd/notify.ts";
+import { userText } from "./user-text.ts";
 import { versionText } from "./version.ts";
 
 /** The source location of each log message, recorded by the build. */
@@ -37,7 +38,7 @@ const io: ProcessIo = {
     outputs.onResumed = handler;
   },
   fitHeap,
-  readFile: (path) => readFileSync(path, "utf8"),
+  readFile: (path) => userText(readFileSync(path)),
   onSignal(handler) {
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => handler(signal));
   },

@@ -138,7 +138,7 @@ export async function runCli(words: readonly string[], io: ProcessIo, parts: Run
       return { status: 2 };
     }
     if (!ConfigError.is(error)) throw error;
-    reportConfig(error, early);
+    reportConfig(error, configFileOf(parseCommandLine(words), io), early);
     return { status: 1 };
   }
   io.onLogResumed?.((dropped) => log.warn({ lines: dropped }, "dropped log lines because their output was full or failing"));
@@ -166,8 +166,12 @@ export function readSettings(
     io.stdout(io.versionText);
     return { status: 0 };
   }
-  const file = line.configFile === "" ? (io.environment.ETCD_CONFIG_FILE ?? "") : line.configFile;
+  const file = configFileOf(line, io);
   return file === "" ? fromFlags(line, io, early) : fromFile(file, io, early);
+}
+
+function configFileOf({ configFile }: ReturnType<typeof parseCommandLine>, io: SettingsIo): string {
+  return configFile === "" ? (io.environment.ETCD_CONFIG_FILE ?? "") : configFile;
 }
 
 function fromFile(path: string, io: SettingsIo, early: ProcessLogger): { config: EtcdConfig; problems: readonly ConfigProblem[] } {
@@ -224,10 +228,11 @@ function fromFlags(
   return { config: withEtcdAdvertiseDefaults(toConfig(values)), problems };
 }
 
-function reportConfig(error: ConfigError, log: ProcessLogger): void {
+function reportConfig(error: ConfigError, file: string, log: ProcessLogger): void {
+  const fields = { error: error.message, ...(file === "" ? {} : { "config-file": file }) };
   // etcd finds these only when it starts, and logs them as fatal.
-  if (error.problems.every((problem) => problem.stage === "start")) log.fatal({ error: error.message }, "failed to start");
-  else log.warn({ error: error.message }, "failed to verify flags");
+  if (error.problems.every((problem) => problem.stage === "start")) log.fatal(fields, "failed to start");
+  else log.warn(fields, "failed to verify flags");
 }
 
 function isLogShort(config: EtcdConfig, io: ProcessIo): boolean {

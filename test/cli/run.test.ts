@@ -63,7 +63,6 @@ describe("configurations that cannot work", () => {
     [["--listen-client-urls", ""], "--advertise-client-urls is required when --listen-client-urls is set explicitly"],
     [["--election-timeout", "400"], "--election-timeout[400ms] should be at least as 5 times as --heartbeat-interval[100ms]"],
     [["--log-outputs", "/nowhere/x.log"], 'open sink "/nowhere/x.log": open /nowhere/x.log: no such file or directory'],
-    [["--config-file", "nope.yml"], "open nope.yml: no such file or directory"],
   ])("%j: one line, status 1", async (words, error) => {
     const { status, log } = await refused(words);
     expect(status).toBe(1);
@@ -150,6 +149,14 @@ describe("a configuration file", () => {
       "loaded server configuration, other configuration command line flags and environment variables will be ignored if provided",
       "Running: ",
     ]);
+  });
+
+  it.each([
+    ["nope.yml", "open nope.yml: no such file or directory"],
+    ["c.yml", expect.stringContaining("max-wals")],
+  ])("names %s when it is rejected", async (path, error) => {
+    const { status, log } = await refused(["--config-file", path], { files: { "c.yml": "max-wals: x" } });
+    expect([status, log()]).toEqual([1, [expect.objectContaining({ msg: "failed to verify flags", "config-file": path, error })]]);
   });
 
   it("does not excuse a positional argument", async () => {
