@@ -28,7 +28,11 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number,
       lockForMember(directories, context.logger, { clock: context.clock, timeoutMs: lockTimeoutMs, signal: context.signal }),
     openBackend: async (directory, guard) => {
       if (config.inMemory) return new MemoryBackend();
-      const backend = await openStoreDirectory(directory, { guard, upgrade: context.logger });
+      const backend = await openStoreDirectory(directory, {
+        guard,
+        upgrade: context.logger,
+        segmentBytes: segmentBytesFor(config.quotaBackendBytes),
+      });
       await closeFilesToOthers(directory);
       return backend;
     },
@@ -46,6 +50,11 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number,
     memory: new SystemMemoryGauge(),
     tokens,
   };
+}
+
+/** The store's own sizes begin at 4 MiB. With those, a small quota would not bound the disk space. */
+function segmentBytesFor(quotaBytes: number): number | undefined {
+  return quotaBytes > 0 && quotaBytes < 64 * 1024 ** 2 ? Math.max(256 * 1024, Math.floor(quotaBytes / 16)) : undefined;
 }
 
 export function diskOf({ server, injected }: ResolvedConfig): Disk {

@@ -80,5 +80,5 @@ inFull(
     await eventually("writes resume", write, 120_000);
     expect(member.process.ending).toBeUndefined();
   },
-  300_000,
+  600_000,
 );

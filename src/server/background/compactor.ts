@@ -27,7 +27,7 @@ export class CompactionRunner {
   #running = false;
   #stopped = false;
   #paused = false;
-  #isReclaiming = false;
+  #reclaiming: Promise<void> | undefined;
   #reclaimsAgain = false;
   /** The slice under way; never rejects. */
   #current: Promise<void> = Promise.resolve();
@@ -40,6 +40,11 @@ export class CompactionRunner {
 
   constructor(options: CompactionRunnerOptions) {
     this.#options = options;
+  }
+
+  /** Defined while disk space is being returned, and resolves afterwards. */
+  get reclaiming(): Promise<void> | undefined {
+    return this.#reclaiming;
   }
 
   /** There may be something to remove. */
@@ -182,15 +187,14 @@ export class CompactionRunner {
 
   /** Only now, because a segment that is rewritten during a compaction would need it again. */
   #reclaim(): void {
-    if (this.#isReclaiming) {
+    if (this.#reclaiming !== undefined) {
       this.#reclaimsAgain = true;
       return;
     }
     const { backend, writer } = this.#options.state();
     if (backend.reclaim === undefined) return;
-    this.#isReclaiming = true;
     this.#reclaimsAgain = false;
-    void backend
+    this.#reclaiming = backend
       .reclaim()
       .catch((error: unknown) => {
         // A store that has failed reports that by itself.
@@ -198,7 +202,7 @@ export class CompactionRunner {
         this.#options.logger.warn({ error: String(error) }, "failed to return the disk space of compacted revisions");
       })
       .then(() => {
-        this.#isReclaiming = false;
+        this.#reclaiming = undefined;
         if (this.#reclaimsAgain && !this.#stopped && !this.#paused) this.#reclaim();
       });
   }

@@ -7,6 +7,7 @@
  * Invariant: no revision that was current within `--autopilot-min-history` is compacted here.
  */
 import * as api from "../../api/index.ts";
+import { settlesWithin } from "../../base/async/waiting.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { Revision } from "../../base/ids.ts";
 import type { MemoryReading } from "../../base/memory-gauge.ts";
@@ -22,6 +23,8 @@ const FOLLOWER_SHARE = 0.78;
 /** Measurements that find nothing to compact take at most 1/20 of the time. */
 const MEASUREMENTS_APART = 20;
 const RETRY_MS = 1000;
+/** Well below the request timeout of the writes that may be waiting. */
+const RECLAIM_WAIT_MS = 2000;
 
 /** "nothing": no history can be compacted, or too little. "retry": the situation has changed. */
 export type RoundOutcome = "compacted" | "nothing" | "retry";
@@ -93,8 +96,9 @@ export class PressureCompactor {
     const member = this.#member;
     const { state } = member;
     const { store } = state;
-    const upTo = this.#upTo;
     const compacted = store.compactRevision;
+    await this.#letDiskSpaceReturn();
+    const upTo = this.#upTo;
     await state.writer.flushed();
     const history = await store.historySizes(upTo);
     if (member.state !== state || store.compactRevision !== compacted) return "retry";
@@ -112,6 +116,15 @@ export class PressureCompactor {
     const fields = { revision, "freed-bytes": bytes, "kept-revisions": store.revision - revision };
     member.autopilotActions.record("compact", `compacted the history before revision ${revision}`, choice.reason, fields);
     return "compacted";
+  }
+
+  /** Otherwise fast writers could fill the disk with compacted rows. They wait at the quota. */
+  async #letDiskSpaceReturn(): Promise<void> {
+    const { background, deps } = this.#member;
+    const { compaction } = background;
+    // The runner starts to reclaim in the same step in which it reports the end of a compaction.
+    const returned = compaction.finished(undefined).then(() => compaction.reclaiming);
+    await settlesWithin(deps.clock, RECLAIM_WAIT_MS, returned);
   }
 
   #choose(
