@@ -8,7 +8,7 @@ export type EpisodeKind = "faults" | "data-loss" | "restored" | "one-dies" | "ou
 export interface AutopilotOptions {
   /** The election timeout is ten heartbeats. Default: 100. */
   readonly heartbeatMs?: number;
-  /** Default: all kinds. */
+  /** Default: all kinds, and in most plans a small quota. */
   readonly episodes?: readonly EpisodeKind[];
 }
 
@@ -34,6 +34,7 @@ const EPISODES: readonly EpisodeKind[] = [
 ];
 /** In election timeouts. */
 const DURATION = 1500;
+const EMPTY_STORE_BYTES = 16_384;
 
 export function withAutopilot(plan: Plan, { heartbeatMs = 100, episodes = EPISODES }: AutopilotOptions, options: PlanOptions): Plan {
   const dice = new Dice(seedFor(plan.seed, 101));
@@ -57,7 +58,7 @@ export function withAutopilot(plan: Plan, { heartbeatMs = 100, episodes = EPISOD
     settings: {
       ...plan.settings,
       ...{ heartbeatMs, electionMs, preVote: true, maxLearners: Math.max(1, standbys) },
-      ...{ quotaBackendBytes: 0, watchProgressNotifyMs: 600_000, pendingBytesMax: 500 },
+      ...{ quotaBackendBytes: episodes === EPISODES ? quotaFor(plan) : 0, watchProgressNotifyMs: 600_000, pendingBytesMax: 500 },
     },
     clients: [client(), client()],
     faults: [],
@@ -70,6 +71,12 @@ export function withAutopilot(plan: Plan, { heartbeatMs = 100, episodes = EPISOD
       episodes,
     },
   };
+}
+
+/** In two plans of three, history soon fills the quota. In some of them the live keys do too. */
+function quotaFor({ seed, keys }: Plan): number {
+  const dice = new Dice(seedFor(seed, 103));
+  return dice.percent(33) ? 0 : EMPTY_STORE_BYTES + keys * dice.pick([30, 120]) + dice.pick([1200, 3000]);
 }
 
 /** The autopilot settings of the machine with that index. */

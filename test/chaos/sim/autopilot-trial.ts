@@ -7,7 +7,9 @@
  * - P7: after an episode, every machine is a member again, and all the voters are back.
  * - P8: nothing flaps. A quiet cluster changes no member, and leadership settles.
  * - P9: a member with the highest priority ends up as the leader.
+ * - P10: a NOSPACE alarm lasts only while the live keys nearly fill the quota.
  */
+import { AlarmType } from "../../../src/api/index.ts";
 import type { AutopilotChecks } from "./autopilot-checks.ts";
 import type { AutopilotPlan, EpisodeKind } from "./autopilot-plan.ts";
 import { Dice, seedFor } from "./dice.ts";
@@ -59,6 +61,7 @@ export class AutopilotTrial {
       await this.#episode(kind);
       await this.#settle();
       await this.#stayQuiet();
+      await this.#checkSpace();
     }
     world.stopping = true;
     await this.#sleep(10);
@@ -307,6 +310,19 @@ export class AutopilotTrial {
     if (oracle.confs.length > confs) world.violate("P8", "the membership changed in a quiet cluster");
     const changes = oracle.leaderChanges - leaders;
     if (changes > higher.size) world.violate("P8", `${changes} leader changes in a quiet cluster, with ${higher.size} higher priorities`);
+  }
+
+  async #checkSpace(): Promise<void> {
+    const world = this.#world;
+    const isRight = (): boolean => {
+      const state = world.leader?.server?.state;
+      if (state === undefined) return false;
+      const { rowCount, keyCount, bytesInUse } = state.store;
+      const liveBytes = state.sizeInUse - (bytesInUse * (rowCount - keyCount)) / Math.max(1, rowCount);
+      return !state.alarms.has(AlarmType.NOSPACE) || liveBytes > 0.9 * world.plan.settings.quotaBackendBytes;
+    };
+    if (!(await world.until(isRight, REPLACED_WITHIN * this.#electionMs, this.#electionMs)))
+      world.violate("P10", "the NOSPACE alarm stays although there is space");
   }
 
   #voters(): Machine[] {

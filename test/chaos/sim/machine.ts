@@ -386,6 +386,7 @@ export class Machine {
       snapshotCatchUpEntries: settings.snapshotCatchUpEntries,
       maxWals: settings.maxWals,
       quotaBackendBytes: settings.quotaBackendBytes,
+      autopilot: settings.autopilot,
       maxRequestBytes: 1_572_864,
       maxTxnOps: 128,
       autoCompactionMode: "revision",

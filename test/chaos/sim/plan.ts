@@ -144,6 +144,8 @@ export interface MemberSettings {
   readonly valueCacheBytes: number;
   readonly leaseCheckpoint: boolean;
   readonly quotaBackendBytes: number;
+  /** Outside the autopilot trial, for its compaction under pressure. The operator must add no learner. */
+  readonly autopilot?: boolean;
   readonly maxLearners: number;
   readonly walInlineSyncMs?: number;
   readonly walSegmentBytes: number;

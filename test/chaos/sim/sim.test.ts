@@ -113,6 +113,15 @@ describe("autopilot keeps a cluster whole without an operator", () => {
     expect(faults["autopilot add-voter"]).toBeGreaterThan(0);
   });
 
+  inFull("compacts under pressure while busy clients meet faults", { timeout: PATIENCE_MS }, async () => {
+    const settings = { autopilot: true, quotaBackendBytes: 22_000, autoCompactionRevisions: 0 };
+    const { violation, faults } = await runPlan(
+      makePlan(1, { members: 3, busy: true, operator: "maintenance", durationMs: 20_000, settings }),
+    );
+    expect(violation?.message).toBeUndefined();
+    expect(faults["autopilot compact"]).toBeGreaterThan(0);
+  });
+
   inFull.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])("under all faults, seed %i", { timeout: PATIENCE_MS }, async (seed) => {
     const { violation } = await runPlan(makePlan(seed, { autopilot: {} }));
     expect(violation?.message).toBeUndefined();

@@ -265,6 +265,9 @@ export class World implements History {
       postStandby: this.autopilot?.poster(machine),
       place: joiner === undefined ? undefined : (life, own) => joiner.place(machine, life, own),
       observer: {
+        onAutopilotAction: (kind) => {
+          if (kind === "compact" || kind === "clear-alarm") this.count(`autopilot ${kind}`);
+        },
         onEntry: (entry, state) => {
           const { life } = machine;
           if (life !== undefined && !machine.isOutsider) this.oracle.applied(life, entry, state);
