@@ -10,13 +10,36 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is near what one member can do"
           description: Its thread has been busy for {{ $value | humanizePercentage }} of the time. Reads spread over more members, or fewer requests, help; more processors do not.
+      - alert: HoldfastQuotaNearlyExceeded
+        expr: holdfast_quota_used_ratio{job="etcd"} > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its space quota"
+          description: The cluster rejects writes at 100 %. Turn on --autopilot, compact, delete keys, or raise --quota-backend-bytes.
+      - alert: HoldfastMemoryNearlyExhausted
+        expr: holdfast_memory_used_ratio{job="etcd"} > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory limit"
+          description: The cluster rejects writes at 100 %. Compact, delete keys and leases, or give the member more memory.
+      - alert: HoldfastLogLinesDropped
+        expr: increase(holdfast_log_lines_dropped_total{job="etcd"}[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is dropping log lines"
+          description: Its log output is full or failing. Check the log collector, the container runtime and the disk.
       - alert: HoldfastMemoryGrows
-        expr: predict_linear(nodejs_heap_size_used_bytes{job="etcd"}[6h], 24 * 3600) > 4e9
+        expr: predict_linear(holdfast_memory_used_ratio{job="etcd"}[6h], 24 * 3600) > 1
         for: 1h
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} may run out of heap within a day"
+          summary: "{{ $labels.instance }} may reach its memory limit within a day"
           description: Keys, leases and watchers are held there; compaction (--auto-compaction-retention) frees what old revisions take.
       - alert: HoldfastBackupLagging
         expr: max by (url) (holdfast_backup_lag_seconds{job="etcd"}) > 60

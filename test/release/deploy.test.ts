@@ -67,7 +67,7 @@ describe("deploy", () => {
       ...groups.flatMap(({ rules }: { rules: { expr: string }[] }) => rules.map(({ expr }) => expr)),
       ...panels.flatMap(({ targets }: { targets: { expr: string }[] }) => targets.map(({ expr }) => expr)),
     ];
-    const names = expressions.flatMap((text) => text.match(/\bnodejs_\w+/g) ?? []);
+    const names = expressions.flatMap((text) => text.match(/\b(?:nodejs|holdfast_(?:quota|memory|log))_\w+/g) ?? []);
     expect(names.length).toBeGreaterThan(5);
     expect(names.filter((name) => !known.includes(`# TYPE ${name} `))).toEqual([]);
   });
