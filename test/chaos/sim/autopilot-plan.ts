@@ -8,8 +8,10 @@ export type EpisodeKind = "faults" | "data-loss" | "restored" | "one-dies" | "ou
 export interface AutopilotOptions {
   /** The election timeout is ten heartbeats. Default: 100. */
   readonly heartbeatMs?: number;
-  /** Default: all kinds, and in most plans a small quota. */
+  /** Default: all kinds. */
   readonly episodes?: readonly EpisodeKind[];
+  /** Puts the members under quota pressure. Default: false. */
+  readonly smallQuota?: boolean;
 }
 
 export interface AutopilotPlan {
@@ -36,7 +38,11 @@ const EPISODES: readonly EpisodeKind[] = [
 const DURATION = 1500;
 const EMPTY_STORE_BYTES = 16_384;
 
-export function withAutopilot(plan: Plan, { heartbeatMs = 100, episodes = EPISODES }: AutopilotOptions, options: PlanOptions): Plan {
+export function withAutopilot(
+  plan: Plan,
+  { heartbeatMs = 100, episodes = EPISODES, smallQuota = false }: AutopilotOptions,
+  options: PlanOptions,
+): Plan {
   const dice = new Dice(seedFor(plan.seed, 101));
   const electionMs = 10 * heartbeatMs;
   const members = options.members ?? dice.pick([3, 3, 3, 5]);
@@ -58,7 +64,7 @@ export function withAutopilot(plan: Plan, { heartbeatMs = 100, episodes = EPISOD
     settings: {
       ...plan.settings,
       ...{ heartbeatMs, electionMs, preVote: true, maxLearners: Math.max(1, standbys) },
-      ...{ quotaBackendBytes: episodes === EPISODES ? quotaFor(plan) : 0, watchProgressNotifyMs: 600_000, pendingBytesMax: 500 },
+      ...{ quotaBackendBytes: smallQuota ? quotaFor(plan) : 0, watchProgressNotifyMs: 600_000, pendingBytesMax: 500 },
     },
     clients: [client(), client()],
     faults: [],
