@@ -9,13 +9,14 @@ import { scheduledRuns } from "./service-bodies.ts";
 const { values } = parseArgs({
   options: {
     runs: { type: "string", default: "100000" },
+    kills: { type: "string", default: "1000" },
     seed: { type: "string", default: "1" },
     schedules: { type: "string", default: "20" },
     duration: { type: "string", default: "120000" },
   },
 });
 const total = { runs: 0, kills: 0, repeated: 0, memberKills: 0 };
-for (let seed = Number(values.seed); total.runs < Number(values.runs); seed += 1) {
+for (let seed = Number(values.seed); total.runs < Number(values.runs) || total.kills < Number(values.kills); seed += 1) {
   const { value, faults } = await faultRun({
     seed,
     durationMs: Number(values.duration),
