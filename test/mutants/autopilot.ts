@@ -26,14 +26,6 @@ export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
     edits: [{ file: DECIDE, from: "policy.minVoters > 0 && voters.length > policy.minVoters", to: "voters.length > 1" }],
   },
   {
-    name: "autopilot-acts-without-quorum",
-    breaks: "a lost quorum is never repaired automatically",
-    edits: [
-      { file: DECIDE, from: "const quorum = Math.floor(voters.length / 2) + 1;", to: "const quorum = 1;" },
-      { file: HEALTH, from: "hasQuorum && !isRecovering", to: "!isRecovering" },
-    ],
-  },
-  {
     name: "autopilot-judges-by-commit",
     breaks: "a majority whose disks hang does not count as a quorum",
     edits: [

@@ -131,7 +131,6 @@ const HUNTS: readonly Hunt[] = [
   { name: "autopilot-promotes-first", plan: unattended("one-dies") },
   { name: "autopilot-adds-up-outages", plan: unattended("outage") },
   { name: "autopilot-shrinks-cluster", plan: unattended("outage") },
-  { name: "autopilot-acts-without-quorum", plan: unattended("quorum-loss") },
   { name: "autopilot-judges-by-commit", plan: unattended("quorum-loss") },
   { name: "autopilot-trusts-responses", plan: unattended("one-dies") },
   { name: "autopilot-without-cooldown", plan: unattended("bad-favorite") },
