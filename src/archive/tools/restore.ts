@@ -7,6 +7,8 @@ import { type Patience, type RestoreSettings, restoreGenerated } from "../../bac
 import type { Revision } from "../../base/ids.ts";
 import { systemDisk } from "../../base/system/disk.ts";
 import { openFile } from "../../base/system/open-file.ts";
+import { absolutePath } from "../../base/system/paths.ts";
+import { IS_WINDOWS } from "../../base/system/windows.ts";
 import { ArchiveError } from "../errors.ts";
 import { replay } from "../restore/replay.ts";
 import { writeSnapshotFile } from "../restore/snapshot-file.ts";
@@ -57,7 +59,8 @@ export async function restoreToDirectory(
   const generate = async (): Promise<FileHandle> => {
     // The data directory's file system is the one that is known to be large enough.
     await mkdir(settings.dataDir, { recursive: true, mode: 0o700 });
-    file = await openTemporaryFile(settings.dataDir);
+    // Windows may list a deleted file until it is closed, and the data directory must be empty.
+    file = await openTemporaryFile(IS_WINDOWS ? dirname(absolutePath(settings.dataDir)) : settings.dataDir);
     point = await writePoint(file, settings.dataDir, options);
     options.onProgress("checking the snapshot");
     return file;
