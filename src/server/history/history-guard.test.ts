@@ -58,9 +58,10 @@ function follower(entries: readonly Entry[], options: { commit: number; term: nu
     state: () => state,
     onStateLost: () => events.push("heals"),
     onFatal: ({ failure }) => events.push(failure),
+    onError: (error) => events.push(String(error)),
   });
   const admit = (message: Message, stamp?: Stamp): Message | undefined => guard.admit(message, stamp && JSON.stringify(stamp));
-  return { guard, admit, events };
+  return { guard, admit, events, storage };
 }
 
 describe("before the first request is committed", () => {
@@ -145,6 +146,17 @@ describe("a rolled-back log with entries of a former leader at its end", () => {
     expect(admit(heartbeat(3, 4))).toMatchObject({ commit: 4 });
     expect(events).toEqual([]);
   });
+});
+
+test("a log that cannot be read stops the member and admits nothing", () => {
+  const { guard, admit, events, storage } = follower([entry(2, 2, 7)], { commit: 2, term: 2 });
+  storage.entries = () => {
+    throw new Error("EIO");
+  };
+  const stamp = { recent: mark(2, 2, 7) };
+  expect(admit(heartbeat(2, 0), stamp)).toBeUndefined();
+  expect(guard.admitsPeer(PEER, JSON.stringify(stamp))).toBe(false);
+  expect(events).toEqual(["Error: EIO", "Error: EIO"]);
 });
 
 test("a restored member ignores a cluster that has no identity, and follows one restored from the same backup", () => {

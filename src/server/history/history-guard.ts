@@ -32,6 +32,8 @@ export interface HistoryGuardOptions extends Omit<OwnHistoryOptions, "log"> {
   /** Stores the finding, so that the next start is rejected with it. */
   saveFork(finding: string): void;
   onFatal(error: ServerFailedError): void;
+  /** The log could not be read. The member must be stopped when this returns. */
+  onError(error: unknown): void;
 }
 
 /** The response to a request or a snapshot from a member of another history. */
@@ -99,7 +101,12 @@ export class HistoryGuard {
    * releases.
    */
   admitsPeer(from: MemberId, text: string | undefined): boolean {
-    return this.#relationTo(from, this.#note(from, text)) !== "other";
+    try {
+      return this.#relationTo(from, this.#note(from, text)) !== "other";
+    } catch (error) {
+      this.#options.onError(error);
+      return false;
+    }
   }
 
   /**
@@ -113,6 +120,16 @@ export class HistoryGuard {
 
   /** The message as raft may have it, or undefined. */
   admit(message: Message, text: string | undefined): Message | undefined {
+    // Old entries can be on disk, and the transport that calls this cannot handle a failed read.
+    try {
+      return this.#admit(message, text);
+    } catch (error) {
+      this.#options.onError(error);
+      return undefined;
+    }
+  }
+
+  #admit(message: Message, text: string | undefined): Message | undefined {
     const { raft } = this.#options;
     const peer = this.#note(message.from, text);
     const relation = this.#relationTo(message.from, peer);

@@ -52,6 +52,7 @@ export function createConsensus(member: Member): Consensus {
     state: () => member.state,
     onStateLost: (reason) => member.quarantine.enter(reason),
     onFatal: (error) => member.shutdown.fail(error),
+    onError: (error) => member.shutdown.onError(error),
   });
   const leadership = new Leadership({
     clock,
