@@ -15,7 +15,7 @@ import { Uploader } from "./upload/uploader.ts";
 export async function prepareBackup(config: BackupConfig): Promise<ServerOptions["createBackup"]> {
   const { address, recipients } = config;
   const cipher = recipients.length === 0 ? undefined : (await import("./format/encryption.ts")).encryptTo(recipients);
-  const opened = await openBucket(address);
+  const opened = await openBucket(address, "member");
   const limits = { ...DEFAULT_LIMITS, journalBytes: Math.min(DEFAULT_LIMITS.journalBytes, memoryBytes() / 16) };
   return (member) => {
     const bucket = new TimedBucket(opened, address.url, member.deps.clock);

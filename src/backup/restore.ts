@@ -18,7 +18,7 @@ import { BoltFile, type BoltSource } from "../etcd-compat/bolt/reader.ts";
 import { type ConfState, type Entry, encodeConfChange } from "../raft/index.ts";
 import type { ServerConfig, ServerDependencies } from "../server/config.ts";
 import { readBack } from "../server/snapshots/check-new-store.ts";
-import { type DatabaseContents, readContents, SMALL_BUCKET_BYTES_MAX } from "../server/snapshots/database-contents.ts";
+import { type DatabaseContents, type ReadingOptions, readContents, SMALL_BUCKET_BYTES_MAX } from "../server/snapshots/database-contents.ts";
 import { CLUSTER_KEYS } from "../server/snapshots/etcd-records.ts";
 import { type ClusterMetadata, type NewStoreOptions, writeStore } from "../server/snapshots/new-store.ts";
 import { advertisedUrlsMismatch } from "../server/start/advertised-urls.ts";
@@ -32,7 +32,8 @@ export interface RestoreOptions
       ServerConfig,
       "name" | "dataDirectory" | "walDirectory" | "initialCluster" | "initialClusterToken" | "initialAdvertisePeerUrls"
     >,
-    Pick<NewStoreOptions, "onRows"> {
+    Pick<NewStoreOptions, "onRows">,
+    Pick<ReadingOptions, "onBytes"> {
   readonly source: BoltSource;
   /**
    * Also take a file without a digest, or with a wrong one: a database copied out of etcd's data

@@ -26,11 +26,16 @@ const { values } = parseArgs({
   },
 });
 const endMs = performance.now() + 1000 * Number(values.seconds);
+const DEADLINE_MS = 1_200_000;
+const samples: KeyState[] = [];
+/** A slow machine needs longer for enough samples. */
+const isOver = (): boolean =>
+  performance.now() > endMs + (new Set(samples.map(({ revision }) => revision)).size < 1.2 * Number(values.points) ? DEADLINE_MS : 0);
 const pick = <T>(list: readonly T[]): T => list[randomInt(list.length)] as T;
 
 /** Requests fail during faults, and their outcome does not matter. */
 async function repeat(pauseMs: number, work: () => Promise<unknown>): Promise<void> {
-  for (; performance.now() < endMs; await sleep(pauseMs)) await Promise.allSettled([work()]);
+  for (; !isOver(); await sleep(pauseMs)) await Promise.allSettled([work()]);
 }
 
 async function write(client: EtcdClient): Promise<unknown> {
@@ -53,8 +58,8 @@ async function sample(cluster: ProcessCluster, member: Member): Promise<KeyState
     hash,
     hashRevision: revision,
     compactRevision,
-  } = api.parseJson(api.HashKVResponse, await cluster.call(member, "/v3/maintenance/hashkv", {}, 1000));
-  const range = await cluster.call(member, "/v3/kv/range", { key: "AA==", range_end: "AA==", revision, serializable: true }, 1000);
+  } = api.parseJson(api.HashKVResponse, await cluster.call(member, "/v3/maintenance/hashkv", {}, 3000));
+  const range = await cluster.call(member, "/v3/kv/range", { key: "AA==", range_end: "AA==", revision, serializable: true }, 3000);
   return { revision, compactRevision, hash, contents: digestOf(api.parseJson(api.RangeResponse, range).kvs) };
 }
 
@@ -83,13 +88,15 @@ async function injectFaults(cluster: ProcessCluster): Promise<number> {
     () => restart([pick(cluster.list)]),
   ];
   for (let count = 0; ; count++) {
+    const before = samples.length;
     await sleep(2000 + randomInt(2000));
-    if (performance.now() > endMs) return count;
+    while (samples.length < before + 60 && !isOver()) await sleep(100);
+    if (isOver()) return count;
     await faults[count % faults.length]?.(await cluster.leader());
   }
 }
 
-async function runAndDestroy(url: string): Promise<KeyState[]> {
+async function runAndDestroy(url: string): Promise<void> {
   const flags = ["--backup-url", url, "--backup-snapshot-interval", "10s", "--snapshot-count", "500", "--snapshot-catchup-entries", "100"];
   await using cluster = new ProcessCluster({
     kind: holdfastKind(values.server),
@@ -100,21 +107,19 @@ async function runAndDestroy(url: string): Promise<KeyState[]> {
   });
   await cluster.startAll();
   await using client = createClient({ endpoints: cluster.urls, transport: grpc(), timeoutMs: 2000 });
-  const samples: KeyState[] = [];
   const [faults] = await Promise.all([
     injectFaults(cluster),
-    repeat(20, async () => samples.push(await sample(cluster, pick(cluster.list)))),
-    ...Array.from({ length: 4 }, () => repeat(10, () => write(client))),
+    ...cluster.list.map((member) => repeat(50, async () => samples.push(await sample(cluster, member)))),
+    ...Array.from({ length: 8 }, () => repeat(10, () => write(client))),
   ]);
   console.log(`${faults} faults; the members are destroyed at revision ${samples.at(-1)?.revision}`);
-  return samples;
 }
 
 Object.assign(process.env, S3_ENVIRONMENT);
 await using site = new Site();
 await using s3 = values.seaweedfs === undefined ? undefined : await startSeaweedfs(values.seaweedfs, site.path("s3"));
 const url = s3?.url("cluster") ?? site.url;
-const samples = await runAndDestroy(url);
+await runAndDestroy(url);
 const verified = await backup("verify", url);
 console.log(verified.stdout + verified.stderr);
 assert.equal(verified.status, 0);

@@ -49,7 +49,7 @@ describe("a backup in S3", { timeout: 300_000 }, () => {
   });
 
   it("lists more than one page, resumes a download, and deletes", async () => {
-    const bucket = await openBucket(parseBucketUrl(s3.url("pages")));
+    const bucket = await openBucket(parseBucketUrl(s3.url("pages")), "tool");
     const { signal } = new AbortController();
     const names = Array.from({ length: 1010 }, (_, i) => `object-${i}`);
     for (let at = 0; at < names.length; at += 10) {

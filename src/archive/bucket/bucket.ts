@@ -13,3 +13,5 @@ export interface Bucket {
   remove(path: string, signal: AbortSignal): Promise<void>;
   close(): void;
 }
+
+export type BucketUser = "member" | "tool";

@@ -1,8 +1,8 @@
 /**
  * A bucket in a directory. Objects are written under a temporary name, fsynced and renamed.
  *
- * Invariant: at most one system call runs at a time, also after its caller has given up. The calls
- * share the thread pool with the WAL's fsync, so a hung network file system must not fill it.
+ * Invariant: in a member, at most one system call runs at a time, also after its caller has given
+ * up. The calls share the thread pool with the WAL's fsync, so a hung mount must not fill it.
  */
 
 import { type FileHandle, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
@@ -11,7 +11,7 @@ import { unlessAborted } from "../../base/async/waiting.ts";
 import { systemDisk } from "../../base/system/disk.ts";
 import { openFile } from "../../base/system/open-file.ts";
 import { DamagedObjectError } from "../errors.ts";
-import type { Bucket } from "./bucket.ts";
+import type { Bucket, BucketUser } from "./bucket.ts";
 
 const READ_BYTES = 256 * 1024;
 /** A large object is fsynced in steps, so that small ones need not wait long for their turn. */
@@ -19,10 +19,12 @@ const SYNC_BYTES = 8 * 1024 * 1024;
 
 export class FileBucket implements Bucket {
   readonly #directory: string;
+  readonly #isSerial: boolean;
   readonly #disk = systemDisk();
   #running: Promise<unknown> | undefined;
 
-  constructor(directory: string) {
+  constructor(directory: string, user: BucketUser) {
+    this.#isSerial = user === "member";
     this.#directory = directory;
   }
 
@@ -108,6 +110,7 @@ export class FileBucket implements Bucket {
     while (this.#running !== undefined) await unlessAborted(this.#running, signal);
     signal?.throwIfAborted();
     const result = call();
+    if (!this.#isSerial) return result;
     this.#running = Promise.allSettled([result]).then(() => {
       this.#running = undefined;
     });

@@ -1,4 +1,4 @@
-/** A bucket of S3 or a compatible server. The AWS SDK finds the credentials and retries requests. */
+/** A bucket of S3 or a compatible server. The AWS SDK finds credentials and retries. */
 import { Readable } from "node:stream";
 import {
   DeleteObjectCommand,

@@ -2,8 +2,8 @@
  * Finds the rows that the cluster had compacted by the restored point. Without this, a restore
  * would hold all history since its snapshot, and could exceed the quota.
  *
- * Invariant: each key loses all of its compacted rows or none. Memory is bounded by leaving the keys
- * beyond a limit alone. The restored cluster removes their rows when it starts.
+ * Invariant: each key loses all of its compacted rows or none. Memory is bounded by leaving the
+ * keys beyond a limit alone. The restored cluster removes their rows when it starts.
  */
 import type { BackendRow } from "../../backend/index.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";

@@ -2,8 +2,8 @@
  * Reads the state at a target: a snapshot, and the changes up to the target.
  *
  * Invariant: the result is a state that the cluster had. Every object is read to its end and passes
- * its checksum, each is the child of the one before, and the revisions have no hole. After a damaged
- * object, everything that was read is discarded.
+ * its checksum, each is the child of the one before, and the revisions have no hole. After a
+ * damaged object, everything that was read is discarded.
  */
 import { RowSpace } from "../../backend/index.ts";
 import { copyBytes, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";

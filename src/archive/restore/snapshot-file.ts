@@ -20,8 +20,7 @@ export interface SnapshotFileOptions {
 
 /** The file has no members and no alarms. It is not fsynced. */
 export async function writeSnapshotFile(file: FileHandle, replayed: Replayed, spool: Spool, options: SnapshotFileOptions): Promise<void> {
-  options.onProgress("finding compacted revisions");
-  const state = await stateOf(replayed, spool, options.bumpTo);
+  const state = await stateOf(replayed, spool, options);
   const writer = await beginContents(state);
   const digest = createHash("sha256");
   const appender = new FileAppender(file);
@@ -36,14 +35,22 @@ export async function writeSnapshotFile(file: FileHandle, replayed: Replayed, sp
   await appender.flush();
 }
 
-async function stateOf({ mark, rows }: Replayed, spool: Spool, bumpTo: Revision | undefined): Promise<CopiedState> {
+async function stateOf({ mark, rows }: Replayed, spool: Spool, { bumpTo, onProgress }: SnapshotFileOptions): Promise<CopiedState> {
   const { askedKey, finishedKey, encode, decode } = compactionMarks;
   if (bumpTo !== undefined) {
     rows.set(keyStringOf(askedKey), encode(bumpTo));
     rows.set(keyStringOf(bumpMark.key), bumpMark.encode(bumpTo));
   }
   const compacted = decode(rows.get(keyStringOf(askedKey)));
-  const garbage = await Garbage.find(spool.slices(), spool.rows, compacted);
+  async function* reported(): AsyncGenerator<BackendRow[], void, undefined> {
+    let read = 0;
+    for await (const slice of spool.slices()) {
+      read += slice.length;
+      onProgress(`finding compacted revisions, ${Math.floor((100 * read) / Math.max(1, spool.rows))}%`);
+      yield slice;
+    }
+  }
+  const garbage = await Garbage.find(reported(), spool.rows, compacted);
   if (compacted >= 0 && garbage.isComplete) rows.set(keyStringOf(finishedKey), encode(compacted));
   const small = rows
     .allKeys()

@@ -1,8 +1,8 @@
 /**
  * The structure of one timeline, from the names of its objects.
  *
- * Its points form a tree. A point is restorable if it has a snapshot, or if a `changes` object leads
- * to it from a restorable parent. A restore follows parents only, so it never mixes two branches.
+ * Its points form a tree. A point is restorable if it has a snapshot, or if a `changes` object
+ * leads to it from a restorable parent. A restore follows parents only, so it never mixes two branches.
  */
 import type { Bucket } from "../bucket/bucket.ts";
 import { listChangesFolders, listObjects, listSnapshots, listTimelines } from "../format/listing.ts";

@@ -30,7 +30,7 @@ export async function withArchive<T>(
   const { url, identityFile, onProgress, onWarning } = options;
   const address = addressOf(url);
   const cipher = identityFile === undefined ? undefined : await decrypterOf(identityFile);
-  const bucket = new TimedBucket(await openBucket(address), url, systemClock());
+  const bucket = new TimedBucket(await openBucket(address, "tool"), url, systemClock());
   const abort = new AbortController();
   const { signal } = abort;
   try {

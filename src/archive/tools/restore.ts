@@ -62,16 +62,16 @@ export async function restoreToDirectory(
     // Windows may list a deleted file until it is closed, and the data directory must be empty.
     file = await openTemporaryFile(IS_WINDOWS ? dirname(absolutePath(settings.dataDir)) : settings.dataDir);
     point = await writePoint(file, settings.dataDir, options);
-    options.onProgress("checking the snapshot");
     return file;
   };
   const onRows = (rows: number, bytes?: number): void =>
     options.onProgress(`${bytes === undefined ? "verifying" : "writing"} the store, ${rows} rows so far`);
+  const onBytes = (bytes: number): void => options.onProgress(`checking the snapshot, ${Math.round(bytes / 1e6)} MB so far`);
   try {
     // This process has just written the file, and has verified each row's checksum.
     const restored = await restoreGenerated(
       generate,
-      { ...settings, skipHashCheck: true, bumpRevision: 0, markCompacted: false, onRows },
+      { ...settings, skipHashCheck: true, bumpRevision: 0, markCompacted: false, onRows, onBytes },
       patience,
     );
     return { ...(point as RestoredPoint), restored };

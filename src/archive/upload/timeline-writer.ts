@@ -94,7 +94,7 @@ export class TimelineWriter {
   }
 
   /**
-   * Moves the tail to the state of the copy: from the journal, or else with a bridge, or else with a
+   * Moves the tail to the state of the copy: from the journal, else with a bridge, else with a
    * gap. Returns the point at which it began a timeline or ended a gap, if it did.
    */
   async advanceTo(copy: StateCopy): Promise<ArchiveObject | undefined> {
@@ -114,7 +114,7 @@ export class TimelineWriter {
     return this.#start(end);
   }
 
-  /** A new cluster's timeline begins with its empty store, so that its first writes are points too. */
+  /** A new cluster's timeline begins with its empty store, so its first writes are points too. */
   async #startAtOrigin(): Promise<ArchiveObject | undefined> {
     if (this.#chain !== undefined || !this.#journal.covers(0, this.#context.member.state.appliedIndex)) return undefined;
     const timeMs = this.#journal.find(() => true)?.timeMs ?? Math.ceil(this.#context.member.deps.clock.wallMs());

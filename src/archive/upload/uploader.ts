@@ -188,7 +188,7 @@ export class Uploader implements ContinuousBackup {
     return this.#writer.isSnapshotDue && !this.#running.has("snapshot") && this.#failures.waitMs("snapshot") === 0;
   }
 
-  /** One round: uploads the pending changes, starts a snapshot if one is due, and waits for more. */
+  /** One round: uploads the pending changes, starts a snapshot if one is due, and waits. */
   async #upload(): Promise<void> {
     const startMs = this.#clock.monotonicMs();
     const startWallMs = this.#clock.wallMs();
@@ -298,7 +298,7 @@ export class Uploader implements ContinuousBackup {
 
   // -- the other members --
 
-  /** One round: waits, checks the bucket if there were changes, and decides whether to take over. */
+  /** One round: waits, checks the bucket if there were changes, and takes over if necessary. */
   async #standBy(): Promise<void> {
     const { driver } = this.#member.consensus;
     if (this.#uploading) {

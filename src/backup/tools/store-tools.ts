@@ -55,7 +55,7 @@ export interface Patience {
   readonly lockTimeoutMs: number;
 }
 
-export interface RestoreSettings extends Pick<RestoreOptions, "onRows"> {
+export interface RestoreSettings extends Pick<RestoreOptions, "onRows" | "onBytes"> {
   readonly name: string;
   readonly dataDir: string;
   /** Default: `member/wal` in the data directory. */
@@ -100,7 +100,7 @@ export function restoreSnapshot(path: string, settings: RestoreSettings, patienc
   return withBackup(path, patience, (source) => restoreBackup({ ...options, source }));
 }
 
-/** As `restoreSnapshot`. The backup is generated only if the settings and directories are usable. */
+/** As `restoreSnapshot`. It checks the settings and directories before it calls `generate`. */
 export async function restoreGenerated(
   generate: () => Promise<FileHandle>,
   settings: RestoreSettings,
@@ -133,7 +133,8 @@ function restoreOptions(settings: RestoreSettings, patience: Patience): Omit<Res
     clock: systemClock(),
     openBackend: (directory) => openStoreDirectory(directory),
     defer: setImmediate,
-    ...(settings.onRows === undefined ? {} : { onRows: settings.onRows }),
+    onRows: (rows, bytes) => settings.onRows?.(rows, bytes),
+    onBytes: (bytes) => settings.onBytes?.(bytes),
   };
 }
 

@@ -1,7 +1,7 @@
 /** Puts over one gRPC connection, at a fixed rate or as fast as the cluster takes them. */
 import { randomBytes } from "node:crypto";
 import * as api from "../../../src/api/index.ts";
-import { sleep } from "../../support/waiting.ts";
+import { eventually, sleep } from "../../support/waiting.ts";
 import { Connection } from "../large/connection.ts";
 
 /** Base64 of random bytes, of which every other 32 bytes repeat. It compresses to about a half. */
@@ -40,7 +40,7 @@ export class Load implements Disposable {
 
   async putAll(keys: readonly string[], bytes: number): Promise<void> {
     const success = keys.map((key) => api.RequestOp.create({ requestPut: putRequest(key, bytes) }));
-    if ((await this.#call(api.KvService.txn, api.TxnRequest.create({ success }))) === undefined) throw new Error("a transaction failed");
+    await eventually("a transaction succeeds", () => this.#call(api.KvService.txn, api.TxnRequest.create({ success })));
   }
 
   /** Does not wait for responses before it sends more. */
@@ -58,7 +58,7 @@ export class Load implements Disposable {
   ): Promise<Response | undefined> {
     return new Promise((resolve) => {
       const onMessage = (message: Buffer): void => resolve(method.response.decode(message));
-      this.#connection.open(method.path, method.request.encode(request), onMessage, () => resolve(undefined), true);
+      this.#connection.open(method.path.replace("/etcdserverpb.", ""), method.request.encode(request), onMessage, () => resolve(undefined), true);
     });
   }
 

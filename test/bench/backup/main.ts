@@ -139,9 +139,12 @@ async function restore(backup: Backup, directory: string): Promise<void> {
     cluster.launch(first, backup.serverFlags);
     await eventually("the first snapshot", () => cluster.output(first).includes("uploaded a snapshot"), 1_800_000);
     console.log(`start and first snapshot of ${values.megabytes} MB: ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
+    await cluster.untilServing();
     using load = new Load(first.spec.clientUrl);
-    await concurrently(256, async (n) => n < changes && (await load.put(`key/${(n * 7919) % keys}`, 256)) !== undefined);
-    await eventually("the backup is complete", () => newestRevision(backup) === 1 + keys / 100 + changes, 120_000);
+    const put = (n: number): Promise<Acknowledged | undefined> => load.put(`key/${(n * 7919) % keys}`, 256);
+    await concurrently(256, async (n) => n < changes && ((await put(n)) ?? (await eventually("a put succeeds", () => put(n)))) !== undefined);
+    const revision = (await cluster.status(first, 60_000)).header?.revision;
+    await eventually("the backup is complete", () => newestRevision(backup) === revision, 120_000);
   }
   for (const flags of [["--output"], ["--bump-revision", "0", "--data-dir"], ["--data-dir"]]) {
     const [startMs, target] = [performance.now(), join(directory, "restored")];
