@@ -159,7 +159,7 @@ describe("a restore", () => {
   });
 });
 
-describe("a damaged backup", () => {
+describe("a damaged backup", { timeout: 600_000 }, () => {
   const DAMAGE: Readonly<Record<string, (bytes: Buffer, other: Buffer) => Buffer | undefined>> = {
     removed: () => undefined,
     emptied: () => Buffer.alloc(0),

@@ -58,7 +58,13 @@ export class Load implements Disposable {
   ): Promise<Response | undefined> {
     return new Promise((resolve) => {
       const onMessage = (message: Buffer): void => resolve(method.response.decode(message));
-      this.#connection.open(method.path.replace("/etcdserverpb.", ""), method.request.encode(request), onMessage, () => resolve(undefined), true);
+      this.#connection.open(
+        method.path.replace("/etcdserverpb.", ""),
+        method.request.encode(request),
+        onMessage,
+        () => resolve(undefined),
+        true,
+      );
     });
   }
 

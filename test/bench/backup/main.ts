@@ -142,7 +142,10 @@ async function restore(backup: Backup, directory: string): Promise<void> {
     await cluster.untilServing();
     using load = new Load(first.spec.clientUrl);
     const put = (n: number): Promise<Acknowledged | undefined> => load.put(`key/${(n * 7919) % keys}`, 256);
-    await concurrently(256, async (n) => n < changes && ((await put(n)) ?? (await eventually("a put succeeds", () => put(n)))) !== undefined);
+    await concurrently(
+      256,
+      async (n) => n < changes && ((await put(n)) ?? (await eventually("a put succeeds", () => put(n)))) !== undefined,
+    );
     const revision = (await cluster.status(first, 60_000)).header?.revision;
     await eventually("the backup is complete", () => newestRevision(backup) === revision, 120_000);
   }

@@ -38,7 +38,7 @@ export class BackupTrial {
   readonly #settings;
   /** What the cluster had: the rows of each revision, and the leases after each entry. */
   readonly #rows = new Map<number, BackendRow[]>();
-  readonly #leases = new Map<number, string>();
+  readonly #leases = new Map<number, string>([[0, ""]]);
 
   constructor(world: World, kind: "healthy" | "faulty") {
     const dice = new Dice(seedFor(world.plan.seed, 83));
@@ -151,7 +151,7 @@ export class BackupTrial {
       .map((key) => String(decodeLeaseRow(bytesOfKey(key), rows.get(key) as Uint8Array).id))
       .sort()
       .join();
-    const entry = world.log[mark.index - 1];
+    const entry = mark.index === 0 ? { revision: 1, compacted: -1 } : world.log[mark.index - 1];
     if (entry?.revision !== revision || entry.compacted !== compacted)
       wrong(`entry ${mark.index} had revision ${entry?.revision}, compacted ${entry?.compacted}`);
     if (leases !== this.#leases.get(mark.index)) wrong(`it has the leases [${leases}], not [${this.#leases.get(mark.index)}]`);
