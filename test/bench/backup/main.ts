@@ -141,7 +141,7 @@ async function restore(backup: Backup, directory: string): Promise<void> {
     console.log(`start and first snapshot of ${values.megabytes} MB: ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
     await cluster.untilServing();
     using load = new Load(first.spec.clientUrl);
-    const put = (n: number): Promise<Acknowledged | undefined> => load.put(`key/${(n * 7919) % keys}`, 256);
+    const put = (n: number): Promise<Acknowledged | undefined> => load.put(`changed/${n % 100_000}`, 256);
     await concurrently(
       256,
       async (n) => n < changes && ((await put(n)) ?? (await eventually("a put succeeds", () => put(n)))) !== undefined,

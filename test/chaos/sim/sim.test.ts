@@ -130,16 +130,12 @@ describe("autopilot keeps a cluster whole without an operator", () => {
 
 describe("a continuous backup", () => {
   const OPTIONS: PlanOptions = { members: 3, durationMs: 10_000, etcd: 0, trial: "none", faults: ["crash", "power-loss", "partition"] };
-  const cases: readonly (readonly [string, PlanOptions])[] = [
-    ["bucket request response-lost", { backup: "faulty" }],
-    ["backup restore", { backup: "healthy", members: 1 }],
-    ["backup restore", { backup: "healthy", etcd: 2 }],
-  ];
-  inFull.each(cases)("restores what the cluster had: %s %j", { timeout: PATIENCE_MS }, async (event, options) => {
+  const cases: readonly PlanOptions[] = [{ backup: "faulty" }, { backup: "healthy", members: 1 }, { backup: "healthy", etcd: 2 }];
+  inFull.each(cases)("restores what the cluster had: %j", { timeout: PATIENCE_MS }, async (options) => {
     const plan = makePlan(3, { ...OPTIONS, faultsEveryMs: 1500, ...options });
     const { violation, faults } = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 3 } });
     expect(violation?.message).toBeUndefined();
-    expect(faults[event]).toBeGreaterThan(0);
+    expect(faults["backup restore"]).toBeGreaterThan(0);
     if (options.backup === "healthy") expect(faults["backup gap"]).toBeUndefined();
   });
 });
