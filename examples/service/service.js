@@ -17,7 +17,7 @@ const { PEERS, PEERS_DNS, ADDRESS, DATA = "data", HOST = "localhost", PORT = "80
 const { CONSOLE_PASSWORD, CRON = "* * * * *", LOG_LEVEL = "warn" } = process.env;
 const KEEP = { ttlSeconds: 3600 };
 
-const app = fastify({ logger: { level: LOG_LEVEL } });
+const app = fastify({ logger: { level: LOG_LEVEL }, pluginTimeout: 120_000 });
 await app.register(holdfast, {
   join: { peers: PEERS, dns: PEERS_DNS, address: ADDRESS, dataDir: DATA },
   health: true,

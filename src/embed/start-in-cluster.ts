@@ -124,7 +124,7 @@ async function choose({ resolved, cluster, others, tls, clock, random, logger, s
   const { founders, onWaiting } = cluster;
   const removed = join(config.dataDirectory, REMOVED);
   const knownCluster = existsSync(removed)
-    ? `${removed} shows that this member belonged to one; delete that directory if the cluster is gone for good`
+    ? `${removed} shows that this member belonged to one; if the cluster is gone for good, delete that directory and restart`
     : cluster.knownCluster;
   if ("length" in founders && founders.length === 0) {
     if (knownCluster === undefined) return newCluster(config, random);

@@ -75,7 +75,7 @@ async function plugin(app: FastifyInstance, options: HoldfastOptions): Promise<v
   await app.register(routes, { prefix });
 }
 
-/** Register it with `app.register(holdfast, options)`. The decorations apply to that whole scope. */
+/** Register it with `app.register(holdfast, options)`. It decorates the caller's scope. */
 export const holdfast: FastifyPluginAsync<HoldfastOptions> = Object.assign(plugin, {
   [Symbol.for("skip-override")]: true,
   [Symbol.for("fastify.display-name")]: "holdfast",

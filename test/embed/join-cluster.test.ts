@@ -53,6 +53,13 @@ class Deployment {
     );
   }
 
+  /** Starts a replica, and cancels the start once it waits for a reason that contains `text`. */
+  reasonToWait(at: number, peers: readonly number[], text: string): Promise<unknown> {
+    const cancel = new AbortController();
+    const onStatus = (status: string): void => void (status.includes(text) && cancel.abort(status));
+    return this.start(at, peers, {}, { onStatus, signal: cancel.signal }).catch((reason: unknown) => reason);
+  }
+
   async untilVoters(asked: Replica, expected: readonly number[]): Promise<void> {
     const wanted = expected.map((at) => `http://${this.address(at)}`).sort();
     await eventually(`the voters are ${wanted}`, async () => {
@@ -99,12 +106,13 @@ it("a process whose data directory was deleted does not continue with an empty s
   await expect(other.client.put("a", "1", { timeoutMs: 200 })).rejects.toThrow();
 });
 
-it("a timeout names the missing peer, and releases the port and the directory", async () => {
+it("a replica that waits names the missing peer, also to other workers", async () => {
   const deployment = await Deployment.create();
   const statuses: string[] = [];
   const waiting = deployment.start(0, [0, 1], {}, { onStatus: (status) => statuses.push(status) });
   await eventually("it waits", () => statuses.at(-1)?.includes(deployment.address(1)));
-  await expect(deployment.start(0, [0, 1], {}, { readyTimeoutMs: 1000 })).rejects.toThrow(deployment.address(1));
+  await expect(deployment.start(0, [0, 1], {}, { readyTimeoutMs: 100 })).rejects.toMatchObject({ reason: "not-ready" });
+  await expect(deployment.reasonToWait(0, [0, 1], deployment.address(1))).resolves.toContain(`process ${process.pid}`);
   await expect(deployment.start(1, [0, 1], { dataDir: deployment.dataDir(0) })).rejects.toThrow("give each replica its own dataDir");
   const [first, second] = await Promise.all([waiting, deployment.start(1, [0, 1])]);
   await second.client.put("a", "1");
@@ -133,8 +141,10 @@ inFull("a store grows from one machine to five replicas, and shrinks to three an
   expect(await first.leave()).toBe(false);
 
   // A replica that has left never creates a cluster, even if it is now its own only peer.
-  await expect(deployment.start(1, [1], {}, { readyTimeoutMs: 3000 })).rejects.toThrow("belonged to one");
+  await expect(deployment.reasonToWait(1, [1], "belonged to one")).resolves.toContain("delete that directory");
   expect(await read(await start(0), "from")).toBe("one");
+  rmSync(join(deployment.dataDir(1), "removed"), { recursive: true });
+  expect(await read(await deployment.start(1, [1]), "from")).toBeUndefined();
 });
 
 inFull("a replica returns after it was wiped or removed, and its client survives the removal", LONG, async () => {
@@ -174,6 +184,18 @@ inFull("replicas find each other after all addresses have changed", LONG, async 
   await deployment.untilVoters(first, places);
 });
 
+inFull("a removed replica joins again although all the peers that it knows have moved", LONG, async () => {
+  const deployment = await Deployment.create();
+  const [first, second] = await Promise.all([deployment.start(0, [0, 1]), deployment.start(1, [0, 1])]);
+  await second.close();
+  cpSync(deployment.dataDir(1), deployment.dataDir(7), { recursive: true });
+  const again = await deployment.start(1, [0, 1]);
+  expect(await again.leave()).toBe(true);
+  await first.close();
+  const moved = await deployment.start(2, [2, 7], { dataDir: deployment.dataDir(0) });
+  expect((await deployment.start(7, [2, 7])).clusterId).toBe(moved.clusterId);
+});
+
 inFull("a copy of a running replica does not take its place", LONG, async () => {
   const deployment = await Deployment.create();
   const start = (at: number): Promise<Replica> => deployment.start(at, [0, 1, 2]);
@@ -189,7 +211,7 @@ inFull("a copy of a running replica does not take its place", LONG, async () => 
 inFull("a new replica joins neither of two clusters", LONG, async () => {
   const deployment = await Deployment.create();
   await Promise.all([0, 1].map((at) => deployment.start(at, [at])));
-  await expect(deployment.start(2, [0, 1, 2], {}, { readyTimeoutMs: 3000 })).rejects.toThrow("belong to different clusters");
+  await expect(deployment.reasonToWait(2, [0, 1, 2], "different clusters")).resolves.toContain(deployment.address(1));
 });
 
 inFull("replicas join a cluster that has authentication enabled", LONG, async () => {
@@ -200,7 +222,9 @@ inFull("replicas join a cluster that has authentication enabled", LONG, async ()
   await auth.addRole("root");
   await auth.grantRole("root", "root");
   await auth.enable();
-  const second = await deployment.start(1, [0], config);
+  const warnings: string[] = [];
+  const second = await deployment.start(1, [0], config, { onWarning: (code) => warnings.push(code) });
+  expect(warnings).toContain("HOLDFAST_SINGLE_PEER");
   await second.client.put("a", "1");
   expect(await read(await deployment.start(1, [0], config), "a")).toBe("1");
 });

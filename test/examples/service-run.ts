@@ -11,7 +11,7 @@ import cluster from "node:cluster";
 import { once } from "node:events";
 import { openSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { eventually } from "../support/waiting.ts";
+import { eventually, sleep } from "../support/waiting.ts";
 import { loopbackMachines, namedMachines } from "./machines.ts";
 
 const [scenario = "", service = "", directory = "", firstPort] = process.argv.slice(2);
@@ -38,7 +38,8 @@ async function call<Result>(url: string, method = "GET", body?: unknown): Promis
   return (await response.json()) as Result;
 }
 
-const until = <T>(what: string, check: () => Promise<T | false>): Promise<T> => eventually(what, check, PATIENCE_MS);
+/** Polls slowly, because each attempt costs a replica a request. */
+const until = <T>(what: string, check: () => Promise<T | false>): Promise<T> => eventually(what, () => sleep(200).then(check), PATIENCE_MS);
 const urls = (): string[] => [...replicas.values()].map(({ url }) => url);
 const dataOf = (at: number): string => join(directory, `data-${at}`);
 

@@ -15,7 +15,7 @@ import { freePorts } from "../support/free-ports.ts";
 
 const { HOLDFAST_SERVICE: SERVICE = join(ROOT, "examples/service/service.js"), HOLDFAST_SERVICE_NODE: NODE = process.execPath } =
   process.env;
-const TIMEOUT_MS = 600_000;
+const TIMEOUT_MS = 900_000;
 const LOG_TAIL = 3000;
 const PROBE = "ip link add hub type bridge; ip link add type veth; mount --bind /dev/null /etc/hosts; nsenter -V; unshare --uts hostname a";
 const hasNamespaces = (): boolean => spawnSync("unshare", ["-rnm", "sh", "-ec", PROBE]).status === 0;

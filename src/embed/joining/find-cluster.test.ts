@@ -2,11 +2,13 @@
 import { expect, it } from "vitest";
 import { seeds } from "../../../test/support/amounts.ts";
 import { ManualClock } from "../../../test/support/manual-clock.ts";
+import type { MemberId } from "../../base/ids.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { seededRandom } from "../../base/random.ts";
 import type { FetchedCluster, PeerHandlers } from "../../peer/index.ts";
 import { findOrCreateCluster } from "./find-cluster.ts";
 import type { DnsName, FounderSource } from "./founders.ts";
+import { VanishedMembers } from "./vanished-members.ts";
 
 const urlOf = (host: string): string => `http://${host}:2380`;
 const list = (hosts: string): string[] => [...hosts].map(urlOf);
@@ -175,4 +177,21 @@ it.each(seeds(100))("partial DNS responses and brief partitions create exactly o
   for (const host of "abcde") views.set(host, "abcde");
   await network.run(5);
   expect(network.founded).toHaveLength(1);
+});
+
+it("a new replica replaces one vanished member, and no member that responds or is in DNS", async () => {
+  const clock = new ManualClock();
+  const vanished = new VanishedMembers({ clock, others: { version: async (url) => (url === urlOf("b") ? {} : undefined) } });
+  const members = list("abcd").map((url, at) => ({
+    id: BigInt(at + 1) as MemberId,
+    name: "",
+    peerUrls: [url],
+    clientUrls: [],
+    isLearner: false,
+  }));
+  const among = (some: typeof members): Promise<MemberId | undefined> => vanished.among(some, list("a"), new AbortController().signal);
+  expect(await among(members)).toBeUndefined();
+  clock.advance(10_000);
+  expect(await among(members)).toBe(3n);
+  expect(await among(members.filter(({ id }) => id !== 3n))).toBeUndefined();
 });

@@ -17,6 +17,8 @@ const LEAVE_MS = 8000;
 const RETRY_MS = 500;
 /** The interval of the periodic checks while nothing is pending. */
 const STEADY_MS = 5000;
+/** How long a removed member gets to find out by itself. */
+const REJOIN_MS = 10_000;
 
 type Members = FetchedCluster["members"];
 
@@ -47,6 +49,7 @@ export class JoinedServer {
   #onVoting: () => void = () => undefined;
   #onFailed: (error: ServerFailedError) => void = () => undefined;
   #removed = false;
+  #reportedRemoved: { readonly id: MemberId; readonly sinceMs: number } | undefined;
   #closing: Promise<boolean> | undefined;
   /** The peers of other clusters that were last reported. */
   #strangers = "";
@@ -164,13 +167,23 @@ export class JoinedServer {
       this.#reportStrangers(urls, responses, announcement.clusterId);
     } catch (error) {
       if (!(error instanceof AnnouncerRemovedError)) throw error;
-      // The members that this one dials by itself may all have been replaced.
-      if (announcement.memberId === this.#id) this.#onFailed(new ServerFailedError("removed", error.message));
+      this.#onReportedRemoved(announcement.memberId, error);
       return false;
     }
     // Only the process that the leader accepts as this member becomes ready. A copy does not.
     if (this.member.status !== "ready") return false;
     return (await this.#recordPeerUrls(signal)) && this.member.leader !== undefined;
+  }
+
+  /**
+   * The member normally learns of its removal from the peers that it dials, and autopilot adds it
+   * again. That fails if those peers have all moved or been replaced.
+   */
+  #onReportedRemoved(id: MemberId, error: Error): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.#reportedRemoved?.id !== id) this.#reportedRemoved = { id, sinceMs: nowMs };
+    const isStuck = id === this.#id && nowMs - this.#reportedRemoved.sinceMs >= REJOIN_MS;
+    if (isStuck) this.#onFailed(new ServerFailedError("removed", error.message));
   }
 
   #reportStrangers(urls: readonly string[], responses: readonly (FetchedCluster | undefined)[], own: ClusterId): void {

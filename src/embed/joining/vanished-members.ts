@@ -20,12 +20,16 @@ interface Dependencies {
 export class VanishedMembers {
   readonly #deps: Dependencies;
   #silentSinceMs = new Map<MemberId, number>();
+  #chosen: MemberId | undefined;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
   }
 
-  /** A member that has been absent from `listed` and silent in every call for `GONE_MS`. */
+  /**
+   * A member that has been absent from `listed` and silent in every call for `GONE_MS`. It is
+   * always the same one, so a replica with a broken network cannot remove one after another.
+   */
   async among(members: FetchedCluster["members"], listed: readonly string[], signal: AbortSignal): Promise<MemberId | undefined> {
     const { others, clock } = this.#deps;
     const unlisted = members.filter(({ peerUrls }) => !peerUrls.some((url) => listed.includes(url)));
@@ -33,6 +37,8 @@ export class VanishedMembers {
     const silent = unlisted.filter((_, at) => responses[at]?.every((response) => response === undefined));
     const nowMs = clock.monotonicMs();
     this.#silentSinceMs = new Map(silent.map(({ id }) => [id, this.#silentSinceMs.get(id) ?? nowMs]));
-    return [...this.#silentSinceMs].find(([, sinceMs]) => nowMs - sinceMs >= GONE_MS)?.[0];
+    const gone = [...this.#silentSinceMs].filter(([, sinceMs]) => nowMs - sinceMs >= GONE_MS).map(([id]) => id);
+    this.#chosen ??= gone[0];
+    return gone.find((id) => id === this.#chosen);
   }
 }

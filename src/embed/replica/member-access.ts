@@ -23,7 +23,7 @@ import { clientTlsOf } from "../joining/other-members.ts";
 import { startInCluster } from "../start-in-cluster.ts";
 import { HostDirectory, type HostFacts, type MemberFacts } from "./host-directory.ts";
 import { type JoinSettings, memberConfig } from "./join-settings.ts";
-import { findOwnAddress, founderSource, type OwnAddress, systemMachine } from "./own-address.ts";
+import { findOwnAddress, founderSource, type OwnAddress, type Peers, systemMachine } from "./own-address.ts";
 
 /** How often the other processes check the host, and the host updates its file. */
 const POLL_MS = 100;
@@ -152,10 +152,20 @@ export class MemberAccess {
     const hasData = existsSync(join(settings.dataDirectory, "member"));
     for (;;) {
       const own = await unlessAborted(findOwnAddress(settings.peers, this.#machine, hasData), signal);
-      if (typeof own === "object") return own;
+      if (typeof own === "object") {
+        this.#warnOfSinglePeer(settings.peers, own);
+        return own;
+      }
       this.#wait(own);
       await pause(clock, RESOLVE_MS, signal);
     }
+  }
+
+  /** No other founder can keep the only one from creating a second cluster. */
+  #warnOfSinglePeer(peers: Peers, own: OwnAddress): void {
+    if (peers.kind !== "list" || peers.urls.length > 1 || peers.first.text === own.url.text) return;
+    const text = `peers has only ${peers.first.text}, which may create a second cluster if it loses its disk; add the other replicas to peers`;
+    this.#options.onWarning("HOLDFAST_SINGLE_PEER", text);
   }
 
   /** Offers the member to this process and the others, until it fails. */
