@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { type FastifyInstance, type FastifyServerOptions, fastify } from "fastify";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { createClient } from "../../src/client/index.ts";
+// Loaded here, so that transforming the server does not count against the first test.
+import "../../src/embed/replica/replica.ts";
 import { type HoldfastOptions, holdfast } from "../../src/fastify/index.ts";
 import { startEtcd } from "../../src/index.ts";
 import { prepareBuild } from "../support/built.ts";

@@ -5,14 +5,19 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { beforeAll, expect, it, onTestFinished } from "vitest";
+// Loaded here, so that transforming the server does not count against the first test.
+import "../../src/embed/replica/replica.ts";
 import { type JoinConfig, type JoinOptions, joinCluster, type Replica } from "../../src/index.ts";
-import { inFull } from "../support/amounts.ts";
+import { IS_FULL, inFull } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
 
 const LONG = { timeout: 240_000 };
+
+// A member in a thread runs from the build.
+if (IS_FULL) beforeAll(prepareBuild, 600_000);
 
 class Deployment {
   readonly root = mkdtempSync(join(tmpdir(), "holdfast-replicas-"));
@@ -120,7 +125,6 @@ it("a replica that waits names the missing peer, also to other workers", async (
 });
 
 inFull("a store grows from one machine to five replicas, and shrinks to three and one", LONG, async () => {
-  prepareBuild(); // For the member in a thread.
   const deployment = await Deployment.create();
   const local = await deployment.join({});
   await local.client.put("from", "one");
