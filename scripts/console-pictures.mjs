@@ -37,6 +37,7 @@ const PICTURES = [
   ["bin", "#/keys/offers/?view=bin"],
   ["past", ({ revision }) => `#/keys/features/?key=features/new-basket&at=${revision}`],
   ["locks", "#/locks/deploy/shop"],
+  ["jobs", "#/jobs/?view=mails"],
   ["cluster", "#/cluster/"],
   ["storage", "#/storage/"],
 ];
@@ -45,13 +46,16 @@ prepare();
 const { chromium } = await import("playwright-core");
 const { createClient } = await import(pathToFileURL(join(ROOT, "dist/client/index.js")).href);
 
+// The recipes write times, so this process needs the same clock as the members.
+process.env.PICTURE_CLOCK = String(BEGIN - Date.now());
+await import("./lib/picture-clock.mjs");
+
 const place = mkdtempSync(join(tmpdir(), "holdfast-pictures-"));
 const cluster = spawn(process.execPath, [SERVER, "cluster", "--console", "on"], {
   cwd: place,
   stdio: ["ignore", "ignore", "inherit"],
   env: {
     ...process.env,
-    PICTURE_CLOCK: String(BEGIN - Date.now()),
     NODE_OPTIONS: `--import=${pathToFileURL(join(ROOT, "scripts/lib/picture-clock.mjs")).href}`,
     TZ: "UTC",
   },
@@ -66,6 +70,7 @@ try {
   for (let step = 0; step < steps; step++) await Promise.all([story.next(), pause(READING_MS)]);
   const { value: marks } = await story.next();
   await take(marks);
+  await Promise.all(marks.workers.map((worker) => worker.close()));
   client.close();
 } finally {
   cluster.kill("SIGTERM");

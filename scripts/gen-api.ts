@@ -12,7 +12,7 @@ const PROTO_DIR = join(ROOT, "proto");
 const OUT_DIR = join(ROOT, "src/api/gen");
 
 /** The proto files to generate code for, in dependency order. */
-const FILES = ["kv", "auth", "membership", "rpc", "raft_internal", "lock", "election", "health"] as const;
+const FILES = ["kv", "auth", "membership", "rpc", "raft_internal", "lock", "election", "diagnostics", "health"] as const;
 
 /** TypeScript names for messages whose short protobuf name would be ambiguous. */
 const RENAMED: Readonly<Record<string, string>> = {

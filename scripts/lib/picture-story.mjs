@@ -15,6 +15,7 @@ export async function* tell(client) {
   yield STEPS;
   await settings(client);
   await carts(client);
+  const workers = await jobs(client);
   for (let node = 1; node <= 12; node++) {
     const lease = await client.lease({ ttlSeconds: 3600 });
     const key = `services/${node % 3 === 0 ? "search" : "web"}/10.0.3.${node}`;
@@ -43,7 +44,7 @@ export async function* tell(client) {
     json({ perMinute: 900, burst: 60, accountId: "9007199254740993", paths: ["/pay", "/refund"] }),
   );
   await client.put("config/mail/sender", "shop@example.com");
-  return { revision };
+  return { revision, workers };
 }
 
 async function settings(client) {
@@ -73,6 +74,21 @@ async function carts(client) {
       .do(...puts)
       .commit();
   }
+}
+
+/** Returns the schedules and workers, which the caller must close. */
+async function jobs(client) {
+  const { schedule, WorkQueue } = await import("../../dist/client/concurrency/index.js");
+  const options = { attempts: 3, backoffMs: 100, onError: () => undefined };
+  const [mails, invoices] = ["mails", "invoices"].map((name) => new WorkQueue(client, name, options));
+  await mails.add("order 7291", { id: "receipt-7291" });
+  for (let order = 1; order <= 18; order++) await invoices.add(`order ${order}`, { delayMs: 3_600_000 });
+  return [
+    schedule(client, "expire-carts", "*/10 * * * * *", () => undefined),
+    schedule(client, "sales-report", "0 3 * * *", () => undefined, { timeZone: "Europe/Berlin" }),
+    mails.work(() => Promise.reject(new Error("550 mailbox unavailable"))),
+    invoices.work(() => undefined),
+  ];
 }
 
 const cart = (number) => `carts/${((number * 7919) % 999_983).toString(36).padStart(4, "0")}`;

@@ -1,5 +1,13 @@
 /** The calls that a client or proxy may retry on another server. */
-import { AuthService, ClusterService, ElectionService, KvService, LeaseService, MaintenanceService } from "./gen/index.ts";
+import {
+  AuthService,
+  ClusterService,
+  DiagnosticsService,
+  ElectionService,
+  KvService,
+  LeaseService,
+  MaintenanceService,
+} from "./gen/index.ts";
 
 /** The paths of the unary methods that are read-only or idempotent. */
 export const REPEATABLE: ReadonlySet<string> = new Set(
@@ -19,5 +27,6 @@ export const REPEATABLE: ReadonlySet<string> = new Set(
     AuthService.roleGet,
     AuthService.roleList,
     ElectionService.leader,
+    DiagnosticsService.report,
   ].map(({ path }) => path),
 );

@@ -1,6 +1,7 @@
 import {
   AuthService,
   ClusterService,
+  DiagnosticsService,
   ElectionService,
   KvService,
   LeaseService,
@@ -23,6 +24,7 @@ export const SERVICE_METHODS = {
   auth: AuthService,
   lock: LockService,
   election: ElectionService,
+  diagnostics: DiagnosticsService,
 } as const;
 
 /**

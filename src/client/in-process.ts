@@ -17,6 +17,7 @@ export interface LocalServices {
   readonly auth: object;
   readonly lock: object;
   readonly election: object;
+  readonly diagnostics?: object;
   readonly watch: { watch(context: CallContext): WatchSession };
 }
 
@@ -100,9 +101,9 @@ class LocalChannel implements Channel {
     this.#services = services;
     const methods = new Map<object, Unary | Streaming>();
     for (const [group, descriptors] of Object.entries(api.SERVICE_METHODS)) {
-      const service = services[group as keyof typeof api.SERVICE_METHODS] as Readonly<Record<string, Unary | Streaming>>;
+      const service = services[group as keyof typeof api.SERVICE_METHODS] as Readonly<Record<string, Unary | Streaming>> | undefined;
       for (const [name, descriptor] of Object.entries(descriptors)) {
-        const implementation = service[name];
+        const implementation = service?.[name];
         if (implementation !== undefined) methods.set(descriptor, implementation);
       }
     }

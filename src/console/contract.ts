@@ -4,7 +4,7 @@
  *
  * **Calls.** A call is `POST console/api/NAME` with a JSON object as its body, `Content-Type:
  * application/json`, {@link CONSOLE_HEADER} and, with authentication, `Authorization: TOKEN` as for
- * `/v3/`. Success is status 200 with the response. Every failure has an {@link ErrorAnswer} body,
+ * `/v3/`. Success is status 200 with the response. Every failure has an {@link ErrorResponse} body,
  * even if the member rejects the request before routing it. A page with an open WebSocket makes the
  * same calls over the socket ({@link SocketCall}).
  *
@@ -26,6 +26,7 @@
  * contain a hash because browsers cache them indefinitely. Each file may have precompressed
  * variants (`x.js.br` and `x.js.gz` for `x.js`). Nothing else in that folder is served.
  */
+import type { AutoCompaction, Diagnosis } from "../doctor/doctor.contract.ts";
 
 /** A 64-bit integer in decimal. */
 export type Int64 = string;
@@ -56,7 +57,7 @@ export const CONSOLE_HEADER = "x-holdfast-console";
 export const SEEN_HEADER = "x-holdfast-seen";
 
 /** The body of every failed call. `message` is the server's text and is meant for display. */
-export interface ErrorAnswer {
+export interface ErrorResponse {
   /**
    * The gRPC status code, for example 3 invalid argument, 5 not found, 7 permission denied, 8
    * overloaded (retry), 11 compacted or future revision, 14 no leader or not serving, 16
@@ -73,33 +74,34 @@ export interface ErrorAnswer {
 
 /** Maps each call name to its request and response types. */
 export interface ConsoleCalls {
-  about: [AboutRequest, AboutAnswer];
-  tree: [TreeRequest, TreeAnswer];
-  keys: [KeysRequest, KeysAnswer];
-  search: [SearchRequest, SearchAnswer];
-  history: [HistoryRequest, HistoryAnswer];
-  deleted: [DeletedRequest, DeletedAnswer];
-  changes: [ChangesRequest, ChangesAnswer];
-  activity: [ActivityRequest, ActivityAnswer];
-  locks: [LocksRequest, LocksAnswer];
-  leases: [LeasesRequest, LeasesAnswer];
-  members: [MembersRequest, MembersAnswer];
-  series: [SeriesRequest, SeriesAnswer];
-  times: [TimesRequest, TimesAnswer];
-  storage: [StorageRequest, StorageAnswer];
-  access: [AccessRequest, AccessAnswer];
-  ticket: [TicketRequest, TicketAnswer];
-  writes: [WritesRequest, WritesAnswer];
+  about: [AboutRequest, AboutResponse];
+  tree: [TreeRequest, TreeResponse];
+  keys: [KeysRequest, KeysResponse];
+  search: [SearchRequest, SearchResponse];
+  history: [HistoryRequest, HistoryResponse];
+  deleted: [DeletedRequest, DeletedResponse];
+  changes: [ChangesRequest, ChangesResponse];
+  activity: [ActivityRequest, ActivityResponse];
+  locks: [LocksRequest, LocksResponse];
+  leases: [LeasesRequest, LeasesResponse];
+  jobs: [JobsRequest, JobsResponse];
+  members: [MembersRequest, MembersResponse];
+  series: [SeriesRequest, SeriesResponse];
+  times: [TimesRequest, TimesResponse];
+  storage: [StorageRequest, StorageResponse];
+  access: [AccessRequest, AccessResponse];
+  ticket: [TicketRequest, TicketResponse];
+  writes: [WritesRequest, WritesResponse];
 }
 
 export type ConsoleCall = keyof ConsoleCalls;
 
-interface Answer {
+interface AtRevision {
   /** The revision that the response was read at. */
   readonly revision: Int64;
 }
 
-interface Page extends Answer {
+interface Page extends AtRevision {
   readonly next?: Next;
 }
 
@@ -107,7 +109,7 @@ interface Page extends Answer {
 
 export type AboutRequest = Record<string, never>;
 
-export interface AboutAnswer extends Answer {
+export interface AboutResponse extends AtRevision {
   /** The etcd version that this member implements. The cluster version follows. */
   readonly version: string;
   readonly clusterVersion: string;
@@ -154,7 +156,7 @@ export interface TreeRequest {
   readonly from?: Next;
 }
 
-export interface TreeAnswer extends Page {
+export interface TreeResponse extends Page {
   /** The total number of keys with `prefix`, including a key equal to it. */
   readonly count: number;
   readonly folders: readonly Folder[];
@@ -183,7 +185,7 @@ export interface KeysRequest {
 }
 
 /** There is no `next`: the next page starts at `rank + keys.length`. */
-export interface KeysAnswer extends Answer {
+export interface KeysResponse extends AtRevision {
   /** The number of keys with `prefix`. */
   readonly count: number;
   /** The position of the first of `keys`, or the position it would have. */
@@ -223,7 +225,7 @@ export interface SearchRequest {
  * Repeat the request with `next` until it is absent or there are enough matches. Searches from one
  * client address run one at a time, so cancel those that are no longer needed.
  */
-export interface SearchAnswer extends Page {
+export interface SearchResponse extends Page {
   readonly keys: readonly Bytes[];
   /** The number of keys scanned so far, across all pages. `count` is the total under the prefix. */
   readonly looked: number;
@@ -244,7 +246,7 @@ export interface HistoryRequest {
   readonly from?: Next;
 }
 
-export interface HistoryAnswer extends Page {
+export interface HistoryResponse extends Page {
   /** Newest first. Of the compacted history, only the version current at the compaction remains. */
   readonly changes: readonly KeyChange[];
   readonly compactRevision: Int64;
@@ -275,7 +277,7 @@ export interface DeletedRequest {
 }
 
 /** Keys that are currently deleted and whose last value is still readable, in key order. */
-export interface DeletedAnswer extends Page {
+export interface DeletedResponse extends Page {
   readonly keys: readonly DeletedKey[];
   readonly compactRevision: Int64;
 }
@@ -306,7 +308,7 @@ export interface ChangesRequest {
   readonly from?: Next;
 }
 
-export interface ChangesAnswer extends Page {
+export interface ChangesResponse extends Page {
   /** Newest first. Each group is one request or transaction. */
   readonly groups: readonly ChangeGroup[];
   readonly compactRevision: Int64;
@@ -330,7 +332,7 @@ export interface ActivityRequest {
 }
 
 /** A histogram of changes by revision, drawn on the timeline slider. */
-export interface ActivityAnswer extends Answer {
+export interface ActivityResponse extends AtRevision {
   /** Bar `i` covers the revisions in (after + i * width, after + (i + 1) * width]. */
   readonly after: Int64;
   readonly width: number;
@@ -344,7 +346,7 @@ export interface TimesRequest {
   readonly times?: readonly Time[];
 }
 
-export interface TimesAnswer extends Answer {
+export interface TimesResponse extends AtRevision {
   /** In request order, by this member's clock. Null if unknown. */
   readonly times: readonly (Time | null)[];
   readonly revisions: readonly (Int64 | null)[];
@@ -356,7 +358,7 @@ export interface TimesAnswer extends Answer {
 export type WritesRequest = Record<string, never>;
 
 /** Writes made through this member's console. Root sees all of them; other users see their own. */
-export interface WritesAnswer {
+export interface WritesResponse {
   /** Newest first, at most 200. */
   readonly writes: readonly ConsoleWrite[];
 }
@@ -381,7 +383,7 @@ export interface ConsoleWrite {
 export type TicketRequest = Record<string, never>;
 
 /** A single-use ticket that opens one socket as the requesting user. It expires in ten seconds. */
-export interface TicketAnswer {
+export interface TicketResponse {
   readonly ticket: string;
 }
 
@@ -401,10 +403,11 @@ export interface SocketCall {
   readonly seen?: number | undefined;
 }
 
-export type SocketAnswer =
+export type SocketResponse =
+  // A page of an earlier release can stay open during an upgrade, so these names must not change.
   | { readonly type: "answer"; readonly id: number; readonly answer: object }
-  | { readonly type: "failure"; readonly id: number; readonly error: ErrorAnswer }
-  | LiveAnswer;
+  | { readonly type: "failure"; readonly id: number; readonly error: ErrorResponse }
+  | LiveResponse;
 
 export type LiveRequest =
   | {
@@ -425,7 +428,7 @@ export type LiveRequest =
   | { readonly type: "show"; readonly id: number; readonly ranges: readonly (readonly [Bytes, Bytes])[]; readonly revision: Int64 }
   | { readonly type: "cancel"; readonly id: number };
 
-export type LiveAnswer =
+export type LiveResponse =
   /** The watch is established. `revision` is the current revision. */
   | { readonly type: "watching"; readonly id: number; readonly revision: Int64 }
   /** The changes since the previous message. Sent at most five times per second. */
@@ -445,7 +448,7 @@ export type LiveAnswer =
       /** Some relevant changes were omitted, so the page must read the visible keys again. */
       readonly cut: boolean;
     }
-  | { readonly type: "ended"; readonly id: number; readonly error?: ErrorAnswer };
+  | { readonly type: "ended"; readonly id: number; readonly error?: ErrorResponse };
 
 // -- Locks and leases --
 
@@ -458,7 +461,7 @@ export interface LocksRequest {
 }
 
 /** Locks and elections in name order, detected as keys `NAME/LEASE` attached to that lease. */
-export interface LocksAnswer extends Page {
+export interface LocksResponse extends Page {
   readonly locks: readonly Lock[];
 }
 
@@ -475,6 +478,8 @@ export interface Claim {
   readonly lease: Int64;
   readonly createRevision: Int64;
   readonly since?: Time;
+  /** The `identity` option of the client's recipe, if it was set and the caller may read it. */
+  readonly identity?: Bytes;
   /** The first 1024 bytes of the value, which usually identifies the client. */
   readonly value: Bytes;
   readonly size: number;
@@ -490,7 +495,7 @@ export interface LeasesRequest {
 }
 
 /** Leases in ID order. Needs the same permission as listing leases through `/v3/`. */
-export interface LeasesAnswer extends Page {
+export interface LeasesResponse extends Page {
   /** The total across all pages. */
   readonly count: number;
   /** The number of leases before this page. */
@@ -508,58 +513,44 @@ export interface LeaseRow {
   readonly key?: Bytes;
 }
 
+// -- Schedules and work queues --
+
+export interface JobsRequest {
+  readonly kind: "schedules" | "queues";
+  /** The namespace of the clients that run them. Default: none. */
+  readonly prefix?: Bytes;
+  /** 1 to 200, default 100. */
+  readonly limit?: number;
+  readonly from?: Next;
+}
+
+/** The folders under `holdfast/schedules/` or `holdfast/queues/`, in name order. */
+export interface JobsResponse extends Page {
+  readonly rows: readonly JobsRow[];
+  /** Up to 20 namespaces that have a running worker. Empty after the first page. */
+  readonly namespaces: readonly Bytes[];
+}
+
+/** A schedule keeps its unfinished runs in a queue, so both have the same counts. */
+export interface JobsRow {
+  readonly name: Bytes;
+  readonly waiting: number;
+  readonly delayed: number;
+  readonly active: number;
+  readonly dead: number;
+  readonly workers: number;
+  /** A schedule's JSON records, up to 16 KiB each. Any client can write anything there. */
+  readonly state?: Bytes | undefined;
+  readonly lastSuccess?: Bytes | undefined;
+  readonly lastFailure?: Bytes | undefined;
+}
+
 // -- Cluster --
 
 export type MembersRequest = Record<string, never>;
 
-export interface MembersAnswer extends Answer {
-  readonly members: readonly MemberRow[];
-  /** The certificates of the responding member. */
-  readonly certificates: readonly CertificateTimes[];
-}
-
-export interface CertificateTimes {
-  /** The flag that configures the file, such as "--peer-cert-file". */
-  readonly flag: string;
-  readonly from: Time;
-  readonly until: Time;
-}
-
-export interface MemberRow {
-  readonly id: Int64;
-  /** "" until the member has started. */
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  readonly clientUrls: readonly string[];
-  readonly isLearner: boolean;
-  readonly isLeader: boolean;
-  /** This is the responding member. */
-  readonly isThis: boolean;
-  /** Absent if the member did not respond within a second or failed ({@link MemberRow.problem}). */
-  readonly status?: MemberStatus;
-  /** Why there is no status. */
-  readonly problem?: string;
-  /** When it last responded to this member. Absent if it has not since this member started. */
-  readonly lastAnswer?: Time;
-}
-
-export interface MemberStatus {
-  readonly version: string;
-  readonly term: Int64;
-  readonly raftIndex: Int64;
-  readonly appliedIndex: Int64;
-  /**
-   * How far this member's applied index lags the leader's. Absent if the leader did not respond.
-   */
-  readonly behind?: number;
-  readonly roundTripMs: number;
-  readonly storeBytes: number;
-  readonly storeBytesInUse: number;
-  /** Absent if there is no quota. */
-  readonly quotaBytes?: number;
-  /** Alarms and other errors, as shown by `endpoint status`. */
-  readonly errors: readonly string[];
-}
+/** The state of all members and the findings, as `holdfastctl doctor` reports them. */
+export interface MembersResponse extends AtRevision, Diagnosis {}
 
 export interface SeriesRequest {
   /** Only samples taken after this time. */
@@ -569,7 +560,7 @@ export interface SeriesRequest {
 }
 
 /** This member's metrics: one sample every five seconds, for up to an hour. */
-export interface SeriesAnswer extends Answer {
+export interface SeriesResponse extends AtRevision {
   readonly everyMs: number;
   readonly times: readonly Time[];
   /** Each series has the same length as `times`. Null marks an unknown value. */
@@ -612,11 +603,14 @@ export interface StorageRequest {
   readonly from?: Next;
 }
 
-export interface StorageAnswer extends Page {
+export interface StorageResponse extends Page {
   readonly storeBytes: number;
   readonly storeBytesInUse: number;
   readonly quotaBytes?: number;
   readonly compactRevision: Int64;
+  /** This member's settings. */
+  readonly autoCompaction: AutoCompaction;
+  readonly autopilot: boolean;
   /** The total under the prefix. */
   readonly all: Usage;
   readonly folders: readonly (Usage & { readonly prefix: Bytes })[];
@@ -647,7 +641,7 @@ export interface AccessRequest {
   readonly rangeEnd?: Bytes;
 }
 
-export interface AccessAnswer extends Answer {
+export interface AccessResponse extends AtRevision {
   readonly enabled: boolean;
   /** Absent if authentication is disabled and the request named no user. */
   readonly user?: string;

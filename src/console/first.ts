@@ -9,29 +9,29 @@ import { SEPARATOR, TOKEN } from "./member/stored.ts";
 /** The path of the main bundle, substituted by the build. */
 declare const PROGRAM: string;
 
-const answers: PrefetchedResponses = new Map();
+const responses: PrefetchedResponses = new Map();
 const token = sessionStorage.getItem(TOKEN);
 
-function ask(name: string, request: object): void {
+function prefetch(name: string, request: object): void {
   const path = `${API_PATH}${name}`;
   const body = JSON.stringify(request);
   const headers = { "content-type": "application/json", [CONSOLE_HEADER]: "1", [SEEN_HEADER]: "0", ...(token && { authorization: token }) };
-  const answer = fetch(path, { method: "POST", headers, body, cache: "no-store" });
+  const response = fetch(path, { method: "POST", headers, body, cache: "no-store" });
   // The consumer retries a failed prefetch.
-  answer.catch(() => undefined);
-  answers.set(`${path} ${body}`, answer);
+  response.catch(() => undefined);
+  responses.set(`${path} ${body}`, response);
 }
 
 function begin(): void {
   void import(PROGRAM);
-  ask("about", {});
+  prefetch("about", {});
   const [path = "", query = ""] = location.hash.split("?");
   const [, page, ...folders] = path.split("/");
   if ((page ?? "keys") === "keys" && !/\bat=/.test(query)) {
-    ask("tree", topFolders(localStorage.getItem(SEPARATOR) ?? "/"));
-    if (folders.join("") === "") ask("keys", FIRST_KEYS);
+    prefetch("tree", topFolders(localStorage.getItem(SEPARATOR) ?? "/"));
+    if (folders.join("") === "") prefetch("keys", FIRST_KEYS);
   }
-  (globalThis as { [PREFETCH_GLOBAL]?: PrefetchedResponses })[PREFETCH_GLOBAL] = answers;
+  (globalThis as { [PREFETCH_GLOBAL]?: PrefetchedResponses })[PREFETCH_GLOBAL] = responses;
 }
 
 // Start after the first frame, which this work would delay on a machine with few cores. A

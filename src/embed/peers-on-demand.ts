@@ -61,6 +61,10 @@ export class PeersOnDemand implements PeerTransport {
     return this.#loaded?.activeSince(peer);
   }
 
+  lastHeardMs(peer: MemberId): number | undefined {
+    return this.#loaded?.lastHeardMs?.(peer);
+  }
+
   takesLateProposals(): boolean {
     return this.#loaded?.takesLateProposals?.() ?? false;
   }

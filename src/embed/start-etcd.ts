@@ -46,6 +46,7 @@ import { readyWithin } from "./ready.ts";
 import { Supervisor } from "./supervisor.ts";
 import { rejectingServices, switchingServices } from "./switching-services.ts";
 import { needsTakeover, takeOverEtcd } from "./take-over.ts";
+import { countedKv } from "./vitals/counted-kv.ts";
 import { warn } from "./warning.ts";
 
 export type { EtcdServer, EtcdStatus, StartOptions } from "./etcd-server.ts";
@@ -99,7 +100,8 @@ class EmbeddedMember implements EtcdServer {
     const { injected } = config;
     this.metrics = new ServerMetrics({ extensive: config.extensiveMetrics });
     for (const { name, stage, on } of listFeatures(config.featureGates)) this.metrics.setFeature(name, stage, on);
-    this.services = switchingServices(() => this.#currentServices());
+    const services = switchingServices(() => this.#currentServices());
+    this.services = { ...services, kv: countedKv(services.kv, this.metrics.traffic) };
     this.#context = {
       config,
       tls: {},
@@ -328,7 +330,7 @@ class EmbeddedMember implements EtcdServer {
   }
 
   #dependencies(): ServerDependencies {
-    return serverDependencies(this.#context, this.#lockTimeoutMs, this.#tokens);
+    return { ...serverDependencies(this.#context, this.#lockTimeoutMs, this.#tokens), processVitals: () => this.#console.vitals() };
   }
 
   #discovery(): (() => Promise<InitialCluster>) | undefined {

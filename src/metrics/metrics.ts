@@ -19,6 +19,7 @@ import { type ProcessFacts, ProcessReader, processFamilies } from "./process.ts"
 import { RpcCounterFamily, RpcHandledFamily, RpcSecondsFamily, type RpcSeries, type RpcShape, rpcSeriesOf } from "./rpc.ts";
 import { addServed, type ServedCounts, type ServedParts, takeServed } from "./served.ts";
 import { Counter, doubling, Family, ForeignFamily, familyText, Gauge, Histogram, InfoFamily, isFamily, type MetricFamily } from "./text.ts";
+import { TrafficCounts } from "./traffic.ts";
 
 export { RpcSeries } from "./rpc.ts";
 export { Counter, Family, Gauge, Histogram } from "./text.ts";
@@ -373,6 +374,7 @@ export class ServerMetrics {
   readonly #clientVersions = new Map<string, VersionCalls>();
   readonly #unknownVersion = new VersionCalls((type) => this.#clientRequests.series("unknown", type));
   #families: readonly MetricFamily[] | undefined;
+  readonly traffic = new TrafficCounts();
   readonly #served: ServedParts;
   readonly #gathering = new Set<() => Promise<void>>();
 
@@ -404,6 +406,7 @@ export class ServerMetrics {
         this.clientSentBytes,
       ],
       labelled: [this.#clientRequests, this.streamFailures],
+      clients: this.traffic.clients,
       extensive: this.#extensive,
     };
   }
@@ -601,9 +604,14 @@ export class ServerMetrics {
     return () => this.#gathering.delete(gather);
   }
 
+  /** Collects the counts of other threads. */
+  async gather(): Promise<void> {
+    await Promise.all([...this.#gathering].map((gather) => gather()));
+  }
+
   /** The text of a scrape, families sorted by name. Rejects if a source throws. */
   async text(): Promise<string> {
-    await Promise.all([this.#process.refresh(), ...[...this.#gathering].map((gather) => gather())]);
+    await Promise.all([this.#process.refresh(), this.gather()]);
     const metrics: readonly unknown[] = this.#registry?.getMetricsAsArray() ?? this.#own;
     if (this.#families?.length !== metrics.length) {
       const families = metrics.map((metric) => (isFamily(metric) ? metric : new ForeignFamily(metric as PromClient.Metric)));

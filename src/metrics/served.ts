@@ -1,6 +1,7 @@
 /** Transfers the transports' counts from a worker thread to the member's metrics. */
 import { RpcSeries } from "./rpc.ts";
 import type { Counter, Family, Histogram } from "./text.ts";
+import type { Counts, SampledCounts } from "./traffic.ts";
 
 /** The counts since the last transfer. */
 export interface ServedCounts {
@@ -10,6 +11,7 @@ export interface ServedCounts {
   readonly series: readonly (readonly number[] | undefined)[];
   /** Of the families with labels, in their order. */
   readonly labelled: readonly (readonly (readonly [labels: readonly string[], numbers: readonly number[]])[])[];
+  readonly clients: Counts;
 }
 
 /** The metrics that the transports update. */
@@ -17,11 +19,12 @@ export interface ServedParts {
   readonly rpcs: Map<string, RpcSeries>;
   readonly series: readonly (Counter | Histogram)[];
   readonly labelled: readonly Family<Counter>[];
+  readonly clients: SampledCounts;
   readonly extensive: boolean;
 }
 
 /** Returns the counts and resets them. */
-export function takeServed({ rpcs, series, labelled }: ServedParts): ServedCounts {
+export function takeServed({ rpcs, series, labelled, clients }: ServedParts): ServedCounts {
   return {
     rpcs: [...rpcs].flatMap(([path, rpc]) => {
       const numbers = rpc.take();
@@ -29,6 +32,7 @@ export function takeServed({ rpcs, series, labelled }: ServedParts): ServedCount
     }),
     series: series.map((one) => one.take()),
     labelled: labelled.map((family) => family.take()),
+    clients: clients.take(),
   };
 }
 
@@ -43,4 +47,5 @@ export function addServed(parts: ServedParts, counts: ServedCounts): void {
   }
   for (const [i, numbers] of counts.series.entries()) if (numbers !== undefined) parts.series[i]?.add(numbers);
   for (const [i, all] of counts.labelled.entries()) for (const [labels, numbers] of all) parts.labelled[i]?.series(...labels).add(numbers);
+  for (const [client, requests] of counts.clients) parts.clients.add(client, requests);
 }

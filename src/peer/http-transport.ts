@@ -281,6 +281,10 @@ class HttpTransport implements HttpPeerTransport {
     return this.#links?.get(peer)?.connectedSinceMs;
   }
 
+  lastHeardMs(peer: MemberId): number | undefined {
+    return this.#links?.get(peer)?.lastHeardMs;
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;

@@ -9,6 +9,8 @@ export interface MemberLink {
   readonly urls: readonly string[];
   /** Monotonic ms; undefined while it is not connected. */
   readonly connectedSinceMs: number | undefined;
+  /** Monotonic ms when data last arrived, also over an earlier connection. */
+  readonly lastHeardMs?: number | undefined;
   /** Begins to dial and never stops before `close`. */
   start(): void;
   /** Redials immediately, because the peer is known to be up. */

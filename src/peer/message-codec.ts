@@ -357,6 +357,7 @@ const REQUEST_KINDS: readonly PeerRequestKind[] = [
   "status",
   "progress-reset",
   "autopilot",
+  "vitals",
 ];
 
 export function encodeRequest(sequence: number, kind: PeerRequestKind, body: Uint8Array, headerBytes = 0): Uint8Array {

@@ -76,6 +76,8 @@ export class PeerLink implements MemberLink {
   #tickTimer: Timer | undefined;
   #lastTickMs = 0;
   #connectedSinceMs: number | undefined;
+  /** When data last arrived over a connection that has closed. */
+  #heardBeforeMs: number | undefined;
   #flushScheduled = false;
   /** True if the peer was reported unreachable and nothing has been sent since. */
   #reported = false;
@@ -113,6 +115,10 @@ export class PeerLink implements MemberLink {
 
   get connectedSinceMs(): number | undefined {
     return this.#connectedSinceMs;
+  }
+
+  get lastHeardMs(): number | undefined {
+    return this.#connection?.lastReceivedMs ?? this.#heardBeforeMs;
   }
 
   /** Begins to dial and never stops before `close`. */
@@ -390,6 +396,7 @@ export class PeerLink implements MemberLink {
   #lost(connection: FramedSocket, reason: Error | undefined): void {
     if (connection !== this.#connection) return;
     this.#connection = undefined;
+    this.#heardBeforeMs = connection.lastReceivedMs;
     const wasSteady = this.#context.clock.monotonicMs() - (this.#connectedSinceMs as number) > STEADY_MS;
     this.#connectedUrl = undefined;
     this.#connectedSinceMs = undefined;

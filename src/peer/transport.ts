@@ -56,6 +56,8 @@ export interface PeerTransport {
    * Monotonic ms since when the peer has been connected without a break; undefined when it is not.
    */
   activeSince(peer: MemberId): number | undefined;
+  /** Monotonic ms when data last arrived from the peer; undefined if that is not known. */
+  lastHeardMs?(peer: MemberId): number | undefined;
   /**
    * True if some peer may append a proposal in a later term than the one in which it was made, as
    * etcd and earlier releases do. Absent means false.
@@ -78,8 +80,8 @@ export interface PeerAddress {
 export type PeerKind = "holdfast" | "etcd";
 
 /**
- * Bodies and responses are the protobuf messages of the client API, except for "progress-reset"
- * and "autopilot", which are between our own members.
+ * Bodies and responses are the protobuf messages of the client API, except for "progress-reset",
+ * "autopilot" and "vitals", which are between our own members.
  */
 export type PeerRequestKind =
   | "lease-renew"
@@ -88,7 +90,8 @@ export type PeerRequestKind =
   | "hash-kv"
   | "status"
   | "progress-reset"
-  | "autopilot";
+  | "autopilot"
+  | "vitals";
 
 export interface PeerRequestOptions {
   /** A cheaper equivalent of `signal`, for code that only listens for the abort. */

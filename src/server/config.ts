@@ -7,6 +7,7 @@ import type { Disk } from "../base/disk.ts";
 import type { Logger } from "../base/logger.ts";
 import type { MemoryGauge } from "../base/memory-gauge.ts";
 import type { Random } from "../base/random.ts";
+import type { Vitals } from "../doctor/doctor.contract.ts";
 
 /**
  * What one member runs with: resolved, validated and frozen by `config/config.ts` (all problems
@@ -149,6 +150,8 @@ export interface ServerDependencies {
   readonly passwords?: PasswordHasher | undefined;
   /** Default: memory is not limited. */
   readonly memory?: MemoryGauge | undefined;
+  /** Measures the process and its history for the health checks. Default: they are left out. */
+  readonly processVitals?: (() => Promise<Vitals>) | undefined;
   /** Default: simple tokens. */
   readonly tokens?: TokenProvider<Ending> | undefined;
 }

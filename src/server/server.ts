@@ -20,7 +20,7 @@ import type { BackupStatus, ContinuousBackup } from "./backup.contract.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";
 import { Peers } from "./consensus/peers.ts";
 import { RequestIdGenerator } from "./consensus/request-id.ts";
-import type { ConsoleCertificates, ConsoleMemory, ConsoleService } from "./console/console.contract.ts";
+import type { ConsoleMemory, ConsoleService } from "./console/console.contract.ts";
 import type { History } from "./history/history.ts";
 import { isLearner, type Member } from "./member.ts";
 import type { ServerObserver } from "./observer.ts";
@@ -242,9 +242,9 @@ export class Server {
   }
 
   /** The console's service, loaded on first use. The arguments of the first call are kept. */
-  console(memory?: () => ConsoleMemory | undefined, certificates?: ConsoleCertificates): Promise<ConsoleService> {
+  console(memory?: () => ConsoleMemory | undefined): Promise<ConsoleService> {
     this.#console ??= import("./console/index.ts").then(({ createConsole }) =>
-      createConsole({ member: this.#member.requests.core, services: this.services, memory, certificates }),
+      createConsole({ member: this.#member.requests.core, services: this.services, memory }),
     );
     return this.#console;
   }

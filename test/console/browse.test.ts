@@ -2,10 +2,10 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { op } from "../../src/index.ts";
 import { startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
-import { type AskConsole, allPages, b64, consoleOf, refusal, text } from "./support.ts";
+import { allPages, b64, type CallConsole, consoleOf, refusal, text } from "./support.ts";
 
 let etcd: TestEtcd;
-let ask: AskConsole;
+let ask: CallConsole;
 /** Before `config/late` came. */
 let earlier: string;
 

@@ -21,10 +21,10 @@ afterAll(() => cluster.close());
 
 test("members tell how they are, and who is gone stays in the list", async () => {
   const [asked = "", stopped = ""] = followers;
-  const ask = consoleOf(cluster.member(asked));
+  const request = consoleOf(cluster.member(asked));
   await cluster.client.put("a", "b");
   const members = await eventually(async () => {
-    const answer = await ask("members", {});
+    const answer = await request("members", {});
     return (
       answer.members.every(({ status }) => status !== undefined && status.behind === 0 && status.errors.length === 0) && answer.members
     );
@@ -34,10 +34,10 @@ test("members tell how they are, and who is gone stays in the list", async () =>
   for (const { status } of members) expect(status).toMatchObject({ errors: [], quotaBytes: 2 * 2 ** 30 });
   await cluster.stop(stopped);
   const gone = await eventually(async () =>
-    (await ask("members", {})).members.find(({ name, status }) => name === stopped && status === undefined),
+    (await request("members", {})).members.find(({ name, status }) => name === stopped && status === undefined),
   );
   expect(gone.problem).not.toBe("");
-  expect(gone.lastAnswer).toBeGreaterThan(0);
+  expect(gone.isUp).toBe(false);
   await cluster.start(stopped);
 });
 
@@ -51,9 +51,9 @@ test("locks show who holds them and who waits, whichever member is asked", async
   await lock.lock(api.LockRequest.create({ name: utf8Bytes("jobs/other"), lease: other }), {});
   await kv.put(api.PutRequest.create({ key: utf8Bytes("no-lock"), lease: first }), {});
   for (const member of [leader, followers[0] as string]) {
-    const ask = consoleOf(cluster.member(member));
+    const request = consoleOf(cluster.member(member));
     const { locks } = await eventually(async () => {
-      const answer = await ask("locks", {});
+      const answer = await request("locks", {});
       return answer.locks.length === 2 && answer.locks[1]?.count === 2 && (answer.locks[1].claims[0]?.left ?? 0) > 0 && answer;
     });
     expect(locks.map((one) => [text(one.name), one.claims.map((claim) => claim.lease)])).toEqual([
@@ -63,9 +63,9 @@ test("locks show who holds them and who waits, whichever member is asked", async
     const [holder] = locks[1]?.claims ?? [];
     expect(holder?.grantedTtl).toBe(1000);
     expect(holder?.left).toBeLessThanOrEqual(1000);
-    const pages = await allPages((from) => ask("locks", { limit: 1, ...(from === undefined ? {} : { from }) }));
+    const pages = await allPages((from) => request("locks", { limit: 1, ...(from === undefined ? {} : { from }) }));
     expect(pages.map((page) => page.locks.map((one) => text(one.name)))).toEqual([["jobs/other"], ["jobs/report"]]);
-    expect((await ask("locks", { prefix: b64("jobs/r") })).locks).toHaveLength(1);
+    expect((await request("locks", { prefix: b64("jobs/r") })).locks).toHaveLength(1);
   }
   await lease.leaseRevoke(api.LeaseRevokeRequest.create({ id: first }), {});
   expect(text(Buffer.from((await waiting).key).toString("base64"))).toBe(`jobs/report/${second.toString(16)}`);
@@ -83,17 +83,17 @@ test("leases are listed by their ids, a page at a time, whichever member is aske
   const inOrder = ids.toSorted((a, b) => Number(a - b));
   for (const key of ["leased/1", "leased/2"]) await kv.put(api.PutRequest.create({ key: utf8Bytes(key), lease: inOrder[1] ?? 0n }), {});
   for (const member of [leader, followers[0] as string]) {
-    const ask = consoleOf(cluster.member(member));
-    await eventually(async () => (await ask("leases", {})).leases[1]?.keys === 2);
-    const pages = await allPages((from) => ask("leases", { limit: 100, ...(from === undefined ? {} : { from }) }));
+    const request = consoleOf(cluster.member(member));
+    await eventually(async () => (await request("leases", {})).leases[1]?.keys === 2);
+    const pages = await allPages((from) => request("leases", { limit: 100, ...(from === undefined ? {} : { from }) }));
     expect(pages.map(({ rank, count }) => [rank, count])).toEqual([0, 100, 200].map((rank) => [rank, 300]));
     const rows = pages.flatMap((page) => page.leases);
     expect(rows.map(({ id }) => BigInt(id))).toEqual(inOrder);
     expect(rows.filter(({ grantedTtl, left = 0 }) => grantedTtl !== 900 || left < 1 || left > 910)).toEqual([]);
     expect(rows.flatMap(({ key }) => (key === undefined ? [] : text(key)))).toEqual(["leased/1"]);
-    const two = await ask("leases", { limit: 2 });
-    expect((await ask("leases", { limit: 1, from: two.next ?? "" })).leases[0]?.id).toBe(String(inOrder[2]));
-    expect(await refusal(ask("leases", { from: `2.${b64("no id")}` }))).toBe("console-wrong-request");
+    const two = await request("leases", { limit: 2 });
+    expect((await request("leases", { limit: 1, from: two.next ?? "" })).leases[0]?.id).toBe(String(inOrder[2]));
+    expect(await refusal(request("leases", { from: `2.${b64("no id")}` }))).toBe("console-wrong-request");
   }
 });
 
@@ -112,7 +112,7 @@ test("a live view ends when its member stops", async () => {
 });
 
 test("storage says what fills the store", async () => {
-  const ask = consoleOf(cluster.member(leader));
+  const request = consoleOf(cluster.member(leader));
   const { client } = cluster;
   for (let i = 0; i < 20; i += 1) await client.put("big/one", "x".repeat(1000));
   for (let i = 0; i < 10; i += 1) await client.put(`small/${i}`, "y");
@@ -120,15 +120,15 @@ test("storage says what fills the store", async () => {
   // The console shows what its member has, and a follower may have answered before the leader has
   // applied.
   await cluster.member(leader).services.kv.range(api.RangeRequest.create({ key: utf8Bytes("small/3") }), {});
-  const storage = await ask("storage", {});
+  const storage = await request("storage", {});
   // A slow machine gives fewer folders at once.
-  const storagePages = (limit: number) => allPages((from) => ask("storage", { limit, ...(from === undefined ? {} : { from }) }));
+  const storagePages = (limit: number) => allPages((from) => request("storage", { limit, ...(from === undefined ? {} : { from }) }));
   const told = (await storagePages(50)).flatMap((page) => page.folders);
   const folders = new Map(told.map((folder) => [text(folder.prefix), folder]));
   expect(folders.get("big/")).toMatchObject({ keys: 1, bytes: 1007, sampled: 1, oldVersions: 19 });
   // The put before the deletion, and the deletion.
   expect(folders.get("small/")).toMatchObject({ keys: 9, bytes: 9 * 8, sampled: 9, oldVersions: 2 });
-  expect(storage.all.keys).toBe((await ask("tree", {})).count);
+  expect(storage.all.keys).toBe((await request("tree", {})).count);
   expect(storage.storeBytesInUse).toBeGreaterThan(20_000);
   expect((await storagePages(1)).flatMap((page) => page.folders)).toEqual(told);
 });
@@ -145,8 +145,8 @@ test("the sizes of large folders are estimated, each from keys of its own, and t
       .do(...puts.slice(at, at + 100))
       .commit();
   await cluster.member(leader).services.kv.range(api.RangeRequest.create({ key: utf8Bytes("sizes") }), {});
-  const ask = consoleOf(cluster.member(leader));
-  const pages = await allPages((from) => ask("storage", { prefix: b64("sizes/"), ...(from === undefined ? {} : { from }) }));
+  const request = consoleOf(cluster.member(leader));
+  const pages = await allPages((from) => request("storage", { prefix: b64("sizes/"), ...(from === undefined ? {} : { from }) }));
   expect(pages.flatMap((page) => page.folders).map(({ bytes, sampled }) => [bytes, sampled])).toEqual([
     [12 * 3016, 12],
     [2000 * 26, 394],

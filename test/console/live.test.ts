@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
-import type { LiveAnswer, LiveRequest, TicketAnswer } from "../../src/console/contract.ts";
+import type { LiveRequest, LiveResponse, TicketResponse } from "../../src/console/contract.ts";
 import { op } from "../../src/index.ts";
 import { startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";
@@ -21,16 +21,16 @@ afterAll(() => etcd.close());
 async function ticket(): Promise<string> {
   const headers = { "Content-Type": "application/json", "X-Holdfast-Console": "1" };
   const response = await fetch(`${url}ticket`, { method: "POST", headers, body: "{}" });
-  return ((await response.json()) as TicketAnswer).ticket;
+  return ((await response.json()) as TicketResponse).ticket;
 }
 
 class Live {
   readonly socket: WebSocket;
-  readonly heard: LiveAnswer[] = [];
+  readonly heard: LiveResponse[] = [];
 
   constructor(name: string) {
     this.socket = new WebSocket(`${url.replace("http", "ws")}live?ticket=${name}`);
-    this.socket.on("message", (data: Buffer) => this.heard.push(JSON.parse(data.toString()) as LiveAnswer));
+    this.socket.on("message", (data: Buffer) => this.heard.push(JSON.parse(data.toString()) as LiveResponse));
   }
 
   static async open(): Promise<Live> {
@@ -43,8 +43,8 @@ class Live {
     this.socket.send(JSON.stringify(request));
   }
 
-  of<Type extends LiveAnswer["type"]>(type: Type, id: number): Extract<LiveAnswer, { type: Type }>[] {
-    return this.heard.filter((one) => one.type === type && one.id === id) as Extract<LiveAnswer, { type: Type }>[];
+  of<Type extends LiveResponse["type"]>(type: Type, id: number): Extract<LiveResponse, { type: Type }>[] {
+    return this.heard.filter((one) => one.type === type && one.id === id) as Extract<LiveResponse, { type: Type }>[];
   }
 
   count(id: number): number {

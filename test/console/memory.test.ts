@@ -13,6 +13,7 @@ test("the revision at the start is noted at once", async () => {
   const member = () => ({ store: { revision: 7 } }) as Server;
   const memory = await ConsoleRecorder.open({
     clock: new SimClock(),
+    startedMs: 0,
     logger: silentLogger,
     metrics: new ServerMetrics(),
     member,

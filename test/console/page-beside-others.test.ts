@@ -58,8 +58,11 @@ describe("the console's page", { timeout: 300_000 }, () => {
         await page.press("Enter");
         await page.sees(`Cluster healthy: 3 members, leader ${heir}`);
         await cluster.stop(other);
-        await page.sees(`${other} is unreachable.`);
-        await page.sees("one more failure will lose quorum");
+        await page.sees(`${other} is unreachable`);
+        await page.sees("One more failure will lose the quorum");
+        await page.go("#/keys/");
+        await page.sees(page.page.getByRole("banner").getByText("1 of 3 members down"));
+        await page.go("#/cluster/");
         await cluster.start(other);
         await page.sees(`Cluster healthy: 3 members, leader ${heir}`);
       });
@@ -123,7 +126,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       });
     });
 
-    it("puts a deleted folder of ten thousand keys back with three presses", async () => {
+    it("puts a deleted folder of ten thousand keys back in one step", async () => {
       const names = Array.from({ length: TRASH }, (_, i) => `trash/${i}`);
       for (let at = 0; at < TRASH; at += 100) {
         const some = names.slice(at, at + 100);
@@ -135,8 +138,10 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await cluster.client.delete("trash/", { prefix: true });
       await ConsolePage.use(browser, `${consoleOf(await cluster.leader())}#/keys/trash/`, async (page) => {
         await page.button("Deleted keys");
-        await page.button(/^Restore /);
+        await page.button("Restore all");
         await page.sees("Unlock editing?");
+        await page.press("Enter");
+        await page.sees("Restore all deleted keys under trash/?");
         await page.press("Enter");
         await page.sees("10,000 keys restored");
       });

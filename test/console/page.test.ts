@@ -8,7 +8,7 @@ import type { AxeResults } from "axe-core";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { snapshotStatus } from "../../src/backup/tools/store-tools.ts";
-import { withLock } from "../../src/client/concurrency/index.ts";
+import { runWhileLeader, schedule, WorkQueue, withLock } from "../../src/client/concurrency/index.ts";
 import { createClient, type EtcdClient, op } from "../../src/client/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
 import { amount, inFull } from "../support/amounts.ts";
@@ -308,8 +308,17 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.sees(`${all} keys deleted`);
       expect(await client.count("trash/", { prefix: true })).toBe(0);
       await page.button("Deleted keys");
-      await page.button(/^Restore /);
-      await page.sees(`${all} keys restored`);
+      await page.sees(page.page.getByRole("checkbox", { name: "Select trash/0" }));
+      expect(await page.page.getByRole("button", { name: "Restore selected" }).isDisabled()).toBe(true);
+      await page.tabTo(page.page.getByRole("checkbox", { name: "Select trash/0" }));
+      await page.press("Space");
+      await page.button("Restore 1 key");
+      await page.sees("1 key restored");
+      expect(await client.count("trash/", { prefix: true })).toBe(1);
+      await page.button("Restore all");
+      await page.sees("Restore all deleted keys under trash/?");
+      await page.press("Enter");
+      await page.sees(`${all - 1} keys restored`);
       const { kvs } = await client.range("trash/", { prefix: true });
       expect(kvs.map(({ key, value }) => value === `value of ${key}`)).toEqual(names.map(() => true));
     });
@@ -399,6 +408,81 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
+  inFull("names a leader by its identity, also under a namespace", async () => {
+    const stop = new AbortController();
+    const leading = runWhileLeader(
+      client.namespace("app__1/"),
+      "cron",
+      () => new Promise((end) => stop.signal.addEventListener("abort", end)),
+      {
+        identity: "web-2",
+        signal: stop.signal,
+      },
+    );
+    await use("#/locks/app__1/cron", async (page) => {
+      await page.sees(page.page.getByRole("row", { name: /^app__1\/cron web-2 / }));
+      await page.sees(page.page.getByRole("rowheader", { name: "web-2" }));
+    }).finally(() => stop.abort());
+    await Promise.allSettled([leading]);
+  });
+
+  inFull("edits and compares one-line JSON by its fields, and stores it on one line", async () => {
+    await client.put("json/limits", '{"id":12345678901234567890,"rate":10,"burst":20}');
+    await use("#/keys/json/?key=json/limits", async (page) => {
+      await edit(page);
+      const box = page.page.getByRole("textbox", { name: "New value" });
+      await box.fill((await box.inputValue()).replace('\n  "rate": 10,\n', '\n  "rate": 11,\n'));
+      await page.press("Control+s");
+      expect(await page.page.locator(".difference .added").textContent()).toBe('+   "rate": 11,\n');
+      await page.press("Enter");
+      await page.sees("json/limits updated");
+      expect((await client.get("json/limits"))?.value).toBe('{"id":12345678901234567890,"rate":11,"burst":20}');
+    });
+  });
+
+  inFull("shows schedules and queues, and retries and discards dead letters", async () => {
+    const app = client.namespace("shop/");
+    const quiet = { attempts: 1, onError: () => undefined };
+    await using nightly = schedule(app, "nightly", "0 3 1 1 *", () => undefined, { timeZone: "Europe/Berlin" });
+    await nightly.ready;
+    const queue = new WorkQueue(app, "mails", quiet);
+    const done: string[] = [];
+    let isBroken = true;
+    await using _worker = queue.work(({ id }) => {
+      if (isBroken) throw new Error(MARKUP[1]);
+      done.push(id);
+    });
+    for (const id of ["a/b é", "c"]) await queue.add("payload", { id });
+    await queue.add("later", { delayMs: 3_600_000 });
+    await eventually(async () => (await queue.counts()).dead === 2);
+    isBroken = false;
+    await client.put("shop/holdfast/schedules/odd/state", '{"cron": {"a": 1}, "next": 1e300}');
+    await use("#/jobs/", async (page) => {
+      await page.tabTo(page.page.getByRole("link", { name: "shop/" }));
+      await page.press("Enter");
+      await page.sees(page.page.getByRole("row", { name: /^nightly 0 3 1 1 \* Europe\/Berlin .* never/ }));
+      await page.sees(page.page.getByRole("row", { name: /^odd / }));
+      await page.sees(page.page.getByRole("row", { name: /^mails 0 1 0 .*2 1$/ }));
+      await page.tabTo(page.page.getByRole("link", { name: "Dead letters of mails: 2" }));
+      await page.press("Enter");
+      await page.sees(MARKUP[1] as string);
+      await page.button("Retry a/b é");
+      await page.sees("Unlock editing?");
+      await page.press("Enter");
+      await page.sees("Retry a/b é?");
+      await page.press("Enter");
+      await eventually(() => done.length === 1);
+      await page.button("Discard c");
+      await page.sees("Discard c?");
+      await page.press("Enter");
+      await page.sees("No dead letters.");
+      await page.go("#/locks/");
+      await page.sees("No locks are held.");
+    });
+    expect(done).toEqual(["a/b é"]);
+    await eventually("only the delayed job is left", async () => (await app.count("holdfast/queues/mails/jobs/", { prefix: true })) === 1);
+  });
+
   inFull("turns the pages of many leases, and opens one", async () => {
     const own = await member();
     try {
@@ -447,6 +531,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.sees(page.page.getByRole("heading", { name: /^Metrics for n1 since \d/ }));
       await page.go("#/storage/");
       await page.sees(/^Database size/);
+      await page.sees("Auto-compaction is off.");
       await page.sees(page.page.getByRole("row", { name: /heavy\/.* 100 kB/ }));
     });
   });
@@ -503,7 +588,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await use(`${consoleOf(named)}#/cluster/`, async (page) => {
         await page.sees(page.page.getByRole("banner").getByText(name, { exact: true }));
         await page.sees(page.page.getByRole("row", { name }));
-        await page.sees(page.page.getByRole("button", { name: `Defragment ${name}` }));
+        await page.sees(page.page.getByRole("heading", { name: `Metrics for ${name}` }));
         await page.go("#/storage/");
         await page.sees(`Measured on member ${name}`);
       });
@@ -632,6 +717,9 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await page.sees(page.page.getByRole("row", { name: /^a / }));
       await client.put("proxied/b", "2");
       await page.sees(page.page.getByRole("row", { name: /^b / }));
+      // etcd clients cannot use the proxy's address.
+      await page.go("#/cluster/");
+      await page.sees(`holdfastctl --endpoints=${new URL(url).host} doctor`);
     });
   });
 
@@ -645,6 +733,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
       await mortal.close();
       await page.sees("this member cannot be reached");
       await page.sees(/Last updated/);
+      await page.sees(page.page.getByRole("banner").getByText("Unreachable"));
       expect(await page.page.getByRole("textbox", { name: "New value" }).inputValue()).toContain("typed meanwhile");
       await page.sees(page.page.getByRole("row", { name: /^a / }));
     });
@@ -653,7 +742,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
   inFull("can be used by everybody: no page has a serious finding, wide or narrow, light or dark", async () => {
     const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
     await client.put("wide/a", '{"a": [1, true]}');
-    const places = ["keys/wide/?key=wide/a", "keys/?view=bin", "keys/", "changes/", "locks/", "cluster/", "storage/", "access/"];
+    const places = ["keys/wide/?key=wide/a", "keys/?view=bin", "keys/", "changes/", "locks/", "jobs/", "cluster/", "storage/", "access/"];
     const found: unknown[] = [];
     for (const [at, size] of SIZES.entries()) {
       await use(

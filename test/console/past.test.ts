@@ -2,20 +2,20 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { op } from "../../src/index.ts";
 import { startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
-import { type AskConsole, allPages, b64, consoleOf, text } from "./support.ts";
+import { allPages, b64, type CallConsole, consoleOf, text } from "./support.ts";
 
 let etcd: TestEtcd;
-let ask: AskConsole;
+let request: CallConsole;
 const at: Record<string, number> = {};
 
 /** Notes the newest revision under a name. */
 async function note(name: string): Promise<void> {
-  at[name] = Number((await ask("about", {})).revision);
+  at[name] = Number((await request("about", {})).revision);
 }
 
 beforeAll(async () => {
   etcd = await startTestEtcd();
-  ask = consoleOf(etcd.server);
+  request = consoleOf(etcd.server);
   const { client } = etcd;
   await client.put("app/color", "red");
   await client.put("app/color", "green");
@@ -38,29 +38,29 @@ afterAll(() => etcd.close());
 
 describe("history", () => {
   test("of a key is told newest first, with deletions, page by page", async () => {
-    const whole = await ask("history", { key: b64("app/color"), valueBytes: 3 });
+    const whole = await request("history", { key: b64("app/color"), valueBytes: 3 });
     const shown = whole.changes.map((change) =>
       change.type === "put" ? `${change.modRevision} ${text(change.value ?? "")} of ${change.size}` : `${change.modRevision} deleted`,
     );
     const green = at.green as number;
     expect(shown).toEqual([`${at.blue} blu of 5`, `${at.txn} deleted`, `${green} gre of 5`, `${green - 1} red of 3`]);
     const pages = await allPages((from) =>
-      ask("history", { key: b64("app/color"), valueBytes: 3, limit: 3, ...(from === undefined ? {} : { from }) }),
+      request("history", { key: b64("app/color"), valueBytes: 3, limit: 3, ...(from === undefined ? {} : { from }) }),
     );
     expect(pages.map(({ changes }) => changes.length)).toEqual([3, 1]);
     expect(pages.flatMap(({ changes }) => changes)).toEqual(whole.changes);
-    expect((await ask("history", { key: b64("never") })).changes).toEqual([]);
+    expect((await request("history", { key: b64("never") })).changes).toEqual([]);
   });
 });
 
 describe("the bin", () => {
   test("has what is deleted, as it was, and tells what went with its lease", async () => {
-    const { keys } = await ask("deleted", { prefix: b64("app/"), valueBytes: 10 });
+    const { keys } = await request("deleted", { prefix: b64("app/"), valueBytes: 10 });
     expect(keys.map(({ revision, last, leaseGone }) => [text(last.key), text(last.value ?? ""), revision, leaseGone])).toEqual([
       ["app/leased", "here", String(at.revoked), true],
       ["app/size", "13", String(at.gone), false],
     ]);
-    const own = await allPages((from) => ask("deleted", { leased: false, limit: 1, ...(from === undefined ? {} : { from }) }));
+    const own = await allPages((from) => request("deleted", { leased: false, limit: 1, ...(from === undefined ? {} : { from }) }));
     expect(own.flatMap((page) => page.keys.map(({ last }) => text(last.key)))).toEqual(["app/size"]);
     // What it names can really be read.
     const before = await etcd.client.get("app/size", { revision: (at.gone as number) - 1 });
@@ -70,7 +70,7 @@ describe("the bin", () => {
 
 describe("changes", () => {
   test("come in groups, one for each revision, with the sizes before", async () => {
-    const { groups } = await ask("changes", { prefix: b64("app/") });
+    const { groups } = await request("changes", { prefix: b64("app/") });
     expect(groups[0]).toMatchObject({
       revision: String(at.revoked),
       count: 1,
@@ -83,37 +83,37 @@ describe("changes", () => {
     ]);
     const revisions = groups.map(({ revision }) => Number(revision));
     expect(revisions).toEqual([...revisions].sort((a, b) => b - a));
-    const pages = await allPages((from) => ask("changes", { prefix: b64("app/"), limit: 2, ...(from === undefined ? {} : { from }) }));
+    const pages = await allPages((from) => request("changes", { prefix: b64("app/"), limit: 2, ...(from === undefined ? {} : { from }) }));
     expect(pages.flatMap((page) => page.groups)).toEqual(groups);
-    const between = await ask("changes", { after: String(at.txn), upTo: String(at.gone) });
+    const between = await request("changes", { after: String(at.txn), upTo: String(at.gone) });
     expect(between.groups.map(({ revision }) => Number(revision))).toEqual([at.gone, at.blue]);
     expect(between).not.toHaveProperty("next");
   });
 
   test("are counted by time", async () => {
-    const { after, width, bars, revision } = await ask("activity", { bars: 1000 });
+    const { after, width, bars, revision } = await request("activity", { bars: 1000 });
     expect([after, width]).toEqual(["1", 1]);
     // The transaction changed three keys.
     expect(bars).toEqual(Array.from({ length: Number(revision) - 1 }, (_, i) => (i + 2 === at.txn ? 3 : 1)));
-    expect((await ask("activity", { bars: 2 })).bars).toHaveLength(2);
+    expect((await request("activity", { bars: 2 })).bars).toHaveLength(2);
   });
 });
 
 test("what is compacted is gone from all of them, and they say where history begins", async () => {
   await etcd.client.compact(at.gone as number);
   const compactRevision = String(at.gone);
-  const history = await ask("history", { key: b64("app/color") });
+  const history = await request("history", { key: b64("app/color") });
   expect([history.compactRevision, history.changes.map(({ modRevision }) => Number(modRevision))]).toEqual([compactRevision, [at.blue]]);
-  const bin = await ask("deleted", {});
+  const bin = await request("deleted", {});
   expect([bin.compactRevision, bin.keys.map(({ last }) => text(last.key))]).toEqual([compactRevision, ["app/leased"]]);
-  const { groups, next } = await ask("changes", {});
+  const { groups, next } = await request("changes", {});
   expect([groups.map(({ revision }) => Number(revision)), next]).toEqual([[at.revoked, at.leased], undefined]);
-  expect((await ask("activity", {})).after).toBe(compactRevision);
+  expect((await request("activity", {})).after).toBe(compactRevision);
 });
 
 test("an answer holds a megabyte of values at most, and says the size of all", async () => {
   for (let i = 0; i < 20; i += 1) await etcd.client.put("long", "x".repeat(100_000));
-  const { changes } = await ask("history", { key: b64("long"), valueBytes: 65_536 });
+  const { changes } = await request("history", { key: b64("long"), valueBytes: 65_536 });
   expect(changes).toHaveLength(20);
   expect(changes.every((change) => change.type === "put" && change.size === 100_000)).toBe(true);
   expect(changes.filter((change) => change.type === "put" && change.value !== undefined)).toHaveLength(16);

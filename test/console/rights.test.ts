@@ -4,17 +4,17 @@ import * as api from "../../src/api/index.ts";
 import { keyStringOf, utf8Bytes } from "../../src/base/bytes/bytes.ts";
 import type { CallContext } from "../../src/server/services/services.contract.ts";
 import { startTestEtcd, type TestEtcd } from "../../src/testing/index.ts";
-import { type AskConsole, b64, consoleOf, refusal } from "./support.ts";
+import { b64, type CallConsole, consoleOf, refusal } from "./support.ts";
 
 let etcd: TestEtcd;
-let ask: AskConsole;
+let request: CallConsole;
 let root: CallContext;
 /** May read what begins with `config/`. */
 let anna: CallContext;
 
 beforeAll(async () => {
   etcd = await startTestEtcd({ config: { bcryptCost: 4 } });
-  ask = consoleOf(etcd.server);
+  request = consoleOf(etcd.server);
   const { auth } = etcd.server.services;
   await etcd.client.put("config/a", "1");
   await etcd.client.put("secret/a", "2");
@@ -37,10 +37,10 @@ beforeAll(async () => {
 afterAll(() => etcd.close());
 
 test("about tells everybody who they are", async () => {
-  expect((await ask("about", {})).auth).toEqual({ enabled: true, isRoot: false });
-  expect((await ask("about", {}, { token: "old.1" })).auth).toEqual({ enabled: true, isRoot: false });
-  expect((await ask("about", {}, anna)).auth).toEqual({ enabled: true, user: "anna", by: "token", isRoot: false });
-  expect((await ask("about", {}, root)).auth).toEqual({ enabled: true, user: "root", by: "token", isRoot: true });
+  expect((await request("about", {})).auth).toEqual({ enabled: true, isRoot: false });
+  expect((await request("about", {}, { token: "old.1" })).auth).toEqual({ enabled: true, isRoot: false });
+  expect((await request("about", {}, anna)).auth).toEqual({ enabled: true, user: "anna", by: "token", isRoot: false });
+  expect((await request("about", {}, root)).auth).toEqual({ enabled: true, user: "root", by: "token", isRoot: true });
 });
 
 test("a live view is for those who may read all of its keys", async () => {
@@ -60,12 +60,12 @@ test("a live view is for those who may read all of its keys", async () => {
 test("whatever names keys is for those who may read them all", async () => {
   const config = { prefix: b64("config/") };
   const calls = [
-    (prefix: object, who?: CallContext) => ask("tree", prefix, who),
-    (prefix: object, who?: CallContext) => ask("keys", prefix, who),
-    (prefix: object, who?: CallContext) => ask("search", { text: b64("a"), ...prefix }, who),
-    (prefix: object, who?: CallContext) => ask("deleted", prefix, who),
-    (prefix: object, who?: CallContext) => ask("changes", prefix, who),
-    (prefix: object, who?: CallContext) => ask("activity", prefix, who),
+    (prefix: object, who?: CallContext) => request("tree", prefix, who),
+    (prefix: object, who?: CallContext) => request("keys", prefix, who),
+    (prefix: object, who?: CallContext) => request("search", { text: b64("a"), ...prefix }, who),
+    (prefix: object, who?: CallContext) => request("deleted", prefix, who),
+    (prefix: object, who?: CallContext) => request("changes", prefix, who),
+    (prefix: object, who?: CallContext) => request("activity", prefix, who),
   ] as const;
   for (const call of calls) {
     expect(await refusal(call({}, root))).toBe("answered");
@@ -75,17 +75,17 @@ test("whatever names keys is for those who may read them all", async () => {
     expect(await refusal(call(config))).toBe("user-empty");
     expect(await refusal(call(config, { token: "old.1" }))).toBe("invalid-auth-token");
   }
-  expect(await refusal(ask("history", { key: b64("config/a") }, anna))).toBe("answered");
-  expect(await refusal(ask("history", { key: b64("secret/a") }, anna))).toBe("permission-denied");
+  expect(await refusal(request("history", { key: b64("config/a") }, anna))).toBe("answered");
+  expect(await refusal(request("history", { key: b64("secret/a") }, anna))).toBe("permission-denied");
   // A page that goes on elsewhere than it began.
-  expect(await refusal(ask("search", { text: b64("a"), ...config, from: `2.${b64("secret/")}` }, anna))).toBe("answered");
-  expect((await ask("search", { text: b64("a"), ...config, from: `2.${b64("secret/")}` }, anna)).keys).toEqual([]);
-  expect((await ask("search", { text: b64("a"), ...config, from: `2.${b64("a")}` }, anna)).keys).toEqual([b64("config/a")]);
-  expect((await ask("keys", { ...config, key: b64("secret/") }, anna)).keys).toEqual([]);
+  expect(await refusal(request("search", { text: b64("a"), ...config, from: `2.${b64("secret/")}` }, anna))).toBe("answered");
+  expect((await request("search", { text: b64("a"), ...config, from: `2.${b64("secret/")}` }, anna)).keys).toEqual([]);
+  expect((await request("search", { text: b64("a"), ...config, from: `2.${b64("a")}` }, anna)).keys).toEqual([b64("config/a")]);
+  expect((await request("keys", { ...config, key: b64("secret/") }, anna)).keys).toEqual([]);
 });
 
 test("access tells what roles allow, to oneself and to root", async () => {
-  const own = await ask("access", { key: b64("config/a") }, anna);
+  const own = await request("access", { key: b64("config/a") }, anna);
   expect(own).toMatchObject({
     enabled: true,
     user: "anna",
@@ -95,20 +95,20 @@ test("access tells what roles allow, to oneself and to root", async () => {
     read: { allowed: true, role: "anna" },
     write: { allowed: false },
   });
-  expect((await ask("access", { key: b64("config/"), rangeEnd: b64("config1") }, anna)).read).toEqual({ allowed: false });
-  expect(await ask("access", { user: "anna", key: b64("secret/a") }, root)).toMatchObject({ user: "anna", read: { allowed: false } });
-  expect(await ask("access", { key: b64("secret/a") }, root)).toMatchObject({ isRoot: true, write: { allowed: true } });
-  expect(await refusal(ask("access", { user: "root" }, anna))).toBe("permission-denied");
-  expect(await refusal(ask("access", { user: "nobody" }, root))).toBe("user-not-found");
-  expect(await refusal(ask("access", {}))).toBe("user-empty");
+  expect((await request("access", { key: b64("config/"), rangeEnd: b64("config1") }, anna)).read).toEqual({ allowed: false });
+  expect(await request("access", { user: "anna", key: b64("secret/a") }, root)).toMatchObject({ user: "anna", read: { allowed: false } });
+  expect(await request("access", { key: b64("secret/a") }, root)).toMatchObject({ isRoot: true, write: { allowed: true } });
+  expect(await refusal(request("access", { user: "root" }, anna))).toBe("permission-denied");
+  expect(await refusal(request("access", { user: "nobody" }, root))).toBe("user-not-found");
+  expect(await refusal(request("access", {}))).toBe("user-empty");
 });
 
 test("members are for those who say who they are, locks and storage for those who may read the keys", async () => {
-  expect(await refusal(ask("members", {}))).toBe("user-empty");
-  expect(await refusal(ask("members", {}, anna))).toBe("answered");
+  expect(await refusal(request("members", {}))).toBe("user-empty");
+  expect(await refusal(request("members", {}, anna))).toBe("answered");
   for (const name of ["locks", "storage"] as const) {
-    expect(await refusal(ask(name, {}, anna))).toBe("permission-denied");
-    expect(await refusal(ask(name, { prefix: b64("config/") }, anna))).toBe("answered");
+    expect(await refusal(request(name, {}, anna))).toBe("permission-denied");
+    expect(await refusal(request(name, { prefix: b64("config/") }, anna))).toBe("answered");
   }
 });
 
@@ -117,7 +117,10 @@ test("leases are listed for those who may read all keys that hang on one", async
   const { id } = await lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 900 }), root);
   const hang = (key: string): Promise<unknown> => kv.put(api.PutRequest.create({ key: utf8Bytes(key), lease: id }), root);
   await hang("config/leased");
-  expect([await refusal(ask("leases", {})), await refusal(ask("leases", {}, anna))]).toEqual(["user-empty", "answered"]);
+  expect([await refusal(request("leases", {})), await refusal(request("leases", {}, anna))]).toEqual(["user-empty", "answered"]);
   await hang("secret/leased");
-  expect([await refusal(ask("leases", {}, anna)), await refusal(ask("leases", {}, root))]).toEqual(["permission-denied", "answered"]);
+  expect([await refusal(request("leases", {}, anna)), await refusal(request("leases", {}, root))]).toEqual([
+    "permission-denied",
+    "answered",
+  ]);
 });

@@ -4,7 +4,7 @@
  */
 import { request } from "node:https";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { AboutAnswer, WritesAnswer } from "../../src/console/contract.ts";
+import type { AboutResponse, WritesResponse } from "../../src/console/contract.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import { eventually } from "../support/waiting.ts";
 import type { SecureMember } from "../tls/support.ts";
@@ -45,7 +45,7 @@ function callAs(
 }
 
 test("a certificate names the user, for the console's own calls and for those of /v3/", async () => {
-  const about = (await callAs("anna", "about", {})).answer as AboutAnswer;
+  const about = (await callAs("anna", "about", {})).answer as AboutResponse;
   expect(about.auth).toEqual({ enabled: true, user: "anna", by: "certificate", isRoot: false });
   expect(about.openToPages).toBe(false);
   expect(await callAs("anna", "call/kv/put", { key: b64("a/1"), value: b64("mine") })).toMatchObject({ status: 200 });
@@ -67,8 +67,8 @@ test("a certificate names the user, for the console's own calls and for those of
 test("what is written has a name, in the log and for the page, and values are in neither", async () => {
   const txn = { success: [{ requestPut: { key: b64("a/3"), value: b64("secret") } }, { requestDeleteRange: { key: b64("a/1") } }] };
   await callAs("root", "call/kv/txn", txn);
-  const writesOf = async (user: string): Promise<WritesAnswer["writes"]> =>
-    ((await callAs(user, "writes", {})).answer as WritesAnswer).writes;
+  const writesOf = async (user: string): Promise<WritesResponse["writes"]> =>
+    ((await callAs(user, "writes", {})).answer as WritesResponse).writes;
   const all = await eventually(async () => {
     const writes = await writesOf("root");
     return writes.length === 3 && writes;

@@ -3,13 +3,13 @@ import type { ConsoleCall, ConsoleCalls } from "../../src/console/contract.ts";
 import type { EtcdServer } from "../../src/embed/start-etcd.ts";
 import type { CallContext } from "../../src/server/services/services.contract.ts";
 
-export type AskConsole = <Name extends ConsoleCall>(
+export type CallConsole = <Name extends ConsoleCall>(
   name: Name,
   request: ConsoleCalls[Name][0],
   context?: CallContext,
 ) => Promise<ConsoleCalls[Name][1]>;
 
-export function consoleOf(server: EtcdServer): AskConsole {
+export function consoleOf(server: EtcdServer): CallConsole {
   return async (name, request, context = {}) => {
     const service = await server.server.console();
     // As it comes over HTTP.

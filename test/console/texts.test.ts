@@ -2,9 +2,9 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { fromBase64, fromText, isRangeOfPrefix, rangeEndOf, shown, toBase64, toText, typed } from "../../src/console/bytes/byte-text.ts";
+import { indented, onOneLine } from "../../src/console/bytes/json-layout.ts";
 import { hexLines, prettyJson, recognise } from "../../src/console/bytes/values.ts";
 import { addressOf, readAddress } from "../../src/console/member/address.ts";
-import { secondsUntilFull } from "../../src/console/storage/forecast.ts";
 
 const bytes = fc.uint8Array({ maxLength: 40 }).map((array) => String.fromCharCode(...array));
 /** Much of it is valid, and some of it hidden. */
@@ -82,20 +82,30 @@ describe("values", () => {
   });
 });
 
-describe("the time until the quota is reached", () => {
-  const times = Array.from({ length: 100 }, (_, i) => i * 5000);
-  const grown = (perSecond: number): number[] => times.map((time) => 1e6 + (perSecond * time) / 1000);
+describe("JSON that is stored on one line", () => {
+  it.each(['{"id":12345678901234567890,"id":1.50,"a: b, c":[{},[],"\\u00e9\\""]}', '{"python": [1, 2], "b": {"c": null}}', "[true]\n"])(
+    "is indented for editing and joined again byte for byte: %s",
+    (stored) => {
+      expect(indented(stored)).toContain("\n  ");
+      expect(onOneLine(indented(stored) ?? "", stored)).toBe(stored);
+    },
+  );
 
-  it("is told from the pace of the last hour", () => {
-    expect(secondsUntilFull(times, grown(100), 1e6 + 100 * 495 + 360_000)).toBeCloseTo(3600);
-    // As it grows: in steps, with readings missing.
-    const steps = grown(100).map((bytes, at) => (at % 7 === 3 ? null : Math.floor(bytes / 10_000) * 10_000));
-    expect(secondsUntilFull(times, steps, 2e6)).toBeCloseTo((2e6 - 1_040_000) / 100, -4);
+  it("keeps its content whatever it is", () => {
+    fc.assert(
+      fc.property(fc.array(fc.jsonValue()), (value) => {
+        const stored = JSON.stringify(value);
+        return onOneLine(indented(stored) ?? "", stored) === stored;
+      }),
+    );
   });
 
-  it("is not told when it would be a guess, or of no use", () => {
-    expect(secondsUntilFull(times.slice(0, 20), grown(100), 2e6)).toBeUndefined();
-    for (const pace of [0, -100, 0.001]) expect(secondsUntilFull(times, grown(pace), 2e6)).toBeUndefined();
-    expect(secondsUntilFull(times, grown(100), 1e6)).toBeUndefined();
+  it("is told apart from other values, which keep their layout", () => {
+    for (const text of ['{\n"a": 1}', "12", '{"a": 1', "[text]"]) expect(indented(text)).toBeUndefined();
+    expect(onOneLine('{\n  "a": oops\n}', '{"a":1}')).toBe('{\n  "a": oops\n}');
+  });
+
+  it("stays small when it is deeply nested", () => {
+    expect(indented(`${"[".repeat(2000)}${"]".repeat(2000)}`)?.length).toBeLessThan(400_000);
   });
 });

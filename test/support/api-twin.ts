@@ -7,7 +7,7 @@ import protobuf from "protobufjs";
 import * as api from "../../src/api/index.ts";
 import type { Random } from "../../src/base/random.ts";
 
-const FILES = ["kv", "auth", "membership", "rpc", "raft_internal", "lock", "election", "health"];
+const FILES = ["kv", "auth", "membership", "rpc", "raft_internal", "lock", "election", "diagnostics", "health"];
 
 const root = new protobuf.Root();
 for (const file of FILES) {

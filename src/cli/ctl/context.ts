@@ -141,24 +141,12 @@ export class Ctl {
     const { flags, io } = this;
     const chosen = endpoints ?? (await this.endpoints());
     if (chosen.length === 0) throw new ExitError(Status.badConnection, "etcdclient: no available endpoints");
-    const credentials = overrides.credentials ?? (await this.#credentials());
-    const files = overrides.tls ?? {
-      cert: flags.string("cert"),
-      key: flags.string("key"),
-      ca: flags.string("cacert"),
-      // Skipping certificate verification implies TLS.
-      insecure: flags.bool("insecure-transport") && !flags.bool("insecure-skip-tls-verify"),
-    };
-    const tls = readTls(files, flags.bool("insecure-skip-tls-verify"));
+    const credentials = overrides.credentials ?? (await this.credentials());
     const client = new Client(
       {
         endpoints: chosen,
-        ...tls,
-        keepaliveMs: flags.durationMs("keepalive-time"),
-        keepaliveTimeoutMs: flags.durationMs("keepalive-timeout"),
-        connectTimeoutMs: 20_000,
+        ...this.connectOptions(overrides.tls),
         maxSendBytes: Number(flags.integer("max-request-bytes")) || 2 * 1024 * 1024,
-        maxRecvBytes: Number(flags.integer("max-recv-bytes")) || MESSAGE_BYTES_MAX,
       },
       credentials,
       (message, fields) => logLine(io, "warn", message, fields),
@@ -174,12 +162,32 @@ export class Ctl {
     return client;
   }
 
+  /** @throws ExitError when the TLS files are invalid */
+  connectOptions(paths?: TlsPaths): ConnectOptions {
+    const { flags } = this;
+    const files = paths ?? {
+      cert: flags.string("cert"),
+      key: flags.string("key"),
+      ca: flags.string("cacert"),
+      // Skipping certificate verification implies TLS.
+      insecure: flags.bool("insecure-transport") && !flags.bool("insecure-skip-tls-verify"),
+    };
+    return {
+      ...readTls(files, flags.bool("insecure-skip-tls-verify")),
+      keepaliveMs: flags.durationMs("keepalive-time"),
+      keepaliveTimeoutMs: flags.durationMs("keepalive-timeout"),
+      connectTimeoutMs: 20_000,
+      maxRecvBytes: Number(flags.integer("max-recv-bytes")) || MESSAGE_BYTES_MAX,
+    };
+  }
+
   close(): void {
     for (const client of this.#clients) client.close();
     this.#clients.clear();
   }
 
-  async #credentials(): Promise<Credentials | undefined> {
+  /** Prompts for a missing password. */
+  async credentials(): Promise<Credentials | undefined> {
     const token = this.flags.string("auth-jwt-token");
     const user = this.flags.string("user");
     if (token !== "") {

@@ -18,7 +18,7 @@ export interface ConnectOptions {
 const USER_AGENT = "holdfastctl";
 
 export function connectionTo(endpoint: string, options: ConnectOptions): Connection {
-  const address = parse(endpoint, options.tls !== undefined);
+  const address = parseEndpoint(endpoint, options.tls !== undefined);
   const { keepaliveMs, keepaliveTimeoutMs, connectTimeoutMs, maxRecvBytes } = options;
   return new Connection(address, {
     clock,
@@ -31,7 +31,7 @@ export function connectionTo(endpoint: string, options: ConnectOptions): Connect
   });
 }
 
-function parse(endpoint: string, secure: boolean): Address {
+export function parseEndpoint(endpoint: string, secure: boolean): Address {
   const match = /^(?:([a-z]+):(?:\/\/)?)?(.*)$/.exec(endpoint);
   const scheme = match?.[1];
   if (scheme === "unix" || scheme === "unixs") {

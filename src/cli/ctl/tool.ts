@@ -8,6 +8,7 @@ import { auth, role, user } from "./auth-commands.ts";
 import { check } from "./check-commands.ts";
 import { elect, lock } from "./concurrency-commands.ts";
 import { GLOBAL_FLAGS } from "./context.ts";
+import { doctor } from "./doctor/command.ts";
 import { endpoint } from "./endpoint-commands.ts";
 import { compaction, del, get, put } from "./kv-commands.ts";
 import { lease } from "./lease-commands.ts";
@@ -49,7 +50,7 @@ const version: Command<ToolIo> = {
 
 const commands: readonly Command<ToolIo>[] = [
   ...grouped(Group.kv, [get, put, del, txn, compaction, watch, lease]),
-  ...grouped(Group.cluster, [alarm, defrag, endpoint, moveLeader, member, snapshot, downgrade]),
+  ...grouped(Group.cluster, [alarm, defrag, doctor, endpoint, moveLeader, member, snapshot, downgrade]),
   ...grouped(Group.concurrency, [lock, elect]),
   ...grouped(Group.auth, [auth, user, role]),
   ...grouped(Group.utility, [makeMirror, restorePrefix, check, version, options]),

@@ -3,8 +3,8 @@
  * all users and roles.
  */
 import { useState } from "preact/hooks";
-import type { AccessAnswer } from "../contract.ts";
-import { useAnswer } from "../member/polling.ts";
+import type { AccessResponse } from "../contract.ts";
+import { useResponse } from "../member/polling.ts";
 import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
@@ -16,7 +16,7 @@ import { EnableAuth } from "./user-dialogs.tsx";
 import { UsersAndRoles } from "./users-and-roles.tsx";
 
 export function AccessPage() {
-  const access = useAnswer("access", {}, { every: 30_000 });
+  const access = useResponse("access", {}, { every: 30_000 });
   const { value } = access;
   return (
     <div class="page">
@@ -32,16 +32,16 @@ export function AccessPage() {
 }
 
 function Open({ reload }: { readonly reload: () => void }) {
-  const [asked, setAsked] = useState(false);
+  const [isConfirming, setConfirming] = useState(false);
   const close = (): void => {
-    setAsked(false);
+    setConfirming(false);
     reload();
   };
   return (
     <>
       <h1>{texts.authDisabled}</h1>
       <p>
-        <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setAsked(true))}>
+        <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setConfirming(true))}>
           {texts.enableAuth} …
         </button>
       </p>
@@ -49,12 +49,12 @@ function Open({ reload }: { readonly reload: () => void }) {
       <Copyable text={commands.any("user", "add", "root")} />
       <Copyable text={commands.any("user", "grant-role", "root", "root")} />
       <Copyable text={commands.any("auth", "enable")} />
-      {asked && <EnableAuth close={close} />}
+      {isConfirming && <EnableAuth close={close} />}
     </>
   );
 }
 
-function Own({ access }: { readonly access: AccessAnswer }) {
+function Own({ access }: { readonly access: AccessResponse }) {
   if (access.user === undefined) return <h1>{texts.notSignedIn}</h1>;
   return (
     <>

@@ -1,7 +1,7 @@
 /** Checks whether a user can read or write a key, and via which role. Root can check any user. */
 import { useState } from "preact/hooks";
 import { toBase64, typed } from "../bytes/byte-text.ts";
-import type { AccessAnswer } from "../contract.ts";
+import type { AccessResponse } from "../contract.ts";
 import { type CallError, call } from "../member/calls.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
@@ -9,22 +9,22 @@ import { texts } from "../texts.ts";
 export function PermissionCheck({ isRoot }: { readonly isRoot: boolean }) {
   const [user, setUser] = useState("");
   const [key, setKey] = useState("");
-  const [answer, setAnswer] = useState<AccessAnswer | undefined>(undefined);
+  const [response, setResponse] = useState<AccessResponse | undefined>(undefined);
   const [error, setError] = useState<CallError | undefined>(undefined);
-  const ask = async (event: Event): Promise<void> => {
+  const check = async (event: Event): Promise<void> => {
     event.preventDefault();
     try {
-      setAnswer(await call("access", { key: toBase64(typed(key)), ...(user === "" ? {} : { user }) }));
+      setResponse(await call("access", { key: toBase64(typed(key)), ...(user === "" ? {} : { user }) }));
       setError(undefined);
     } catch (reason) {
-      setAnswer(undefined);
+      setResponse(undefined);
       setError(reason as CallError);
     }
   };
   return (
     <section class="panel padded" aria-label={texts.checkPermissions}>
       <h2>{texts.checkPermissions}</h2>
-      <form class="tools compare-form" onSubmit={(event) => void ask(event)}>
+      <form class="tools compare-form" onSubmit={(event) => void check(event)}>
         {isRoot && (
           <label>
             {texts.userName}
@@ -46,10 +46,10 @@ export function PermissionCheck({ isRoot }: { readonly isRoot: boolean }) {
         </button>
       </form>
       <ErrorMessage error={error} />
-      {answer !== undefined && (
+      {response !== undefined && (
         <ul class="plain" role="status">
-          <Verdict what={texts.toRead} verdict={answer.read} user={answer.user} />
-          <Verdict what={texts.toWrite} verdict={answer.write} user={answer.user} />
+          <Verdict what={texts.toRead} verdict={response.read} user={response.user} />
+          <Verdict what={texts.toWrite} verdict={response.write} user={response.user} />
         </ul>
       )}
     </section>
@@ -58,7 +58,7 @@ export function PermissionCheck({ isRoot }: { readonly isRoot: boolean }) {
 
 interface VerdictProps {
   readonly what: string;
-  readonly verdict: AccessAnswer["read"];
+  readonly verdict: AccessResponse["read"];
   readonly user: string | undefined;
 }
 

@@ -2,12 +2,12 @@
 
 import type { VNode } from "preact";
 import { type ByteText, fromBase64, isRangeOfPrefix } from "../bytes/byte-text.ts";
-import type { AccessAnswer } from "../contract.ts";
+import type { AccessResponse } from "../contract.ts";
 import { addressOf } from "../member/address.ts";
 import { KeyName } from "../parts/key-name.tsx";
 import { texts } from "../texts.ts";
 
-type Range = AccessAnswer["ranges"][number];
+type Range = AccessResponse["ranges"][number];
 
 interface RangesProps {
   readonly ranges: readonly Range[];

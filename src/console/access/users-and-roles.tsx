@@ -24,12 +24,12 @@ async function readUsersAndRoles(signal: AbortSignal) {
   const users = (await callV3<{ users?: readonly string[] }>("auth/user/list", {}, signal)).users ?? [];
   const roles = (await callV3<{ roles?: readonly string[] }>("auth/role/list", {}, signal)).roles ?? [];
   const rolesOf = async (name: string) => {
-    const answer = await callV3<{ roles?: readonly string[] }>("auth/user/get", { name }, signal);
-    return { name, roles: answer.roles ?? [] };
+    const response = await callV3<{ roles?: readonly string[] }>("auth/user/get", { name }, signal);
+    return { name, roles: response.roles ?? [] };
   };
   const rangesOf = async (role: string) => {
-    const answer = await callV3<{ perm?: readonly Permission[] }>("auth/role/get", { role }, signal);
-    return { role, perm: answer.perm ?? [] };
+    const response = await callV3<{ perm?: readonly Permission[] }>("auth/role/get", { role }, signal);
+    return { role, perm: response.perm ?? [] };
   };
   return {
     users: await Promise.all(users.slice(0, SHOWN).map(rolesOf)),
@@ -43,11 +43,11 @@ type RenderDialog = (close: () => void) => VNode;
 /** `reload` fetches the current user's permissions again. */
 export function UsersAndRoles({ reload }: { readonly reload: () => void }) {
   const people = useFresh("people", readUsersAndRoles);
-  const [question, setQuestion] = useState<RenderDialog | undefined>(undefined);
+  const [dialog, setDialog] = useState<RenderDialog | undefined>(undefined);
   const { value } = people;
-  const ask = (next: RenderDialog): void => whenUnlocked(() => setQuestion(() => next));
+  const open = (next: RenderDialog): void => whenUnlocked(() => setDialog(() => next));
   const close = (): void => {
-    setQuestion(undefined);
+    setDialog(undefined);
     people.reload();
     reload();
   };
@@ -62,10 +62,10 @@ export function UsersAndRoles({ reload }: { readonly reload: () => void }) {
             {value.users.length === 0 && <p class="muted">{texts.noUsers}</p>}
             <ul class="plain people">
               {value.users.map((user) => (
-                <User key={user.name} name={user.name} roles={user.roles} all={value.roles.map(({ role }) => role)} ask={ask} />
+                <User key={user.name} name={user.name} roles={user.roles} all={value.roles.map(({ role }) => role)} open={open} />
               ))}
             </ul>
-            <DialogButton ask={ask} question={(done) => <AddUser close={done} />}>
+            <DialogButton open={open} dialog={(done) => <AddUser close={done} />}>
               {texts.addUser} …
             </DialogButton>
           </div>
@@ -74,39 +74,39 @@ export function UsersAndRoles({ reload }: { readonly reload: () => void }) {
             {value.roles.length === 0 && <p class="muted">{texts.noRoles}</p>}
             <ul class="plain people">
               {value.roles.map(({ role, perm }) => (
-                <Role key={role} name={role} perm={perm} ask={ask} />
+                <Role key={role} name={role} perm={perm} open={open} />
               ))}
             </ul>
-            <DialogButton ask={ask} question={(done) => <AddRole close={done} />}>
+            <DialogButton open={open} dialog={(done) => <AddRole close={done} />}>
               {texts.addRole} …
             </DialogButton>
           </div>
         </div>
       )}
       <p>
-        <DialogButton ask={ask} question={(done) => <DisableAuth close={done} />}>
+        <DialogButton open={open} dialog={(done) => <DisableAuth close={done} />}>
           {texts.disableAuth} …
         </DialogButton>
       </p>
       {value !== undefined && value.hidden > 0 && <p class="muted">{texts.andMore(String(value.hidden))}</p>}
-      {question?.(close)}
+      {dialog?.(close)}
     </section>
   );
 }
 
 interface OpenDialogProps {
-  readonly ask: (question: RenderDialog) => void;
+  readonly open: (dialog: RenderDialog) => void;
 }
 
 interface DialogButtonProps extends OpenDialogProps {
-  readonly question: RenderDialog;
+  readonly dialog: RenderDialog;
   readonly look?: "link";
   readonly children: ComponentChildren;
 }
 
-function DialogButton({ ask, question, look, children }: DialogButtonProps) {
+function DialogButton({ open, dialog, look, children }: DialogButtonProps) {
   return (
-    <button type="button" class={look} disabled={!allowWriting.value} onClick={() => ask(question)}>
+    <button type="button" class={look} disabled={!allowWriting.value} onClick={() => open(dialog)}>
       {children}
     </button>
   );
@@ -118,19 +118,19 @@ interface UserProps extends OpenDialogProps {
   readonly all: readonly string[];
 }
 
-function User({ name, roles, all, ask }: UserProps) {
+function User({ name, roles, all, open }: UserProps) {
   return (
     <li>
       <strong>{name}</strong> <span class="muted">{roles.length === 0 ? texts.withoutRoles : roles.join(", ")}</span>
       <fieldset class="choice">
         <legend class="hidden">{texts.actionsFor(name)}</legend>
-        <DialogButton ask={ask} question={(done) => <ChooseRoles user={name} has={roles} all={all} close={done} />}>
+        <DialogButton open={open} dialog={(done) => <ChooseRoles user={name} has={roles} all={all} close={done} />}>
           {texts.roles} …
         </DialogButton>
-        <DialogButton ask={ask} question={(done) => <ChangePassword user={name} close={done} />}>
+        <DialogButton open={open} dialog={(done) => <ChangePassword user={name} close={done} />}>
           {texts.password} …
         </DialogButton>
-        <DialogButton ask={ask} question={(done) => <DeleteNamed kind="user" name={name} close={done} />}>
+        <DialogButton open={open} dialog={(done) => <DeleteNamed kind="user" name={name} close={done} />}>
           {texts.delete} …
         </DialogButton>
       </fieldset>
@@ -143,7 +143,7 @@ interface RoleProps extends OpenDialogProps {
   readonly perm: readonly Permission[];
 }
 
-function Role({ name, perm, ask }: RoleProps) {
+function Role({ name, perm, open }: RoleProps) {
   const ranges = perm.map(
     (one) => ({ role: name, type: one.permType ?? "READ", key: one.key ?? "", rangeEnd: one.range_end ?? "" }) as const,
   );
@@ -158,9 +158,9 @@ function Role({ name, perm, ask }: RoleProps) {
             ranges={ranges}
             beside={({ key, rangeEnd }) => (
               <DialogButton
-                ask={ask}
+                open={open}
                 look="link"
-                question={(done) => <RevokePermission role={name} from={fromBase64(key)} end={fromBase64(rangeEnd)} close={done} />}
+                dialog={(done) => <RevokePermission role={name} from={fromBase64(key)} end={fromBase64(rangeEnd)} close={done} />}
               >
                 {texts.revoke} …
               </DialogButton>
@@ -168,10 +168,10 @@ function Role({ name, perm, ask }: RoleProps) {
           />
           <fieldset class="choice">
             <legend class="hidden">{texts.actionsFor(name)}</legend>
-            <DialogButton ask={ask} question={(done) => <GrantPermission role={name} close={done} />}>
+            <DialogButton open={open} dialog={(done) => <GrantPermission role={name} close={done} />}>
               {texts.grant} …
             </DialogButton>
-            <DialogButton ask={ask} question={(done) => <DeleteNamed kind="role" name={name} close={done} />}>
+            <DialogButton open={open} dialog={(done) => <DeleteNamed kind="role" name={name} close={done} />}>
               {texts.delete} …
             </DialogButton>
           </fieldset>

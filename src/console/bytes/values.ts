@@ -51,6 +51,8 @@ export interface Token {
   readonly kind: "name" | "string" | "number" | "word" | "mark";
 }
 
+/** Without a limit, the output of deeply nested JSON would grow quadratically. */
+const INDENT_MAX = 40;
 const TOKENS = /"(?:[^"\\]|\\.)*"(\s*:)?|-?\d[\d.eE+-]*|[a-z]+|[[\]{},]/g;
 
 /**
@@ -61,7 +63,7 @@ export function prettyJson(text: string): Token[] {
   const tokens: Token[] = [];
   let depth = 0;
   let open = false;
-  const line = (): void => void tokens.push({ text: `\n${"  ".repeat(depth)}`, kind: "mark" });
+  const line = (): void => void tokens.push({ text: `\n${"  ".repeat(Math.min(depth, INDENT_MAX))}`, kind: "mark" });
   for (const [piece, colon] of text.matchAll(TOKENS)) {
     if (piece === "}" || piece === "]") {
       depth -= 1;

@@ -8,7 +8,7 @@ import { type ByteText, fromBase64, shown, toBase64, typed } from "../bytes/byte
 import type { ChangeGroup } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
-import { useAnswer } from "../member/polling.ts";
+import { useResponse } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
 import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
@@ -30,7 +30,7 @@ export function ChangesPage() {
     ...(from === undefined ? {} : { from }),
   };
   const changes = useFullPage("changes", request, { changed: at === undefined && from === undefined ? about.value?.revision : 0 });
-  const writes = useAnswer("writes", {}, { changed: about.value?.revision });
+  const writes = useResponse("writes", {}, { changed: about.value?.revision });
   const authors = new Map(writes.value?.writes.map((write) => [write.succeeded ? write.revision : undefined, write.user ?? write.address]));
   const isComparing = view === "compare";
   const isOpen = key !== undefined && view !== undefined && !isComparing;

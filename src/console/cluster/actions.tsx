@@ -3,8 +3,8 @@
  * the console, so they are left to the command line.
  */
 import { useState } from "preact/hooks";
+import type { DiagnosedMember } from "../../doctor/doctor.contract.ts";
 import { hexId } from "../bytes/amounts.ts";
-import type { MemberRow } from "../contract.ts";
 import { about } from "../member/about.ts";
 import { callV3 } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
@@ -12,7 +12,6 @@ import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { Copyable } from "../parts/copy.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
-import { Backup } from "./backup.tsx";
 
 interface Action {
   readonly title: string;
@@ -21,10 +20,10 @@ interface Action {
   readonly run: () => Promise<unknown>;
 }
 
-export function Actions({ rows }: { readonly rows: readonly MemberRow[] }) {
+export function Actions({ rows }: { readonly rows: readonly DiagnosedMember[] }) {
   const [action, setAction] = useState<Action | undefined>(undefined);
   const leader = rows.find((row) => row.isLeader);
-  const transferees = leader?.isThis === true ? rows.filter((row) => !row.isLeader && !row.isLearner && row.status !== undefined) : [];
+  const transferees = leader?.isThis === true ? rows.filter((row) => !row.isLeader && !row.isLearner && row.isUp) : [];
   const alarms = about.value?.alarms ?? [];
   const actions: Action[] = [
     ...transferees.map((transferee) => ({
@@ -33,17 +32,17 @@ export function Actions({ rows }: { readonly rows: readonly MemberRow[] }) {
       command: commands.any("move-leader", hexId(transferee.id)),
       run: () => callV3("maintenance/transfer-leadership", { targetID: transferee.id }),
     })),
-    {
-      title: texts.defragment(about.value?.member.name ?? ""),
-      effect: texts.defragmentEffect,
-      command: commands.any("defrag"),
-      run: () => callV3("maintenance/defragment", {}),
-    },
-    ...alarms.map(({ member, alarm }) => ({
-      title: texts.clearAlarm(alarm),
+    ...[...new Set(alarms.map(({ alarm }) => alarm))].map((kind) => ({
+      title: texts.clearAlarm(kind),
       effect: texts.clearAlarmEffect,
       command: commands.any("alarm", "disarm"),
-      run: () => callV3("maintenance/alarm", { action: "DEACTIVATE", memberID: member, alarm }),
+      // Each member raises its own alarm, and any one of them blocks writes.
+      run: () =>
+        Promise.all(
+          alarms
+            .filter(({ alarm }) => alarm === kind)
+            .map(({ member, alarm }) => callV3("maintenance/alarm", { action: "DEACTIVATE", memberID: member, alarm })),
+        ),
     })),
   ];
   return (
@@ -57,12 +56,13 @@ export function Actions({ rows }: { readonly rows: readonly MemberRow[] }) {
         ))}
       </div>
       <div class="ways">
-        <Backup />
+        <div>
+          <h3>{texts.checkFromShell}</h3>
+          <Copyable text={commands.any("doctor")} />
+        </div>
         <div>
           <h3>{texts.addMember}</h3>
-          <div class="beside">
-            <Copyable text={commands.any("member", "add", "NAME", "--peer-urls=http://HOST:2380")} />
-          </div>
+          <Copyable text={commands.any("member", "add", "NAME", "--peer-urls=http://HOST:2380")} />
         </div>
       </div>
       {action !== undefined && (

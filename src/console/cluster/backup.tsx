@@ -1,6 +1,8 @@
-/** Offers a backup as a download and shows the equivalent command. */
+/** The state of the continuous backup, and a snapshot as a download. */
 import { useEffect, useState } from "preact/hooks";
-import { about } from "../member/about.ts";
+import type { BackupState, Diagnosis } from "../../doctor/doctor.contract.ts";
+import { ago, count, duration } from "../bytes/amounts.ts";
+import { about, memberNow } from "../member/about.ts";
 import { fetchBackup } from "../member/backup.ts";
 import type { CallError } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
@@ -9,7 +11,40 @@ import { download } from "../parts/download.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
 
-export function Backup() {
+export function Backup({ diagnosis }: { readonly diagnosis: Diagnosis | undefined }) {
+  return (
+    <section class="panel padded" aria-label={texts.backup}>
+      <h2>{texts.backup}</h2>
+      <div class="ways">
+        <div>
+          <h3>{texts.continuousBackup}</h3>
+          {diagnosis?.backup !== undefined ? <Continuous state={diagnosis.backup} /> : diagnosis && <p class="muted">{texts.backupOff}</p>}
+        </div>
+        <Snapshot />
+      </div>
+    </section>
+  );
+}
+
+function Continuous({ state: { url, lagMs, archivedRevision, lastSnapshotMs, lastError, failing } }: { readonly state: BackupState }) {
+  const now = memberNow.value;
+  return (
+    <>
+      {url !== undefined && <p class="name">{url}</p>}
+      <p>
+        {texts.backupLag(count(archivedRevision), lagMs < 1000 ? undefined : duration(lagMs / 1000))}{" "}
+        {lastSnapshotMs !== undefined && texts.lastSnapshot(ago(lastSnapshotMs, now))}
+      </p>
+      {lastError !== undefined && (
+        <p class={failing ? "trouble" : "muted"}>
+          {texts.backupError(failing, ago(lastError.atMs, now))} <q>{lastError.message}</q>
+        </p>
+      )}
+    </>
+  );
+}
+
+function Snapshot() {
   const [running, setRunning] = useState<AbortController>();
   const [share, setShare] = useState(0);
   const [error, setError] = useState<CallError>();
@@ -29,7 +64,7 @@ export function Backup() {
   };
   return (
     <div>
-      <h3>{texts.backup}</h3>
+      <h3>{texts.snapshot}</h3>
       <div class="beside">
         {about.value?.auth.isRoot === true && (
           <button type="button" onClick={() => (running === undefined ? void begin() : running.abort())}>

@@ -1,80 +1,61 @@
-import { ago, count, hexId, size } from "../bytes/amounts.ts";
-import type { MemberRow } from "../contract.ts";
+/** The member table. Unreachable members stay listed, since operators look for exactly those. */
+import type { DiagnosedMember, Diagnosis } from "../../doctor/doctor.contract.ts";
+import { ago, count, hexId, latency, size } from "../bytes/amounts.ts";
 import { memberNow } from "../member/about.ts";
+import { Table } from "../parts/table.tsx";
+import { SIGNS, type Tone } from "../parts/tones.ts";
 import { texts } from "../texts.ts";
 
-/** The member table. Unreachable members stay listed, since operators look for exactly those. */
-export function Members({ rows }: { readonly rows: readonly MemberRow[] }) {
-  if (rows.length === 0) return null;
+const NUMBERS = [texts.behindColumn, texts.roundTrip, texts.fsyncColumn, texts.storeColumn, texts.memory];
+const UNKNOWN = "–";
+
+/** With `isStale`, the diagnosis is an old one, and no member is shown as healthy. */
+export function Members({ diagnosis, isStale }: { readonly diagnosis: Diagnosis; readonly isStale: boolean }) {
+  const toneOf = ({ isUp, name }: DiagnosedMember): Tone => {
+    if (isStale) return "muted";
+    if (!isUp) return "bad";
+    return diagnosis.findings.some(({ severity, members }) => severity !== "note" && members.includes(name)) ? "warning" : "good";
+  };
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: must be keyboard-scrollable.
-    <section class="scrolls" aria-label={texts.members} tabIndex={0}>
-      <table class="members">
-        <thead>
-          <tr>
-            <th scope="col">{texts.member}</th>
-            <th scope="col">{texts.role}</th>
-            <th scope="col">{texts.version}</th>
-            <th scope="col" class="number">
-              {texts.behindColumn}
-            </th>
-            <th scope="col" class="number">
-              {texts.roundTrip}
-            </th>
-            <th scope="col" class="number">
-              {texts.storeColumn}
-            </th>
-            <th scope="col">{texts.address}</th>
-            <th scope="col">{texts.id}</th>
-          </tr>
-        </thead>
-        <tbody>
-          {rows.map((row) => (
-            <Row key={row.id} row={row} />
-          ))}
-        </tbody>
-      </table>
-    </section>
+    <Table label={texts.members} columns={[texts.member, texts.role, texts.version, ...NUMBERS, texts.address, texts.id]} numbers={NUMBERS}>
+      {diagnosis.members.map((member) => (
+        <Row key={member.id} member={member} tone={toneOf(member)} />
+      ))}
+    </Table>
   );
 }
 
-function Row({ row }: { readonly row: MemberRow }) {
-  const { status } = row;
+function Row({ member, tone }: { readonly member: DiagnosedMember; readonly tone: Tone }) {
+  const { isUp, status, vitals, lastSeen } = member;
+  const role = member.isStandby ? texts.standby : member.isLearner ? texts.learner : isUp ? texts.follower : texts.voter;
   return (
     <tr>
       <th scope="row">
-        <span class={status === undefined ? "bad" : "good"} aria-hidden="true">
-          {status === undefined ? "▲" : "●"}
+        <span class={tone} aria-hidden="true">
+          {SIGNS[tone]}
         </span>{" "}
-        {row.name || texts.notStarted}
-        {row.isThis && <span class="muted"> {texts.thisOne}</span>}
+        {member.name || texts.notStarted}
+        {member.isThis && <span class="muted"> {texts.thisOne}</span>}
       </th>
-      <td>{row.isLeader ? <b>{texts.leader}</b> : row.isLearner ? texts.learner : texts.follower}</td>
+      <td>{member.isLeader ? <b>{texts.leader}</b> : role}</td>
+      <td class="one-line">{member.product ?? UNKNOWN}</td>
       {status === undefined ? (
-        <td colSpan={4} class="bad">
-          {row.lastAnswer === undefined ? texts.neverAnswered : texts.noAnswerSince(ago(row.lastAnswer, memberNow.value))}
+        <td colSpan={NUMBERS.length} class={isUp ? "muted" : "bad"}>
+          {isUp ? texts.noStatus : lastSeen === undefined ? texts.notResponding : texts.lastSeen(ago(lastSeen, memberNow.value))}
         </td>
       ) : (
         <>
-          <td>
-            {status.version}
-            {status.errors.length > 0 && <span class="bad"> {status.errors.join(", ")}</span>}
-          </td>
-          <td class="number">{status.behind === undefined ? "–" : texts.entries(count(status.behind))}</td>
+          <td class="number">{status.behind === undefined ? UNKNOWN : texts.entries(count(status.behind))}</td>
+          <td class="number">{member.isThis ? UNKNOWN : latency(status.roundTripMs / 1000)}</td>
+          <td class="number">{vitals?.fsync === undefined ? UNKNOWN : latency(vitals.fsync.p99Seconds)}</td>
+          <td class="number">{size(status.storeBytes)}</td>
           <td class="number">
-            {row.isThis ? "–" : `${status.roundTripMs < 10 ? status.roundTripMs.toFixed(1) : Math.round(status.roundTripMs)} ms`}
-          </td>
-          <td class="number">
-            {size(status.storeBytesInUse)}
-            <span class="muted">
-              {" / "}
-              {size(status.storeBytes)}
-            </span>
+            {vitals?.memory === undefined ? UNKNOWN : texts.percent(vitals.memory.usedBytes / vitals.memory.limitBytes)}
           </td>
         </>
       )}
-      <td class="muted">{row.clientUrls.join(", ")}</td>
-      <td class="muted id">{hexId(row.id)}</td>
+      <td class="muted">{member.clientUrls.join(", ")}</td>
+      <td class="muted id">{hexId(member.id)}</td>
     </tr>
   );
 }

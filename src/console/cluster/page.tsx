@@ -1,47 +1,47 @@
 /**
- * The Cluster page: a health summary with problems and advice, the members, and this member's
- * metrics.
+ * The Cluster page: the findings of the health checks, the members, this member's metrics, and what
+ * the cluster does by itself.
  */
-import { about } from "../member/about.ts";
-import { useAnswer } from "../member/polling.ts";
+import { health } from "../member/health.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
 import { Actions } from "./actions.tsx";
-import { Charts, useSeries } from "./charts.tsx";
+import { Autopilot } from "./autopilot.tsx";
+import { Backup } from "./backup.tsx";
+import { Charts } from "./charts.tsx";
+import { Findings } from "./findings.tsx";
 import { Members } from "./members.tsx";
-import { findProblems } from "./problems.ts";
-
-const EVERY_MS = 3000;
+import { Busiest } from "./traffic.tsx";
 
 export function ClusterPage() {
-  const members = useAnswer("members", {}, { every: EVERY_MS });
-  const series = useSeries();
-  const rows = [...(members.value?.members ?? [])].sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
-  const problems = findProblems({ members: rows, certificates: members.value?.certificates ?? [] }, about.value, series.value?.series);
+  const { value: diagnosis, error, at } = health.value;
   return (
     <div class="page">
       <section class="panel padded" aria-label={texts.health}>
-        <ErrorMessage error={members.error} at={members.at} />
-        {members.value === undefined && members.error === undefined && <Loading />}
-        {members.value !== undefined && (
-          <h1>{problems.some(({ isBad }) => isBad) ? texts.degraded : texts.healthy(rows.length, about.value?.leader?.name)}</h1>
+        <ErrorMessage error={error} at={at} />
+        {diagnosis === undefined && error === undefined && <Loading />}
+        {diagnosis !== undefined && (
+          <>
+            <h1>{error === undefined ? diagnosis.headline : texts.healthUnknown}</h1>
+            {error === undefined && diagnosis.health !== "critical" && <p class="muted">{texts.tolerates(diagnosis.failureTolerance)}</p>}
+            <Findings findings={diagnosis.findings} />
+            <Members diagnosis={diagnosis} isStale={error !== undefined} />
+            {diagnosis.notChecked.length > 0 && (
+              <details>
+                <summary>{texts.notChecked}</summary>
+                {diagnosis.notChecked.map((sentence) => (
+                  <p key={sentence}>{sentence}</p>
+                ))}
+              </details>
+            )}
+          </>
         )}
-        <ul class="plain problems">
-          {problems.map(({ what, advice, isBad }) => (
-            <li key={what}>
-              <span class={isBad ? "bad" : "warning"} aria-hidden="true">
-                {isBad ? "▲" : "△"}
-              </span>
-              <div>
-                <strong>{what}</strong> {advice}
-              </div>
-            </li>
-          ))}
-        </ul>
-        <Members rows={rows} />
       </section>
-      <Charts series={series} />
-      <Actions rows={rows} />
+      <Charts />
+      {diagnosis !== undefined && <Busiest traffic={diagnosis.traffic} />}
+      {diagnosis !== undefined && <Autopilot diagnosis={diagnosis} />}
+      <Backup diagnosis={diagnosis} />
+      <Actions rows={diagnosis?.members ?? []} />
     </div>
   );
 }

@@ -2,18 +2,19 @@
 import type { FunctionComponent } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { AccessPage } from "../access/page.tsx";
-import { count } from "../bytes/amounts.ts";
 import { ChangesPage } from "../changes/page.tsx";
 import { ClusterPage } from "../cluster/page.tsx";
-import type { AboutAnswer } from "../contract.ts";
+import { JobsPage } from "../jobs/page.tsx";
 import { KeysPage } from "../keys/page.tsx";
 import { LocksPage } from "../locks/page.tsx";
 import { about, setAbout } from "../member/about.ts";
 import { addressOf, PAGES, type PageName } from "../member/address.ts";
-import { type Fresh, useAnswer } from "../member/polling.ts";
+import { useHealthPolling } from "../member/health.ts";
+import { useResponse } from "../member/polling.ts";
 import { past, route } from "../member/route.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { useKeys } from "../parts/shortcuts.ts";
+import { SIGNS } from "../parts/tones.ts";
 import { UnlockDialog, WriteLock } from "../parts/write-lock.tsx";
 import { StoragePage } from "../storage/page.tsx";
 import { texts } from "../texts.ts";
@@ -21,6 +22,7 @@ import { Help } from "./help.tsx";
 import { Notices } from "./notices.tsx";
 import { SearchDialog } from "./search-dialog.tsx";
 import { CurrentUser, SignIn } from "./sign-in.tsx";
+import { State, verdict } from "./state.tsx";
 import { ThemeSwitch } from "./theme.tsx";
 import { TimeLine } from "./time-line.tsx";
 
@@ -31,16 +33,17 @@ const PAGE_OF: Readonly<Record<PageName, FunctionComponent>> = {
   keys: KeysPage,
   changes: ChangesPage,
   locks: LocksPage,
+  jobs: JobsPage,
   cluster: ClusterPage,
   storage: StoragePage,
   access: AccessPage,
 };
 
 export function Frame() {
-  const answer = useAnswer("about", {}, { every: EVERY_MS });
+  const response = useResponse("about", {}, { every: EVERY_MS });
   useLayoutEffect(() => {
-    if (answer.value !== undefined) setAbout(answer.value);
-  }, [answer.value]);
+    if (response.value !== undefined) setAbout(response.value);
+  }, [response.value]);
   const [open, setOpen] = useState<"jump" | "help" | undefined>(undefined);
   useKeys({ "/": () => setOpen("jump"), "?": () => setOpen("help") });
   useEffect(() => {
@@ -55,9 +58,13 @@ export function Frame() {
   const { page, prefix, at } = route.value;
   const Page = PAGE_OF[page];
   const name = about.value?.member.name;
+  useHealthPolling(page === "cluster");
+  const isCutOff = response.error !== undefined;
+  const [tone] = verdict(isCutOff);
+  const sign = tone === "bad" || tone === "warning" ? `${SIGNS[tone]} ` : "";
   useEffect(() => {
-    document.title = name === undefined ? "holdfast" : `${texts.pages[page]} · ${name}`;
-  }, [name, page]);
+    document.title = name === undefined ? "holdfast" : `${sign}${texts.pages[page]} · ${name}`;
+  }, [name, page, sign]);
 
   return (
     <div class={past.value === undefined ? "frame" : "frame past"}>
@@ -68,7 +75,7 @@ export function Frame() {
         <span class="brand">
           <Mark /> holdfast
         </span>
-        <State answer={answer} />
+        <State isCutOff={isCutOff} />
         <button type="button" class="jump" onClick={() => setOpen("jump")}>
           {texts.jumpTo} <kbd>/</kbd>
         </button>
@@ -93,7 +100,7 @@ export function Frame() {
         </nav>
         <TimeLine />
       </div>
-      <ErrorMessage error={answer.error} at={answer.at} />
+      <ErrorMessage error={response.error} at={response.at} />
       <main id="main" tabIndex={-1}>
         <Page />
       </main>
@@ -113,35 +120,5 @@ function Mark() {
       <path d="M10 7v18M22 7v18M10 16h12" fill="none" stroke="#fff" stroke-width="3.2" stroke-linecap="round" />
       <circle cx="16" cy="16" r="3.4" fill="#ffc857" />
     </svg>
-  );
-}
-
-function State({ answer }: { readonly answer: Fresh<AboutAnswer> }) {
-  const member = about.value;
-  if (member === undefined) return <span class="state muted">{texts.connecting}</span>;
-  const [sign, word, why] =
-    answer.error !== undefined
-      ? ["▲", texts.noAnswer, "bad"]
-      : member.alarms.length > 0
-        ? ["▲", texts.alarm(member.alarms.map(({ alarm }) => alarm).join(", ")), "bad"]
-        : member.leader === undefined
-          ? ["▲", texts.noLeaderNow, "bad"]
-          : ["●", texts.serving, "good"];
-  return (
-    <span class="state">
-      <span class={why}>
-        <span aria-hidden="true">{sign}</span> {word}
-      </span>
-      <span>
-        <b>{member.member.name}</b>
-        <span class="muted">
-          {" "}
-          {member.leader === undefined ? "" : member.leader.id === member.member.id ? texts.isLeader : texts.ledBy(member.leader.name)}
-        </span>
-      </span>
-      <span title={texts.whatARevisionIs}>
-        <span class="muted">{texts.revision}</span> {count(member.revision)}
-      </span>
-    </span>
   );
 }

@@ -171,14 +171,14 @@ function useSearch(
           ...below,
           ...(from === undefined ? {} : { from }),
         };
-        const answer = await call("search", request, ended.signal);
-        keys.push(...answer.keys);
-        from = answer.next;
+        const response = await call("search", request, ended.signal);
+        keys.push(...response.keys);
+        from = response.next;
         const isOver = from === undefined || keys.length >= HITS_MAX;
         setState({
           text,
           inValues,
-          found: { keys: [...keys], looked: answer.looked, count: answer.count, isOver },
+          found: { keys: [...keys], looked: response.looked, count: response.count, isOver },
           ...(exact === undefined ? {} : { exact }),
         });
       } while (from !== undefined && keys.length < HITS_MAX);

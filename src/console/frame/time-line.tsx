@@ -8,7 +8,7 @@ import { toBase64 } from "../bytes/byte-text.ts";
 import { about, memberNow } from "../member/about.ts";
 import { call } from "../member/calls.ts";
 import { fullPage } from "../member/full-pages.ts";
-import { useAnswer } from "../member/polling.ts";
+import { useResponse } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
 import { texts } from "../texts.ts";
 
@@ -19,7 +19,7 @@ const PAUSE_MS = 80;
 export function TimeLine() {
   const [isOpen, setOpen] = useState(past.value !== undefined);
   const at = past.value;
-  const times = useAnswer("times", { revisions: [at ?? "1"] }, { wanted: at !== undefined });
+  const times = useResponse("times", { revisions: [at ?? "1"] }, { wanted: at !== undefined });
   const time = times.value?.times[0];
   const show = isOpen || at !== undefined;
   return (
@@ -49,7 +49,7 @@ function Slider({ at, time }: { readonly at: string | undefined; readonly time: 
   const { prefix } = route.value;
   const newest = Number(about.value?.revision ?? 1);
   const oldest = Math.max(1, Number(about.value?.compactRevision ?? 1));
-  const activity = useAnswer(
+  const activity = useResponse(
     "activity",
     { prefix: toBase64(prefix), bars: BARS },
     { changed: at === undefined ? Math.floor(newest / 50) : 0 },

@@ -8,6 +8,7 @@ import type { CallError } from "../member/calls.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { go } from "../member/route.ts";
 import { type Restored, restore } from "../member/writes.ts";
+import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
@@ -18,7 +19,9 @@ const SHOWN = 200;
 
 export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText; readonly generation: number }) {
   const [leased, setLeased] = useState(false);
-  const [picked, setPicked] = useState<ReadonlySet<string>>(new Set());
+  /** The selection survives paging. */
+  const [picked, setPicked] = useState<ReadonlyMap<string, DeletedKey>>(new Map());
+  const [isConfirming, setConfirming] = useState(false);
   const [progress, setProgress] = useState<number | undefined>(undefined);
   const [outcome, setOutcome] = useState<Restored | undefined>(undefined);
   const [failure, setFailure] = useState<CallError | undefined>(undefined);
@@ -30,15 +33,16 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
     { changed: generation },
   );
   const keys = bin.value?.keys ?? [];
-  const chosen = keys.filter((key) => picked.has(key.last.key));
+  const isAllPicked = keys.every((key) => picked.has(key.last.key));
   const more = bin.value?.next !== undefined || at.length > 0;
 
-  const restoreNow = async (): Promise<void> => {
+  const restoreNow = async (which: "picked" | "all"): Promise<void> => {
+    setConfirming(false);
     setProgress(0);
     setFailure(undefined);
     try {
-      setOutcome(await (chosen.length > 0 ? restore(chosen, setProgress) : restoreAll(prefix, { leased }, setProgress)));
-      setPicked(new Set());
+      setOutcome(await (which === "picked" ? restore([...picked.values()], setProgress) : restoreAll(prefix, { leased }, setProgress)));
+      setPicked(new Map());
       setAt([]);
     } catch (reason) {
       setFailure(reason as CallError);
@@ -46,11 +50,15 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
     setProgress(undefined);
     bin.reload();
   };
-  const pick = (key: DeletedKey): void => {
-    const next = new Set(picked);
-    if (!next.delete(key.last.key)) next.add(key.last.key);
+  const pick = (some: readonly DeletedKey[], isPicked: boolean): void => {
+    const next = new Map(picked);
+    for (const key of some) {
+      if (isPicked) next.set(key.last.key, key);
+      else next.delete(key.last.key);
+    }
     setPicked(next);
   };
+  const isIdle = allowWriting.value && progress === undefined;
 
   return (
     <section class="bin" aria-label={texts.bin}>
@@ -71,16 +79,13 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
         <button
           type="button"
           class="main"
-          disabled={!allowWriting.value || keys.length === 0 || progress !== undefined}
-          onClick={() => whenUnlocked(() => void restoreNow())}
+          disabled={!isIdle || picked.size === 0}
+          onClick={() => whenUnlocked(() => void restoreNow("picked"))}
         >
-          {progress !== undefined
-            ? texts.restoring(progress)
-            : chosen.length > 0
-              ? texts.restoreCount(chosen.length)
-              : more
-                ? texts.restoreAll
-                : texts.restoreCount(keys.length)}
+          {progress !== undefined ? texts.restoring(progress) : picked.size > 0 ? texts.restoreCount(picked.size) : texts.restoreSelected}
+        </button>
+        <button type="button" disabled={!isIdle || keys.length === 0} onClick={() => whenUnlocked(() => setConfirming(true))}>
+          {texts.restoreAll} …
         </button>
         <label class="check">
           <input
@@ -88,6 +93,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
             checked={leased}
             onChange={() => {
               setLeased(!leased);
+              setPicked(new Map());
               setAt([]);
             }}
           />
@@ -103,6 +109,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
               <tr>
                 <th scope="col">
                   <span class="hidden">{texts.pick}</span>
+                  <input type="checkbox" aria-label={texts.pickPage} checked={isAllPicked} onChange={() => pick(keys, !isAllPicked)} />
                 </th>
                 <th scope="col">{texts.key}</th>
                 <th scope="col" class="number">
@@ -119,7 +126,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
                       type="checkbox"
                       aria-label={texts.pickThis(fromBase64(key.last.key))}
                       checked={picked.has(key.last.key)}
-                      onChange={() => pick(key)}
+                      onChange={({ currentTarget }) => pick([key], currentTarget.checked)}
                     />
                   </td>
                   <td>
@@ -154,6 +161,16 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
           </button>{" "}
           <span class="muted">{texts.pageOf(count(at.length * SHOWN + 1), plural(keys.length, "key"))}</span>
         </p>
+      )}
+      {isConfirming && (
+        <ConfirmDialog
+          title={texts.confirmRestoreAll(prefix)}
+          verb={more ? texts.restoreAll : texts.restoreCount(keys.length)}
+          run={async () => void restoreNow("all")}
+          close={() => setConfirming(false)}
+        >
+          <p>{texts.restoreAllEffect(more ? undefined : keys.length)}</p>
+        </ConfirmDialog>
       )}
     </section>
   );

@@ -2,8 +2,9 @@
  * Edits a value in two steps: type, then review the diff. On a conflict, the editor shows the other
  * client's change and keeps the user's input.
  */
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { type ByteText, fromText, toText } from "../bytes/byte-text.ts";
+import { indented, onOneLine } from "../bytes/json-layout.ts";
 import { jsonProblem, recognise } from "../bytes/values.ts";
 import type { CallError } from "../member/calls.ts";
 import { changeKey, createKey, type StoredKey } from "../member/writes.ts";
@@ -21,8 +22,11 @@ interface EditorProps {
 }
 
 export function Editor({ from, current, close, saved }: EditorProps) {
-  const original = toText(from.value);
-  const [text, setText] = useState(original ?? "");
+  const stored = toText(from.value) ?? "";
+  const spread = useMemo(() => indented(stored), [stored]);
+  const original = spread ?? stored;
+  const [text, setText] = useState(original);
+  const [keepsOneLine, setKeepsOneLine] = useState(spread !== undefined);
   const [step, setStep] = useState<"type" | "compare">("type");
   /** The base of the diff. Saving succeeds only if the key still has this version. */
   const [base, setBase] = useState<StoredKey | undefined>(from);
@@ -34,7 +38,7 @@ export function Editor({ from, current, close, saved }: EditorProps) {
     if (step === "type") area.current?.focus();
   }, [step]);
 
-  const value = fromText(text);
+  const value = fromText(!keepsOneLine ? text : text === original ? stored : onOneLine(text, stored));
   const isJson = recognise(from.value).form === "json";
   const problem = isJson ? jsonProblem(text) : undefined;
   const isStale = conflicting === undefined && current?.modRevision !== from.modRevision;
@@ -90,11 +94,17 @@ export function Editor({ from, current, close, saved }: EditorProps) {
             spellcheck={false}
             onInput={(event) => setText(event.currentTarget.value)}
           />
-          {problem !== undefined && <p class="muted">{texts.invalidJson(problem)}</p>}
+          {spread !== undefined && (
+            <label class="check">
+              <input type="checkbox" checked={keepsOneLine} onChange={() => setKeepsOneLine(!keepsOneLine)} />
+              {texts.keepOneLine}
+            </label>
+          )}
         </>
       ) : (
         <Difference before={base?.value ?? ""} after={value} />
       )}
+      {problem !== undefined && <p class="warning">{texts.invalidJson(problem)}</p>}
       <footer>
         {step === "type" ? (
           <button type="submit" class="main" disabled={value === from.value && conflicting === undefined}>

@@ -5,7 +5,7 @@
 import { useState } from "preact/hooks";
 import { moment } from "../bytes/amounts.ts";
 import type { ByteText } from "../bytes/byte-text.ts";
-import type { HistoryAnswer, KeyChange } from "../contract.ts";
+import type { HistoryResponse, KeyChange } from "../contract.ts";
 import { memberNow } from "../member/about.ts";
 import type { CallError } from "../member/calls.ts";
 import { type Fresh, useFresh } from "../member/polling.ts";
@@ -20,7 +20,7 @@ interface HistoryProps {
   readonly bytes: ByteText;
   /** The key at the selected revision, which is the current one by default. */
   readonly current: StoredKey | undefined;
-  readonly history: Fresh<HistoryAnswer>;
+  readonly history: Fresh<HistoryResponse>;
 }
 
 export function History({ bytes, current, history }: HistoryProps) {

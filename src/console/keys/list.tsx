@@ -71,7 +71,7 @@ export function KeyList({ prefix, chosen, live }: ListProps) {
   const visible = Array.from({ length: Math.max(0, last - first + 1) }, (_, at) => first + at);
   return (
     <>
-      <ErrorMessage error={rows.error} at={rows.answered} />
+      <ErrorMessage error={rows.error} at={rows.receivedAt} />
       <div ref={box} class="long-list">
         <div style={{ height: `${list.height}px` }}>
           <table

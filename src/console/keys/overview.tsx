@@ -7,9 +7,9 @@ import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import { about, memberNow } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
 import { useFullPage } from "../member/full-pages.ts";
-import { type Fresh, useAnswer } from "../member/polling.ts";
+import { type Fresh, useResponse } from "../member/polling.ts";
 import { go, past } from "../member/route.ts";
-import { commands } from "../parts/commands.ts";
+import { clientUrl, commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
@@ -28,10 +28,11 @@ interface OverviewProps {
 }
 
 export function Overview({ prefix, moved, generation, top }: OverviewProps) {
+  const url = clientUrl();
   const at = past.value;
   const range = { prefix: toBase64(prefix) };
   const isTop = prefix === "" && top.value !== undefined;
-  const own = useAnswer(
+  const own = useResponse(
     "keys",
     { ...range, limit: 1, ...(at === undefined ? {} : { revision: at }) },
     { changed: moved, wanted: prefix !== "" },
@@ -97,7 +98,7 @@ export function Overview({ prefix, moved, generation, top }: OverviewProps) {
       <h3>{texts.commandLine}</h3>
       <Copyable text={commands.list(prefix, at)} />
       <Copyable text={commands.watch(prefix)} />
-      {prefix === "" && <p class="muted">{texts.anyClient(location.host)}</p>}
+      {prefix === "" && url !== undefined && <p class="muted">{texts.anyClient(url)}</p>}
     </section>
   );
 }

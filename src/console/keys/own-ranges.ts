@@ -3,9 +3,9 @@
  * permission error.
  */
 import { type ByteText, fromBase64, isRangeOfPrefix } from "../bytes/byte-text.ts";
-import type { AccessAnswer } from "../contract.ts";
+import type { AccessResponse } from "../contract.ts";
 import { about } from "../member/about.ts";
-import { useAnswer } from "../member/polling.ts";
+import { useResponse } from "../member/polling.ts";
 
 export interface OwnRanges {
   readonly folders: readonly ByteText[];
@@ -17,13 +17,13 @@ export interface OwnRanges {
 export function useOwnRanges(): OwnRanges | "all" | undefined {
   const auth = about.value?.auth;
   const isLimited = auth?.enabled === true && !auth.isRoot;
-  const { value } = useAnswer("access", {}, { wanted: isLimited, every: 30_000 });
+  const { value } = useResponse("access", {}, { wanted: isLimited, every: 30_000 });
   if (auth === undefined) return undefined;
   if (!isLimited) return "all";
   return value === undefined ? undefined : readable(value);
 }
 
-function readable({ isRoot, ranges }: AccessAnswer): OwnRanges | "all" {
+function readable({ isRoot, ranges }: AccessResponse): OwnRanges | "all" {
   const mayRead = ranges
     .filter(({ type }) => type !== "WRITE")
     .map(({ key, rangeEnd }) => ({ from: fromBase64(key), end: fromBase64(rangeEnd) }));

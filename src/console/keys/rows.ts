@@ -39,7 +39,7 @@ export class Rows {
   count: number | undefined;
   error: CallError | undefined;
   /** When the last response arrived. */
-  answered = 0;
+  receivedAt = 0;
 
   constructor(prefix: ByteText, at: string | undefined, redraw: () => void) {
     this.#prefix = prefix;
@@ -71,9 +71,9 @@ export class Rows {
   /** Sets the visible positions, fetches their pages and cancels requests for others. */
   want(first: number, last: number): void {
     this.#wanted = [Math.floor(first / ROWS), Math.floor(last / ROWS)];
-    for (const [page, asked] of this.#inFlight) {
+    for (const [page, request] of this.#inFlight) {
       if (page < this.#wanted[0] || page > this.#wanted[1]) {
-        asked.abort();
+        request.abort();
         this.#inFlight.delete(page);
       }
     }
@@ -124,7 +124,7 @@ export class Rows {
 
   close(): void {
     clearTimeout(this.#timer);
-    for (const asked of this.#inFlight.values()) asked.abort();
+    for (const request of this.#inFlight.values()) request.abort();
   }
 
   #range(): { prefix: string; revision?: string } {
@@ -132,24 +132,24 @@ export class Rows {
   }
 
   async #fetchPage(page: number): Promise<void> {
-    const asked = new AbortController();
+    const request = new AbortController();
     const generation = this.#generation;
     const start = performance.now();
-    this.#inFlight.set(page, asked);
+    this.#inFlight.set(page, request);
     try {
-      const answer = await call("keys", { ...this.#range(), rank: page * ROWS, limit: ROWS }, asked.signal);
-      if (asked.signal.aborted) return;
+      const response = await call("keys", { ...this.#range(), rank: page * ROWS, limit: ROWS }, request.signal);
+      if (request.signal.aborted) return;
       this.#inFlight.delete(page);
       this.#pages.delete(page);
-      this.#pages.set(page, { rows: answer.keys.map((row) => this.#newest(row)), generation, revision: answer.revision });
+      this.#pages.set(page, { rows: response.keys.map((row) => this.#newest(row)), generation, revision: response.revision });
       this.#forgetOld();
-      this.count = answer.count;
+      this.count = response.count;
       this.error = undefined;
-      this.answered = Date.now();
+      this.receivedAt = Date.now();
       this.#cooldownUntil = performance.now() + cooldownMs(performance.now() - start);
       this.#wantAgain();
     } catch (error) {
-      if (asked.signal.aborted) return;
+      if (request.signal.aborted) return;
       this.#inFlight.delete(page);
       this.error = error as CallError;
       clearTimeout(this.#timer);

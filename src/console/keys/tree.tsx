@@ -6,9 +6,9 @@ import { signal } from "@preact/signals";
 import { useEffect, useState } from "preact/hooks";
 import { count } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
-import type { Folder, TreeAnswer } from "../contract.ts";
+import type { Folder, TreeResponse } from "../contract.ts";
 import { useFullPage } from "../member/full-pages.ts";
-import { type Fresh, useAnswer } from "../member/polling.ts";
+import { type Fresh, useResponse } from "../member/polling.ts";
 import { topFolders } from "../member/prefetch.ts";
 import { go, past, route } from "../member/route.ts";
 import { SEPARATOR } from "../member/stored.ts";
@@ -40,13 +40,13 @@ interface FolderTreeProps {
   /** Incremented when the counts may have changed. */
   readonly generation: number;
   /** The top level, for a user who can read all keys. */
-  readonly top: Fresh<TreeAnswer>;
+  readonly top: Fresh<TreeResponse>;
   /** The readable prefixes of a restricted user. */
   readonly starts: readonly ByteText[] | undefined;
 }
 
 /** Fetches the top-level folders. */
-export function useTopFolders(generation: number, wanted: boolean): Fresh<TreeAnswer> {
+export function useTopFolders(generation: number, wanted: boolean): Fresh<TreeResponse> {
   const at = past.value;
   return useFullPage(
     "tree",
@@ -68,7 +68,7 @@ export function FolderTree({ generation, top, starts }: FolderTreeProps) {
   );
 }
 
-function Root({ generation, top }: { readonly generation: number; readonly top: Fresh<TreeAnswer> }) {
+function Root({ generation, top }: { readonly generation: number; readonly top: Fresh<TreeResponse> }) {
   const isChosen = route.value.prefix === "";
   return (
     // biome-ignore lint/a11y/useKeyWithClickEvents: the parent handles the keyboard.
@@ -87,13 +87,13 @@ function Root({ generation, top }: { readonly generation: number; readonly top: 
         <span class="number">{top.value === undefined ? "" : count(top.value.count)}</span>
       </div>
       <ErrorMessage error={top.error} at={top.at} />
-      {separator.value !== "" && top.value !== undefined && <Folders answer={top.value} prefix="" level={2} generation={generation} />}
+      {separator.value !== "" && top.value !== undefined && <Folders response={top.value} prefix="" level={2} generation={generation} />}
     </li>
   );
 }
 
 function Start({ prefix, generation }: { readonly prefix: ByteText; readonly generation: number }) {
-  const { value } = useAnswer("tree", treeOf(prefix, 1), { changed: generation });
+  const { value } = useResponse("tree", treeOf(prefix, 1), { changed: generation });
   return <Item folder={{ prefix: toBase64(prefix), count: value?.count ?? 0, isKey: false }} parent="" level={1} generation={generation} />;
 }
 
@@ -117,10 +117,10 @@ interface BranchProps {
 function Branch({ prefix, level, generation, from }: BranchProps) {
   const { value, error } = useFullPage("tree", treeOf(prefix, 200, from), { changed: generation });
   if (value === undefined) return error === undefined ? null : <ErrorMessage error={error} />;
-  return <Folders answer={value} prefix={prefix} level={level} generation={generation} from={from} />;
+  return <Folders response={value} prefix={prefix} level={level} generation={generation} from={from} />;
 }
 
-function Folders({ answer: value, prefix, level, generation, from }: BranchProps & { readonly answer: TreeAnswer }) {
+function Folders({ response: value, prefix, level, generation, from }: BranchProps & { readonly response: TreeResponse }) {
   const [more, setMore] = useState(false);
   const only = value.folders.length === 1 && from === undefined && value.next === undefined ? value.folders[0] : undefined;
   const onlyPrefix = only !== undefined && only.count === value.count ? fromBase64(only.prefix) : undefined;

@@ -30,7 +30,7 @@ export function Welcome() {
         )}
         <section>
           <h2>{texts.writeFromAShell}</h2>
-          <Copyable text={`curl ${location.origin}/v3/kv/put -d '{"key": "${btoa("greetings/third")}", "value": "${btoa("hi")}"}'`} />
+          <Copyable text={commands.curl("kv/put", `{"key": "${btoa("greetings/third")}", "value": "${btoa("hi")}"}`)} />
           <Copyable text={commands.put("greetings/second", "hello")} />
           <Copyable text={commands.get("greetings/second")} />
           <p class="muted">{texts.watchItAppear}</p>

@@ -29,7 +29,7 @@ export function LeaseView({ id }: { readonly id: string }) {
   const lease = useFresh(`lease ${id}`, (signal) => callV3<LeaseState>("lease/timetolive", { ID: id, keys: true }, signal), {
     every: EVERY_MS,
   });
-  const [isAsking, setAsking] = useState(false);
+  const [isConfirming, setConfirming] = useState(false);
   const keys = (lease.value?.keys ?? []).map(fromBase64);
   const isGone = lease.value?.TTL === "-1";
   const revoke = async (): Promise<void> => {
@@ -67,19 +67,19 @@ export function LeaseView({ id }: { readonly id: string }) {
           <h3>{texts.attachedKeys(keys.length)}</h3>
           {list}
           {keys.length > SHOWN && <p class="muted">{texts.andMore(plural(keys.length - SHOWN, "key"))}</p>}
-          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setAsking(true))}>
+          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setConfirming(true))}>
             {texts.revokeLease}
           </button>
           <Copyable text={commands.any("lease", "timetolive", hexId(id), "--keys")} />
         </>
       )}
-      {isAsking && (
+      {isConfirming && (
         <ConfirmDialog
           title={texts.confirmRevoke(hexId(id))}
           verb={texts.revokeLease}
           command={commands.any("lease", "revoke", hexId(id))}
           run={revoke}
-          close={() => setAsking(false)}
+          close={() => setConfirming(false)}
         >
           <p>{texts.revokeEffect(keys.length)}</p>
           {list}

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { duration, hexId } from "../bytes/amounts.ts";
 import { fromBase64 } from "../bytes/byte-text.ts";
 import { about, now } from "../member/about.ts";
-import { useAnswer } from "../member/polling.ts";
+import { useResponse } from "../member/polling.ts";
 import { go } from "../member/route.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
@@ -19,7 +19,7 @@ export function Leases() {
    */
   const [cursors, setCursors] = useState<readonly string[]>();
   const from = cursors?.at(-1);
-  const leases = useAnswer(
+  const leases = useResponse(
     "leases",
     { limit: SHOWN, ...(from === undefined ? {} : { from }) },
     { every: EVERY_MS, changed: about.value?.revision },
@@ -50,7 +50,7 @@ export function Leases() {
               {value.leases.map(({ id, left, grantedTtl, keys, key }) => (
                 <tr key={id}>
                   <td>
-                    <button type="button" class="link name" onClick={() => go({ view: id })}>
+                    <button type="button" class="link name one-line" onClick={() => go({ view: id })}>
                       {hexId(id)}
                     </button>
                   </td>

@@ -2,9 +2,9 @@
  * A lock's timeline, derived from the changes under its name. Each claim has a bar that is light
  * while it waited and solid while it held the lock.
  */
-import { duration, moment } from "../bytes/amounts.ts";
+import { duration, hexId, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64 } from "../bytes/byte-text.ts";
-import type { ChangeGroup } from "../contract.ts";
+import type { ChangeGroup, Claim } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
@@ -16,21 +16,28 @@ const BARS = 30;
 interface Tenure {
   readonly key: string;
   readonly who: string;
-  readonly asked: number;
+  readonly requested: number;
   /** When the lock was acquired; undefined if it has not been. */
   held?: number;
   ended?: number;
 }
 
-export function LockHistory({ name }: { readonly name: ByteText }) {
+export function LockHistory({ name, claims }: { readonly name: ByteText; readonly claims: readonly Claim[] }) {
   const changes = useFullPage(
     "changes",
     { prefix: toBase64(`${name}/`), limit: CHANGES, valueBytes: 80 },
     { changed: about.value?.revision },
   );
-  const tenures = tenuresOf(changes.value?.groups ?? []);
+  // The identities of earlier holders. If this call fails, their leases are shown instead.
+  const candidates = `__${name}/candidates/`;
+  const records = useFullPage("changes", { prefix: toBase64(candidates), limit: CHANGES }, { changed: about.value?.revision });
+  const identities = new Map<string | undefined, ByteText>();
+  for (const change of records.value?.groups.flatMap((group) => group.changes) ?? [])
+    if (change.type === "put") identities.set(change.lease, fromBase64(change.key).slice(candidates.length));
+  for (const { lease, identity } of claims) if (identity !== undefined) identities.set(lease, fromBase64(identity));
+  const tenures = tenuresOf(changes.value?.groups ?? [], identities);
   const now = memberNow.value;
-  const from = Math.min(...tenures.map(({ asked }) => asked), now - 1000);
+  const from = Math.min(...tenures.map(({ requested }) => requested), now - 1000);
   const place = (time: number): string => `${(((time - from) / (now - from)) * 100).toFixed(2)}%`;
   const width = (begin: number, end: number): string => `max(2px, ${(((end - begin) / (now - from)) * 100).toFixed(2)}%)`;
   return (
@@ -48,7 +55,7 @@ export function LockHistory({ name }: { readonly name: ByteText }) {
                   <div class="bar">
                     <span
                       class="waited"
-                      style={{ insetInlineStart: place(one.asked), width: width(one.asked, one.held ?? one.ended ?? now) }}
+                      style={{ insetInlineStart: place(one.requested), width: width(one.requested, one.held ?? one.ended ?? now) }}
                     />
                     {one.held !== undefined && (
                       <span class="held" style={{ insetInlineStart: place(one.held), width: width(one.held, one.ended ?? now) }} />
@@ -86,7 +93,7 @@ function heldFor({ held, ended }: Tenure, now: number): string {
  * Returns the claims, newest first. The oldest existing claim holds the lock. Changes without a
  * timestamp are skipped.
  */
-function tenuresOf(groups: readonly ChangeGroup[]): Tenure[] {
+function tenuresOf(groups: readonly ChangeGroup[], identities: ReadonlyMap<string | undefined, ByteText>): Tenure[] {
   const all: Tenure[] = [];
   const queue = new Map<string, Tenure>();
   for (const group of [...groups].reverse()) {
@@ -98,11 +105,11 @@ function tenuresOf(groups: readonly ChangeGroup[]): Tenure[] {
         if (one !== undefined) one.ended = time;
         queue.delete(change.key);
       } else if (!queue.has(change.key)) {
-        const value = shown(fromBase64(change.value ?? ""));
+        const value = shown(identities.get(change.lease) ?? fromBase64(change.value ?? ""));
         const one: Tenure = {
           key: `${change.key} ${change.modRevision}`,
-          who: value || `…${fromBase64(change.key).slice(-6)}`,
-          asked: time,
+          who: value || texts.leaseNamed(`…${hexId(change.lease ?? "0").slice(-6)}`),
+          requested: time,
         };
         queue.set(change.key, one);
         all.push(one);

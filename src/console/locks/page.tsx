@@ -1,11 +1,11 @@
 /** The Locks page: locks and elections with their queues, followed by the leases. */
 import { duration, hexId, moment, plural } from "../bytes/amounts.ts";
-import { type ByteText, fromBase64, shown } from "../bytes/byte-text.ts";
+import { type ByteText, fromBase64 } from "../bytes/byte-text.ts";
 import type { Claim, Lock } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { go, route } from "../member/route.ts";
-import { commands } from "../parts/commands.ts";
+import { commands, inWords } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
@@ -92,13 +92,14 @@ function LockRow({ lock, isChosen }: { readonly lock: Lock; readonly isChosen: b
   );
 }
 
-/** Identifies a claimant by its key's value, or by its lease if the value is empty. */
+/** Identifies a claimant by its identity and its key's value, or by its lease if it has neither. */
 function Who({ claim }: { readonly claim: Claim }) {
-  const value = fromBase64(claim.value);
-  return value === "" ? (
-    <span class="muted">{texts.leaseNamed(hexId(claim.lease))}</span>
-  ) : (
-    <span class="name">{shown(value).slice(0, 80)}</span>
+  const [name, more] = new Set([claim.identity ?? "", claim.value].filter(Boolean).map((bytes) => inWords(fromBase64(bytes), 80)));
+  if (name === undefined) return <span class="muted">{texts.leaseNamed(hexId(claim.lease))}</span>;
+  return (
+    <span class="name">
+      {name} {more !== undefined && <span class="muted">{more}</span>}
+    </span>
   );
 }
 
@@ -143,7 +144,7 @@ function LockView({ name, lock, at }: { readonly name: ByteText; readonly lock: 
       {lock !== undefined && lock.count > lock.claims.length && (
         <p class="muted">{texts.andMore(plural(lock.count - lock.claims.length, "claim"))}</p>
       )}
-      <LockHistory name={name} />
+      <LockHistory name={name} claims={lock?.claims ?? []} />
     </article>
   );
 }

@@ -1,11 +1,11 @@
 /** Member status shared by all pages, and the state of the write lock. */
 import { computed, signal } from "@preact/signals";
-import type { AboutAnswer } from "../contract.ts";
+import type { AboutResponse } from "../contract.ts";
 import { past } from "./route.ts";
 
 const OPEN_MS = 15 * 60_000;
 
-export const about = signal<AboutAnswer | undefined>(undefined);
+export const about = signal<AboutResponse | undefined>(undefined);
 /** The current time in milliseconds, updated every second. All countdowns use it. */
 export const now = signal(Date.now());
 setInterval(() => {
@@ -40,7 +40,7 @@ const drift = computed(() => (about.value === undefined ? 0 : about.value.now - 
 const received = signal(0);
 export const memberNow = computed(() => now.value + drift.value);
 
-export function setAbout(answer: AboutAnswer): void {
+export function setAbout(response: AboutResponse): void {
   received.value = Date.now();
-  about.value = answer;
+  about.value = response;
 }

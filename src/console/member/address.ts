@@ -4,7 +4,7 @@
  */
 import type { ByteText } from "../bytes/byte-text.ts";
 
-export const PAGES = ["keys", "changes", "locks", "cluster", "storage", "access"] as const;
+export const PAGES = ["keys", "changes", "locks", "jobs", "cluster", "storage", "access"] as const;
 export type PageName = (typeof PAGES)[number];
 
 export interface Route {

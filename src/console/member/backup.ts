@@ -1,6 +1,6 @@
 /** Downloads a backup: the same file that `snapshot save` writes. */
 import { fromBase64, toArray } from "../bytes/byte-text.ts";
-import type { ErrorAnswer } from "../contract.ts";
+import type { ErrorResponse } from "../contract.ts";
 import { CallError, streamV3, UNREACHABLE } from "./calls.ts";
 
 /** The size of each Blob. The browser may move finished Blobs to disk. */
@@ -11,7 +11,7 @@ const CHECKSUM_BYTES = 32;
 
 interface Line {
   readonly result?: { readonly blob?: string; readonly remaining_bytes?: string };
-  readonly error?: ErrorAnswer;
+  readonly error?: ErrorResponse;
 }
 
 /**

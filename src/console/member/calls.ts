@@ -9,9 +9,9 @@ import {
   CONSOLE_HEADER,
   type ConsoleCall,
   type ConsoleCalls,
-  type ErrorAnswer,
+  type ErrorResponse,
   SEEN_HEADER,
-  type TicketAnswer,
+  type TicketResponse,
 } from "../contract.ts";
 
 import { PREFETCH_GLOBAL, type PrefetchedResponses } from "./prefetch.ts";
@@ -27,7 +27,7 @@ export class CallError extends Error {
   readonly code: number;
   readonly reason: string | undefined;
 
-  constructor({ code, message, reason }: ErrorAnswer) {
+  constructor({ code, message, reason }: ErrorResponse) {
     super(message);
     this.code = code;
     this.reason = reason;
@@ -68,18 +68,18 @@ export async function call<Name extends ConsoleCall>(
   signal?: AbortSignal,
 ): Promise<ConsoleCalls[Name][1]> {
   const known = performance.now() < newUntil ? undefined : seen;
-  const answer = (await ask(name, request, known, signal)) as ConsoleCalls[Name][1];
-  if ("revision" in answer) see(answer.revision);
-  return answer;
+  const result = (await dispatch(name, request, known, signal)) as ConsoleCalls[Name][1];
+  if ("revision" in result) see(result.revision);
+  return result;
 }
 
-export const socket = new PageSocket(async () => (await post<TicketAnswer>(`${API_PATH}ticket`, {}, undefined)).ticket);
+export const socket = new PageSocket(async () => (await post<TicketResponse>(`${API_PATH}ticket`, {}, undefined)).ticket);
 
 /**
  * Uses the WebSocket if it is open. These calls are read-only, so one that is lost with the socket
  * can be retried over HTTP.
  */
-async function ask(name: ConsoleCall, request: object, known: number | undefined, signal: AbortSignal | undefined): Promise<object> {
+async function dispatch(name: ConsoleCall, request: object, known: number | undefined, signal: AbortSignal | undefined): Promise<object> {
   const used = token.peek();
   const outcome = await socket.call({ name, request, seen: known }, signal);
   if (outcome === undefined)
@@ -89,7 +89,7 @@ async function ask(name: ConsoleCall, request: object, known: number | undefined
 }
 
 /** Calls etcd's JSON API, for example `kv/txn`. */
-export async function callV3<Answer>(path: string, request: object, signal?: AbortSignal): Promise<Answer> {
+export async function callV3<Result>(path: string, request: object, signal?: AbortSignal): Promise<Result> {
   try {
     return await post(`${CALL_PATH}${path}`, request, signal);
   } finally {
@@ -133,7 +133,7 @@ function unreachable(isLate: boolean): CallError {
   return new CallError({ code: UNREACHABLE, message: isLate ? "no response within 30 seconds" : "this member cannot be reached" });
 }
 
-async function post<Answer>(path: string, request: object, signal: AbortSignal | undefined, more = {}): Promise<Answer> {
+async function post<Result>(path: string, request: object, signal: AbortSignal | undefined, more = {}): Promise<Result> {
   const used = token.peek();
   const deadline = AbortSignal.timeout(DEADLINE_MS);
   let response: Response;
@@ -146,7 +146,7 @@ async function post<Answer>(path: string, request: object, signal: AbortSignal |
     if (signal?.aborted) throw error;
     throw unreachable(deadline.aborted);
   }
-  if (response.ok) return JSON.parse(text) as Answer;
+  if (response.ok) return JSON.parse(text) as Result;
   throw promptIfUnauthenticated(errorOf(response, text), used);
 }
 
@@ -164,31 +164,31 @@ const first = (globalThis as { [PREFETCH_GLOBAL]?: PrefetchedResponses })[PREFET
 /** Uses a prefetched response (see `first.ts`) if there is one. Each is used only once. */
 function send(path: string, request: RequestInit): Promise<Response> {
   const name = `${path} ${request.body}`;
-  const answer = performance.now() < FIRST_MS ? first?.get(name) : undefined;
+  const result = performance.now() < FIRST_MS ? first?.get(name) : undefined;
   first?.delete(name);
-  return answer === undefined ? fetch(path, request) : answer.catch(() => fetch(path, request));
+  return result === undefined ? fetch(path, request) : result.catch(() => fetch(path, request));
 }
 
 function errorOf(response: Response, text: string): CallError {
   const whole = parsed(text);
   // A rejected stream has its error in the first message.
-  const answer = typeof whole?.error === "object" ? whole.error : whole;
-  if (typeof answer?.message === "string") return new CallError({ code: 2, ...answer, message: answer.message });
+  const result = typeof whole?.error === "object" ? whole.error : whole;
+  if (typeof result?.message === "string") return new CallError({ code: 2, ...result, message: result.message });
   return new CallError({ code: UNREACHABLE, message: `${response.status} ${response.statusText} ${text.slice(0, 200)}`.trim() });
 }
 
 /** Undefined if the body is not JSON, such as a proxy's error page. That is then shown as text. */
-function parsed(text: string): (Partial<ErrorAnswer> & { readonly error?: Partial<ErrorAnswer> | string }) | undefined {
+function parsed(text: string): (Partial<ErrorResponse> & { readonly error?: Partial<ErrorResponse> | string }) | undefined {
   try {
-    return JSON.parse(text) as Partial<ErrorAnswer>;
+    return JSON.parse(text) as Partial<ErrorResponse>;
   } catch {
     return undefined;
   }
 }
 
 export async function signIn(name: string, password: string): Promise<void> {
-  const answer = await callV3<{ token: string }>("auth/authenticate", { name, password });
-  setToken(answer.token);
+  const result = await callV3<{ token: string }>("auth/authenticate", { name, password });
+  setToken(result.token);
 }
 
 export function signOut(): void {

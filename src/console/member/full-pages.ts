@@ -7,7 +7,15 @@ import { call } from "./calls.ts";
 import { type Fresh, type Options, useFresh } from "./polling.ts";
 
 /** The field that holds the entries of each paginated call. */
-const LISTS = { tree: "folders", storage: "folders", deleted: "keys", changes: "groups", history: "changes", locks: "locks" } as const;
+const LISTS = {
+  tree: "folders",
+  storage: "folders",
+  deleted: "keys",
+  changes: "groups",
+  history: "changes",
+  locks: "locks",
+  jobs: "rows",
+} as const;
 type Paged = keyof typeof LISTS;
 
 /** Takes `next` from the last response, and the other fields except the entries from the first. */
@@ -17,7 +25,7 @@ export async function fullPage<Name extends Paged>(
   signal?: AbortSignal,
 ): Promise<ConsoleCalls[Name][1]> {
   const list = LISTS[name];
-  const entriesOf = (answer: object): readonly unknown[] => (answer as Record<string, readonly unknown[]>)[list] ?? [];
+  const entriesOf = (response: object): readonly unknown[] => (response as Record<string, readonly unknown[]>)[list] ?? [];
   const { next: begun, ...first } = await call(name, request, signal);
   const entries = [...entriesOf(first)];
   let next = begun;

@@ -3,7 +3,7 @@
  */
 import type { ByteText } from "../bytes/byte-text.ts";
 import { toBase64 } from "../bytes/byte-text.ts";
-import type { KeyChange, LiveAnswer } from "../contract.ts";
+import type { KeyChange, LiveResponse } from "../contract.ts";
 import { CallError, see, socket } from "./calls.ts";
 import type { SocketListener } from "./socket.ts";
 
@@ -90,18 +90,18 @@ class Watches implements SocketListener {
     if (shown !== undefined) this.#show(id, shown);
   }
 
-  onMessage(answer: LiveAnswer): void {
-    const watch = this.#watches.get(answer.id);
+  onMessage(response: LiveResponse): void {
+    const watch = this.#watches.get(response.id);
     if (watch === undefined) return;
-    if (answer.type !== "ended") see(answer.revision);
-    if (answer.type === "watching") {
-      watch.seen ??= answer.revision;
-      watch.listener.watching?.(answer.revision);
-    } else if (answer.type === "changes") {
-      watch.seen = answer.revision;
-      watch.listener.changes(answer);
-    } else if (answer.error !== undefined) {
-      watch.listener.trouble?.(new CallError(answer.error));
+    if (response.type !== "ended") see(response.revision);
+    if (response.type === "watching") {
+      watch.seen ??= response.revision;
+      watch.listener.watching?.(response.revision);
+    } else if (response.type === "changes") {
+      watch.seen = response.revision;
+      watch.listener.changes(response);
+    } else if (response.error !== undefined) {
+      watch.listener.trouble?.(new CallError(response.error));
     }
   }
 }

@@ -39,7 +39,7 @@ export interface Options {
 }
 
 /** Makes a console call and optionally polls it. Changing the request discards the old response. */
-export function useAnswer<Name extends ConsoleCall>(
+export function useResponse<Name extends ConsoleCall>(
   name: Name,
   request: ConsoleCalls[Name][0],
   options: Options = {},
@@ -48,7 +48,7 @@ export function useAnswer<Name extends ConsoleCall>(
   return useFresh(key, (signal) => call(name, request, signal), options);
 }
 
-/** Like `useAnswer`, for any fetcher. `key` identifies the data. */
+/** Like `useResponse`, for any fetcher. `key` identifies the data. */
 export function useFresh<Value>(key: string, fetcher: (signal: AbortSignal) => Promise<Value>, options: Options = {}): Fresh<Value> {
   const { every, changed, wanted = true } = options;
   const [state, setState] = useState<State<Value>>({ key, at: 0 });

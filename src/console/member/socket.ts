@@ -2,7 +2,7 @@
  * The page's single WebSocket to the member. Any call opens it, except during the backoff after a
  * disconnect. The frame polls every few seconds, which reconnects it.
  */
-import { LIVE_PATH, type LiveAnswer, SOCKET_CALLS_MAX, type SocketAnswer, type SocketCall, type SocketRequest } from "../contract.ts";
+import { LIVE_PATH, type LiveResponse, SOCKET_CALLS_MAX, type SocketCall, type SocketRequest, type SocketResponse } from "../contract.ts";
 
 const PAUSE_MS = 1000;
 const PAUSE_MAX_MS = 10_000;
@@ -11,12 +11,12 @@ const SILENCE_MS = 15_000;
 /** Leaves a margin: the member may count a call as pending slightly longer than the page does. */
 const CALLS_MAX = SOCKET_CALLS_MAX / 2;
 
-export type Outcome = Exclude<SocketAnswer, LiveAnswer>;
+export type Outcome = Exclude<SocketResponse, LiveResponse>;
 
 /** Receives connection events and watch messages. */
 export interface SocketListener {
   opened(): void;
-  onMessage(answer: LiveAnswer): void;
+  onMessage(message: LiveResponse): void;
   /** Called if the ticket request fails. */
   failed(error: unknown): void;
 }
@@ -96,7 +96,7 @@ export class PageSocket {
           this.#pause = PAUSE_MS;
           this.listener?.opened();
         },
-        onmessage: ({ data }: MessageEvent<string>) => this.#onMessage(JSON.parse(data) as SocketAnswer),
+        onmessage: ({ data }: MessageEvent<string>) => this.#onMessage(JSON.parse(data) as SocketResponse),
         onclose: () => this.#backOff(),
       });
       this.#attempt = undefined;
@@ -107,11 +107,11 @@ export class PageSocket {
     }
   }
 
-  #onMessage(answer: SocketAnswer): void {
-    if (answer.type === "answer" || answer.type === "failure") {
-      this.#calls.get(answer.id)?.(answer);
-      this.#calls.delete(answer.id);
-    } else this.listener?.onMessage(answer);
+  #onMessage(message: SocketResponse): void {
+    if (message.type === "answer" || message.type === "failure") {
+      this.#calls.get(message.id)?.(message);
+      this.#calls.delete(message.id);
+    } else this.listener?.onMessage(message);
   }
 
   #backOff(): void {

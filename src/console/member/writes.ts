@@ -29,15 +29,18 @@ export interface StoredKey {
   readonly lease: string;
 }
 
-interface RangeAnswer {
+interface RangeResponse {
   readonly header: { readonly revision: string };
   readonly kvs?: readonly RawKey[];
 }
 
-interface TxnAnswer {
+interface TxnResponse {
   readonly header: { readonly revision: string };
   readonly succeeded?: boolean;
-  readonly responses?: readonly { readonly response_range?: RangeAnswer; readonly response_delete_range?: { readonly deleted?: string } }[];
+  readonly responses?: readonly {
+    readonly response_range?: RangeResponse;
+    readonly response_delete_range?: { readonly deleted?: string };
+  }[];
 }
 
 function stored(raw: RawKey): StoredKey {
@@ -54,7 +57,7 @@ function stored(raw: RawKey): StoredKey {
 /** Undefined if the key does not exist. */
 export async function readKey(key: ByteText, revision?: string, signal?: AbortSignal): Promise<StoredKey | undefined> {
   const request = { key: toBase64(key), serializable: true, ...(revision === undefined ? {} : { revision }) };
-  const raw = (await callV3<RangeAnswer>("kv/range", request, signal)).kvs?.[0];
+  const raw = (await callV3<RangeResponse>("kv/range", request, signal)).kvs?.[0];
   return raw === undefined ? undefined : stored(raw);
 }
 
@@ -63,17 +66,17 @@ export type Outcome =
   /** Another client changed the key first. `current` is its state now. */
   | { readonly written: false; readonly current: StoredKey | undefined };
 
-const txn = (request: object): Promise<TxnAnswer> => callV3("kv/txn", request);
+const txn = (request: object): Promise<TxnResponse> => callV3("kv/txn", request);
 
 async function guarded(key: ByteText, guard: object, operation: object): Promise<Outcome> {
   const name = toBase64(key);
-  const answer = await txn({
+  const response = await txn({
     compare: [{ key: name, result: "EQUAL", ...guard }],
     success: [operation],
     failure: [{ request_range: { key: name } }],
   });
-  if (answer.succeeded === true) return { written: true, revision: answer.header.revision };
-  const raw = answer.responses?.[0]?.response_range?.kvs?.[0];
+  if (response.succeeded === true) return { written: true, revision: response.header.revision };
+  const raw = response.responses?.[0]?.response_range?.kvs?.[0];
   return { written: false, current: raw === undefined ? undefined : stored(raw) };
 }
 
@@ -158,13 +161,13 @@ export async function deleteFolder(
 ): Promise<{ readonly count: number; readonly revision: string } | undefined> {
   // The empty key is invalid, so the range of all keys starts at the smallest valid key.
   const range = { key: toBase64(prefix === "" ? "\0" : prefix), range_end: toBase64(rangeEndOf(prefix)) };
-  const answer = await txn({
+  const response = await txn({
     compare: [{ ...range, target: "MOD", result: "LESS", mod_revision: String(BigInt(revision) + 1n) }],
     success: [{ request_delete_range: range }],
   });
-  if (answer.succeeded !== true) return undefined;
-  const count = Number(answer.responses?.[0]?.response_delete_range?.deleted ?? 0);
-  return { count, revision: answer.header.revision };
+  if (response.succeeded !== true) return undefined;
+  const count = Number(response.responses?.[0]?.response_delete_range?.deleted ?? 0);
+  return { count, revision: response.header.revision };
 }
 
 export function didDeleteFolder(key: ByteText, count: number, revision: string, undo: () => Promise<boolean>): void {

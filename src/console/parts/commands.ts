@@ -1,6 +1,9 @@
 /** Builds the `holdfastctl` command that is equivalent to each console action. */
 import { type ByteText, fromText, isRangeOfPrefix, shown, toText } from "../bytes/byte-text.ts";
+import { thisMember } from "../member/health.ts";
 
+/** A placeholder for the user to replace. */
+const NO_URL = "CLIENT_URL";
 const PLAIN = /^[\w./:@%+=,-]+$/;
 
 /** Quotes for a POSIX shell. Unprintable bytes are produced with `printf`. */
@@ -11,9 +14,18 @@ function quote(bytes: ByteText): string {
   return `"$(printf '${octal}')"`;
 }
 
+/**
+ * The address for etcd clients. Under a path prefix, the page's own address belongs to a proxy or
+ * an application. Undefined if the member's client URL is then unknown.
+ */
+export function clientUrl(): string | undefined {
+  return location.pathname === "/console/" ? location.origin : thisMember.value?.clientUrls[0];
+}
+
 function tool(...words: readonly string[]): string {
-  const other = location.port === "2379" && /^(localhost|127\.0\.0\.1|\[::1\])$/.test(location.hostname);
-  return ["holdfastctl", ...(other ? [] : [`--endpoints=${location.host}`]), ...words].join(" ");
+  const url = clientUrl()?.replace(/^http:\/\//, "") ?? NO_URL;
+  const isDefault = /^(localhost|127\.0\.0\.1|\[::1\]):2379$/.test(url);
+  return ["holdfastctl", ...(isDefault ? [] : [`--endpoints=${quote(fromText(url))}`]), ...words].join(" ");
 }
 
 export const commands = {
@@ -24,6 +36,7 @@ export const commands = {
   delete: (key: ByteText) => tool("del", quote(key)),
   deletePrefix: (prefix: ByteText) => tool("del", "--prefix", quote(prefix)),
   watch: (prefix: ByteText) => tool("watch", "--prefix", prefix === "" ? "''" : quote(prefix)),
+  curl: (path: string, json: string) => `curl ${quote(fromText(`${clientUrl() ?? NO_URL}/v3/${path}`))} -d ${quote(json)}`,
   any: (...words: string[]) => tool(...words),
   /** Quotes every word. Use this for user and role names. */
   named: (...words: string[]) => tool(...words.map((word) => quote(fromText(word)))),

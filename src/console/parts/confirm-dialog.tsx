@@ -11,7 +11,8 @@ interface ConfirmDialogProps {
   readonly title: string;
   /** The label of the confirm button. */
   readonly verb: string;
-  readonly command: string;
+  /** Absent if `holdfastctl` has no equivalent. */
+  readonly command?: string;
   readonly run: () => Promise<unknown>;
   readonly close: () => void;
   /** False disables the confirm button while input is missing. */
@@ -39,7 +40,7 @@ export function ConfirmDialog({ title, verb, command, run, close, isReady = true
       <form onSubmit={(event) => void submit(event)}>
         <ErrorMessage error={error} />
         {children}
-        <Copyable text={command} />
+        {command !== undefined && <Copyable text={command} />}
         <footer>
           <button type="submit" class="danger" autofocus={isReady} disabled={!isReady || isBusy}>
             {isBusy ? texts.working : verb}

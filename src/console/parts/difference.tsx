@@ -1,6 +1,7 @@
 /** A line diff of two values. The diff library is loaded on first use. */
 import { useEffect, useState } from "preact/hooks";
 import { type ByteText, toText } from "../bytes/byte-text.ts";
+import { indented } from "../bytes/json-layout.ts";
 import { hexLines } from "../bytes/values.ts";
 import { asYaml } from "../kubernetes/as-yaml.ts";
 import { texts } from "../texts.ts";
@@ -53,7 +54,10 @@ export function Difference({ before, after }: DifferenceProps) {
 async function compare(before: ByteText, after: ByteText): Promise<Line[]> {
   const { diffLines } = await import("diff");
   const [old, changed] = await Promise.all([before, after].map(async (bytes) => (await asYaml(bytes)) || bytes));
-  const parts = diffLines(readable(old as ByteText, changed as ByteText), readable(changed as ByteText, old as ByteText));
+  const [from, to] = [readable(old as ByteText, changed as ByteText), readable(changed as ByteText, old as ByteText)];
+  const [wideFrom, wideTo] = [indented(from) ?? from, indented(to) ?? to];
+  // Indenting must not hide a change that affects only whitespace.
+  const parts = wideFrom === wideTo ? diffLines(from, to) : diffLines(wideFrom, wideTo);
   return parts.flatMap(({ value, added, removed }, at) => {
     const lines = value.replace(/\n$/, "").split("\n");
     if (added || removed) return lines.map((text): Line => ({ sign: added ? "+" : "−", text }));

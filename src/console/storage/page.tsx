@@ -1,21 +1,19 @@
 /** The Storage page: database size and quota, steps to reclaim space, and usage by folder. */
 import { useState } from "preact/hooks";
-import { count, duration, size } from "../bytes/amounts.ts";
+import { count, size } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
-import type { StorageAnswer, Usage } from "../contract.ts";
+import type { StorageResponse, Usage } from "../contract.ts";
 import { about } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
 import { useFullPage } from "../member/full-pages.ts";
-import { useAnswer } from "../member/polling.ts";
 import { go, route } from "../member/route.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { texts } from "../texts.ts";
-import { secondsUntilFull } from "./forecast.ts";
 import { Steps } from "./steps.tsx";
+import { Summary } from "./summary.tsx";
 
 const EVERY_MS = 10_000;
-const FORECAST_EVERY_MS = 60_000;
 
 export function StoragePage() {
   const { prefix } = route.value;
@@ -36,9 +34,9 @@ export function StoragePage() {
       <section class="panel padded" aria-label={texts.pages.storage}>
         <ErrorMessage error={storage.error} at={storage.at} />
         {value === undefined && storage.error === undefined && <Loading />}
-        {value !== undefined && <FileBar storage={value} />}
+        {value !== undefined && <Summary storage={value} />}
       </section>
-      <Steps storage={value} reload={storage.reload} />
+      <Steps oldVersions={prefix === "" ? value?.all.oldVersions : undefined} reload={storage.reload} />
       {value !== undefined && (
         <section class="panel padded" aria-label={texts.byFolder}>
           <h2>
@@ -74,44 +72,8 @@ export function StoragePage() {
   );
 }
 
-function FileBar({ storage }: { readonly storage: StorageAnswer }) {
-  const { storeBytes, storeBytesInUse, quotaBytes } = storage;
-  const whole = Math.max(quotaBytes ?? storeBytes, storeBytes, 1);
-  const share = (bytes: number): string => `${Math.max(0.4, (bytes / whole) * 100).toFixed(2)}%`;
-  const free = Math.max(0, storeBytes - storeBytesInUse);
-  const { value: hour } = useAnswer("series", { names: ["store-bytes"] }, { every: FORECAST_EVERY_MS });
-  const fullIn = quotaBytes === undefined ? undefined : secondsUntilFull(hour?.times ?? [], hour?.series["store-bytes"] ?? [], quotaBytes);
-  return (
-    <>
-      <h1>
-        {quotaBytes === undefined
-          ? texts.fileSize(size(storeBytes))
-          : texts.ofQuota(size(storeBytes), size(quotaBytes), Math.round((storeBytes / quotaBytes) * 100))}
-      </h1>
-      <div class="file-bar" aria-hidden="true">
-        <span class="used" style={{ width: share(storeBytesInUse) }} />
-        {free > storeBytes / 20 && <span class="free" style={{ width: share(free) }} />}
-      </div>
-      <p class="legend">
-        <span>
-          <i class="used" /> {texts.inUse(size(storeBytesInUse))}
-        </span>
-        <span>
-          <i class="free" /> {texts.freeInside(size(free))}
-        </span>
-        {quotaBytes !== undefined && (
-          <span>
-            <i /> {texts.untilQuota(size(Math.max(0, quotaBytes - storeBytes)))}
-          </span>
-        )}
-      </p>
-      {fullIn !== undefined && <p>{texts.fullIn(duration(fullIn))}</p>}
-    </>
-  );
-}
-
 interface FoldersProps {
-  readonly storage: StorageAnswer;
+  readonly storage: StorageResponse;
   readonly prefix: ByteText;
   readonly open: (prefix: ByteText) => void;
 }

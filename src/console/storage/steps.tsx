@@ -1,7 +1,5 @@
-/** The steps to reclaim space, in order: compact, defragment, then disarm the alarm. */
+/** The steps to reclaim space, in order: compact, then disarm the alarm if there is one. */
 import { useState } from "preact/hooks";
-import { count, size } from "../bytes/amounts.ts";
-import type { StorageAnswer } from "../contract.ts";
 import { about } from "../member/about.ts";
 import { callV3 } from "../member/calls.ts";
 import { commands } from "../parts/commands.ts";
@@ -10,34 +8,27 @@ import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
 
 interface StepsProps {
-  readonly storage: StorageAnswer | undefined;
+  /** Of the whole store. Undefined if it is not known. */
+  readonly oldVersions: number | undefined;
   readonly reload: () => void;
 }
 
-export function Steps({ storage, reload }: StepsProps) {
-  const [task, setTask] = useState<"compact" | "defragment" | undefined>(undefined);
-  if (storage === undefined) return null;
-  const free = Math.max(0, storage.storeBytes - storage.storeBytesInUse);
+export function Steps({ oldVersions, reload }: StepsProps) {
+  const [isCompacting, setCompacting] = useState(false);
   const hasAlarm = about.value?.alarms.some(({ alarm }) => alarm === "NOSPACE") === true;
   const close = (): void => {
-    setTask(undefined);
+    setCompacting(false);
     reload();
   };
   return (
     <section class="panel padded" aria-label={texts.reclaimSpace}>
       <h2>{texts.reclaimSpace}</h2>
-      <ol class="steps">
+      <ol class={hasAlarm ? "steps" : "steps single"}>
         <li>
-          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setTask("compact"))}>
+          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setCompacting(true))}>
             {texts.compact} …
           </button>
-          <span class="effect">{texts.compactEffect(count(storage.all.oldVersions))}</span>
-        </li>
-        <li>
-          <button type="button" disabled={!allowWriting.value} onClick={() => whenUnlocked(() => setTask("defragment"))}>
-            {texts.defragmentShort} …
-          </button>
-          <span class="effect">{texts.reclaims(size(free))}</span>
+          <span class="effect">{texts.compactEffect(oldVersions)}</span>
         </li>
         {hasAlarm && (
           <li>
@@ -46,8 +37,7 @@ export function Steps({ storage, reload }: StepsProps) {
           </li>
         )}
       </ol>
-      {task === "compact" && <Compact close={close} />}
-      {task === "defragment" && <Defragment close={close} />}
+      {isCompacting && <Compact close={close} />}
     </section>
   );
 }
@@ -77,20 +67,6 @@ function Compact({ close }: { readonly close: () => void }) {
         {texts.typeRevision(revision)}
         <input inputMode="numeric" value={typed} autocomplete="off" onInput={(event) => setTyped(event.currentTarget.value)} />
       </label>
-    </ConfirmDialog>
-  );
-}
-
-function Defragment({ close }: { readonly close: () => void }) {
-  return (
-    <ConfirmDialog
-      title={texts.defragmentShort}
-      verb={texts.defragmentShort}
-      close={close}
-      command={commands.any("defrag")}
-      run={() => callV3("maintenance/defragment", {})}
-    >
-      <p>{texts.defragmentEffect}</p>
     </ConfirmDialog>
   );
 }

@@ -1,6 +1,7 @@
-/** Connects the web console, if it is enabled, to an embedded member. */
+/** Connects the health checks and the web console, if it is enabled, to an embedded member. */
 
 import { join } from "node:path";
+import type { Vitals } from "../../doctor/doctor.contract.ts";
 import type { HttpAppOptions } from "../../serving/index.ts";
 import { type EmbedContext, isClosing } from "../context.ts";
 import type { ConsoleRecorder } from "./recorder.ts";
@@ -9,17 +10,18 @@ import { consoleMode, consoleUrl } from "./url.ts";
 export class MemberConsole {
   readonly #context: EmbedContext;
   #recorder: ConsoleRecorder | undefined;
+  #opening: Promise<void> | undefined;
+  readonly #startedMs: number;
 
   constructor(context: EmbedContext) {
     this.#context = context;
+    this.#startedMs = context.clock.monotonicMs();
   }
 
   httpOptions(): HttpAppOptions["console"] {
     const mode = consoleMode(this.#context.config);
     if (mode === "off") return undefined;
-    const certificates = async () =>
-      (await import("./certificate-times.ts")).certificateTimes(this.#context.tls.client, this.#context.tls.peer);
-    return { mode, service: () => this.#context.server().console(() => this.#recorder, certificates) };
+    return { mode, service: () => this.#context.server().console(() => this.#recorder) };
   }
 
   logUrl(clientUrls: readonly string[]): void {
@@ -38,18 +40,31 @@ export class MemberConsole {
       );
   }
 
-  /** Loads the console's recorder once clients are being served. */
-  async openRecorder(): Promise<void> {
+  /** A member without client URLs begins to record at the first of these requests. */
+  async vitals(): Promise<Vitals> {
+    const [{ processVitals }] = await Promise.all([import("../vitals/process-vitals.ts"), this.openRecorder()]);
+    return processVitals(this.#context, this.#recorder);
+  }
+
+  /** Loads the recorder once clients are being served. Idempotent. */
+  openRecorder(): Promise<void> {
+    this.#opening ??= this.#openRecorder();
+    return this.#opening;
+  }
+
+  async #openRecorder(): Promise<void> {
     const { clock, logger, disk, metrics } = this.#context;
     const { inMemory, dataDirectory } = this.#context.config.server;
-    if (consoleMode(this.#context.config) === "off") return;
+    // Only the console shows the timestamps of revisions.
+    const keepsTimes = !inMemory && consoleMode(this.#context.config) !== "off";
     const { ConsoleRecorder: Recorder } = await import("./recorder.ts");
     const recorder = await Recorder.open({
       clock,
       logger,
       metrics,
+      startedMs: this.#startedMs,
       member: () => (this.#context.status() === "ready" ? this.#context.instance() : undefined),
-      file: inMemory ? undefined : { disk, directory: join(dataDirectory, "member") },
+      file: keepsTimes ? { disk, directory: join(dataDirectory, "member") } : undefined,
     });
     if (!isClosing(this.#context)) this.#recorder = recorder;
     else await recorder.close();

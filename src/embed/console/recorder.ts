@@ -1,6 +1,7 @@
 /**
- * Records history for the console, whether or not a page is open: the timestamps of revisions and
- * an hour of metrics. The recorder survives in-process restarts of the server.
+ * Records history for the console and the health checks, whether or not a page is open: the
+ * timestamps of revisions, an hour of metrics, and recent traffic. The recorder survives in-process
+ * restarts of the server.
  */
 
 import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
@@ -8,9 +9,11 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { Traffic } from "../../doctor/doctor.contract.ts";
 import { ProcessReader, type ServerMetrics } from "../../metrics/index.ts";
 import type { ConsoleMemory, Server } from "../../server/index.ts";
 import { readSnapshotFile, writeSnapshotFile } from "../../wal/index.ts";
+import { TrafficWindow } from "../vitals/traffic-window.ts";
 import { instrumentsOf, readingOf } from "./readings.ts";
 import { RevisionTimes } from "./revision-times.ts";
 import { READING_MS, type SeriesImage, SeriesRing } from "./series.ts";
@@ -23,6 +26,8 @@ export interface RecorderOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: ServerMetrics;
+  /** The monotonic time since which `metrics` has been counting. */
+  readonly startedMs: number;
   /** Returns undefined while no server instance is running. */
   readonly member: () => Server | undefined;
   /** Where revision timestamps are persisted. If undefined, they are kept in memory only. */
@@ -33,6 +38,7 @@ export class ConsoleRecorder implements ConsoleMemory {
   readonly #options: RecorderOptions;
   readonly #process = new ProcessReader();
   readonly #series: SeriesRing;
+  readonly #traffic: TrafficWindow;
   #times = new RevisionTimes();
   #timer: Timer | undefined;
   #readAtMs = Number.NEGATIVE_INFINITY;
@@ -45,6 +51,7 @@ export class ConsoleRecorder implements ConsoleMemory {
   private constructor(options: RecorderOptions) {
     this.#options = options;
     this.#series = new SeriesRing(instrumentsOf(options.metrics));
+    this.#traffic = new TrafficWindow(options.metrics.traffic, options.startedMs);
     this.#savedAtMs = options.clock.monotonicMs();
   }
 
@@ -78,6 +85,10 @@ export class ConsoleRecorder implements ConsoleMemory {
     return { everyMs: READING_MS, ...this.#series.after(after, names) };
   }
 
+  traffic(): Traffic {
+    return this.#traffic.rates(this.#options.clock.monotonicMs());
+  }
+
   async close(): Promise<void> {
     this.#closed = true;
     this.#timer?.cancel();
@@ -99,6 +110,7 @@ export class ConsoleRecorder implements ConsoleMemory {
       if (server !== undefined) {
         const nowMs = clock.monotonicMs();
         this.#times.note(server.store.revision, clock.wallMs());
+        this.#traffic.tick(nowMs);
         // Sample up to half a tick early rather than a whole tick late.
         if (nowMs - this.#readAtMs >= READING_MS - TICK_MS / 2) {
           this.#readAtMs = nowMs;

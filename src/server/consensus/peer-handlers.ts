@@ -3,6 +3,7 @@ import * as api from "../../api/index.ts";
 import { memberJson } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
+import { utf8Bytes } from "../../base/bytes/bytes.ts";
 import { type ClusterId, hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import { withEtcdRules } from "../../etcd-compat/raft/index.ts";
 import type { PeerHandlers, PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
@@ -79,6 +80,8 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
       }
       case "status":
         return api.StatusResponse.encode(statusHere(core));
+      case "vitals":
+        return utf8Bytes(JSON.stringify(await core.vitals()));
       case "progress-reset":
         return resetPeerProgress(from);
       case "autopilot":

@@ -6,7 +6,7 @@ import { AlarmType } from "../../api/index.ts";
 import { SERVER_VERSION } from "../../api/versions.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
-import type { AboutAnswer } from "../../console/contract.ts";
+import type { AboutResponse } from "../../console/contract.ts";
 import type { CallContext } from "../services/services.contract.ts";
 import type { ConsoleCore, ConsoleHandler } from "./console-core.ts";
 import { Fields } from "./request.ts";
@@ -20,7 +20,7 @@ export const about: ConsoleHandler = async (core, request, context) => {
   const { membership, store, alarms, clusterVersion } = member.state;
   const leader = member.leader === NO_MEMBER ? undefined : membership.get(member.leader);
   const own = membership.get(member.memberId);
-  const response: Omit<AboutAnswer, "readOnly" | "openToPages"> = {
+  const response: Omit<AboutResponse, "readOnly" | "openToPages"> = {
     revision: String(store.revision),
     version: SERVER_VERSION,
     clusterVersion: clusterVersion ?? "not_decided",
@@ -36,7 +36,7 @@ export const about: ConsoleHandler = async (core, request, context) => {
   return response;
 };
 
-async function identityOf({ member }: ConsoleCore, context: CallContext): Promise<AboutAnswer["auth"]> {
+async function identityOf({ member }: ConsoleCore, context: CallContext): Promise<AboutResponse["auth"]> {
   const { access, state } = member;
   if (!access.enabled) return { enabled: false, isRoot: true };
   try {

@@ -6,7 +6,7 @@ import { PermissionType } from "../../api/index.ts";
 import { type KeyInterval, Permissions, ROOT } from "../../auth/index.ts";
 import { base64Text, bytesOfKey, EMPTY_BYTES, keyStringOf } from "../../base/bytes/bytes.ts";
 import { endOf } from "../../base/bytes/range-end.ts";
-import type { AccessAnswer } from "../../console/contract.ts";
+import type { AccessResponse } from "../../console/contract.ts";
 import type { ConsoleHandler } from "./console-core.ts";
 import { Fields } from "./request.ts";
 
@@ -19,7 +19,7 @@ interface Granted {
   readonly rangeEnd: Uint8Array;
 }
 
-export const access: ConsoleHandler = async (core, request, context): Promise<AccessAnswer> => {
+export const access: ConsoleHandler = async (core, request, context): Promise<AccessResponse> => {
   const fields = new Fields(request);
   const named = fields.text("user");
   const key = fields.bytes("key");

@@ -1,7 +1,7 @@
 /** The `tree` and `keys` calls: browse the store by folder, or as a list with random access. */
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
-import type { Folder, KeysAnswer, TreeAnswer } from "../../console/contract.ts";
+import type { Folder, KeysResponse, TreeResponse } from "../../console/contract.ts";
 import type { StoreBrowser } from "../../mvcc/index.ts";
 import { rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";
@@ -22,7 +22,7 @@ export const tree: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return withReadView(core, context, page?.revision ?? revision, async (browser, budget): Promise<TreeAnswer> => {
+  return withReadView(core, context, page?.revision ?? revision, async (browser, budget): Promise<TreeResponse> => {
     const count = await browser.count(prefix, to);
     const found = await foldersBelow(browser, budget, prefix, separator, notBefore(prefix, page?.key), limit);
     const folders: Folder[] = [];
@@ -61,7 +61,7 @@ export const keys: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return withReadView(core, context, revision, async (browser, budget): Promise<KeysAnswer> => {
+  return withReadView(core, context, revision, async (browser, budget): Promise<KeysResponse> => {
     const count = await browser.count(prefix, to);
     const begin = first === undefined ? await browser.keyAt(prefix, to, rank) : notBefore(prefix, first);
     const found = begin === undefined || begin >= to ? [] : await browser.keys(begin, to, limit);

@@ -1,7 +1,7 @@
 /** The `changes` and `activity` calls: recent changes, newest first, and their histogram. */
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
-import type { ActivityAnswer, ChangeGroup, ChangesAnswer } from "../../console/contract.ts";
+import type { ActivityResponse, ChangeGroup, ChangesResponse } from "../../console/contract.ts";
 import type { ChangedTogether, KnownChange, StoreBrowser } from "../../mvcc/index.ts";
 import { type CallBudget, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
@@ -24,7 +24,7 @@ export const changes: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return withReadView(core, context, undefined, async (browser, budget): Promise<ChangesAnswer> => {
+  return withReadView(core, context, undefined, async (browser, budget): Promise<ChangesResponse> => {
     const span = { after, upTo: Math.min(upTo, page?.revision ?? upTo) };
     const { groups, reached } = await browser.changes(prefix, to, span, limit, LISTED_MAX);
     const described = await describeGroups(core, browser, budget, groups, valueBytes, sizes);
@@ -99,7 +99,7 @@ export const activity: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return withReadView(core, context, undefined, async (browser): Promise<ActivityAnswer> => {
+  return withReadView(core, context, undefined, async (browser): Promise<ActivityResponse> => {
     const upTo = Math.min(requested.upTo ?? browser.revision, browser.revision);
     const after = Math.max(requested.after ?? 0, browser.compacted, 1);
     if (after > upTo) throw wrongRequest('"after" and the compaction revision must not be greater than "upTo"');

@@ -2,9 +2,10 @@
 import type { Identity, Permissions } from "../../auth/index.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes/bytes.ts";
 import { OPEN_END } from "../../base/bytes/range-end.ts";
+import { EtcdError } from "../../base/errors.ts";
 import type { ServiceCore } from "../services/core.ts";
 import type { CallContext, Services } from "../services/services.contract.ts";
-import type { ConsoleCertificates, ConsoleContext, ConsoleMemory } from "./console.contract.ts";
+import type { ConsoleContext, ConsoleMemory } from "./console.contract.ts";
 import type { LowPriorityScheduler } from "./scheduler.ts";
 
 /** The console's dependencies. */
@@ -13,7 +14,6 @@ export interface ConsoleParts {
   readonly services: Services;
   /** Returns undefined until the recorder has started. */
   readonly memory?: (() => ConsoleMemory | undefined) | undefined;
-  readonly certificates?: ConsoleCertificates | undefined;
 }
 
 export interface ConsoleCore extends ConsoleParts {
@@ -53,6 +53,16 @@ export class Reader {
 
   requireKey(key: KeyString): void {
     this.permissions.requireRead(bytesOfKey(key), EMPTY_BYTES);
+  }
+
+  mayRead(key: KeyString): boolean {
+    try {
+      this.requireKey(key);
+      return true;
+    } catch (error) {
+      if (EtcdError.is(error)) return false;
+      throw error;
+    }
   }
 
   /**

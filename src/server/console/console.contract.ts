@@ -5,7 +5,7 @@
 
 import { LightAbort } from "../../base/async/light-abort.ts";
 import type { KeyString } from "../../base/bytes/bytes.ts";
-import type { CertificateTimes, SeriesAnswer } from "../../console/contract.ts";
+import type { SeriesResponse } from "../../console/contract.ts";
 import type { MvccEvent } from "../../mvcc/index.ts";
 import type { CallContext } from "../services/services.contract.ts";
 
@@ -50,11 +50,8 @@ export interface ConsoleMemory {
   readonly oldest: { readonly revision: number; readonly time: number } | undefined;
   readonly newest: { readonly revision: number; readonly time: number } | undefined;
   /** Returns all series if `names` is undefined. Unknown names are ignored. */
-  series(after: number, names?: readonly unknown[]): Pick<SeriesAnswer, "everyMs" | "times" | "series">;
+  series(after: number, names?: readonly unknown[]): Pick<SeriesResponse, "everyMs" | "times" | "series">;
 }
-
-/** Returns the certificates that the member currently uses. */
-export type ConsoleCertificates = () => Promise<readonly CertificateTimes[]>;
 
 export type FollowedChange = MvccEvent;
 

@@ -3,7 +3,7 @@
  */
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
-import type { DeletedAnswer, DeletedKey, HistoryAnswer, KeyChange } from "../../console/contract.ts";
+import type { DeletedKey, DeletedResponse, HistoryResponse, KeyChange } from "../../console/contract.ts";
 import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";
 import { type CallBudget, rowsOf, withReadView } from "./call-budget.ts";
 import { type ConsoleCore, type ConsoleHandler, Reader } from "./console-core.ts";
@@ -44,7 +44,7 @@ export const history: ConsoleHandler = async (core, request, context) => {
   fields.end();
   const reader = await Reader.of(core, context);
   reader.requireKey(key);
-  return withReadView(core, context, undefined, async (browser, budget): Promise<HistoryAnswer> => {
+  return withReadView(core, context, undefined, async (browser, budget): Promise<HistoryResponse> => {
     const [passed = 0] = page?.numbers ?? [];
     // Ignore changes newer than the first page, so that the offset stays valid.
     const all = browser.history(key).filter(({ main }) => page === undefined || main <= page.revision);
@@ -67,7 +67,7 @@ export const deleted: ConsoleHandler = async (core, request, context) => {
   const to = endOfPrefix(prefix);
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
-  return withReadView(core, context, undefined, async (browser, budget): Promise<DeletedAnswer> => {
+  return withReadView(core, context, undefined, async (browser, budget): Promise<DeletedResponse> => {
     const begin = page === undefined || page.key < prefix ? prefix : page.key;
     const found = await browser.deleted(begin, to, limit, budget.isExhausted);
     const rows = await rowsOf(

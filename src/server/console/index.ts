@@ -16,16 +16,34 @@ import type { ConsoleContext, ConsoleService } from "./console.contract.ts";
 import type { ConsoleCore, ConsoleHandler, ConsoleParts } from "./console-core.ts";
 import { follow } from "./follow.ts";
 import { deleted, history } from "./history.ts";
+import { jobs } from "./jobs.ts";
 import { leases } from "./leases.ts";
 import { locks } from "./locks.ts";
-import { membersCall } from "./members.ts";
+import { members } from "./members.ts";
 import { series, times } from "./recorded-history.ts";
 import { ResponseCache } from "./response-cache.ts";
 import { LowPriorityScheduler } from "./scheduler.ts";
 import { search } from "./search.ts";
 import { storage } from "./storage.ts";
 
-const HANDLERS = { about, tree, keys, search, history, deleted, changes, activity, locks, leases, storage, access, times, series };
+const HANDLERS = {
+  about,
+  tree,
+  keys,
+  search,
+  history,
+  deleted,
+  changes,
+  activity,
+  locks,
+  leases,
+  jobs,
+  members,
+  storage,
+  access,
+  times,
+  series,
+};
 
 /** More than a browser sends by itself, but few enough for quick responses. */
 const CALLS = { running: 16, perCaller: 6, waiting: 200 };
@@ -34,20 +52,34 @@ const SEARCHES = { running: 2, perCaller: 1, waiting: 20 };
 /**
  * Cacheable calls: pages poll them, and callers with the same permissions get the same response.
  */
-const SHARED: ReadonlySet<ConsoleHandler> = new Set([about, tree, keys, search, changes, activity, locks, leases, storage, series]);
+const SHARED: ReadonlySet<ConsoleHandler> = new Set([
+  about,
+  tree,
+  keys,
+  search,
+  changes,
+  activity,
+  locks,
+  leases,
+  jobs,
+  members,
+  storage,
+  series,
+]);
 const FRESH_MS = 1000;
 /**
  * Longer cache lifetimes for the most expensive calls. A new revision does not invalidate these:
- * sizes are estimates, and metrics are sampled on a timer.
+ * sizes are estimates, metrics are sampled on a timer, and every open page polls the members.
  */
 const LASTING_MS: ReadonlyMap<ConsoleHandler, number> = new Map<ConsoleHandler, number>([
   [storage, 5000],
   [series, 2500],
+  [members, 1500],
 ]);
 
 export function createConsole(parts: ConsoleParts): ConsoleService {
   const core: ConsoleCore = { ...parts, scheduler: new LowPriorityScheduler(parts.member) };
-  const handlers: ReadonlyMap<string, ConsoleHandler> = new Map(Object.entries({ ...HANDLERS, members: membersCall() }));
+  const handlers: ReadonlyMap<string, ConsoleHandler> = new Map(Object.entries(HANDLERS));
   const calls = new ConcurrencyLimiter(CALLS);
   /** Searches scan every key, so a separate limit keeps them from blocking other calls. */
   const searches = new ConcurrencyLimiter(SEARCHES);

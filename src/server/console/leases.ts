@@ -5,7 +5,7 @@
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes/bytes.ts";
 import type { LeaseId } from "../../base/ids.ts";
-import type { LeaseRow, LeasesAnswer } from "../../console/contract.ts";
+import type { LeaseRow, LeasesResponse } from "../../console/contract.ts";
 import { requireAllLeases } from "../services/lease.ts";
 import { CallBudget } from "./call-budget.ts";
 import type { ConsoleHandler } from "./console-core.ts";
@@ -14,7 +14,7 @@ import { encoded, Fields, nextPage, wrongRequest } from "./request.ts";
 
 const KEY_BYTES = 256;
 
-export const leases: ConsoleHandler = async (core, request, context): Promise<LeasesAnswer> => {
+export const leases: ConsoleHandler = async (core, request, context): Promise<LeasesResponse> => {
   const fields = new Fields(request);
   const limit = fields.number("limit", { least: 1, most: 200, otherwise: 50 });
   const from = firstIdOf(fields.next()?.key);

@@ -3,12 +3,13 @@
  *
  * A lock or election consists of keys `NAME/ID`, each attached to the lease whose hexadecimal ID
  * ends the key. The oldest key holds the lock. Locks can therefore be found by iterating over the
- * leases, without scanning the store. etcd's recipes and our client's use the same layout.
+ * leases, without scanning the store. etcd's recipes and our client's use the same layout. Our
+ * client's `identity` option adds the key `__NAME/candidates/IDENTITY` to the same lease.
  */
 import { base64Text, type KeyString } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import { hexId, type LeaseId } from "../../base/ids.ts";
-import type { Claim, Lock, LocksAnswer } from "../../console/contract.ts";
+import type { Claim, Lock, LocksResponse } from "../../console/contract.ts";
 import type { Lessor } from "../../lease/index.ts";
 import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";
 import { type CallBudget, withReadView } from "./call-budget.ts";
@@ -19,6 +20,11 @@ import { encoded, Fields, nextPage } from "./request.ts";
 
 const CLAIMS_MAX = 100;
 const VALUE_BYTES = 1024;
+/** The workers of a queue or a schedule have keys of the same form, but hold no lock. */
+const WORKER = /holdfast\/(?:queues|schedules)\/[^/]+\/workers\/[^/]+$/;
+const CANDIDATES = "/candidates/";
+/** Bounds the work for a key with many underscores. */
+const MARKS_MAX = 4;
 const NO_KEY = "" as KeyString;
 
 interface Found {
@@ -34,13 +40,16 @@ export const locks: ConsoleHandler = async (core, request, context) => {
   fields.end();
   const reader = await Reader.of(core, context);
   reader.require(prefix, endOfPrefix(prefix));
-  return withReadView(core, context, undefined, async (browser, budget): Promise<LocksAnswer> => {
+  return withReadView(core, context, undefined, async (browser, budget): Promise<LocksResponse> => {
     const names = new FirstNames(page?.key ?? prefix, prefix, limit);
+    const identities = new Map<string, KeyString>();
     await budget.each(leasedKeys(core.member.state.lessor), ([key, lease, end]) => {
-      if (key.endsWith(end)) names.add(key.slice(0, -end.length) as KeyString, key, lease);
+      if (key.endsWith(end) && !WORKER.test(key)) names.add(key.slice(0, -end.length) as KeyString, key, lease);
+      else if (key.includes(CANDIDATES) && reader.mayRead(key))
+        for (const [name, identity] of identitiesIn(key)) identities.set(`${lease} ${name}`, identity);
     });
     const { found, next } = names.end();
-    const described = await describeLocks(core, browser, budget, found, new RemainingTtls(core, context));
+    const described = await describeLocks(core, browser, budget, found, identities, new RemainingTtls(core, context));
     reader.confirm();
     return {
       revision: String(browser.revision),
@@ -51,13 +60,24 @@ export const locks: ConsoleHandler = async (core, request, context) => {
 };
 
 /** Yields each leased key with its lease and the suffix that it has if it is a lock claim. */
-function* leasedKeys(lessor: Lessor): Generator<readonly [KeyString, LeaseId, string], void, undefined> {
+export function* leasedKeys(lessor: Lessor): Generator<readonly [KeyString, LeaseId, string], void, undefined> {
   for (const lease of lessor.unorderedIds()) {
     const end = `/${hexId(lease)}`;
     // Yield for leases without keys too, so that they count against the time budget.
     yield [NO_KEY, lease, end];
     for (const key of lessor.attachedKeys(lease)) yield [key, lease, end];
   }
+}
+
+/**
+ * The lock names and identities that the key can stand for. A client's namespace may precede the
+ * "__", and may itself contain "__".
+ */
+function* identitiesIn(key: KeyString): Generator<readonly [name: string, identity: KeyString], void, undefined> {
+  const end = key.lastIndexOf(CANDIDATES);
+  const identity = key.slice(end + CANDIDATES.length, end + CANDIDATES.length + VALUE_BYTES) as KeyString;
+  for (let at = key.indexOf("__"), tries = 0; at >= 0 && at < end && tries < MARKS_MAX; at = key.indexOf("__", at + 1), tries += 1)
+    yield [key.slice(0, at) + key.slice(at + 2, end), identity];
 }
 
 /** Groups claims by name, keeping only the first `limit` names starting at `from`. */
@@ -104,6 +124,7 @@ async function describeLocks(
   browser: StoreBrowser,
   budget: CallBudget,
   names: readonly (readonly [KeyString, readonly [KeyString, LeaseId][]])[],
+  identities: ReadonlyMap<string, KeyString>,
   left: RemainingTtls,
 ): Promise<Lock[]> {
   const locks: (Lock & { readonly claims: Claim[] })[] = [];
@@ -123,11 +144,13 @@ async function describeLocks(
     (pair, at) => {
       const { lease, change, claims, seconds } = shown[at] as (typeof shown)[0];
       const value = pair?.valueBytes ?? new Uint8Array(0);
+      const identity = identities.get(`${lease} ${change.key.slice(0, change.key.lastIndexOf("/"))}`);
       claims.push({
         key: encoded(change.key),
         lease: String(lease),
         createRevision: String(change.create),
         ...since(core, change.create),
+        ...(identity === undefined ? {} : { identity: encoded(identity) }),
         value: base64Text(value.subarray(0, VALUE_BYTES)),
         size: value.length,
         grantedTtl: core.member.state.lessor.grantedTtl(lease) ?? 0,

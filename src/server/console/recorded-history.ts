@@ -1,11 +1,11 @@
 /** The `times` and `series` calls: revision timestamps and the member's last hour of metrics. */
-import type { SeriesAnswer, TimesAnswer } from "../../console/contract.ts";
+import type { SeriesResponse, TimesResponse } from "../../console/contract.ts";
 import type { ConsoleHandler } from "./console-core.ts";
 import { Fields, wrongRequest } from "./request.ts";
 
 const REQUESTED_MAX = 1000;
 
-export const times: ConsoleHandler = async (core, request, context): Promise<TimesAnswer> => {
+export const times: ConsoleHandler = async (core, request, context): Promise<TimesResponse> => {
   const fields = new Fields(request);
   const revisions = fields.list("revisions", REQUESTED_MAX).map((one) => {
     if (typeof one !== "string" || !/^\d{1,15}$/.test(one)) throw wrongRequest('"revisions" must be revisions in decimal digits');
@@ -33,7 +33,7 @@ export const times: ConsoleHandler = async (core, request, context): Promise<Tim
   };
 };
 
-export const series: ConsoleHandler = async (core, request, context): Promise<SeriesAnswer> => {
+export const series: ConsoleHandler = async (core, request, context): Promise<SeriesResponse> => {
   const fields = new Fields(request);
   const after = fields.number("after", { least: 0, most: Number.MAX_SAFE_INTEGER, otherwise: 0 });
   const names = fields.has("names") ? fields.list("names", REQUESTED_MAX) : undefined;

@@ -1,7 +1,7 @@
 /** The `search` call: finds keys by a substring of the key or value. */
 import { type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
-import type { SearchAnswer } from "../../console/contract.ts";
+import type { SearchResponse } from "../../console/contract.ts";
 import type { StoreBrowser } from "../../mvcc/index.ts";
 import { notBefore } from "./browse.ts";
 import { type CallBudget, withReadView } from "./call-budget.ts";
@@ -38,7 +38,7 @@ export const search: ConsoleHandler = async (core, request, context) => {
   const reader = await Reader.of(core, context);
   reader.require(prefix, to);
   const find = ignoreCase ? anyCase(text) : exactly(text);
-  return withReadView(core, context, page?.revision ?? revision, async (browser, budget): Promise<SearchAnswer> => {
+  return withReadView(core, context, page?.revision ?? revision, async (browser, budget): Promise<SearchResponse> => {
     // Count first: counting gets slower as more changes follow the read revision.
     const count = await browser.count(prefix, to);
     const begin = notBefore(prefix, page?.key);

@@ -1,9 +1,11 @@
 /** The `storage` call: space usage by folder. */
 import type { KeyString } from "../../base/bytes/bytes.ts";
 import { endOfPrefix } from "../../base/bytes/range-end.ts";
-import type { StorageAnswer, Usage } from "../../console/contract.ts";
+import type { StorageResponse, Usage } from "../../console/contract.ts";
 import type { KnownChange, StoreBrowser } from "../../mvcc/index.ts";
+import { autoCompactionOf } from "../diagnostics/vitals.ts";
 import { quotaBytes } from "../space/pressure.ts";
+
 import { withReadView } from "./call-budget.ts";
 import { type ConsoleHandler, Reader } from "./console-core.ts";
 import { foldersBelow } from "./folders.ts";
@@ -23,13 +25,13 @@ export const storage: ConsoleHandler = async (core, request, context) => {
   if (separator === "") throw wrongRequest('"separator" must not be empty');
   const reader = await Reader.of(core, context);
   reader.require(prefix, endOfPrefix(prefix));
-  return withReadView(core, context, undefined, async (browser, budget): Promise<StorageAnswer> => {
+  return withReadView(core, context, undefined, async (browser, budget): Promise<StorageResponse> => {
     const keys = await browser.count(prefix, endOfPrefix(prefix));
     const sample = await draw(browser, prefix, keys, SAMPLED);
     const all = await usageOf(browser, prefix, keys, sample);
     const begin = page !== undefined && page.key > prefix ? page.key : prefix;
     const { folders, next } = await foldersBelow(browser, budget, prefix, separator, begin, limit);
-    const described: StorageAnswer["folders"][number][] = [];
+    const described: StorageResponse["folders"][number][] = [];
     for (const folder of folders) {
       const inside = await browser.count(folder, endOfPrefix(folder));
       const share = sample.filter(({ key }) => key.startsWith(folder));
@@ -45,6 +47,8 @@ export const storage: ConsoleHandler = async (core, request, context) => {
       storeBytesInUse: state.sizeInUse,
       ...(Number.isFinite(quota) ? { quotaBytes: quota } : {}),
       compactRevision: String(browser.compacted),
+      autoCompaction: autoCompactionOf(config),
+      autopilot: config.autopilot === true,
       all,
       folders: described,
       ...(next === undefined ? {} : { next: nextPage(browser.revision, next) }),

@@ -7,6 +7,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { ClusterId, LogIndex, MemberId, Revision, Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
+import type { ClusterReport, Vitals } from "../../doctor/doctor.contract.ts";
 import type { PeerRequestKind, PeerRequestOptions } from "../../peer/index.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { WatchHub } from "../../watch/index.ts";
@@ -106,6 +107,9 @@ export interface ServiceCore {
    */
   reading<Result>(signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result>;
   header(revision: Revision): api.ResponseHeader;
+  /** The state of all members, for the health checks. Rejects if the caller is no user. */
+  report(context: CallContext): Promise<ClusterReport>;
+  vitals(): Promise<Vitals>;
   /** Resolves in a later event-loop iteration. */
   yieldNow(): Promise<void>;
   /** For metrics. */

@@ -56,6 +56,7 @@ export function createServices(core: ServiceCore, deps: ServicesDependencies): S
     auth: createAuthService(core, deps.auth),
     lock: coordination.lock,
     election: coordination.election,
+    diagnostics: { report: async (_request, context) => ({ json: JSON.stringify(await core.report(context)) }) },
     health: {
       alarms: () =>
         core.state.alarms.list().map(({ memberId, alarm }) => {

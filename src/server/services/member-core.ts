@@ -5,6 +5,8 @@ import { rpcError } from "../../api/rpc-errors.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
+import { Reporter } from "../diagnostics/reporter.ts";
+import { vitalsHere } from "../diagnostics/vitals.ts";
 import { isLearner, type Member } from "../member.ts";
 import { HealingError } from "../start/healer.ts";
 import type { State } from "../state/state.ts";
@@ -19,6 +21,7 @@ import type { Writes } from "./writes.ts";
 export function createCore(member: Member, { reads, writes, access }: { reads: Reads; writes: Writes; access: Access }): ServiceCore {
   const { transport, observer } = member;
   const { driver, leadership, watchdog } = member.consensus;
+  const reporter = new Reporter(member);
   // V8 keeps an object literal with getters as a hash table, in which every call would look up
   // all that it uses.
   class Getters {
@@ -84,6 +87,8 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     caughtUp: (signal) => reads.caughtUp(signal),
     reading: (signal, read) => readState(member, signal, read),
     header: (revision) => ({ clusterId: member.clusterId, memberId: member.memberId, revision, raftTerm: driver.term }),
+    report: (context) => reporter.report(context),
+    vitals: () => vitalsHere(member),
     yieldNow: () => new Promise<void>((resolve) => member.deps.defer(resolve)),
     onRead: (kind, ok, milliseconds) => observer.onRead?.(kind, ok, milliseconds),
     onTimed: (work, milliseconds) => observer.onTimed?.(work, milliseconds),

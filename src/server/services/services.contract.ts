@@ -131,6 +131,11 @@ export interface ElectionService {
   resign(request: api.ResignRequest, context: CallContext): Promise<api.ResignResponse>;
 }
 
+/** holdfast's own service, for `holdfastctl doctor`. */
+export interface DiagnosticsService {
+  report(request: api.ReportRequest, context: CallContext): Promise<api.ReportResponse>;
+}
+
 /** The data source of the health endpoints. */
 export interface HealthService {
   /** Active alarms, by name and member. */
@@ -162,5 +167,6 @@ export interface Services {
   readonly auth: AuthService;
   readonly lock: LockService;
   readonly election: ElectionService;
+  readonly diagnostics: DiagnosticsService;
   readonly health: HealthService;
 }

@@ -182,6 +182,18 @@ export abstract class RunningCall<Parts extends CallParts = CallParts> implement
     this.method.rpc.received++;
     this.requestBytes = bytes;
     this.parts.metrics.clientReceivedBytes.value += bytes;
+    const { clients } = this.parts.metrics.traffic;
+    const weight = clients.sample();
+    if (weight > 0) clients.add(this.clientName(), weight);
+  }
+
+  /** Without the port, so that a client's connections count together. */
+  private clientName(): string {
+    const host =
+      this.remote()
+        .replace(/^\[::ffff:(.*)\]/, "$1")
+        .replace(/:\d+$/, "") || "Unix socket";
+    return this.commonName === undefined || this.commonName === "" ? host : `${host} (${this.commonName})`;
   }
 
   /** Counts sent responses in the metrics. `bytes` is their total size. */

@@ -1,7 +1,9 @@
 /** Streaming calls over chunked HTTP/1.1. */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { httpStatusOf, parseJson, printStreamError } from "../../api/index.ts";
 import type { EtcdError } from "../../base/errors.ts";
+import { remoteAddressOf } from "../../base/net/remote-address.ts";
 import type { Method } from "../calls/methods.ts";
 import { BodyReader, tooManyBytesHeld } from "./body-reader.ts";
 import type { Connection } from "./connections.ts";
@@ -116,7 +118,7 @@ export function serveStream(
     return;
   }
   const begin = (sink: HttpSink, input: StreamInput): JsonStream => {
-    const caller = callerOf(req.headers, commonName);
+    const caller = { ...callerOf(req.headers, commonName), remote: remoteAddressOf(req.socket) };
     const stream = new JsonStream(parts, method, sink, input, caller, parts.trace(method, req.socket, req.headers));
     connection.running(stream);
     return stream;

@@ -5,7 +5,7 @@
 import { once } from "node:events";
 import { Agent, type IncomingMessage, request } from "node:http";
 import { WebSocket } from "ws";
-import { CONSOLE_HEADER, LIVE_PATH, SEEN_HEADER, type SocketRequest, type TicketAnswer } from "../../../src/console/contract.ts";
+import { CONSOLE_HEADER, LIVE_PATH, SEEN_HEADER, type SocketRequest, type TicketResponse } from "../../../src/console/contract.ts";
 import type { Asked } from "./visit.ts";
 
 const TICKET: Asked = {
@@ -38,7 +38,7 @@ export class Visitor {
   /** Opens the socket, unless that is open. */
   async come(): Promise<void> {
     if (this.#socket?.readyState === WebSocket.OPEN) return;
-    const { ticket } = JSON.parse(await this.ask(TICKET)) as TicketAnswer;
+    const { ticket } = JSON.parse(await this.ask(TICKET)) as TicketResponse;
     this.#socket = new WebSocket(`${this.#url.replace("http", "ws")}/console/${LIVE_PATH}?ticket=${ticket}`, { perMessageDeflate: false });
     this.#socket.on("message", (data: Buffer) => this.#hear(data.toString("latin1", 0, HEAD_BYTES)));
     await once(this.#socket, "open");

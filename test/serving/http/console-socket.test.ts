@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { rpcError } from "../../../src/api/index.ts";
-import { LIVE_PATH, SOCKET_CALLS_MAX, type SocketAnswer } from "../../../src/console/contract.ts";
+import { LIVE_PATH, SOCKET_CALLS_MAX, type SocketResponse } from "../../../src/console/contract.ts";
 import type { ConsoleContext, ConsoleService } from "../../../src/server/console/console.contract.ts";
 import { listening } from "../../support/free-ports.ts";
 import { ask, eventually, ManualClock, type TestApp, type TestAppOptions, testApp } from "./support.ts";
@@ -38,7 +38,7 @@ async function ticket(port: number, headers = {}): Promise<string> {
 
 class Page {
   readonly socket: WebSocket;
-  readonly #heard: SocketAnswer[] = [];
+  readonly #heard: SocketResponse[] = [];
   /** Resolves with the code. */
   readonly closed: Promise<number>;
 
@@ -62,7 +62,7 @@ class Page {
     this.say({ type: "call", id, name, request: {}, ...more });
   }
 
-  answerTo(id: number): Promise<SocketAnswer> {
+  answerTo(id: number): Promise<SocketResponse> {
     return eventually(() => this.#heard.find((one) => one.id === id));
   }
 }

@@ -21,7 +21,7 @@ import { startCall } from "../gateway-routes.ts";
 import { sendJson } from "../replies.ts";
 import { GATEWAY_PREFIX } from "../request-path.ts";
 import type { ConsoleWrites } from "./audit-log.ts";
-import { type CallDispatcher, errorAnswerOf, REQUEST_BYTES_MAX } from "./dispatcher.ts";
+import { type CallDispatcher, errorResponseOf, REQUEST_BYTES_MAX } from "./dispatcher.ts";
 import type { ConsoleParts } from "./gate.ts";
 
 const CALL = "call/";
@@ -48,9 +48,9 @@ const READING: ReadonlySet<string> = new Set([
   "/v3electionpb.Election/Observe",
 ]);
 
-/** Sends an error as the contract's `ErrorAnswer`. */
+/** Sends an error as the contract's `ErrorResponse`. */
 function sendFailure(reply: FastifyReply, error: EtcdError): FastifyReply {
-  return sendJson(reply.code(httpStatusOf(error.grpcCode)), JSON.stringify(errorAnswerOf(error)));
+  return sendJson(reply.code(httpStatusOf(error.grpcCode)), JSON.stringify(errorResponseOf(error)));
 }
 
 /** Returns an error if the request does not come from the console's own page. */

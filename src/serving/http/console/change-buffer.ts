@@ -1,6 +1,6 @@
 /** Buffers a live view's unsent changes: a count of all of them, and the latest visible ones. */
 import { base64Text, type KeyString } from "../../../base/bytes/bytes.ts";
-import type { KeyChange, LiveAnswer } from "../../../console/contract.ts";
+import type { KeyChange, LiveResponse } from "../../../console/contract.ts";
 import type { FollowedChange } from "../../../server/console/console.contract.ts";
 
 /** The maximum number of changes sent in full. */
@@ -65,7 +65,7 @@ export class ChangeBuffer {
     this.#onPending();
   }
 
-  take(): Omit<Extract<LiveAnswer, { type: "changes" }>, "type" | "id"> | undefined {
+  take(): Omit<Extract<LiveResponse, { type: "changes" }>, "type" | "id"> | undefined {
     if (this.#count === 0 && !this.#cut) return undefined;
     this.#forgetOldest();
     const changes = Array.from(this.#changes.values(), (event) => changeOf(event, this.#valueBytes));

@@ -2,7 +2,7 @@
 import { abortError, rpcError } from "../../../api/index.ts";
 import type { EtcdError } from "../../../base/errors.ts";
 import { nextTurn } from "../../../base/system/next-turn.ts";
-import type { AboutAnswer, ErrorAnswer, WritesAnswer } from "../../../console/contract.ts";
+import type { AboutResponse, ErrorResponse, WritesResponse } from "../../../console/contract.ts";
 import type { ConsoleContext, RunningCall } from "../../../server/console/console.contract.ts";
 import type { ConsoleWrites } from "./audit-log.ts";
 import type { ConsoleParts } from "./gate.ts";
@@ -16,7 +16,7 @@ export const REQUEST_BYTES_MAX = 64 * 1024;
 /** The call deadline. A call works for a fraction of a second, so a longer one is blocked. */
 const CALL_MS = 10_000;
 
-export function errorAnswerOf({ grpcCode, message, reason }: EtcdError): ErrorAnswer {
+export function errorResponseOf({ grpcCode, message, reason }: EtcdError): ErrorResponse {
   return { code: grpcCode, message, reason };
 }
 
@@ -52,9 +52,9 @@ export class CallDispatcher {
   }
 
   /** Identifies the caller. Never rejects: on failure it returns no user. */
-  async whoIs(context: ConsoleContext): Promise<Partial<AboutAnswer["auth"]>> {
+  async whoIs(context: ConsoleContext): Promise<Partial<AboutResponse["auth"]>> {
     try {
-      const about = (await (await this.#parts.service()).call("about", {}, context)) as AboutAnswer;
+      const about = (await (await this.#parts.service()).call("about", {}, context)) as AboutResponse;
       return about.auth;
     } catch (error) {
       this.#parts.logger.debug({ error: String(error) }, "failed to identify the console's caller");
@@ -63,7 +63,7 @@ export class CallDispatcher {
   }
 
   /** Fields that the server does not know, or that would be stale in a cached response. */
-  get #port(): Pick<AboutAnswer, "readOnly" | "openToPages" | "now"> {
+  get #port(): Pick<AboutResponse, "readOnly" | "openToPages" | "now"> {
     const { mode, anyOrigin, authEnabled, clock } = this.#parts;
     return { readOnly: mode === "read-only", openToPages: anyOrigin && !authEnabled(), now: clock.wallMs() };
   }
@@ -74,7 +74,7 @@ export class CallDispatcher {
     return (await this.#parts.service()).call(name, request, context);
   }
 
-  async #writesOf(context: ConsoleContext): Promise<WritesAnswer> {
+  async #writesOf(context: ConsoleContext): Promise<WritesResponse> {
     const { user, isRoot = false } = await this.whoIs(context);
     return { writes: isRoot || user !== undefined ? this.#writes.by(user, isRoot) : [] };
   }

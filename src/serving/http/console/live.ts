@@ -6,10 +6,10 @@
 import { rpcError } from "../../../api/index.ts";
 import { base64BytesLenient, type KeyString, keyStringOf } from "../../../base/bytes/bytes.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
-import type { ErrorAnswer, LiveAnswer, LiveRequest } from "../../../console/contract.ts";
+import type { ErrorResponse, LiveRequest, LiveResponse } from "../../../console/contract.ts";
 import type { Caller, ChangeSubscriber } from "../../../server/console/console.contract.ts";
 import { ChangeBuffer } from "./change-buffer.ts";
-import { errorAnswerOf } from "./dispatcher.ts";
+import { errorResponseOf } from "./dispatcher.ts";
 import type { FlushScheduler } from "./flush-scheduler.ts";
 import type { ConsoleParts } from "./gate.ts";
 
@@ -26,7 +26,7 @@ export interface LiveParts extends ConsoleParts {
 
 /** The connection to the page. */
 interface Outlet {
-  send(answer: LiveAnswer): void;
+  send(response: LiveResponse): void;
   /** False while too much earlier output is still buffered. */
   isWritable(): boolean;
   /** Closes the socket. The page reconnects, possibly to another member. */
@@ -92,7 +92,7 @@ export class LiveViews {
     this.flush();
     this.#watched.get(id)?.ending.abort(CANCELED);
     this.#watched.delete(id);
-    this.#page.send({ type: "ended", id, ...(error === undefined ? {} : { error: this.#toErrorAnswer(error) }) });
+    this.#page.send({ type: "ended", id, ...(error === undefined ? {} : { error: this.#toErrorResponse(error) }) });
   }
 
   /** Called when the page has disconnected. Idempotent. */
@@ -112,8 +112,8 @@ export class LiveViews {
     return true;
   }
 
-  #toErrorAnswer(error: unknown): ErrorAnswer {
-    if (EtcdError.is(error)) return errorAnswerOf(error);
+  #toErrorResponse(error: unknown): ErrorResponse {
+    if (EtcdError.is(error)) return errorResponseOf(error);
     this.#parts.logger.error({ error: String(error) }, "unexpected error in a live view of the console");
     return { code: GrpcCode.Internal, message: "internal error" };
   }

@@ -8,10 +8,10 @@ import { type RawData, type WebSocket, WebSocketServer } from "ws";
 import { rpcError } from "../../../api/index.ts";
 import type { Timer } from "../../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
-import { SOCKET_CALLS_MAX, type SocketAnswer, type SocketCall } from "../../../console/contract.ts";
+import { SOCKET_CALLS_MAX, type SocketCall, type SocketResponse } from "../../../console/contract.ts";
 import { RunningCall } from "../../../server/console/console.contract.ts";
 import type { Disconnectable } from "../connections.ts";
-import { type CallDispatcher, errorAnswerOf, REQUEST_BYTES_MAX } from "./dispatcher.ts";
+import { type CallDispatcher, errorResponseOf, REQUEST_BYTES_MAX } from "./dispatcher.ts";
 import { FlushScheduler } from "./flush-scheduler.ts";
 import type { ConsoleParts } from "./gate.ts";
 import { type LiveParts, LiveViews } from "./live.ts";
@@ -85,7 +85,7 @@ class PageSocket implements Disconnectable {
     this.#ws = ws;
     this.#ticket = ticket;
     this.#views = new LiveViews(parts, ticket.caller, {
-      send: (answer) => this.#send(JSON.stringify(answer)),
+      send: (response) => this.#send(JSON.stringify(response)),
       isWritable: () => ws.bufferedAmount < BUFFERED_BYTES_MAX,
       close: () => ws.close(NORMAL),
     });
@@ -139,10 +139,10 @@ class PageSocket implements Disconnectable {
       // Otherwise a page could open new sockets without passing the checks on HTTP requests.
       if (name === "ticket")
         throw new EtcdError("console-unknown-call", GrpcCode.Unimplemented, "tickets cannot be requested over a WebSocket");
-      const answer = await this.#parts.dispatcher.dispatch(name, request, call);
-      text = `{"type":"answer","id":${id},"answer":${answer}}`;
+      const response = await this.#parts.dispatcher.dispatch(name, request, call);
+      text = `{"type":"answer","id":${id},"answer":${response}}`;
     } catch (error) {
-      text = JSON.stringify({ type: "failure", id, error: errorAnswerOf(error as EtcdError) } satisfies SocketAnswer);
+      text = JSON.stringify({ type: "failure", id, error: errorResponseOf(error as EtcdError) } satisfies SocketResponse);
     }
     this.#send(text, () => this.#calls.delete(id));
   }

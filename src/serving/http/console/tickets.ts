@@ -4,7 +4,7 @@
  */
 import { randomUUID } from "node:crypto";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
-import type { TicketAnswer } from "../../../console/contract.ts";
+import type { TicketResponse } from "../../../console/contract.ts";
 import type { Caller } from "../../../server/console/console.contract.ts";
 import type { ConsoleParts } from "./gate.ts";
 
@@ -31,7 +31,7 @@ export class Tickets {
   }
 
   /** @throws console-busy */
-  give({ token, commonName, caller }: Caller): TicketAnswer {
+  give({ token, commonName, caller }: Caller): TicketResponse {
     const nowMs = this.#parts.clock.monotonicMs();
     for (const [name, { untilMs }] of this.#tickets) {
       if (untilMs > nowMs) break;

@@ -1,5 +1,5 @@
 /** The validity periods of the certificates that this member currently uses. */
-import type { CertificateTimes } from "../../console/contract.ts";
+import type { CertificateTimes } from "../../doctor/doctor.contract.ts";
 import { certificatesIn, type TlsIdentity, type TlsMaterial } from "../../tls/index.ts";
 
 /** A cache per loaded set of TLS files, so that certificates are parsed once per reload. */

@@ -1,0 +1,46 @@
+/** The header's summary: the cluster's health, this member and the current revision. */
+import { count } from "../bytes/amounts.ts";
+import { about } from "../member/about.ts";
+import { health } from "../member/health.ts";
+import { SIGNS, type Tone } from "../parts/tones.ts";
+import { texts } from "../texts.ts";
+
+/** Green only if a current diagnosis says so. `isCutOff` means that the member does not respond. */
+export function verdict(isCutOff: boolean): readonly [Tone, string] {
+  const member = about.value;
+  const diagnosis = health.value.error === undefined ? health.value.value : undefined;
+  if (isCutOff) return ["bad", texts.notResponding];
+  if (member === undefined) return ["muted", texts.connecting];
+  if (member.alarms.length > 0) return ["bad", texts.alarm([...new Set(member.alarms.map(({ alarm }) => alarm))].join(", "))];
+  if (member.leader === undefined) return ["bad", texts.noLeaderNow];
+  if (diagnosis === undefined) return ["muted", texts.connected];
+  if (diagnosis.health === "healthy") return ["good", texts.healthy];
+  const down = diagnosis.members.filter(({ isUp }) => !isUp).length;
+  const problems = diagnosis.findings.filter(({ severity }) => severity !== "note").length;
+  const words = down > 0 ? texts.membersDown(down, diagnosis.members.length) : texts.problems(problems);
+  return [diagnosis.health === "critical" ? "bad" : "warning", words];
+}
+
+export function State({ isCutOff }: { readonly isCutOff: boolean }) {
+  const member = about.value;
+  const [tone, words] = verdict(isCutOff);
+  if (member === undefined) return <span class={`state ${tone}`}>{words}</span>;
+  const { leader } = member;
+  return (
+    <span class="state">
+      <a href="#/cluster/" class={`verdict ${tone}`}>
+        <span aria-hidden="true">{SIGNS[tone]}</span> {words}
+      </a>
+      <span>
+        <b>{member.member.name}</b>
+        <span class="muted">
+          {" "}
+          {leader === undefined || isCutOff ? "" : leader.id === member.member.id ? texts.isLeader : texts.ledBy(leader.name)}
+        </span>
+      </span>
+      <span title={texts.whatARevisionIs}>
+        <span class="muted">{texts.revision}</span> {count(member.revision)}
+      </span>
+    </span>
+  );
+}

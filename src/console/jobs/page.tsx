@@ -1,0 +1,144 @@
+/** The Jobs page: the schedules and work queues of the client's recipes. */
+import type { ComponentChildren } from "preact";
+import { count } from "../bytes/amounts.ts";
+import { type ByteText, fromBase64, shown, toBase64, typed } from "../bytes/byte-text.ts";
+import type { JobsResponse, JobsRow } from "../contract.ts";
+import { addressOf } from "../member/address.ts";
+import { useFullPage } from "../member/full-pages.ts";
+import type { Fresh } from "../member/polling.ts";
+import { go, route } from "../member/route.ts";
+import { Copyable } from "../parts/copy.tsx";
+import { ErrorMessage, Loading } from "../parts/error-message.tsx";
+import { KeyName } from "../parts/key-name.tsx";
+import { Table } from "../parts/table.tsx";
+import { texts } from "../texts.ts";
+import { DeadLetters } from "./dead-letters.tsx";
+import { SCHEDULE_COLUMNS, ScheduleCells } from "./schedule-cells.tsx";
+
+const EVERY_MS = 2000;
+const SHOWN = 200;
+const { waiting, delayed, active, dead, workers } = texts.jobCounts;
+const QUEUE_COUNTS = [waiting, delayed, active, dead, workers];
+
+export function JobsPage() {
+  const { prefix, view } = route.value;
+  const request = { prefix: toBase64(prefix), limit: SHOWN };
+  const schedules = useFullPage("jobs", { kind: "schedules", ...request }, { every: EVERY_MS });
+  const queues = useFullPage("jobs", { kind: "queues", ...request }, { every: EVERY_MS });
+  const found = new Set([...(schedules.value?.namespaces ?? []), ...(queues.value?.namespaces ?? [])].map(fromBase64));
+  return (
+    <div class="page">
+      <Namespace prefix={prefix} others={[...found].filter((other) => other !== prefix)} />
+      <Section
+        title={texts.schedules}
+        list={schedules}
+        empty={texts.noSchedules}
+        example={'schedule(client, "nightly", "0 3 * * *", report);'}
+      >
+        <Table label={texts.schedules} columns={[texts.lockName, ...SCHEDULE_COLUMNS, waiting, active, workers]} numbers={QUEUE_COUNTS}>
+          {schedules.value?.rows.map((row) => (
+            <Row key={row.name} row={row} folder={`${prefix}holdfast/schedules/`}>
+              <ScheduleCells row={row} />
+              <td class="number">{count(row.waiting + row.delayed)}</td>
+              <td class="number">{count(row.active)}</td>
+            </Row>
+          ))}
+        </Table>
+      </Section>
+      <Section title={texts.queues} list={queues} empty={texts.noQueues} example={'new WorkQueue(client, "mails").work(sendMail);'}>
+        <Table label={texts.queues} columns={[texts.lockName, ...QUEUE_COUNTS]} numbers={QUEUE_COUNTS}>
+          {queues.value?.rows.map((row) => (
+            <Row key={row.name} row={row} folder={`${prefix}holdfast/queues/`}>
+              <QueueCells row={row} prefix={prefix} />
+            </Row>
+          ))}
+        </Table>
+      </Section>
+      {view !== undefined && <DeadLetters key={`${prefix} ${view}`} name={view} folder={`${prefix}holdfast/queues/${view}/`} />}
+    </div>
+  );
+}
+
+function Namespace({ prefix, others }: { readonly prefix: ByteText; readonly others: readonly ByteText[] }) {
+  const submit = (event: Event & { readonly currentTarget: HTMLFormElement }): void => {
+    event.preventDefault();
+    go({ prefix: typed(String(new FormData(event.currentTarget).get("namespace"))), view: undefined });
+  };
+  return (
+    <form class="tools prefix-field" onSubmit={submit}>
+      <label>
+        {texts.namespace}
+        <input key={prefix} name="namespace" defaultValue={shown(prefix)} placeholder={texts.noNamespace} autocomplete="off" />
+      </label>
+      {others.length > 0 && <span class="muted">{texts.otherNamespaces}</span>}
+      {others.map((other) => (
+        <a key={other} class="name" href={addressOf({ page: "jobs", prefix: other })}>
+          {other === "" ? texts.noNamespace : <KeyName bytes={other} />}
+        </a>
+      ))}
+    </form>
+  );
+}
+
+interface SectionProps {
+  readonly title: string;
+  readonly list: Fresh<JobsResponse>;
+  /** Shown with `example` if the list is empty. */
+  readonly empty: string;
+  readonly example: string;
+  readonly children: ComponentChildren;
+}
+
+function Section({ title, list: { value, error, at }, empty, example, children }: SectionProps) {
+  return (
+    <section class="panel padded" aria-label={title}>
+      <h2>{title}</h2>
+      <ErrorMessage error={error} at={at} />
+      {value === undefined && error === undefined && <Loading />}
+      {value?.rows.length === 0 ? (
+        <>
+          <p>{empty}</p>
+          <Copyable text={example} />
+        </>
+      ) : (
+        value && children
+      )}
+      {value?.next !== undefined && <p class="muted">{texts.firstLocksOnly(value.rows.length)}</p>}
+    </section>
+  );
+}
+
+function Row({ row, folder, children }: { readonly row: JobsRow; readonly folder: ByteText; readonly children: ComponentChildren }) {
+  const name = fromBase64(row.name);
+  return (
+    <tr>
+      <th scope="row">
+        <a class="name" href={addressOf({ page: "keys", prefix: `${folder}${name}/` })}>
+          <KeyName bytes={name} />
+        </a>
+      </th>
+      {children}
+      <td class={row.workers === 0 ? "number warning" : "number"}>{row.workers === 0 ? texts.noWorkers : count(row.workers)}</td>
+    </tr>
+  );
+}
+
+function QueueCells({ row, prefix }: { readonly row: JobsRow; readonly prefix: ByteText }) {
+  const name = fromBase64(row.name);
+  return (
+    <>
+      <td class="number">{count(row.waiting)}</td>
+      <td class="number">{count(row.delayed)}</td>
+      <td class="number">{count(row.active)}</td>
+      <td class="number">
+        {row.dead === 0 ? (
+          0
+        ) : (
+          <a class="bad" href={addressOf({ page: "jobs", prefix, view: name })} aria-label={`${texts.deadLettersOf(name)}: ${row.dead}`}>
+            <u>{count(row.dead)}</u>
+          </a>
+        )}
+      </td>
+    </>
+  );
+}

@@ -1,0 +1,214 @@
+/**
+ * The data that the health checks read and produce. Members exchange it as JSON, also between
+ * releases: add fields as optional, and never change the meaning of one.
+ */
+
+/** A 64-bit ID in decimal. */
+export type Id = string;
+/** Milliseconds since the Unix epoch. */
+export type Time = number;
+
+/** The observed state of a cluster. */
+export interface ClusterReport {
+  readonly clusterId: Id;
+  /** The clock of the member that collected the report. */
+  readonly now: Time;
+  readonly members: readonly MemberReport[];
+  readonly alarms: readonly { readonly member: Id; readonly alarm: string }[];
+  /** The caller is not root, so key prefixes, client addresses and error details are left out. */
+  readonly isRestricted?: boolean | undefined;
+  /** The outcome of a linearizable read, if one was tried. */
+  readonly read?: { readonly error?: string | undefined } | undefined;
+}
+
+export interface MemberReport {
+  readonly id: Id;
+  /** "" until the member has started. */
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly clientUrls: readonly string[];
+  readonly isLearner: boolean;
+  /** This member collected the report. */
+  readonly isThis: boolean;
+  /** It responded, or another member is connected to it. It may still have no `status`. */
+  readonly isUp: boolean;
+  readonly runs?: "holdfast" | "etcd" | undefined;
+  /** The etcd version that it runs or implements. */
+  readonly version?: string | undefined;
+  /** Why there is no status. */
+  readonly problem?: string | undefined;
+  /** For a member that is down: when the collecting member last received data from it. */
+  readonly lastSeen?: Time | undefined;
+  readonly status?: MemberStatus | undefined;
+  readonly vitals?: Vitals | undefined;
+}
+
+/** The result of etcd's Status call. */
+export interface MemberStatus {
+  readonly version: string;
+  /** Absent if the member knows no leader. */
+  readonly leader?: Id | undefined;
+  readonly term: string;
+  readonly raftIndex: string;
+  readonly appliedIndex: string;
+  readonly roundTripMs: number;
+  readonly storeBytes: number;
+  readonly storeBytesInUse: number;
+  /** Absent if there is no quota, or if the member does not report it. */
+  readonly quotaBytes?: number | undefined;
+  /** As shown by `endpoint status`. */
+  readonly errors: readonly string[];
+  /** The entries by which its applied index lags the leader's. Set by `diagnose`. */
+  readonly behind?: number | undefined;
+}
+
+/** A member's measurements. For etcd and earlier releases, a few come from `/metrics`. */
+export interface Vitals {
+  /** Absent if the values come from `/metrics`. */
+  readonly isComplete?: true | undefined;
+  /** The version of holdfast. */
+  readonly release?: string | undefined;
+  /** The member's clock. */
+  readonly now?: Time | undefined;
+  /** How far its clock is at least ahead of the collecting member's. Negative if it is behind. */
+  readonly clockOffsetMs?: number | undefined;
+  /** The members to which it has a peer connection. */
+  readonly connected?: readonly Id[] | undefined;
+  readonly fsync?: FsyncLatency | undefined;
+  /** In the last 15 minutes. */
+  readonly leaderChanges?: number | undefined;
+  /** Writes are rejected at `limitBytes`. */
+  readonly memory?: { readonly usedBytes: number; readonly limitBytes: number; readonly level: "ok" | "high" | "full" } | undefined;
+  /** Absent until enough samples exist. */
+  readonly growth?: Growth | undefined;
+  readonly autoCompaction?: AutoCompaction | undefined;
+  readonly certificates?: readonly CertificateTimes[] | undefined;
+  readonly openFiles?: { readonly used: number; readonly limit: number } | undefined;
+  /** The mean event loop utilization of the last minute, 0 to 1. */
+  readonly eventLoopBusy?: number | undefined;
+  /** Authentication is disabled and CORS allows every origin. */
+  readonly openToPages?: boolean | undefined;
+  readonly traffic?: Traffic | undefined;
+  /** Absent without `--autopilot`. The actions are this member's since it started, newest first. */
+  readonly autopilot?: { readonly actions: readonly AutopilotEvent[] } | undefined;
+  /** Absent without `--backup-url`. */
+  readonly backup?: BackupState | undefined;
+}
+
+export interface AutopilotEvent {
+  readonly atMs: Time;
+  readonly kind: string;
+  readonly summary: string;
+  readonly reason: string;
+}
+
+export interface BackupState {
+  readonly url?: string | undefined;
+  /** This member is the one that uploads. */
+  readonly uploading: boolean;
+  /** The age of the oldest change that cannot be restored yet. */
+  readonly lagMs: number;
+  readonly archivedRevision: number;
+  readonly lastSnapshotMs?: Time | undefined;
+  /** It stays after a recovery. `failing` is true while it is current. */
+  readonly lastError?: { readonly message: string; readonly atMs: Time } | undefined;
+  readonly failing: boolean;
+}
+
+export interface FsyncLatency {
+  /** The upper bound of the histogram bucket that holds the 99th percentile. */
+  readonly p99Seconds: number;
+  /** With "minute", `p99Seconds` is the highest of the last minute's samples. */
+  readonly over: "minute" | "uptime";
+  readonly isSlow: boolean;
+}
+
+export interface Growth {
+  /** 0 if the store does not grow steadily. */
+  readonly bytesPerSecond: number;
+  readonly overSeconds: number;
+}
+
+export type AutoCompaction =
+  | { readonly mode: "off" }
+  | { readonly mode: "periodic"; readonly seconds: number }
+  | { readonly mode: "revision"; readonly revisions: number };
+
+export interface CertificateTimes {
+  /** The flag that configures the file, such as "--peer-cert-file". */
+  readonly flag: string;
+  readonly from: Time;
+  readonly until: Time;
+}
+
+/** Request rates of the last one or two minutes, estimated from samples. Highest first. */
+export interface Traffic {
+  /** Disjoint: a prefix does not include the requests of a longer prefix that is listed. */
+  readonly prefixes: readonly PrefixRate[];
+  readonly clients: readonly ClientRate[];
+}
+
+export interface PrefixRate {
+  /** Base64. */
+  readonly prefix: string;
+  readonly readsPerSecond: number;
+  readonly writesPerSecond: number;
+}
+
+export interface ClientRate {
+  /** The IP address, followed by the CN of the client certificate if there is one. */
+  readonly client: string;
+  readonly requestsPerSecond: number;
+}
+
+/** "critical": requests fail. "warning": an operator should act. "note": no action is required. */
+export type Severity = "critical" | "warning" | "note";
+
+export interface Finding {
+  /** A stable name for scripts, such as "member-down". */
+  readonly check: string;
+  readonly severity: Severity;
+  /** The names of the members concerned. */
+  readonly members: readonly string[];
+  readonly summary: string;
+  readonly advice: string;
+}
+
+export type Health = "healthy" | "warning" | "critical";
+
+export interface Diagnosis {
+  readonly health: Health;
+  /** One line, such as "Cluster healthy: 3 members, leader n1". */
+  readonly headline: string;
+  /** How many more voting members can fail without loss of quorum. */
+  readonly failureTolerance: number;
+  /** Most severe first. */
+  readonly findings: readonly Finding[];
+  /** Sentences about the checks that could not be made. */
+  readonly notChecked: readonly string[];
+  /** In name order. */
+  readonly members: readonly DiagnosedMember[];
+  /** The sum over the members that report it. */
+  readonly traffic: Traffic;
+  /** The recent actions of all members that are up, newest first. Absent without autopilot. */
+  readonly autopilot?: { readonly actions: readonly (AutopilotEvent & { readonly by: string })[] } | undefined;
+  /** The worst lag and the most relevant error of all members. Absent without a backup. */
+  readonly backup?: BackupState | undefined;
+}
+
+export interface DiagnosedMember extends MemberReport {
+  readonly isLeader: boolean;
+  /** A learner that autopilot promotes when a voter fails. */
+  readonly isStandby: boolean;
+  /** Such as "holdfast 0.3.0" or "etcd 3.6.5". */
+  readonly product?: string | undefined;
+  /** Absent if the member has no status or no known quota. */
+  readonly quota?: QuotaUsage | undefined;
+}
+
+export interface QuotaUsage {
+  readonly usedBytes: number;
+  readonly limitBytes: number;
+  /** Absent if the growth is unknown, or if the quota is more than 30 days away. */
+  readonly fullInSeconds?: number | undefined;
+}

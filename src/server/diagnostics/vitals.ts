@@ -1,0 +1,28 @@
+/** This member's measurements for the health checks. */
+import type { AutoCompaction, Vitals } from "../../doctor/doctor.contract.ts";
+import type { ServerConfig } from "../config.ts";
+import type { Member } from "../member.ts";
+
+export async function vitalsHere(member: Member): Promise<Vitals> {
+  const { deps, config, transport, peers } = member;
+  // A diagnosis must not stop the member, which may be out of file descriptors or memory.
+  const ofProcess = await deps.processVitals?.().catch((error: unknown) => {
+    deps.logger.warn({ error: String(error) }, "failed to measure the process for a health report");
+    return undefined;
+  });
+  return {
+    ...ofProcess,
+    isComplete: true,
+    now: deps.clock.wallMs(),
+    connected: peers.ids().flatMap((id) => (transport.activeSince(id) === undefined ? [] : String(id))),
+    memory: member.background.space.pressure.memory,
+    autoCompaction: autoCompactionOf(config),
+    autopilot: config.autopilot === true ? { actions: member.autopilotActions.recent() } : undefined,
+    backup: member.backup?.status,
+  };
+}
+
+export function autoCompactionOf({ autoCompactionMode: mode, autoCompactionRetention: retention }: ServerConfig): AutoCompaction {
+  if (retention === 0) return { mode: "off" };
+  return mode === "periodic" ? { mode, seconds: retention / 1000 } : { mode, revisions: retention };
+}
