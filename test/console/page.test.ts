@@ -5,11 +5,13 @@ import { createHash, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import type { AxeResults } from "axe-core";
+import { fastify } from "fastify";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { snapshotStatus } from "../../src/backup/tools/store-tools.ts";
 import { runWhileLeader, schedule, WorkQueue, withLock } from "../../src/client/concurrency/index.ts";
 import { createClient, type EtcdClient, op } from "../../src/client/index.ts";
+import { holdfast } from "../../src/fastify/index.ts";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
 import { amount, inFull } from "../support/amounts.ts";
 import { prepareBuild } from "../support/built.ts";
@@ -312,10 +314,11 @@ describe("the console's page", { timeout: 300_000 }, () => {
       expect(await page.page.getByRole("button", { name: "Restore selected" }).isDisabled()).toBe(true);
       await page.tabTo(page.page.getByRole("checkbox", { name: "Select trash/0" }));
       await page.press("Space");
-      await page.button("Restore 1 key");
+      // The buttons come before the list, whose hundreds of rows Tab would have to pass.
+      await page.page.getByRole("button", { name: "Restore 1 key" }).press("Enter");
       await page.sees("1 key restored");
       expect(await client.count("trash/", { prefix: true })).toBe(1);
-      await page.button("Restore all");
+      await page.page.getByRole("button", { name: "Restore all" }).press("Enter");
       await page.sees("Restore all deleted keys under trash/?");
       await page.press("Enter");
       await page.sees(`${all - 1} keys restored`);
@@ -720,6 +723,22 @@ describe("the console's page", { timeout: 300_000 }, () => {
       // etcd clients cannot use the proxy's address.
       await page.go("#/cluster/");
       await page.sees(`holdfastctl --endpoints=${new URL(url).host} doctor`);
+    });
+  });
+
+  inFull("works in a fastify app, which forwards no WebSocket, and still shows changes", async () => {
+    const mounted = await member();
+    await using app = fastify({ pluginTimeout: 0, forceCloseConnections: true });
+    await app.register(holdfast, { member: mounted, prefix: "/ops", console: { authorize: () => true } });
+    await mounted.client.put("app/a", "first");
+    await use(`${await app.listen({ host: "127.0.0.1", port: 0 })}/ops/console/#/keys/app/?key=app/a`, async (page) => {
+      await page.sees(page.page.getByText("first", { exact: true }));
+      await page.sees(page.page.getByRole("banner").getByText("Healthy"));
+      await mounted.client.put("app/a", "second");
+      await mounted.client.put("app/b", "");
+      await page.sees(page.page.getByText("second", { exact: true }));
+      await page.sees(page.page.getByRole("row", { name: /^a 6 B/ }));
+      await page.sees(page.page.getByRole("row", { name: /^b / }));
     });
   });
 

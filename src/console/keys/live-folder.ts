@@ -5,7 +5,8 @@
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { type ByteText, toBase64 } from "../bytes/byte-text.ts";
 import type { KeyChange } from "../contract.ts";
-import type { CallError } from "../member/calls.ts";
+import { about } from "../member/about.ts";
+import { type CallError, socket } from "../member/calls.ts";
 import { live, type Shown } from "../member/live.ts";
 
 /** How long a changed row stays highlighted. */
@@ -122,7 +123,14 @@ export function useLiveFolder(prefix: ByteText, wanted: boolean, open: ByteText 
     });
     if (shown.current !== undefined) watch.show(shown.current);
     watching.current = watch;
+    // Some proxies do not forward WebSockets. The polled revision then signals changes.
+    let polled = about.peek()?.revision;
+    const stopPolling = about.subscribe((member) => {
+      if (polled !== undefined && member?.revision !== polled && !socket.isOpen) missed();
+      polled = member?.revision;
+    });
     return () => {
+      stopPolling();
       watching.current = undefined;
       watch.end();
       clearTimeout(timer);

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { afterAll, describe, expect, it } from "vitest";
 import type { Finding } from "../../../src/doctor/doctor.contract.ts";
 import { type EtcdClient, type EtcdConfig, startEtcd } from "../../../src/index.ts";
@@ -172,6 +173,17 @@ describe("holdfastctl doctor", { timeout: 180_000 }, () => {
     await runCtl(["alarm", "disarm", endpoints]);
     await until([], server.clientUrls);
     await server.client.put("big", "x".repeat(50_000));
+  });
+
+  inFull("reports the error of a continuous backup until its destination works", async () => {
+    const obstacle = file("archive", "not a directory");
+    await using server = await single({ backupUrl: pathToFileURL(join(obstacle, "cluster")).href });
+    const { revision } = await server.client.put("saved", "");
+    expect((await until(["backup-failing"], server.clientUrls)).findings[0]?.summary).toContain("archive");
+    rmSync(obstacle);
+    await until([], server.clientUrls);
+    const recovered = { failing: false, revision, lastError: { message: expect.stringContaining("archive") } };
+    await expect.poll(() => doctor(server.clientUrls), { timeout: 60_000 }).toMatchObject({ backup: recovered });
   });
 
   it("prints names and keys without their control characters", async () => {
