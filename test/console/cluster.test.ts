@@ -1,7 +1,9 @@
 /** Members, locks and what fills the store, on a cluster of three. */
+import { once } from "node:events";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { EMPTY_BYTES, keyStringOf, utf8Bytes } from "../../src/base/bytes/bytes.ts";
+import { runWhileLeader } from "../../src/client/concurrency/index.ts";
 import { op } from "../../src/client/index.ts";
 import { startTestCluster, type TestCluster } from "../../src/testing/index.ts";
 import { eventually } from "../support/waiting.ts";
@@ -71,6 +73,22 @@ test("locks show who holds them and who waits, whichever member is asked", async
   expect(text(Buffer.from((await waiting).key).toString("base64"))).toBe(`jobs/report/${second.toString(16)}`);
   const { locks } = await consoleOf(cluster.member(leader))("locks", { prefix: b64("jobs/report") });
   expect(locks[0]?.claims.map((claim) => claim.lease)).toEqual([String(second)]);
+});
+
+test.each([
+  ["web-2", /^web-2$/],
+  [undefined, /^member [0-9a-f]+ client \w+$/],
+])("an election with the identity %s is one lock, with its holder's name", async (identity, expected) => {
+  const member = cluster.member(leader);
+  const stop = new AbortController();
+  const untilStopped = (): Promise<unknown> => once(stop.signal, "abort");
+  const leading = runWhileLeader(member.client.namespace("app__1/"), "cron", untilStopped, { identity, signal: stop.signal });
+  const found = async () => (await consoleOf(member)("locks", { prefix: b64("app__1/") })).locks;
+  await eventually(async () => (await found()).some(({ name }) => text(name) === "app__1/cron"));
+  expect((await found()).map(({ claims }) => text(claims[0]?.identity ?? ""))).toEqual([expect.stringMatching(expected)]);
+  stop.abort();
+  await Promise.allSettled([leading]);
+  await eventually(async () => (await found()).length === 0);
 });
 
 test("leases are listed by their ids, a page at a time, whichever member is asked", async () => {

@@ -3,12 +3,13 @@
  * while it waited and solid while it held the lock.
  */
 import { duration, hexId, moment } from "../bytes/amounts.ts";
-import { type ByteText, fromBase64, shown, toBase64 } from "../bytes/byte-text.ts";
+import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
 import type { ChangeGroup, Claim } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { ErrorMessage } from "../parts/error-message.tsx";
 import { texts } from "../texts.ts";
+import { holderName } from "./holder-name.ts";
 
 const CHANGES = 400;
 const BARS = 30;
@@ -105,7 +106,7 @@ function tenuresOf(groups: readonly ChangeGroup[], identities: ReadonlyMap<strin
         if (one !== undefined) one.ended = time;
         queue.delete(change.key);
       } else if (!queue.has(change.key)) {
-        const value = shown(identities.get(change.lease) ?? fromBase64(change.value ?? ""));
+        const value = holderName(identities.get(change.lease) ?? fromBase64(change.value ?? ""));
         const one: Tenure = {
           key: `${change.key} ${change.modRevision}`,
           who: value || texts.leaseNamed(`…${hexId(change.lease ?? "0").slice(-6)}`),

@@ -5,11 +5,12 @@ import type { Claim, Lock } from "../contract.ts";
 import { about, memberNow } from "../member/about.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { go, route } from "../member/route.ts";
-import { commands, inWords } from "../parts/commands.ts";
+import { commands } from "../parts/commands.ts";
 import { Copyable } from "../parts/copy.tsx";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { texts } from "../texts.ts";
+import { holderName } from "./holder-name.ts";
 import { LeaseView } from "./lease-view.tsx";
 import { Leases } from "./leases.tsx";
 import { LockHistory } from "./lock-history.tsx";
@@ -94,7 +95,7 @@ function LockRow({ lock, isChosen }: { readonly lock: Lock; readonly isChosen: b
 
 /** Identifies a claimant by its identity and its key's value, or by its lease if it has neither. */
 function Who({ claim }: { readonly claim: Claim }) {
-  const [name, more] = new Set([claim.identity ?? "", claim.value].filter(Boolean).map((bytes) => inWords(fromBase64(bytes), 80)));
+  const [name, more] = new Set([claim.identity ?? "", claim.value].filter(Boolean).map((bytes) => holderName(fromBase64(bytes))));
   if (name === undefined) return <span class="muted">{texts.leaseNamed(hexId(claim.lease))}</span>;
   return (
     <span class="name">

@@ -44,9 +44,14 @@ export const locks: ConsoleHandler = async (core, request, context) => {
     const names = new FirstNames(page?.key ?? prefix, prefix, limit);
     const identities = new Map<string, KeyString>();
     await budget.each(leasedKeys(core.member.state.lessor), ([key, lease, end]) => {
-      if (key.endsWith(end) && !WORKER.test(key)) names.add(key.slice(0, -end.length) as KeyString, key, lease);
-      else if (key.includes(CANDIDATES) && reader.mayRead(key))
-        for (const [name, identity] of identitiesIn(key)) identities.set(`${lease} ${name}`, identity);
+      const bare = key.endsWith(end) ? (key.slice(0, -end.length) as KeyString) : undefined;
+      // An embedded client's record ends with its lease ID, like a claim.
+      const records = key.includes(CANDIDATES) ? [...identitiesIn(bare ?? key)] : [];
+      if (records.length === 0) {
+        if (bare !== undefined && !WORKER.test(key)) names.add(bare, key, lease);
+      } else if (reader.mayRead(key)) {
+        for (const [name, identity] of records) identities.set(`${lease} ${name}`, identity);
+      }
     });
     const { found, next } = names.end();
     const described = await describeLocks(core, browser, budget, found, identities, new RemainingTtls(core, context));
