@@ -298,6 +298,8 @@ describe("the console's page", { timeout: 300_000 }, () => {
   it("deletes a folder by its name, and puts all of it back", async () => {
     const all = amount(300);
     const names = Array.from({ length: all }, (_, i) => `trash/${i}`);
+    // An empty store would show the welcome page.
+    await client.put("outside", "");
     for (const name of names) await client.put(name, `value of ${name}`);
     await use("#/keys/trash/", async (page) => {
       await page.button("Delete folder");

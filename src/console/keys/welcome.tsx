@@ -14,6 +14,11 @@ export function Welcome() {
     <section class="welcome panel">
       <h1>{texts.welcome}</h1>
       <p class="lead">{texts.whatAStoreIs}</p>
+      {Number(about.value?.revision) > 1 && (
+        <p>
+          <a href="#/keys/?view=bin">{texts.bin}</a>
+        </p>
+      )}
       <div class="ways">
         {allowWriting.value && !isMade && (
           <section>
