@@ -47,6 +47,8 @@ const MARK_BYTES = 12;
 /** Rows per read from the backend inside a slice. */
 const READ_ROWS = 512;
 const READ_BYTES = 1024 * 1024;
+/** Per slice. Links accumulate with time, and a low limit for revisions would not keep up. */
+const LINKS_MAX = 1000;
 /**
  * Compactions that may wait. Beyond it the oldest one is merged into the next, which only loses its
  * hash.
@@ -96,8 +98,11 @@ export interface CompactorOptions {
 }
 
 export class Compactor {
-  /** For metrics: the rows that the last slice removed, and how long its final step blocked. */
-  readonly last = { rows: 0, pauseMs: 0 };
+  /**
+   * The rows that the last slice removed, how long its final step blocked, and whether it did
+   * nothing because the compacted revision was not in the backend yet.
+   */
+  readonly last = { rows: 0, pauseMs: 0, awaitsWrite: false };
   readonly #options: CompactorOptions;
   readonly #jobs: Job[] = [];
   readonly #keys = new ByteArena();
@@ -144,8 +149,9 @@ export class Compactor {
 
   async #slice(job: Job, batch: () => BackendBatch, rowsMax: number): Promise<number> {
     const { rows, readers, nowMs, yieldNow, removeLinks } = this.#options;
-    if (rows.recent.writtenUpTo < job.revision) {
-      // The rows are not in the backend yet. Waiting here could wait for the caller itself.
+    this.last.awaitsWrite = rows.recent.writtenUpTo < job.revision;
+    if (this.last.awaitsWrite) {
+      // Waiting here could wait for the caller itself.
       await yieldNow();
       return 0;
     }
@@ -156,7 +162,7 @@ export class Compactor {
     const startMs = nowMs();
     const target = batch();
     const removedBytes = this.#removeRows(job, target, rowsMax);
-    if (job.next === undefined && removeLinks?.(target, job.revision, rowsMax) !== false) this.#finish(job, target);
+    if (job.next === undefined && removeLinks?.(target, job.revision, LINKS_MAX) !== false) this.#finish(job, target);
     this.last.pauseMs = nowMs() - startMs;
     return removedBytes;
   }

@@ -52,6 +52,10 @@ async function open(backend?: Backend): Promise<State> {
   });
 }
 
+function runnerOf(state: State, batchRevisions: number): CompactionRunner {
+  return new CompactionRunner({ clock, logger: silentLogger, state: () => state, batchRevisions, sleepMs: 0, onFatal: fail });
+}
+
 function snapshotsOf(state: State): Snapshots {
   return new Snapshots({
     config: { dataDirectory: directory, inMemory: false, heartbeatMs: 100 } as ServerConfig,
@@ -94,14 +98,7 @@ inFull(
     await writer.idle();
 
     const snapshots = snapshotsOf(state);
-    const compaction = new CompactionRunner({
-      clock,
-      logger: silentLogger,
-      state: () => state,
-      batchRevisions: 1000,
-      sleepMs: 0,
-      onFatal: fail,
-    });
+    const compaction = runnerOf(state, 1000);
     const backup = (async () => {
       const blobs: Uint8Array[] = [];
       for await (const { blob } of snapshots.backup(undefined)) blobs.push(blob);
@@ -146,14 +143,7 @@ test("a compaction that waits for a stalled store does not queue a batch for eac
     return write(batch);
   };
   const { store, writer } = state;
-  const compaction = new CompactionRunner({
-    clock,
-    logger: silentLogger,
-    state: () => state,
-    batchRevisions: 1000,
-    sleepMs: 0,
-    onFatal: fail,
-  });
+  const compaction = runnerOf(state, 1000);
   for (let index = 1; index <= 30; index++) {
     if (index === 3) store.compact({ revision: store.revision }, writer.batch);
     else store.put(api.PutRequest.create({ key: Buffer.from("k") }), noLeases, writer.batch);
@@ -164,5 +154,26 @@ test("a compaction that waits for a stalled store does not queue a batch for eac
   resume();
   await compaction.finished(undefined);
   expect(writes).toBeLessThan(6);
+  await state.close();
+});
+
+test("a compaction with the smallest batch limit leaves fewer batches behind than it removes", async () => {
+  const state = await open();
+  const { store, writer } = state;
+  const batches = 40;
+  for (let index = 1; index <= batches; index++) {
+    store.put(api.PutRequest.create({ key: Buffer.from(`k${index}`) }), noLeases, writer.batch);
+    writer.advance(index, 1);
+    await writer.idle();
+  }
+  await writer.checkpoint();
+  store.put(api.PutRequest.create({ key: Buffer.from("last") }), noLeases, writer.batch);
+  store.compact({ revision: store.revision }, writer.batch);
+  writer.advance(batches + 1, 1);
+  const before = writer.written.sequence;
+  const compaction = runnerOf(state, 1);
+  compaction.kick();
+  await compaction.finished(undefined);
+  expect(writer.written.sequence - before).toBeLessThan(batches);
   await state.close();
 });

@@ -123,7 +123,7 @@ export class CompactionRunner {
         (done) => {
           if (this.#stopped) return;
           const now = clock.monotonicMs();
-          const { rows, pauseMs } = state.store.lastCompactionSlice;
+          const { rows, pauseMs, awaitsWrite } = state.store.lastCompactionSlice;
           this.#options.onTimed?.("compaction-slice", now - startMs);
           this.#options.onTimed?.("compaction-pause", pauseMs);
           this.#options.onRemoved?.(rows);
@@ -132,8 +132,8 @@ export class CompactionRunner {
           state.writer.touch();
           if (this.#paused) return;
           if (!done) {
-            // A slice that removed nothing may be waiting for rows that are not written yet.
-            if (rows === 0) this.#after(state.writer.flushed(), () => this.#sleep());
+            // Not after other slices: each batch adds links, which the next compaction must remove.
+            if (awaitsWrite) this.#after(state.writer.flushed(), () => this.#sleep());
             else this.#sleep();
             return;
           }
