@@ -43,7 +43,8 @@ const RATE = 1000;
 const UTL = join(dirname(values.server), "etcdutl.js");
 const [seconds, rounds] = [Number(values.seconds), Number(values.rounds)];
 
-const utl = (...words: string[]): string => execFileSync(process.execPath, [UTL, "backup", ...words], { encoding: "utf8" }).trim();
+const utl = (...words: string[]): string =>
+  execFileSync(process.execPath, [UTL, "backup", ...words], { encoding: "utf8", stdio: "pipe" }).trim();
 const median = (numbers: readonly number[]): number => numbers.toSorted((a, b) => a - b)[numbers.length >> 1] as number;
 
 interface Backup {
@@ -114,6 +115,7 @@ async function loss(newBackup: () => Backup): Promise<void> {
     const backup = newBackup();
     await using cluster = await newCluster(Number(values.members), backup.serverFlags);
     using load = new Load((await cluster.leader()).spec.clientUrl);
+    await eventually("the backup has begun", () => newestRevision(backup) > 0);
     const writing = load.atRate(RATE, VALUE_BYTES, () => cluster.running.length > 0);
     await sleep(3000 + 1000 * Math.random());
     const killedMs = performance.now();
