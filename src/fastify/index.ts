@@ -56,7 +56,8 @@ async function plugin(app: FastifyInstance, options: HoldfastOptions): Promise<v
   const { join, prefix = "/holdfast", health = false, console = false } = options;
   const guard = console === false ? undefined : guardOf(console);
   const logger = join?.logger ?? app.log.child({ module: "holdfast" });
-  const member = join === undefined ? options.member : await startReplica({ ...join, logger }, {});
+  // The app closes its replica, so another app must not reuse it. They share the member as workers.
+  const member = join === undefined ? options.member : await startReplica({ ...join, logger }, { reuse: false });
   const client = member?.client ?? (options.client as EtcdClient);
   const close = async (): Promise<void> => (member ?? client).close();
   app.addHook("onClose", close);
@@ -70,7 +71,9 @@ async function plugin(app: FastifyInstance, options: HoldfastOptions): Promise<v
   }
   const routes: FastifyPluginAsync = async (scope) => {
     if (health) mountHealth(scope, client);
-    if (console !== false && guard !== undefined) mountConsole(scope, { guard, url: () => console.url ?? consoleUrlOf(member) });
+    if (console === false || guard === undefined) return;
+    // The guard applies to every route of its scope, also to earlier ones.
+    await scope.register(async (guarded) => mountConsole(guarded, { guard, url: () => console.url ?? consoleUrlOf(member) }));
   };
   await app.register(routes, { prefix });
 }

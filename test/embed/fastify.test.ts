@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type FastifyInstance, type FastifyServerOptions, fastify } from "fastify";
-import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
 import { createClient } from "../../src/client/index.ts";
 // Loaded here, so that transforming the server does not count against the first test.
 import "../../src/embed/replica/replica.ts";
@@ -77,6 +77,25 @@ it("the console needs the password, in the host and in another worker", async ()
     expect((await app.holdfast.get("flag"))?.value).toBe("on");
     await app.holdfast.delete("flag");
   }
+});
+
+it("the health check needs no password when the console is mounted", async () => {
+  const app = await appWith({ join: { dataDir: newDirectory() }, health: true, console: { password: "a" } });
+  await app.holdfastMember?.ready;
+  expect((await app.inject("/holdfast/health")).statusCode).not.toBe(401);
+  expect((await app.inject("/holdfast/console/")).statusCode).toBe(401);
+});
+
+it("in development, an app keeps its store when the app of the previous hot reload closes", async () => {
+  vi.stubEnv("NODE_ENV", "development");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const options = { join: { dataDir: newDirectory() } };
+  const previous = await appWith(options);
+  await previous.holdfastMember?.ready;
+  await previous.holdfast.put("a", "1");
+  const next = await appWith(options);
+  await previous.close();
+  expect((await next.holdfast.get("a", { timeoutMs: 60_000 }))?.value).toBe("1");
 });
 
 it("only `true` from authorize opens the console, and only the console", async () => {
