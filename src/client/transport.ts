@@ -58,6 +58,10 @@ export interface Channel {
 export interface Embedding {
   /** The member's ID in hexadecimal. It is requested only after a call has succeeded. */
   memberId(): string;
+  /** Names this process. It contains no space or slash. */
+  readonly process: string;
+  /** False if `name` is this process or one that has certainly exited. */
+  mayBeAnotherLiveProcess(name: string): boolean;
 }
 
 /** Creates channels. `connect` does no I/O and throws only for an invalid endpoint. */

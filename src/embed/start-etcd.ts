@@ -36,6 +36,7 @@ import { MemberConsole } from "./console/member-console.ts";
 import type { EmbedContext } from "./context.ts";
 import { diskOf, serverDependencies } from "./dependencies.ts";
 import { discoverCluster, type InitialCluster } from "./discovery/index.ts";
+import { embeddingOf } from "./embedding.ts";
 import type { EtcdServer, EtcdStatus, StartOptions } from "./etcd-server.ts";
 import { LeaderChanges } from "./leader-changes.ts";
 import { MetricsListeners } from "./metrics-listeners.ts";
@@ -192,7 +193,7 @@ class EmbeddedMember implements EtcdServer {
   get client(): EtcdClient {
     if (this.#client === undefined) {
       const member = { name: this.name, services: () => this.services, explain: limitExplainer(this.#context.config.server) };
-      this.#client = localClient({ members: [member], clock: this.#context.clock, embedding: { memberId: () => this.id } });
+      this.#client = localClient({ members: [member], clock: this.#context.clock, embedding: embeddingOf(() => this.id) });
       if (this.#closing !== undefined) this.#client.close();
     }
     return this.#client;

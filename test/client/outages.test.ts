@@ -1,4 +1,6 @@
 /** Recipes that wait or run for a long time outlast an outage and a restart. */
+import { spawnSync } from "node:child_process";
+import { hostname } from "node:os";
 import { describe, expect, it } from "vitest";
 import { Barrier, observeLeader, openSession, Queue, runWhileLeader, withLock } from "../../src/client/concurrency/index.ts";
 import { localClient, op } from "../../src/client/index.ts";
@@ -85,6 +87,23 @@ describe("after a restart of an embedded member's program", { timeout: 90_000 },
     await (await openSession(etcd.client, LONG)).mutex("own").lock();
     await using session = await openSession(etcd.client, LONG);
     for (const name of ["remote", "adopted", "own"]) expect(await session.mutex(name).tryLock(), name).toBeUndefined();
+  });
+
+  it("the lock of a process that is alive or on another machine still excludes", async () => {
+    await using etcd = await startTestEtcd({ onDisk: true });
+    const { client } = etcd;
+    await using session = await openSession(client, LONG);
+    const own = await client.get((await session.mutex("own").lock()).key);
+    const [memberPart] = /^.* /.exec(own?.value ?? "") ?? [];
+    const isTakenOver = async (name: string, pid: number, host: string): Promise<boolean> => {
+      const { id } = await client.leases.grant(LONG);
+      await client.put(`${name}/${id.toString(16)}`, `${memberPart}old@${pid}@${encodeURIComponent(host)}`, { lease: id });
+      return (await session.mutex(name).tryLock()) !== undefined;
+    };
+    const { pid: exited } = spawnSync(process.execPath, ["--version"]);
+    expect(await isTakenOver("alive", process.ppid, hostname())).toBe(false);
+    expect(await isTakenOver("elsewhere", exited, "another-machine")).toBe(false);
+    expect(await isTakenOver("exited", exited, hostname())).toBe(true);
   });
 
   it("a lock that has to wait for a lease emits a warning", async () => {

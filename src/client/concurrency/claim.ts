@@ -378,7 +378,7 @@ async function nextAhead<V, K>(
       const name = utf8Text(kv.key);
       if (kv.lease === 0n) warnAboutUnrelatedKey(session, ahead, name);
       if (!isClaim(name, kv.lease)) continue;
-      const abandoned = value === undefined && holder !== undefined && isPredecessor(holder, utf8Text(kv.value));
+      const abandoned = value === undefined && holder !== undefined && isPredecessor(session.client, utf8Text(kv.value));
       if (!abandoned) return { key: kv.key, revision };
       const removal = raw
         .txn()

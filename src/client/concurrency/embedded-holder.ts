@@ -1,10 +1,10 @@
 /**
  * Recognizes the locks that an embedded member's program left behind when it was restarted.
  *
- * A member runs in one process at a time, and its embedded client can reach the cluster only
- * through it. A claim from another embedded client of the same member therefore comes from before
- * a restart, and its lease is no longer kept alive. If that client is still open in this process,
- * its holder may not have been notified yet, so the claim is left to expire.
+ * Invariant: a claim is taken over only if its process has exited, or if its client ran in this
+ * process and is closed. Any other claim is left to expire. The member's ID alone proves nothing: a
+ * member unlocks its data directory while it waits for disk space, and a machine can be cloned. The
+ * old holder then still relies on its lease.
  */
 import type { EtcdClient } from "../client.ts";
 
@@ -27,7 +27,7 @@ export function holderOf(client: Client): string | undefined {
   if (embedding === undefined) return undefined;
   const known = holders.get(embedding);
   if (known !== undefined) return known;
-  const holder = `member ${embedding.memberId()} client ${Math.random().toString(36).slice(2)}`;
+  const holder = `member ${embedding.memberId()} client ${Math.random().toString(36).slice(2)}@${embedding.process}`;
   holders.set(embedding, holder);
   openHolders().add(holder);
   client.onClose(() => openHolders().delete(holder));
@@ -39,7 +39,9 @@ export function memberPart(holder: string): string {
   return holder.slice(0, holder.lastIndexOf(" ") + 1);
 }
 
-/** Whether `other` is a client of the same member as `holder`, from before a restart. */
-export function isPredecessor(holder: string, other: string): boolean {
-  return other.startsWith(memberPart(holder)) && !openHolders().has(other);
+/** Whether `other` is a client of the same member as `client`, from before a restart. */
+export function isPredecessor(client: Client, other: string): boolean {
+  const holder = holderOf(client);
+  if (holder === undefined || !other.startsWith(memberPart(holder)) || openHolders().has(other)) return false;
+  return client.embedding?.mayBeAnotherLiveProcess(other.slice(other.indexOf("@") + 1)) === false;
 }

@@ -25,7 +25,7 @@ export async function revokePreviousInstance<V, K>(
   if (key === undefined) return;
   const { kvs } = await notes.range(prefix + (identity ?? memberPart(key)), { prefix: identity === undefined, signal });
   for (const former of kvs) {
-    if (identity === undefined && !isPredecessor(key, former.key.slice(prefix.length, former.key.lastIndexOf("/")))) continue;
+    if (identity === undefined && !isPredecessor(client, former.key.slice(prefix.length, former.key.lastIndexOf("/")))) continue;
     try {
       await client.leases.revoke(former.lease, { retry: "always", signal });
     } catch (error) {

@@ -12,6 +12,7 @@ import { largerHeapMiB } from "../../base/system/heap-size.ts";
 import { type Channel, createClient, type EtcdClient } from "../../client/index.ts";
 import { ConfigError, type EtcdConfig, resolveConfig } from "../../config/config.ts";
 import { ServerFailedError, type Services } from "../../server/index.ts";
+import { embeddingOf } from "../embedding.ts";
 import type { EtcdServer, EtcdStatus, StartOptions } from "../etcd-server.ts";
 import { LeaderChanges } from "../leader-changes.ts";
 import { limitExplainer } from "../program-errors.ts";
@@ -165,7 +166,7 @@ class ThreadMember implements EtcdServer {
   }
 
   get client(): EtcdClient {
-    const transport = { local: true, connect: () => explaining(this.#channel, this.#explain), embedding: { memberId: () => this.id } };
+    const transport = { local: true, connect: () => explaining(this.#channel, this.#explain), embedding: embeddingOf(() => this.id) };
     this.#client ??= createClient({ endpoints: [this.name], clock: systemClock(), transport });
     if (this.#closing !== undefined) this.#client.close();
     return this.#client;
