@@ -24,6 +24,13 @@ describe("with fake timers", () => {
     expect(await etcd.client.count("", { prefix: true })).toBe(1);
   });
 
+  it("a client connects to a host name", async () => {
+    vi.useFakeTimers();
+    await using etcd = await startTestEtcd({ listen: true });
+    await using remote = createClient({ endpoints: etcd.endpoints.map((url) => url.replace("127.0.0.1", "localhost")), transport: grpc() });
+    await remote.put("a", "1");
+  });
+
   it("a cluster elects a new leader, and leaves the fake clock to the test", async () => {
     vi.useFakeTimers();
     await using cluster = await startTestCluster();

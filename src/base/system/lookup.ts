@@ -4,6 +4,7 @@ import type { LookupFunction } from "node:net";
 import { SharedLookups } from "../net/shared-lookups.ts";
 import { lateBuiltin } from "./builtin.ts";
 import { systemClock } from "./clock.ts";
+import { realTimers } from "./timers.ts";
 
 let lookups: SharedLookups<LookupAddress[]> | undefined;
 
@@ -18,7 +19,7 @@ export const sharedLookup: LookupFunction = (host, options, callback) => {
   lookups ??= new SharedLookups(systemClock());
   lookups.get(`${host} ${options.family ?? 0} ${options.hints ?? 0}`, lookUp).then(
     (found) =>
-      setImmediate(() => (options.all === true ? callback(null, found) : callback(null, found[0]?.address ?? "", found[0]?.family))),
-    (error: NodeJS.ErrnoException) => setImmediate(() => callback(error, [])),
+      realTimers.setImmediate(() => (options.all === true ? callback(null, found) : callback(null, found[0]?.address ?? "", found[0]?.family))),
+    (error: NodeJS.ErrnoException) => realTimers.setImmediate(() => callback(error, [])),
   );
 };

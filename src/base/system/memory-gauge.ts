@@ -6,6 +6,7 @@ import type { MemoryGauge, MemoryReading } from "../memory-gauge.ts";
 import { lateBuiltin } from "./builtin.ts";
 import { heapBytes } from "./heap-size.ts";
 import { memoryBytes } from "./memory.ts";
+import { realTimers } from "./timers.ts";
 
 /** From 80 % on, V8 aborts the process after a few collections that free little. */
 const HEAP_SHARE = 0.7;
@@ -48,11 +49,11 @@ export class SystemMemoryGauge implements MemoryGauge {
       const session = new (lateBuiltin<typeof import("node:inspector/promises")>("node:inspector/promises").Session)();
       session.connect();
       // V8 runs the collection as a task that does not wake or hold the event loop.
-      const waking = setInterval(() => undefined, 1);
+      const waking = realTimers.setInterval(() => undefined, 1);
       await session.post("HeapProfiler.collectGarbage").finally(() => {
-        clearInterval(waking);
+        realTimers.clearInterval(waking);
         // Not from within the inspector's own callback.
-        setImmediate(() => session.disconnect());
+        realTimers.setImmediate(() => session.disconnect());
       });
     } catch {
       return; // Node has no inspector here, so the figures stay those of V8's last collection.
