@@ -11,6 +11,8 @@ export interface MemoryReading {
 
 /** Measures the memory of the thread that runs a member. */
 export interface MemoryGauge {
+  /** True if the program that embeds the member runs on the same heap. */
+  readonly isShared: boolean;
   read(): MemoryReading;
   /** Runs a full garbage collection, which blocks the thread. Never rejects. */
   collect(): Promise<void>;

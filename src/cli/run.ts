@@ -92,7 +92,13 @@ export interface RunningServer {
 export interface RunParts {
   startEtcd(
     config: EtcdConfig,
-    options: { readonly lockTimeoutMs: number; readonly privateFiles: boolean; onStatus(status: string): void; onWarning(): void },
+    options: {
+      readonly lockTimeoutMs: number;
+      readonly privateFiles: boolean;
+      readonly ownsHeap: boolean;
+      onStatus(status: string): void;
+      onWarning(): void;
+    },
   ): Promise<RunningServer>;
 }
 
@@ -272,7 +278,7 @@ async function serve(config: EtcdConfig, resolved: ResolvedConfig, log: ProcessL
     server = await parts.startEtcd(
       { ...config, logger: log },
       // Warnings are in the log already.
-      { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true, onStatus, onWarning: () => undefined },
+      { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true, ownsHeap: true, onStatus, onWarning: () => undefined },
     );
   } catch (error) {
     const { discovery } = resolved;

@@ -19,6 +19,8 @@ export interface EmbedContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly disk: Disk;
+  /** The member has a process or a thread to itself. */
+  readonly ownsHeap: boolean;
   readonly metrics: ServerMetrics;
   /** They forward to the current server instance. */
   readonly services: Services;

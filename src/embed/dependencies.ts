@@ -47,7 +47,7 @@ export function serverDependencies(context: EmbedContext, lockTimeoutMs: number,
             close: () => Promise.resolve(),
           },
         }),
-    memory: new SystemMemoryGauge(),
+    memory: new SystemMemoryGauge({ isShared: !context.ownsHeap }),
     tokens,
   };
 }

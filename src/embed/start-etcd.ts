@@ -52,12 +52,17 @@ import { warn } from "./warning.ts";
 
 export type { EtcdServer, EtcdStatus, StartOptions } from "./etcd-server.ts";
 
+interface InternalStartOptions extends StartOptions {
+  /** See {@link EmbedContext.ownsHeap}. */
+  readonly ownsHeap?: boolean;
+}
+
 /** See `start.ts`, which loads this file with all that it needs. */
-export async function startEtcd(config: EtcdConfig = {}, options: StartOptions = {}): Promise<EtcdServer> {
-  const { signal, lockTimeoutMs = 0, readyTimeoutMs = 0 } = options;
+export async function startEtcd(config: EtcdConfig = {}, options: InternalStartOptions = {}): Promise<EtcdServer> {
+  const { signal, lockTimeoutMs = 0, readyTimeoutMs = 0, ownsHeap = false } = options;
   signal?.throwIfAborted();
   if (config.thread === true) return (await import("./thread/thread-member.ts")).startInThread(config, options);
-  const member = new EmbeddedMember(resolveConfig(config), lockTimeoutMs, readyTimeoutMs);
+  const member = new EmbeddedMember(resolveConfig(config), lockTimeoutMs, readyTimeoutMs, ownsHeap);
   const onAbort = (): void => member.abortStart();
   addAbortListener(signal, onAbort);
   try {
@@ -96,7 +101,7 @@ class EmbeddedMember implements EtcdServer {
   /** Cancels a pending start when the member is closed. */
   readonly #abort = new AbortController();
 
-  constructor(config: ResolvedConfig, lockTimeoutMs: number, readyTimeoutMs: number) {
+  constructor(config: ResolvedConfig, lockTimeoutMs: number, readyTimeoutMs: number, ownsHeap: boolean) {
     this.#lockTimeoutMs = lockTimeoutMs;
     const { injected } = config;
     this.metrics = new ServerMetrics({ extensive: config.extensiveMetrics });
@@ -106,6 +111,7 @@ class EmbeddedMember implements EtcdServer {
     this.#context = {
       config,
       tls: {},
+      ownsHeap,
       logger: injected.logger ?? silentLogger,
       clock: injected.clock ?? systemClock(),
       random: injected.random ?? systemRandom(),

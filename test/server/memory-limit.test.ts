@@ -1,7 +1,9 @@
 /** The memory limit: with a gauge that the test controls, and with a real heap that fills. */
+import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { op } from "../../src/client/index.ts";
 import { MemoryMonitor } from "../../src/server/space/memory-monitor.ts";
@@ -14,13 +16,14 @@ import { ManualClock } from "../support/manual-clock.ts";
 import { holdfastKind } from "../support/server-process.ts";
 import { eventually } from "../support/waiting.ts";
 
-function monitored(storeBytes: number) {
+function monitored(storeBytes: number, isShared = false) {
   const clock = new ManualClock();
   const heap = { live: 0, garbage: 0, collections: 0 };
   const store = { bytesInUse: storeBytes, rowCount: 0 };
   const monitor = new MemoryMonitor({
     clock,
     gauge: {
+      isShared,
       read: () => ({ kind: "heap", usedBytes: heap.live + heap.garbage, limitBytes: 1000, collections: heap.collections }),
       collect: async () => void Object.assign(heap, { garbage: 0, collections: heap.collections + 1 }),
     },
@@ -46,6 +49,15 @@ test("garbage causes no shortage, and neither does memory that the store does no
   expect([await embedded.after(5), embedded.heap.collections]).toEqual(["enough", 0]);
 });
 
+test("a program's own heap causes no shortage, unless the store's index fills much of it", async () => {
+  const { heap, store, after } = monitored(5000, true);
+  heap.live = 1100;
+  store.rowCount = 1;
+  expect([await after(5), heap.collections]).toEqual(["enough", 0]);
+  store.rowCount = 3;
+  expect(await after(1)).toBe("short");
+});
+
 test("during a shortage collections become rare, until the store shrinks", async () => {
   const { heap, store, after } = monitored(500);
   heap.live = 1100;
@@ -54,6 +66,30 @@ test("during a shortage collections become rare, until the store shrinks", async
   store.bytesInUse = 200;
   expect(await after(1)).toBe("enough");
 });
+
+inFull(
+  "a program whose own data fills its heap can still write",
+  async () => {
+    prepareBuild();
+    const root = mkdtempSync(join(tmpdir(), "holdfast-heap-"));
+    onTestFinished(() => rmSync(root, { recursive: true, force: true }));
+    const program = `
+      const { startEtcd } = await import("holdfast");
+      const server = await startEtcd({ dataDir: process.argv[1], listenClientUrls: [], listenPeerUrls: [], unsafeNoFsync: true });
+      await server.ready;
+      const used = () => (gc(), process.memoryUsage().heapUsed / 2 ** 20);
+      globalThis.own = Array.from({ length: Math.ceil(190 - used()) }, () => new Array(2 ** 17).fill(0.5));
+      for (let i = 0; i < 60; i++) {
+        await server.client.put("key" + i, "x".repeat(500_000), { timeoutMs: 60_000 });
+        if (i % 10 === 0) used();
+      }
+      await server.close();`;
+    const flags = ["--max-old-space-size=256", "--expose-gc", "--input-type=module"];
+    const { stderr } = await promisify(execFile)(process.execPath, [...flags, "-e", program, root]);
+    expect(stderr).not.toContain("HOLDFAST_MEMORY");
+  },
+  600_000,
+);
 
 inFull(
   "a member whose heap fills warns, rejects writes, and resumes after a compaction",

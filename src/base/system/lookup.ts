@@ -19,7 +19,9 @@ export const sharedLookup: LookupFunction = (host, options, callback) => {
   lookups ??= new SharedLookups(systemClock());
   lookups.get(`${host} ${options.family ?? 0} ${options.hints ?? 0}`, lookUp).then(
     (found) =>
-      realTimers.setImmediate(() => (options.all === true ? callback(null, found) : callback(null, found[0]?.address ?? "", found[0]?.family))),
+      realTimers.setImmediate(() =>
+        options.all === true ? callback(null, found) : callback(null, found[0]?.address ?? "", found[0]?.family),
+      ),
     (error: NodeJS.ErrnoException) => realTimers.setImmediate(() => callback(error, [])),
   );
 };

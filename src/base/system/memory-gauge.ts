@@ -16,6 +16,7 @@ const PROCESS_SHARE = 0.8;
 const RUNTIME_BYTES = 48 * 1024 ** 2;
 
 export class SystemMemoryGauge implements MemoryGauge {
+  readonly isShared: boolean;
   #limits: { readonly heap: number; readonly process: number } | undefined;
   #heapBytes = Number.POSITIVE_INFINITY;
   #externalBytes = Number.POSITIVE_INFINITY;
@@ -26,7 +27,8 @@ export class SystemMemoryGauge implements MemoryGauge {
     this.#onCollected();
   });
 
-  constructor() {
+  constructor({ isShared }: Pick<MemoryGauge, "isShared">) {
+    this.isShared = isShared;
     this.#registry.register({}, undefined);
   }
 

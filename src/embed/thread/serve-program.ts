@@ -56,6 +56,7 @@ export function serveProgram(): void {
   async function run(): Promise<void> {
     const running = await startEtcd(logs ? { ...config, logger: remoteLogger(post) } : config, {
       signal: aborted.signal,
+      ownsHeap: true,
       onWarning: (code, text) => post({ is: "warning", code, text }),
       ...limits,
     });

@@ -21,9 +21,11 @@ const RELIEF_SHARE = 0.9;
 const ITEM_BYTES = 256;
 /**
  * Rejecting writes cannot help if the store accounts for less than this share of the limit. The
- * memory then belongs to clients' requests, or to the program that embeds the member.
+ * memory then belongs to clients' requests.
  */
 const STORE_SHARE_MIN = 0.1;
+/** A program may keep its own heap nearly full for good, and that must not stop the cluster. */
+const SHARED_STORE_SHARE_MIN = 0.5;
 
 export interface MemoryMonitorOptions {
   readonly clock: Pick<Clock, "monotonicMs">;
@@ -96,13 +98,19 @@ export class MemoryMonitor {
     this.#options.onCollected();
   }
 
-  #concernsStore(reading: MemoryReading): boolean {
-    return this.#storeBytes >= reading.limitBytes * STORE_SHARE_MIN;
+  #concernsStore({ kind, limitBytes }: MemoryReading): boolean {
+    if (!this.#options.gauge.isShared) return this.#storeBytes >= limitBytes * STORE_SHARE_MIN;
+    // Values are on disk or in buffers, never on the heap.
+    return (kind === "heap" ? this.#itemBytes : this.#storeBytes) >= limitBytes * SHARED_STORE_SHARE_MIN;
   }
 
   /** An upper bound for the memory that the store's contents take. */
   get #storeBytes(): number {
+    return this.#options.state().store.bytesInUse + this.#itemBytes;
+  }
+
+  get #itemBytes(): number {
     const { store, lessor } = this.#options.state();
-    return store.bytesInUse + ITEM_BYTES * (store.rowCount + lessor.size);
+    return ITEM_BYTES * (store.rowCount + lessor.size);
   }
 }
