@@ -2,27 +2,45 @@
  * Gives the server a heap that fits its quota. The size is fixed when Node starts, so a server that
  * needs more replaces its process image. The process id and the standard streams stay.
  */
+import { statSync } from "node:fs";
 import { largerHeapMiB } from "../base/system/heap-size.ts";
+import type { EtcdConfig } from "../config/index.ts";
 import { loadKoffi } from "./systemd/datagram.ts";
 
 const F_SETFD = 2;
+const DESCRIPTOR_PATH = /\/dev\/(fd\/|stdin)|\/proc\/self\/fd\//;
 
 /**
  * Call this before anything is opened. It returns only if the heap stays as it is, with the option
  * that the operator should set if it is too small.
  */
-export function fitHeap(quotaBackendBytes: number): string | undefined {
+export function fitHeap(quotaBackendBytes: number, configFile: string, config: EtcdConfig): string | undefined {
   const mebibytes = largerHeapMiB(quotaBackendBytes);
   if (mebibytes === undefined) return undefined;
   const option = `--max-old-space-size=${mebibytes}`;
   // A parent's IPC channel would be lost.
   if (process.platform === "win32" || process.channel !== undefined) return option;
+  if (!canStartAgain(configFile, config)) return option;
   try {
     execute({ ...process.env, NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} ${option}`.trim() });
   } catch {
     return option; // Node 20 without the optional package koffi.
   }
   return option;
+}
+
+/**
+ * The new process reads its settings again. It would find a pipe empty, and start a new cluster
+ * with the defaults. Node also closes most inherited descriptors on exec.
+ */
+export function canStartAgain(configFile: string, config: EtcdConfig): boolean {
+  if (configFile !== "" && statSync(configFile, { throwIfNoEntry: false })?.isFile() !== true) return false;
+  return !namesDescriptor([configFile, config]);
+}
+
+function namesDescriptor(value: unknown): boolean {
+  if (typeof value === "string") return DESCRIPTOR_PATH.test(value);
+  return typeof value === "object" && value !== null && Object.values(value).some(namesDescriptor);
 }
 
 function execute(environment: NodeJS.ProcessEnv): void {
