@@ -154,7 +154,8 @@ async function asReader(url: string): Promise<unknown> {
   await using client = connect(url, READER);
   const refused = await client.put("key-1", "no").then(
     () => "allowed",
-    (error: Error) => error.message,
+    // The client appends advice to some of the server's texts.
+    (error: Error) => error.message.split(". ")[0] as string,
   );
   return [await client.count("key-", { prefix: true }), refused];
 }

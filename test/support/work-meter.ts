@@ -5,6 +5,7 @@
  * over.
  */
 import { Session } from "node:inspector";
+import { realTimers } from "../../src/base/system/timers.ts";
 import type { EtcdConfig } from "../../src/index.ts";
 
 interface Range {
@@ -62,19 +63,19 @@ export class WorkMeter {
     this.#ask("Profiler.startPreciseCoverage", { callCount: true, detailed: true });
     this.#most = NONE;
     this.#measuring = true;
-    const { setImmediate } = globalThis;
+    const { setImmediate } = realTimers;
     const counting = (fn: () => void): NodeJS.Immediate =>
       setImmediate(() => {
         this.#take();
         fn();
       });
-    globalThis.setImmediate = Object.assign(counting, { __promisify__: setImmediate.__promisify__ });
+    realTimers.setImmediate = Object.assign(counting, { __promisify__: setImmediate.__promisify__ });
     try {
       await work();
       this.#take();
       return this.#most;
     } finally {
-      globalThis.setImmediate = setImmediate;
+      realTimers.setImmediate = setImmediate;
       this.#measuring = false;
       this.#ask("Profiler.stopPreciseCoverage");
       this.#ask("Profiler.disable");
