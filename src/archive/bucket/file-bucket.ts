@@ -5,6 +5,7 @@
  * up. The calls share the thread pool with the WAL's fsync, so a hung mount must not fill it.
  */
 
+import { randomUUID } from "node:crypto";
 import { type FileHandle, mkdir, readdir, rename, rm, rmdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { unlessAborted } from "../../base/async/waiting.ts";
@@ -30,7 +31,8 @@ export class FileBucket implements Bucket {
 
   async put(path: string, chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<void> {
     const target = join(this.#directory, path);
-    const temporary = `${target}.part`;
+    // Two members may upload the snapshot of the same point concurrently.
+    const temporary = `${target}.${randomUUID().slice(0, 8)}.part`;
     const file = await this.#call(signal, async () => {
       await this.#makeFolder(dirname(target));
       return openFile(temporary, "w", 0o600);
