@@ -1,5 +1,5 @@
 /** Finds the point of the archive from which this member continues. */
-import { DamagedObjectError } from "../errors.ts";
+import { ArchiveError, DamagedObjectError } from "../errors.ts";
 import { listChangesFolders, listObjects, listSnapshots, listTimelines } from "../format/listing.ts";
 import { type ArchiveObject, compareAge, historyOfTimeline, newestOf, timelineOf } from "../format/names.ts";
 import { decodeObject, type Header } from "../format/object.ts";
@@ -14,6 +14,7 @@ export interface Tail {
   /** The newest snapshot from which the point can be reached. */
   readonly snapshot: ArchiveObject | undefined;
   readonly changedBytes: number;
+  readonly isEncrypted: boolean;
 }
 
 /** The newest objects of each timeline with this member's history, oldest timeline first. */
@@ -33,6 +34,7 @@ export async function listRecent({ member, bucket, signal }: UploadContext): Pro
 /**
  * Undefined if no timeline belongs to this member's history. The member must have applied
  * everything that was committed when `recent` was listed. `known` is an object that it wrote.
+ * @throws ArchiveError if the member would add plain text to an encrypted timeline
  */
 export async function chooseTail(
   context: UploadContext,
@@ -50,10 +52,18 @@ export async function chooseTail(
     const paths = [header?.snapshot, header?.nextSnapshot];
     const snapshot = snapshots.findLast(({ id, path }) => id === object.id || paths.includes(path));
     const isOwn = verdict === "own" && header !== undefined && object.sequence >= prunedUpTo;
-    tails.push({ object, isOwn, snapshot, changedBytes: snapshot?.id === object.id ? 0 : (header?.changedBytes ?? 0) });
+    const changedBytes = snapshot?.id === object.id ? 0 : (header?.changedBytes ?? 0);
+    tails.push({ object, isOwn, snapshot, changedBytes, isEncrypted: header?.encrypted === true });
   }
   const own = tails.filter(({ isOwn }) => isOwn).sort((a, b) => compareAge(a.object, b.object));
-  return own.at(-1) ?? tails.at(-1);
+  const tail = own.at(-1) ?? tails.at(-1);
+  if (tail?.isEncrypted === true && context.coding.cipher === undefined) {
+    throw new ArchiveError(
+      `the backup at ${context.config.address.url} is encrypted, and this member has no public key: ` +
+        "set --backup-recipient on all members, or choose a new --backup-url to back up without encryption",
+    );
+  }
+  return tail;
 }
 
 /** Undefined for a damaged object, which nothing may be built on. */
