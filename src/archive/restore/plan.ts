@@ -35,7 +35,16 @@ export function chooseTimeline(timelines: readonly Timeline[], target: Target, n
   const holding = revision === undefined ? [] : begun.filter(({ newest }) => newest.revision >= revision);
   if (holding.length > 1)
     throw new ArchiveError(`several timelines have revision ${revision}: choose one of ${names(holding)} with --timeline`);
-  return holding[0] ?? begun.at(-1) ?? (candidates[0] as Timeline);
+  const chosen = holding[0] ?? begun.at(-1) ?? (candidates[0] as Timeline);
+  // The newest timeline may be that of a test restore, while the real cluster kept running.
+  const endMs = Math.min(chosen.newest.timeMs, target.timeMs ?? Number.POSITIVE_INFINITY);
+  const rivals = revision === undefined ? begun.filter((timeline) => timeline !== chosen && timeline.newest.timeMs > endMs) : [];
+  if (rivals.length > 0) {
+    throw new ArchiveError(
+      `several clusters have written to this backup concurrently: choose one of ${names([...rivals, chosen])} with --timeline`,
+    );
+  }
+  return chosen;
 }
 
 /** A snapshot and the changes after it. Undefined if the target is not restorable. */
