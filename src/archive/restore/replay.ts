@@ -18,6 +18,7 @@ import type { Archive } from "./archive.ts";
 import { downloads } from "./downloads.ts";
 import { explainUnrestorable } from "./explain.ts";
 import { isPast, planRestore, pointText, type Target } from "./plan.ts";
+import { timeDoubt } from "./time-doubt.ts";
 import type { Timeline } from "./timeline.ts";
 
 /** Receives the revisions of a restore, which do not fit in memory. */
@@ -36,6 +37,8 @@ export interface Replayed {
   readonly mark: Mark;
   /** All rows except revisions. */
   readonly rows: LargeMap<KeyString, Uint8Array>;
+  /** True if the target is a time, and changes from before it may be missing. */
+  readonly mayBeEarlier: boolean;
 }
 
 /**
@@ -50,6 +53,11 @@ export async function replay(archive: Archive, timeline: Timeline, target: Targe
     await sink.reset();
     try {
       const replayed = await replayPlan(archive, plan, target, sink);
+      const doubt = replayed.mayBeEarlier ? undefined : timeDoubt(timeline, target, plan.at(-1) as ArchiveObject);
+      if (doubt !== undefined) {
+        archive.onWarning(doubt);
+        replayed.mayBeEarlier = true;
+      }
       for (const { message } of damage) archive.onWarning(`${message}; the restore did not need it`);
       return replayed;
     } catch (error) {
@@ -60,7 +68,7 @@ export async function replay(archive: Archive, timeline: Timeline, target: Targe
   }
 }
 
-async function replayPlan(archive: Archive, plan: readonly ArchiveObject[], target: Target, sink: RevisionSink): Promise<Replayed> {
+async function replayPlan(archive: Archive, plan: readonly ArchiveObject[], target: Target, sink: RevisionSink): Promise<ReplayState> {
   const state = new ReplayState(plan[0] as ArchiveObject, target);
   for await (const [object, chunks] of downloads(archive, plan)) {
     const { bridge } = await decodeObject(object.path, chunks, {
@@ -69,6 +77,7 @@ async function replayPlan(archive: Archive, plan: readonly ArchiveObject[], targ
     });
     state.finish(object);
     if (bridge !== true || !state.isAtTarget || state.mark.revision === object.revision) continue;
+    state.mayBeEarlier = target.timeMs !== undefined;
     archive.onWarning(
       `the changes before ${pointText(object)} were archived late, after a restart or an outage: they all count as made at that time, ` +
         "and a restore within them has exact keys, but the users, roles and leases from before them",
@@ -81,6 +90,7 @@ export class ReplayState implements Replayed {
   readonly rows: LargeMap<KeyString, Uint8Array> = new LargeMap<KeyString, Uint8Array>(hashOfText);
   mark: Mark;
   isAtTarget = false;
+  mayBeEarlier = false;
   readonly #target: Target;
   /** The revision of the last record that was read, which may be past the target. */
   #revision: Revision;

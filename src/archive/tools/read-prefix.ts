@@ -13,6 +13,8 @@ import { type PointOptions, timelineFor, withArchive } from "./open-archive.ts";
 export interface ArchivedPrefix {
   readonly revision: Revision;
   readonly timeMs: number;
+  /** True if changes from before the requested time may be missing. */
+  readonly mayBeEarlier: boolean;
   /** In key order. */
   readonly kvs: readonly KeyValue[];
   /** In seconds. Undefined if the lease did not exist at that point. */
@@ -34,10 +36,11 @@ export function readPrefix(prefix: Uint8Array, options: PointOptions): Promise<A
         else live.set(key, KeyValue.decode(copyBytes(value.subarray(CHECKSUM_BYTES))));
       }
     };
-    const { mark, rows } = await replay(archive, timelineFor(timelines, options), options.target, { reset: () => live.clear(), add });
+    const { mark, rows, mayBeEarlier } = await replay(archive, timelineFor(timelines, options), options.target, { reset: () => live.clear(), add });
     return {
       revision: mark.revision,
       timeMs: mark.timeMs,
+      mayBeEarlier,
       kvs: live
         .allKeys()
         .sort()

@@ -68,6 +68,13 @@ async function run(call: Call, ctl: Ctl, prefix: Uint8Array): Promise<void> {
   const chosen = differences.filter((difference) => missingFlags(difference).length === 0);
   context.stdout(`${chosen.length} to restore, ${differences.length - chosen.length} skipped, ${equal} unchanged\n`);
   if (chosen.length === 0 || flags.bool("dry-run")) return;
+  if (archived.mayBeEarlier && chosen.some(({ modRevision }) => modRevision !== 0)) {
+    throw new ExitError(
+      Status.error,
+      "nothing was written, because the keys to overwrite or delete may have changed before the requested time: " +
+        `to go back to the compared state anyway, replace --to-time with --to-revision ${archived.revision}`,
+    );
+  }
   if (!flags.bool("yes")) await confirm(context);
   const conflicts = await restore.apply(chosen, archived, (done) => options.onProgress(`restored ${done} of ${chosen.length} keys`));
   for (const { key } of conflicts) context.stdout(`conflict  ${quoted(key)} (it or its lease changed after the comparison)\n`);
