@@ -320,11 +320,15 @@ export class Uploader implements ContinuousBackup {
     while (!(await settlesWithin(this.#clock, UPLOAD_INTERVAL_MS, listing))) if (driver.isLeader) return;
     this.#seemsLate = true;
     const tail = newestOf((await listing).at(-1) ?? []);
-    this.#onArchived(tail);
+    // A point past the committed log belongs to an earlier cluster with the same identity.
+    const isAhead = (): boolean => (tail?.index ?? 0) > this.#member.state.appliedIndex;
+    const isForeign = isAhead() && (await this.#isCurrent()) && isAhead();
+    if (!isForeign) this.#onArchived(tail);
     const lagMs = this.#clock.wallMs() - (this.#pendingSinceMs ?? Number.POSITIVE_INFINITY);
     this.#seemsLate = lagMs > 2 * HEALTHY_LAG_MS;
     const rank = this.#member.state.membership.list().findIndex(({ id }) => id === this.#member.memberId);
-    const isStuck = wasLate && tail?.path === before?.path && driver.term === term && lagMs > STANDBY_MS + rank * TAKEOVER_STEP_MS;
+    const isStill = isForeign || tail?.path === before?.path;
+    const isStuck = wasLate && isStill && driver.term === term && lagMs > STANDBY_MS + rank * TAKEOVER_STEP_MS;
     if (!isStuck || !(await this.#isCurrent())) return;
     this.#takeover = { term, index: tail?.index ?? 0 };
     this.#member.deps.logger.info({ url: this.#context.config.address.url }, "taking over the backup, because the leader does not upload");
