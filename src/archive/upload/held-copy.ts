@@ -5,18 +5,24 @@
 import type { Timer } from "../../base/clock.ts";
 import type { Member } from "../../server/member.ts";
 import { StateCopy } from "../../server/snapshots/state-copy.ts";
-import { quotaBytes } from "../../server/space/pressure.ts";
+import { quotaBytes, shareOf } from "../../server/space/pressure.ts";
 import { BucketError } from "../errors.ts";
 
 const CHECK_MS = 1000;
 const WAIT_MS_MAX = 15 * 60_000;
-/** Above this share of the quota, a compaction does not wait. */
-const QUOTA_SHARE_MAX = 0.9;
+/** Above this share of the quota or the memory, a compaction does not wait. */
+const SHARE_MAX = 0.9;
 
 export interface HeldCopy {
   readonly copy: StateCopy;
   /** Idempotent. */
   release(): void;
+}
+
+function isNearlyFull({ state, config, background }: Member): boolean {
+  const { memory } = background.space.pressure;
+  if (memory !== undefined && memory.level !== "ok" && shareOf(memory) > SHARE_MAX) return true;
+  return state.sizeInUse > SHARE_MAX * quotaBytes(config.quotaBackendBytes);
 }
 
 export async function holdCopy(member: Member): Promise<HeldCopy> {
@@ -25,8 +31,7 @@ export async function holdCopy(member: Member): Promise<HeldCopy> {
   let waitedMs = 0;
   const check = (): void => {
     waitedMs = copy.holdsUp ? waitedMs + CHECK_MS : 0;
-    const isFull = member.state.sizeInUse > QUOTA_SHARE_MAX * quotaBytes(member.config.quotaBackendBytes);
-    if (waitedMs < (isFull ? CHECK_MS : WAIT_MS_MAX)) timer = clock.timer(CHECK_MS, check);
+    if (waitedMs === 0 || (waitedMs < WAIT_MS_MAX && !isNearlyFull(member))) timer = clock.timer(CHECK_MS, check);
     else copy.close(new BucketError(`aborted an upload that had delayed a compaction for ${waitedMs / 1000} s`));
   };
   let timer: Timer = clock.timer(CHECK_MS, check);
