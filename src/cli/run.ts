@@ -11,6 +11,7 @@ import {
   ConfigError,
   type ConfigProblem,
   type EtcdConfig,
+  isBackupSecret,
   type LogRotation,
   parseConfigFile,
   type ResolvedConfig,
@@ -217,7 +218,7 @@ function fromFlags(
   }
   if (environment.problems.length > 0) throw new ConfigError(environment.problems);
   for (const { variable, value } of environment.used) {
-    const shown = variable.includes("PASSWORD") ? "***" : value;
+    const shown = variable.includes("PASSWORD") || isBackupSecret(variable, value) ? "***" : value;
     early.info({ "variable-name": variable, "variable-value": shown }, "recognized and used environment variable");
   }
   for (const variable of environment.unknown) early.warn({ "environment-variable": variable }, "unrecognized environment variable");

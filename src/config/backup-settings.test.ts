@@ -18,6 +18,7 @@ it.each([
   [{ backupUrl: "s3://bucket?endpont=x" }, 'unknown parameter "endpont"'],
   [{ backupUrl: "s3://bucket?endpoint=minio:9000" }, "starts with https://"],
   [{ backupUrl: "s3://key:SE/CRET@bucket" }, /^(?!.*CRET@).*must not contain credentials/s],
+  [{ backupUrl: "https://key:SECRET1@minio/bucket" }, /^(?!.*SECRET1).*must not contain credentials/s],
   [{ backupRecipient: ["AGE-SECRET-KEY-1ABC"] }, /^(?!.*1ABC).*takes public keys/s],
   [{ backupSnapshotInterval: 0 }, "greater than 0"],
 ])("rejects %j", (config, message) => {

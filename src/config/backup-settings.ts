@@ -85,9 +85,23 @@ export function resolveBackup(
 const S3_PARAMETERS = ["endpoint", "region", "force-path-style"];
 const NO_CREDENTIALS = "the URL must not contain credentials, because it is logged: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
 
+const URL_WITH_PASSWORD = /^(?!file:)\w+:\/\/[^?]*:[^?]*@/i;
+
+/** True for an invalid value that may hold a secret, and must not be logged before it is rejected. */
+export function isBackupSecret(variable: string, value: string): boolean {
+  if (variable.endsWith("_BACKUP_RECIPIENT")) return /AGE-SECRET-KEY-/i.test(value);
+  if (!variable.endsWith("_BACKUP_URL")) return false;
+  try {
+    parseBucketUrl(value);
+    return false;
+  } catch {
+    return true;
+  }
+}
+
 /** @throws ValueError */
 export function parseBucketUrl(text: string): BucketAddress {
-  if (/^s3:\/\/[^?]*:[^?]*@/.test(text)) throw new ValueError(NO_CREDENTIALS);
+  if (URL_WITH_PASSWORD.test(text)) throw new ValueError(NO_CREDENTIALS);
   const url = URL.canParse(text) ? new URL(text) : undefined;
   try {
     if (url?.protocol === "s3:" && /^[\w.-]+$/.test(url.host) && url.username === "" && url.hash === "") return s3Address(text, url);

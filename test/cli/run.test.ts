@@ -109,6 +109,16 @@ describe("variables", () => {
     expect(early.filter(([level]) => level === "warn")).toHaveLength(2);
   });
 
+  it.each([
+    ["ETCD_BACKUP_URL", "s3://key:HIDDEN@bucket"],
+    ["ETCD_BACKUP_RECIPIENT", "AGE-SECRET-KEY-1HIDDEN"],
+  ])("does not log a secret that %s has by mistake", async (variable, value) => {
+    const { status, log } = await refused([], { environment: { [variable]: value } });
+    expect(status).toBe(1);
+    expect(JSON.stringify(log())).toContain(variable);
+    expect(JSON.stringify(log())).not.toContain("HIDDEN");
+  });
+
   it("must not say what a flag says, too", async () => {
     const { status, log } = await refused(["--name", "bar"], { environment: { ETCD_NAME: "bar" } });
     expect(status).toBe(1);
