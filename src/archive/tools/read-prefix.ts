@@ -36,7 +36,10 @@ export function readPrefix(prefix: Uint8Array, options: PointOptions): Promise<A
         else live.set(key, KeyValue.decode(copyBytes(value.subarray(CHECKSUM_BYTES))));
       }
     };
-    const { mark, rows, mayBeEarlier } = await replay(archive, timelineFor(timelines, options), options.target, { reset: () => live.clear(), add });
+    const { mark, rows, mayBeEarlier } = await replay(archive, timelineFor(timelines, options), options.target, {
+      reset: () => live.clear(),
+      add,
+    });
     return {
       revision: mark.revision,
       timeMs: mark.timeMs,
