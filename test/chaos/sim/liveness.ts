@@ -103,8 +103,12 @@ export class Liveness {
     await checkHashes(world);
     await world.oracle.checkDurability();
     if (world.backup !== undefined) await world.backup.check();
-    // Watchers have what their members have.
-    await world.sleep(Math.max(2000, 2 * plan.settings.electionMs));
+    // Watchers have what their members have. A member that had given up can still heal meanwhile.
+    const damaged = (): number => world.machines.filter((machine) => machine.damaged).length;
+    for (let before = Number.POSITIVE_INFINITY; damaged() < before; ) {
+      before = damaged();
+      await world.sleep(Math.max(2000, 2 * plan.settings.electionMs));
+    }
     this.finished = true;
     if (trial?.kind === "majority-wiped" && (await this.#readyForTrial())) await runForkTrial(world, trial, this.#voters());
   }
