@@ -303,7 +303,10 @@ describe("problems", () => {
     [{ electionTimeout: 0 }, "--election-timeout must be >0 (set to 0ms)"],
     [{ autoCompactionMode: "foo" }, 'unknown auto-compaction-mode "foo"'],
     [{ autoCompactionMode: "" }, "undefined auto-compaction-mode"],
-    [{ autoCompactionRetention: 8 }, 'invalid value "8" for --auto-compaction-retention: a number is milliseconds and must be at least 1000; for hours, write "8h"'],
+    [
+      { autoCompactionRetention: 8 },
+      'invalid value "8" for --auto-compaction-retention: a number is milliseconds and must be at least 1000; for hours, write "8h"',
+    ],
     [{ autoCompactionRetention: "foo" }, 'error parsing CompactionRetention: time: invalid duration "foo"'],
     [{ autoCompactionRetention: "-5" }, 'error parsing CompactionRetention: time: missing unit in duration "-5"'],
     [{ loggerKind: "capnslog" }, "--logger=capnslog is removed in v3.5"],

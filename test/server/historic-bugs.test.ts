@@ -184,6 +184,8 @@ describe("users", () => {
     /** Who is known may ask these; they show no key. */
     const known = new Set([
       "cluster.memberList",
+      // Only root gets its key prefixes (test/cli/ctl/doctor.test.ts).
+      "diagnostics.report",
       "lease.leaseGrant",
       "lease.leaseKeepAlive",
       "lease.leaseLeases",

@@ -72,6 +72,9 @@ describe("holdfast starts where etcd does", { timeout: TEST_MS }, () => {
     const { cluster, founder } = await found("3.6");
     const follower = await steps.join(cluster, 1);
     const [log, saved] = [join(follower.dataDir, "member/wal"), join(scratch(), "wal")];
+    // The log that is saved must include the follower's own addition.
+    await cluster.retry("write", (client) => client.put("earlier", ""));
+    await cluster.retry("catch up", async (client) => (await client.get("earlier", { serializable: true })) !== undefined, follower);
     await cluster.stop([follower], "stop");
     cpSync(log, saved, { recursive: true });
     await cluster.retry("write", (client) => client.put("later", ""));
