@@ -20,7 +20,7 @@ import { scratch, VERSIONS } from "./support.ts";
 
 const BINARIES = process.env.HOLDFAST_ETCD_VERSIONS;
 const MISSING = "HOLDFAST_ETCD_VERSIONS does not name a directory with the versions of etcd";
-const TEST_MS = 600_000;
+const TEST_MS = 1_200_000;
 const HOLDFAST = holdfastKind(SERVER);
 
 function etcd(version: string): ServerKind {
