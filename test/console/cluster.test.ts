@@ -77,7 +77,7 @@ test("locks show who holds them and who waits, whichever member is asked", async
 
 test.each([
   ["web-2", /^web-2$/],
-  [undefined, /^member [0-9a-f]+ client \w+$/],
+  [undefined, /^member [0-9a-f]+ client \w+@\d+@\S+$/],
 ])("an election with the identity %s is one lock, with its holder's name", async (identity, expected) => {
   const member = cluster.member(leader);
   const stop = new AbortController();

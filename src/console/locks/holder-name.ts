@@ -4,7 +4,7 @@ import type { ByteText } from "../bytes/byte-text.ts";
 import { health } from "../member/health.ts";
 import { inWords } from "../parts/commands.ts";
 
-const EMBEDDED = /^member ([0-9a-f]+) client \w+(\/[0-9a-f]+)?$/;
+const EMBEDDED = /^member ([0-9a-f]+) client \S+$/;
 
 export function holderName(bytes: ByteText): string {
   const [, memberId] = EMBEDDED.exec(bytes) ?? [];
