@@ -29,7 +29,7 @@ export class Timetable {
   /** The last time up to `nowMs`, given an earlier one. Bisection keeps a long gap cheap. */
   latest(knownMs: number, nowMs: number): number {
     let found = knownMs;
-    // No time lies in (limit, nowMs].
+    // No run is due in (limit, nowMs].
     let limit = nowMs;
     for (let next = this.after(found); next !== undefined && next <= limit; next = this.after(found)) {
       const middle = Math.floor((next + limit) / 2);
