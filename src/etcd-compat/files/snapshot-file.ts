@@ -24,8 +24,8 @@ export interface OldStoreMember {
 export interface OldStoreContents {
   readonly members: readonly OldStoreMember[];
   readonly removed: readonly MemberId[];
-  /** Such as `3.5.0`. */
-  readonly clusterVersion: string;
+  /** Such as `3.5.0`. Undefined until the cluster has decided it. */
+  readonly clusterVersion: string | undefined;
 }
 
 interface OldNode {
@@ -139,7 +139,7 @@ export function encodeOldStore({ members, removed, clusterVersion }: OldStoreCon
               removed_members: (at: string) =>
                 directory(at, Object.fromEntries(removed.map((id) => [hexId(id), (one: string) => value(one, "")]))),
             }),
-        version: (at) => value(at, clusterVersion),
+        ...(clusterVersion === undefined ? {} : { version: (at: string) => value(at, clusterVersion) }),
       }),
     "1": (one) => directory(one, {}),
   });

@@ -6,6 +6,8 @@ import { raftRequest } from "../consensus/raft-request.ts";
 import type { Member } from "../member.ts";
 import { firstVersion } from "./first-version.ts";
 
+const RETRY_MS = 4000;
+
 export class ClusterVersionDecider {
   readonly #member: Member;
   #deciding: Promise<void> | undefined;
@@ -21,11 +23,16 @@ export class ClusterVersionDecider {
 
   /** Called when this member has applied the first entry of the term that it leads. */
   decideIfUnset(): void {
-    const { state, deps } = this.#member;
+    const { state, deps, timers, shutdown } = this.#member;
     if (state.clusterVersion !== undefined) return;
+    const { driver } = this.#member.consensus;
+    const { term } = driver;
     this.#deciding = this.#decide().catch((error: unknown) => {
-      // The next leader decides it.
       deps.logger.debug({ error: String(error) }, "failed to set cluster version");
+      if (shutdown.stopped !== undefined) return;
+      timers.after(RETRY_MS, () => {
+        if (driver.isLeader && driver.term === term) this.decideIfUnset();
+      });
     });
   }
 

@@ -11,8 +11,8 @@ import type { StateCopy } from "./state-copy.ts";
 
 export interface EtcdSourceOptions {
   readonly defer: (fn: () => void) => void;
-  /** Such as `3.5.0`: what the cluster has agreed on. */
-  readonly clusterVersion: string;
+  /** Such as `3.5.0`: what the cluster has agreed on, if it has. */
+  readonly clusterVersion: string | undefined;
   /** Reports bytes consumed by the receiver. */
   onMoved(bytes: number): void;
 }

@@ -299,8 +299,8 @@ export class Snapshots {
   async #sendFrom({ source, copy }: Prepared, message: SnapshotRequest): Promise<void> {
     const { transport, ports, state } = this.#options;
     if (transport.kindOf?.(message.to) !== "etcd") return transport.sendSnapshot(message, source, this.#abort.signal);
+    // The version may be undecided, because deciding it can need the receiver's vote.
     const { clusterVersion } = state();
-    if (clusterVersion === undefined) throw new Error("the version of the cluster is not decided yet");
     // This pass verifies every row, so that damage stops this member before it sends anything.
     await source.measured(this.#abort.signal);
     const options = { defer: ports.defer, clusterVersion, onMoved: (bytes: number) => source.moved(bytes) };
