@@ -80,7 +80,7 @@ class HistoryWalk {
   #addKey({ columns, base, histories }: Leaf, slot: number): boolean {
     const at = base + slot * QUAD;
     const newest = columns[at + MAIN] as number;
-    const history = histories?.[slot] ?? [];
+    const history = histories?.at(slot) ?? [];
     for (; this.#offset < history.length; this.#offset += QUAD) {
       if (this.#changesLeft-- <= 0) return false;
       const i = this.#offset;

@@ -4,8 +4,7 @@
  *     main, sub, create revision, version
  *
  * Version 0 marks a deletion. The newest change is stored in the tree's leaf (`tree-index.ts`), so
- * a key that was put only once has no history. One array per key, rather than objects per
- * generation, keeps a million histories small.
+ * a key that was put only once has no history. `leaf-histories.ts` stores the arrays.
  *
  * Example: key "k" is put at 4 and 6, deleted at 9 (third change of that revision) and put at 12.
  *
@@ -23,13 +22,13 @@
  *     compacted at 10   the deletion goes too, and the empty history is dropped
  *     compacted at 12   only the newest stays
  */
-export type KeyHistory = number[];
+export type KeyHistory = Readonly<Float64Array>;
 
 /** Numbers per change. */
 export const QUAD = 4;
 
 /** Offset of the newest change at or below `revision`, or -1. */
-export function findChange(history: Readonly<KeyHistory>, revision: number): number {
+export function findChange(history: KeyHistory, revision: number): number {
   let low = 0;
   let high = history.length / QUAD;
   while (low < high) {
@@ -49,14 +48,13 @@ export function staysAtCompaction(main: number, version: number, revision: numbe
 }
 
 /**
- * The history that remains after a compaction at `revision`, for a key whose newest change is above
- * `revision`. Undefined if none remains.
+ * The number of changes that a compaction at `revision` removes from the history of a key whose
+ * newest change is at `newest`.
  */
-export function pruneHistory(history: KeyHistory, revision: number): KeyHistory | undefined {
+export function countRemoved(history: KeyHistory | undefined, newest: number, revision: number): number {
+  if (history === undefined) return 0;
+  if (newest <= revision) return history.length / QUAD;
   const at = findChange(history, revision);
-  if (at < 0) return history;
-  const stays = staysAtCompaction(history[at] as number, history[at + 3] as number, revision);
-  const cut = stays ? at : at + QUAD;
-  if (cut === 0) return history;
-  return cut === history.length ? undefined : history.slice(cut);
+  if (at < 0) return 0;
+  return at / QUAD + (staysAtCompaction(history[at] as number, history[at + 3] as number, revision) ? 0 : 1);
 }

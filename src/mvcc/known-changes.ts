@@ -31,7 +31,7 @@ export function eachChange(
   const { columns } = leaf;
   const place = columns[leaf.base + PLACE + slot] as number;
   if (visit(columns[at] as number, columns[at + 1] as number, columns[at + 2] as number, columns[at + 3] as number, place) === true) return;
-  const history = leaf.histories?.[slot];
+  const history = leaf.histories?.at(slot);
   if (history === undefined) return;
   for (let i = history.length - QUAD; i >= 0; i -= QUAD) {
     if (visit(history[i] as number, history[i + 1] as number, history[i + 2] as number, history[i + 3] as number, 0) === true) return;
@@ -46,7 +46,7 @@ function isNewer({ base, columns }: Leaf, slot: number, after: number): boolean 
 /** Counts the old versions and deletions of the key at `slot`. */
 export function oldVersionsAt({ base, columns, histories }: Leaf, slot: number): number {
   const isDeleted = columns[base + slot * QUAD + VERSION] === 0;
-  return (histories?.[slot]?.length ?? 0) / QUAD + (isDeleted ? 1 : 0);
+  return (histories?.countAt(slot) ?? 0) + (isDeleted ? 1 : 0);
 }
 
 /** A deleted key. */

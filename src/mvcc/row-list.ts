@@ -11,15 +11,19 @@ import { STEP_ITEMS, type Steps } from "../base/async/steps.ts";
 import { scramble } from "../base/bytes/scramble.ts";
 
 const PAGE_REVISIONS = 1024;
+const ENTRIES_MIN = 8;
 const SUBS = 2 ** 32;
 /** Added to an entry, it marks it as removed and keeps the order. */
 const REMOVED = 0.5;
+const NO_ENTRIES = new Float64Array(0);
 
-/** The rows of consecutive revisions, 8 bytes each. */
+/** The rows of consecutive revisions, 8 bytes each, outside the JavaScript heap. */
 interface Page {
   readonly firstMain: number;
   /** (main - firstMain) * SUBS + sub */
-  entries: number[];
+  entries: Float64Array;
+  /** The entries in use. The rest is spare capacity. */
+  length: number;
   isSorted: boolean;
   removed: number;
 }
@@ -41,10 +45,13 @@ export class RowList {
   /** In any order. */
   add(main: number, sub: number): void {
     const page = this.#pageFor(main);
+    const { length } = page;
+    if (length === page.entries.length) resize(page, Math.max(ENTRIES_MIN, 2 * length));
     const { entries } = page;
     const entry = entryOf(page, main, sub);
-    if (entries.length > 0 && entry < (entries[entries.length - 1] as number)) page.isSorted = false;
-    entries.push(entry);
+    if (length > 0 && entry < (entries[length - 1] as number)) page.isSorted = false;
+    entries[length] = entry;
+    page.length = length + 1;
     this.size += 1;
     this.#digest = (this.#digest + positionHash(main, sub)) | 0;
   }
@@ -55,17 +62,19 @@ export class RowList {
    */
   *prepare(main: number, count: number): Steps<() => void> {
     const first = (main % PAGE_REVISIONS) * SUBS;
-    const entries: number[] = [];
+    const entries = new Float64Array(count);
     let digest = 0;
     for (let sub = 0; sub < count; sub += 1) {
       if (sub > 0 && sub % STEP_ITEMS === 0) yield;
-      entries.push(first + sub);
+      entries[sub] = first + sub;
       digest = (digest + positionHash(main, sub)) | 0;
     }
     return () => {
       if (count === 0) return;
       const page = this.#pageFor(main);
-      page.entries = page.entries.concat(entries);
+      if (page.length + count > page.entries.length) resize(page, 2 * page.length + count);
+      page.entries.set(entries, page.length);
+      page.length += count;
       this.size += count;
       this.#digest = (this.#digest + digest) | 0;
     };
@@ -73,34 +82,28 @@ export class RowList {
 
   /** Does nothing if the position is not listed. */
   remove(main: number, sub: number): void {
-    if (!this.has(main, sub)) return;
     const at = this.#pageFrom(main);
-    const page = this.#pages[at] as Page;
-    const entry = entryOf(page, main, sub);
-    page.entries[entryFrom(page, entry)] = entry + REMOVED;
+    const page = this.#pages[at];
+    const found = page === undefined ? -1 : indexIn(page, main, sub);
+    if (page === undefined || found < 0) return;
+    page.entries[found] = entryOf(page, main, sub) + REMOVED;
     page.removed += 1;
     this.size -= 1;
     this.#digest = (this.#digest - positionHash(main, sub)) | 0;
-    if (page.removed === page.entries.length) this.#pages.splice(at, 1);
-    else if (2 * page.removed > page.entries.length) {
-      page.entries = page.entries.filter(Number.isInteger);
-      page.removed = 0;
-    }
+    if (page.removed === page.length) this.#pages.splice(at, 1);
+    else if (2 * page.removed > page.length) dropRemoved(page);
   }
 
   has(main: number, sub: number): boolean {
     const page = this.#pages[this.#pageFrom(main)];
-    if (page === undefined) return false;
-    const entry = entryOf(page, main, sub);
-    const at = entryFrom(page, entry);
-    return page.entries[at] === entry;
+    return page !== undefined && indexIn(page, main, sub) >= 0;
   }
 
   /** Finds the first position that is not before this one. False if there is none. */
   seek(main: number, sub: number): boolean {
     for (let at = this.#pageFrom(main); at < this.#pages.length; at += 1) {
       const page = this.#pages[at] as Page;
-      for (let i = entryFrom(page, entryOf(page, main, sub)); i < page.entries.length; i += 1) {
+      for (let i = entryFrom(page, entryOf(page, main, sub)); i < page.length; i += 1) {
         const entry = page.entries[i] as number;
         if (!Number.isInteger(entry)) continue;
         this.main = page.firstMain + Math.floor(entry / SUBS);
@@ -118,7 +121,8 @@ export class RowList {
     const at = this.#pageFrom(main);
     const found = this.#pages[at];
     if (found !== undefined && found.firstMain <= main) return found;
-    const page: Page = { firstMain: main - (main % PAGE_REVISIONS), entries: [], isSorted: true, removed: 0 };
+    const page: Page = { firstMain: main - (main % PAGE_REVISIONS), entries: NO_ENTRIES, length: 0, isSorted: true, removed: 0 };
+    if (last !== undefined && found === undefined) resize(last, last.length);
     this.#pages.splice(at, 0, page);
     return page;
   }
@@ -141,16 +145,38 @@ function entryOf({ firstMain }: Page, main: number, sub: number): number {
   return (main - firstMain) * SUBS + sub;
 }
 
+function resize(page: Page, capacity: number): void {
+  if (capacity === page.entries.length) return;
+  const entries = new Float64Array(capacity);
+  entries.set(page.entries.subarray(0, page.length));
+  page.entries = entries;
+}
+
+function dropRemoved(page: Page): void {
+  const { entries } = page;
+  let length = 0;
+  for (let i = 0; i < page.length; i += 1) if (Number.isInteger(entries[i])) entries[length++] = entries[i] as number;
+  page.length = length;
+  page.removed = 0;
+  resize(page, length);
+}
+
+/** The index of the position's entry, or -1. */
+function indexIn(page: Page, main: number, sub: number): number {
+  const entry = entryOf(page, main, sub);
+  const at = entryFrom(page, entry);
+  return at < page.length && page.entries[at] === entry ? at : -1;
+}
+
 /** The index of the first entry that is not less than this one. Sorts the page if necessary. */
 function entryFrom(page: Page, entry: number): number {
   const { entries } = page;
   if (!page.isSorted) {
-    const sorted = new Float64Array(entries).sort();
-    for (let i = 0; i < sorted.length; i += 1) entries[i] = sorted[i] as number;
+    entries.subarray(0, page.length).sort();
     page.isSorted = true;
   }
   let low = 0;
-  let high = entries.length;
+  let high = page.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if ((entries[middle] as number) < entry) low = middle + 1;

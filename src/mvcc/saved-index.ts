@@ -9,9 +9,8 @@
 
 import type { Slicer } from "../base/async/slicer.ts";
 import { allocateBytes, type KeyString, keyStringIn, latin1Bytes } from "../base/bytes/bytes.ts";
-import { undoubled } from "../base/collections/undoubled.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
-import { findChange, type KeyHistory, QUAD } from "./key-index.ts";
+import { findChange, QUAD } from "./key-index.ts";
 import { positionHash, type RowList } from "./row-list.ts";
 import type { Rows } from "./rows.ts";
 import { TreeBuilder } from "./tree-builder.ts";
@@ -73,7 +72,7 @@ class Block {
   /** What a slot of the leaf had at `revision`. */
   add(leaf: Leaf, slot: number, revision: Revision, leaseOf: (key: KeyString) => LeaseId): void {
     const key = keyAt(leaf, slot);
-    const history = leaf.histories?.[slot];
+    const history = leaf.histories?.at(slot);
     const at = leaf.base + MAIN + slot * QUAD;
     const n = this.keys.length;
     let earlier = history?.length ?? 0;
@@ -242,17 +241,12 @@ function takeKeys(parts: Parts, takes: TakesChange, builder: TreeBuilder, leases
     if (takes(quads, n * QUAD)) {
       let first = end;
       while (first > past && takes(earlier, first - QUAD)) first -= QUAD;
-      builder.add(bytes, from, to, quads, n * QUAD, first === end ? undefined : historyIn(earlier, first, end));
+      builder.add(bytes, from, to, quads, n * QUAD);
+      if (first < end) builder.addHistory(earlier, first, (end - first) / QUAD);
       const lease = leased.size === 0 ? undefined : leased.get(n);
       if (lease !== undefined) leases.push([keyStringIn(bytes, from, to), lease]);
     }
     from = to;
     past = end;
   }
-}
-
-function historyIn(earlier: Float64Array, from: number, to: number): KeyHistory {
-  const history: KeyHistory = [];
-  for (let i = from; i < to; i += 1) history.push(undoubled(earlier[i] as number));
-  return history;
 }

@@ -4,10 +4,11 @@
  */
 import { assert } from "../base/assert.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
-import { type KeyHistory, QUAD } from "./key-index.ts";
+import { QUAD } from "./key-index.ts";
 import {
   beginAt,
   ColumnStore,
+  historiesOf,
   INNER_CHILDREN_MAX,
   Inner,
   keyBytesOf,
@@ -52,7 +53,7 @@ export class TreeBuilder {
    * Appends the key `bytes[from, to)`, whose newest change is the quad at `at`. Keys must be strictly
    * ascending.
    */
-  add(bytes: Uint8Array, from: number, to: number, quads: Float64Array, at: number, history: KeyHistory | undefined): void {
+  add(bytes: Uint8Array, from: number, to: number, quads: Float64Array, at: number): void {
     let leaf = this.#leaf;
     assert(leaf === undefined || this.#followsLast(leaf, bytes, from, to), "keys were added out of order");
     if (leaf === undefined || leaf.size === LEAF_KEYS || keyBytesOf(leaf) + to - from > LEAF_BYTES_MAX) leaf = this.#begin();
@@ -64,11 +65,13 @@ export class TreeBuilder {
     leaf.size = slot + 1;
     leaf.lastMain = Math.max(leaf.lastMain, quads[at] as number);
     if (quads[at + VERSION - MAIN] !== 0) leaf.live += 1;
-    if (history !== undefined) {
-      leaf.histories ??= new Array<KeyHistory | undefined>(LEAF_KEYS_MAX).fill(undefined);
-      leaf.histories[slot] = history;
-    }
     this.#size += 1;
+  }
+
+  /** Gives the last key `count` earlier changes, which start at `quads[at]`. */
+  addHistory(quads: Float64Array, at: number, count: number): void {
+    const leaf = this.#leaf as Leaf;
+    historiesOf(leaf, this.#memory).append(leaf.size - 1, quads, at, count);
   }
 
   #followsLast(leaf: Leaf, bytes: Uint8Array, from: number, to: number): boolean {

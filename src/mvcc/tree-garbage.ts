@@ -3,7 +3,7 @@
  * deleted keys has none, and is skipped without looking at its keys.
  */
 import type { KeyString } from "../base/bytes/bytes.ts";
-import { findChange, QUAD, staysAtCompaction } from "./key-index.ts";
+import { countRemoved, QUAD, staysAtCompaction } from "./key-index.ts";
 import { keyAt, type Leaf, MAIN, type Node, SUB, VERSION } from "./tree-node.ts";
 import { walkLeaves } from "./tree-walks.ts";
 
@@ -44,10 +44,10 @@ export function findGarbage(root: Node, from: KeyString, revision: number, rowsM
 function addGarbage(leaf: Leaf, slot: number, revision: number, rowsMax: number, garbage: Garbage): boolean {
   const { columns } = leaf;
   const at = leaf.base + slot * QUAD;
-  const history = leaf.histories?.[slot];
+  const history = leaf.histories?.at(slot);
   const main = columns[at + MAIN] as number;
   const dropsNewest = main <= revision && !staysAtCompaction(main, columns[at + VERSION] as number, revision);
-  const earlier = history === undefined ? 0 : main <= revision ? history.length / QUAD : removedFrom(history, revision);
+  const earlier = countRemoved(history, main, revision);
   const total = earlier + (dropsNewest ? 1 : 0);
   if (total === 0) return true;
   const { rows } = garbage;
@@ -63,11 +63,4 @@ function addGarbage(leaf: Leaf, slot: number, revision: number, rowsMax: number,
   if (dropsNewest) rows.push({ main, sub: columns[at + SUB] as number, isDeletion: true });
   garbage.keys.push(keyAt(leaf, slot));
   return true;
-}
-
-/** The number of changes to remove from the history of a key whose newest change stays. */
-function removedFrom(history: readonly number[], revision: number): number {
-  const at = findChange(history, revision);
-  if (at < 0) return 0;
-  return at / QUAD + (staysAtCompaction(history[at] as number, history[at + 3] as number, revision) ? 0 : 1);
 }

@@ -27,24 +27,24 @@
  * Results are returned in fields of the index ("registers"), because an object per lookup would
  * cost more than the lookup. They are valid until the next call.
  */
-import { assert } from "../base/assert.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import { undoubled } from "../base/collections/undoubled.ts";
-import { findChange, type KeyHistory, pruneHistory, QUAD, staysAtCompaction } from "./key-index.ts";
+import { countRemoved, findChange, type KeyHistory, QUAD, staysAtCompaction } from "./key-index.ts";
 import type { PlaceList } from "./place-list.ts";
 import type { PositionList } from "./position-list.ts";
 import { type BuiltTree, TreeBuilder } from "./tree-builder.ts";
+import { checkTree } from "./tree-check.ts";
 import {
   type ColumnStore,
   CREATE,
   childSlot,
   cutKey,
-  endAt,
   firstKey,
   fitTogether,
+  forgetEmptyHistories,
   hasPrefix,
   headArrived,
-  headOf,
+  historiesOf,
   INNER_CHILDREN_JOINED,
   INNER_CHILDREN_LOW,
   INNER_CHILDREN_MAX,
@@ -337,16 +337,16 @@ export class TreeIndex {
           );
           length += 1;
         } else {
-          const history: KeyHistory | undefined = histories?.[slot];
+          const history: KeyHistory | undefined = histories?.at(slot);
           if (history === undefined) continue;
           const found = findChange(history, revision);
           if (found < 0 || history[found + 3] === 0) continue;
           into.push(
             keyAt(leaf, slot),
-            history[found] as number,
-            history[found + 1] as number,
-            history[found + 2] as number,
-            history[found + 3] as number,
+            undoubled(history[found] as number),
+            undoubled(history[found + 1] as number),
+            undoubled(history[found + 2] as number),
+            undoubled(history[found + 3] as number),
           );
           length += 1;
         }
@@ -384,11 +384,11 @@ export class TreeIndex {
           if (place >= floor) into.push(main, place, columns, cell);
           else into.pushGap(keyAt(leaf, slot), undoubled(main), undoubled(columns[at + SUB] as number));
         } else {
-          const history: KeyHistory | undefined = histories?.[slot];
+          const history: KeyHistory | undefined = histories?.at(slot);
           if (history === undefined) continue;
           const found = findChange(history, revision);
           if (found < 0 || history[found + 3] === 0) continue;
-          into.pushGap(keyAt(leaf, slot), history[found] as number, history[found + 1] as number);
+          into.pushGap(keyAt(leaf, slot), undoubled(history[found] as number), undoubled(history[found + 1] as number));
         }
       }
       if (end < size) return undefined;
@@ -440,94 +440,26 @@ export class TreeIndex {
     if (!isFound(leaf, key)) return;
     const at = leaf.base + slot * QUAD;
     const main = leaf.columns[at + MAIN] as number;
-    const history = leaf.histories?.[slot];
-    if (main > revision) {
-      if (history !== undefined && leaf.histories !== undefined) leaf.histories[slot] = pruneHistory(history, revision);
-    } else if (staysAtCompaction(main, leaf.columns[at + VERSION] as number, revision)) {
-      if (leaf.histories !== undefined) leaf.histories[slot] = undefined;
-    } else {
+    if (main <= revision && !staysAtCompaction(main, leaf.columns[at + VERSION] as number, revision)) {
       this.#cut(leaf, slot);
       return;
     }
-    if (history !== undefined && leaf.histories?.[slot] === undefined) forgetHistories(leaf);
+    leaf.histories?.dropOldest(slot, countRemoved(leaf.histories.at(slot), main, revision));
+    forgetEmptyHistories(leaf);
   }
 
   /** Drops the `count` oldest changes from the key's history, as the first part of a `prune`. */
   dropOldest(key: KeyString, count: number): void {
     const leaf = this.#leafOf(key);
     const slot = searchLeaf(leaf, key);
-    const { histories } = leaf;
-    const history = isFound(leaf, key) ? histories?.[slot] : undefined;
-    if (histories === undefined || history === undefined) return;
-    history.splice(0, count * QUAD);
-    if (history.length > 0) return;
-    histories[slot] = undefined;
-    forgetHistories(leaf);
+    if (!isFound(leaf, key)) return;
+    leaf.histories?.dropOldest(slot, count);
+    forgetEmptyHistories(leaf);
   }
 
   /** Recomputes every count and bound. For tests, through `verify`. */
   check(): void {
-    let leaf: Leaf | undefined;
-    let size = 0;
-    const walk = (node: Node, low: KeyString | undefined, high: KeyString | undefined): number => {
-      if (node.isLeaf) {
-        assert(node.previous === leaf, "leaf chain is out of order");
-        if (leaf !== undefined) assert(leaf.next === node, "leaf chain is out of order");
-        leaf = node;
-        let live = 0;
-        for (let slot = 0; slot < node.size; slot += 1) {
-          const key = keyAt(node, slot);
-          assert(slot === 0 || keyAt(node, slot - 1) < key, "leaf keys are out of order");
-          assert(
-            key.startsWith(node.prefix) && node.columns[node.base + slot] === headOf(key, node.prefix.length),
-            "leaf has a wrong key head",
-          );
-          assert((low === undefined || key >= low) && (high === undefined || key < high), "key is outside its separators");
-          assert((node.columns[node.base + slot * QUAD + MAIN] as number) <= node.lastMain, "change is newer than its leaf's lastMain");
-          if (node.columns[node.base + slot * QUAD + VERSION] !== 0) live += 1;
-          const history = node.histories?.[slot];
-          assert(history === undefined || history.length > 0, "empty key history was kept");
-          let last = -1;
-          for (let i = 0; history !== undefined && i < history.length; i += QUAD) {
-            assert((history[i] as number) >= last, "key history is out of order");
-            last = history[i] as number;
-          }
-          assert(last <= (node.columns[node.base + slot * QUAD + MAIN] as number), "key history is newer than the newest change");
-        }
-        for (let slot = node.size; slot < LEAF_KEYS_MAX; slot += 1) {
-          assert(endAt(node, slot) === 0 && node.histories?.[slot] === undefined, "unused slot is not empty");
-        }
-        assert(node.keys.length >= keyBytesOf(node), "leaf lacks the bytes of its keys");
-        assert(keyBytesOf(node) <= LEAF_BYTES_MAX || node.size <= 2, "keys of a leaf exceed their limit");
-        assert(live === node.live, "leaf has a wrong live key count");
-        assert(node.size > 0 || node === this.#root, "leaf is empty");
-        size += node.size;
-        return live;
-      }
-      assert(
-        node.children.length === node.keys.length + 1 && node.children.length <= INNER_CHILDREN_MAX,
-        "inner node has a wrong number of children",
-      );
-      assert(node.children.length > 1 || node !== this.#root, "inner root has only one child");
-      node.keys.forEach((key, slot) => {
-        assert(
-          key.startsWith(node.prefix) && node.columns[slot] === headOf(key, node.prefix.length),
-          "inner node has a wrong separator head",
-        );
-      });
-      let live = 0;
-      node.children.forEach((child, slot) => {
-        const below = walk(child, slot === 0 ? low : node.keys[slot - 1], node.keys[slot] ?? high);
-        assert(below === node.columns[LIVE + slot], "inner node has a wrong live key count for a child");
-        assert(child.lastMain <= node.lastMain, "child is newer than its parent's lastMain");
-        live += below;
-      });
-      assert(live === node.live, "inner node has a wrong live key count");
-      return live;
-    };
-    walk(this.#root, undefined, undefined);
-    assert((leaf as Leaf | undefined)?.next === undefined, "last leaf has a successor");
-    assert(size === this.#size, "tree has a wrong key count");
+    checkTree(this.#root, this.#size);
   }
 
   // -- finding --
@@ -575,14 +507,14 @@ export class TreeIndex {
       this.#load(leaf, slot);
       return true;
     }
-    const history = leaf.histories?.[slot];
+    const history = leaf.histories?.at(slot);
     if (history === undefined) return false;
     const found = findChange(history, revision);
     if (found < 0) return false;
-    this.main = history[found] as number;
-    this.sub = history[found + 1] as number;
-    this.create = history[found + 2] as number;
-    this.version = history[found + 3] as number;
+    this.main = undoubled(history[found] as number);
+    this.sub = undoubled(history[found + 1] as number);
+    this.create = undoubled(history[found + 2] as number);
+    this.version = undoubled(history[found + 3] as number);
     this.place = 0;
     return true;
   }
@@ -638,25 +570,7 @@ export class TreeIndex {
 
   /** Pushes the newest change of a slot into its history. */
   #keepChange(leaf: Leaf, slot: number): void {
-    const at = leaf.base + slot * QUAD;
-    const columns = leaf.columns;
-    leaf.histories ??= new Array<KeyHistory | undefined>(LEAF_KEYS_MAX).fill(undefined);
-    const history = leaf.histories[slot];
-    if (history === undefined) {
-      leaf.histories[slot] = [
-        undoubled(columns[at + MAIN] as number),
-        undoubled(columns[at + SUB] as number),
-        undoubled(columns[at + CREATE] as number),
-        undoubled(columns[at + VERSION] as number),
-      ];
-    } else {
-      history.push(
-        undoubled(columns[at + MAIN] as number),
-        undoubled(columns[at + SUB] as number),
-        undoubled(columns[at + CREATE] as number),
-        undoubled(columns[at + VERSION] as number),
-      );
-    }
+    historiesOf(leaf, this.#memory).append(slot, leaf.columns, leaf.base + MAIN + slot * QUAD, 1);
   }
 
   #bury(leaf: Leaf, slot: number, main: number, sub: number): void {
@@ -742,10 +656,7 @@ export class TreeIndex {
       columns.copyWithin(places + slot + 1, places + slot, places + size);
       columns[places + slot] = 0;
       headArrived(leaf, slot, size + 1, key);
-      if (histories !== undefined) {
-        for (let i = size; i > slot; i -= 1) histories[i] = histories[i - 1];
-        histories[slot] = undefined;
-      }
+      histories?.insertSlot(slot, size);
       leaf.size = size + 1;
       this.#size += 1;
     }
@@ -763,7 +674,7 @@ export class TreeIndex {
     const right = new Leaf(this.#memory.take());
     // Ascending insertion fills leaves to the brim: nothing moves, the new key starts the new leaf.
     const from = slot === leaf.size ? leaf.size - 1 : leaf.size >>> 1;
-    moveSlots(leaf, from, right);
+    moveSlots(leaf, from, right, this.#memory);
     right.lastMain = leaf.lastMain;
     right.next = leaf.next;
     right.previous = leaf;
@@ -826,10 +737,8 @@ export class TreeIndex {
     const places = base + PLACE;
     columns.copyWithin(places + slot, places + slot + 1, places + size + 1);
     columns[places + size] = 0;
-    if (histories !== undefined) {
-      for (let i = slot; i < size; i += 1) histories[i] = histories[i + 1];
-      histories[size] = undefined;
-    }
+    histories?.removeSlot(slot, size + 1);
+    forgetEmptyHistories(leaf);
     leaf.size = size;
     this.#size -= 1;
     if (size < LEAF_KEYS_LOW && this.#depth > 0) this.#shrinkLeaf(leaf);
@@ -861,7 +770,7 @@ export class TreeIndex {
    */
   #joinLeaves(depth: number, slot: number, left: Leaf, right: Leaf): void {
     const parent = this.#nodes[depth] as Inner;
-    moveSlots(right, 0, left);
+    moveSlots(right, 0, left, this.#memory);
     left.lastMain = Math.max(left.lastMain, right.lastMain);
     left.next = right.next;
     if (right.next !== undefined) right.next.previous = left;
@@ -917,16 +826,4 @@ export class TreeIndex {
     parent.columns[LIVE + slot] = left.live;
     this.#removeChild(depth, slot + 1);
   }
-}
-
-/**
- * Drops the leaf's history array if it is empty. Scans from the right, because compaction usually
- * clears it from the left.
- */
-function forgetHistories(leaf: Leaf): void {
-  const { histories } = leaf;
-  if (histories === undefined) return;
-  let slot = leaf.size - 1;
-  while (slot >= 0 && histories[slot] === undefined) slot -= 1;
-  if (slot < 0) leaf.histories = undefined;
 }

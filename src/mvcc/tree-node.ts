@@ -12,7 +12,9 @@
  */
 import { bytesOfKey, EMPTY_BYTES, type KeyString, keyStringIn } from "../base/bytes/bytes.ts";
 import { undoubled } from "../base/collections/undoubled.ts";
-import { type KeyHistory, QUAD } from "./key-index.ts";
+import { HistoryPool } from "./history-pool.ts";
+import { QUAD } from "./key-index.ts";
+import { LeafHistories } from "./leaf-histories.ts";
 
 export const LEAF_KEYS_MAX = 128;
 export const INNER_CHILDREN_MAX = 128;
@@ -63,6 +65,7 @@ interface Columns {
  * create than to fill, and its header would add a cache miss. Freed pieces are reused.
  */
 export class ColumnStore {
+  readonly histories = new HistoryPool();
   readonly #free: Columns[] = [];
   #columns: Float64Array = new Float64Array(0);
   #used = 0;
@@ -106,7 +109,7 @@ export class Leaf {
   prefix = "";
   prefixLength = 0;
   /** Earlier changes by slot; absent while no key of the leaf has any. */
-  histories: (KeyHistory | undefined)[] | undefined = undefined;
+  histories: LeafHistories | undefined = undefined;
   size = 0;
   live = 0;
   /** At least the newest `main` in this leaf. */
@@ -369,6 +372,16 @@ export function childSlot(inner: Inner, key: KeyString): number {
   return low;
 }
 
+/** Creates the leaf's histories if necessary. */
+export function historiesOf(leaf: Leaf, memory: ColumnStore): LeafHistories {
+  leaf.histories ??= new LeafHistories(memory.histories, LEAF_KEYS_MAX);
+  return leaf.histories;
+}
+
+export function forgetEmptyHistories(leaf: Leaf): void {
+  if (leaf.histories?.isEmpty === true) leaf.histories = undefined;
+}
+
 /** True if two leaves may become one. */
 export function fitTogether(left: Leaf, right: Leaf): boolean {
   return left.size + right.size <= LEAF_KEYS_JOINED && keyBytesOf(left) + keyBytesOf(right) <= LEAF_BYTES_MAX / 2;
@@ -401,7 +414,7 @@ export function insertBeside(parent: Inner, slot: number, left: Node, separator:
 }
 
 /** Appends the slots of `source` from `from` on to `target`, and updates both live key counts. */
-export function moveSlots(source: Leaf, from: number, target: Leaf): void {
+export function moveSlots(source: Leaf, from: number, target: Leaf, memory: ColumnStore): void {
   const to = source.size;
   const moved = to - from;
   const live = liveIn(source, from, to);
@@ -421,13 +434,9 @@ export function moveSlots(source: Leaf, from: number, target: Leaf): void {
   const places = source.base + PLACE;
   target.columns.set(source.columns.subarray(places + from, places + to), target.base + PLACE + base);
   source.columns.fill(0, places + from, places + to);
-  if (source.histories !== undefined) {
-    target.histories ??= new Array<KeyHistory | undefined>(LEAF_KEYS_MAX).fill(undefined);
-    for (let i = 0; i < moved; i += 1) {
-      target.histories[base + i] = source.histories[from + i];
-      source.histories[from + i] = undefined;
-    }
-  }
+  source.histories?.moveTo(historiesOf(target, memory), from, to, base);
+  forgetEmptyHistories(source);
+  forgetEmptyHistories(target);
   target.size = base + moved;
   target.live += live;
   source.size = from;

@@ -64,7 +64,7 @@ function seekInLeaf(leaf: Leaf, from: KeyString, to: KeyString | undefined, revi
 function isVisible(leaf: Leaf, slot: number, revision: number): boolean {
   const at = leaf.base + slot * QUAD;
   if ((leaf.columns[at + MAIN] as number) <= revision) return leaf.columns[at + VERSION] !== 0;
-  const history = leaf.histories?.[slot];
+  const history = leaf.histories?.at(slot);
   const found = history === undefined ? -1 : findChange(history, revision);
   return found >= 0 && history?.[found + 3] !== 0;
 }
