@@ -201,7 +201,7 @@ export class Lessor implements LessorInterface {
   }
 
   leaseOf(key: KeyString): LeaseId {
-    return this.#isGone?.(key) === true ? NO_LEASE : (this.#leaseOf.get(key)?.id ?? NO_LEASE);
+    return this.#leaseOf.size === 0 || this.#isGone?.(key) === true ? NO_LEASE : (this.#leaseOf.get(key)?.id ?? NO_LEASE);
   }
 
   checkpoint(item: LeaseCheckpointItem): void {

@@ -8,14 +8,14 @@
  */
 
 import type { Slicer } from "../base/async/slicer.ts";
-import { allocateBytes, type KeyString, keyStringIn, latin1Bytes } from "../base/bytes/bytes.ts";
+import { allocateBytes, type KeyString, keyStringIn } from "../base/bytes/bytes.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
 import { findChange, QUAD } from "./key-index.ts";
 import { positionHash, type RowList } from "./row-list.ts";
 import type { Rows } from "./rows.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 import type { TreeIndex } from "./tree-index.ts";
-import { keyAt, LEAF_KEYS_MAX, type Leaf, MAIN, VERSION } from "./tree-node.ts";
+import { beginAt, endAt, keyAt, LEAF_KEYS_MAX, type Leaf, MAIN, VERSION } from "./tree-node.ts";
 import { walkLeaves } from "./tree-walks.ts";
 
 /** Limits a block to about a millisecond of work, during which requests wait. */
@@ -51,62 +51,94 @@ export interface RestoredIndex {
 
 // -- saving --
 
-/** What a block collects. */
+type LeaseOf = (key: KeyString) => LeaseId;
+
+/** Collects one block at a time. Its arrays are reused for the next. */
 class Block {
-  readonly quads = new Float64Array((BLOCK_KEYS + LEAF_KEYS_MAX) * QUAD);
-  readonly keys: KeyString[] = [];
-  readonly earlier: number[] = [];
+  readonly #quads = new Float64Array((BLOCK_KEYS + LEAF_KEYS_MAX) * QUAD);
+  readonly #lengths = new Uint32Array(BLOCK_KEYS + LEAF_KEYS_MAX);
   /** The number of earlier changes of each key. */
-  readonly counts = new Uint32Array(BLOCK_KEYS + LEAF_KEYS_MAX);
-  readonly leases: { key: number; id: LeaseId }[] = [];
+  readonly #counts = new Uint32Array(BLOCK_KEYS + LEAF_KEYS_MAX);
+  #earlier: number[] = [];
+  #keyArea = new Uint8Array(0);
+  #keyBytes = 0;
+  keys = 0;
+  leases: { key: number; id: LeaseId }[] = [];
   /**
    * Keys changed since the saved revision. Their leases at that revision are read from their rows.
    */
-  readonly changed: { key: number; main: number; sub: number }[] = [];
-  keyBytes = 0;
+  changed: { key: number; main: number; sub: number }[] = [];
 
   get isFull(): boolean {
-    return this.keys.length >= BLOCK_KEYS || this.earlier.length >= BLOCK_CHANGES * QUAD || this.keyBytes >= BLOCK_KEY_BYTES;
+    return this.keys >= BLOCK_KEYS || this.#earlier.length >= BLOCK_CHANGES * QUAD || this.#keyBytes >= BLOCK_KEY_BYTES;
   }
 
-  /** What a slot of the leaf had at `revision`. */
-  add(leaf: Leaf, slot: number, revision: Revision, leaseOf: (key: KeyString) => LeaseId): void {
-    const key = keyAt(leaf, slot);
+  /** Adds the slots [begin, end) as they were at `revision`. */
+  addAll(leaf: Leaf, begin: number, end: number, revision: Revision, leaseOf: LeaseOf): void {
+    let first = begin;
+    for (let slot = begin; slot <= end; slot += 1) {
+      if (slot < end && this.#add(leaf, slot, revision, leaseOf)) continue;
+      if (first < slot) this.#copyKeys(leaf.keys.subarray(beginAt(leaf, first), beginAt(leaf, slot)));
+      first = slot + 1;
+    }
+  }
+
+  #copyKeys(keys: Uint8Array): void {
+    const from = this.#keyBytes;
+    this.#keyBytes += keys.length;
+    if (this.#keyBytes > this.#keyArea.length) {
+      const larger = new Uint8Array(2 * this.#keyBytes);
+      larger.set(this.#keyArea);
+      this.#keyArea = larger;
+    }
+    this.#keyArea.set(keys, from);
+  }
+
+  /** Returns false if the key did not exist yet. */
+  #add(leaf: Leaf, slot: number, revision: Revision, leaseOf: LeaseOf): boolean {
     const history = leaf.histories?.at(slot);
     const at = leaf.base + MAIN + slot * QUAD;
-    const n = this.keys.length;
+    const n = this.keys;
     let earlier = history?.length ?? 0;
     if ((leaf.columns[at] as number) <= revision) {
-      for (let i = 0; i < QUAD; i += 1) this.quads[n * QUAD + i] = leaf.columns[at + i] as number;
-      const lease = leaf.columns[at + VERSION - MAIN] === 0 ? NO_LEASE : leaseOf(key);
+      for (let i = 0; i < QUAD; i += 1) this.#quads[n * QUAD + i] = leaf.columns[at + i] as number;
+      const lease = leaf.columns[at + VERSION - MAIN] === 0 ? NO_LEASE : leaseOf(keyAt(leaf, slot));
       if (lease !== NO_LEASE) this.leases.push({ key: n, id: lease });
     } else {
       earlier = history === undefined ? -1 : findChange(history, revision);
-      if (history === undefined || earlier < 0) return;
-      for (let i = 0; i < QUAD; i += 1) this.quads[n * QUAD + i] = history[earlier + i] as number;
+      if (history === undefined || earlier < 0) return false;
+      for (let i = 0; i < QUAD; i += 1) this.#quads[n * QUAD + i] = history[earlier + i] as number;
       if (history[earlier + VERSION - MAIN] !== 0)
         this.changed.push({ key: n, main: history[earlier] as number, sub: history[earlier + 1] as number });
     }
-    for (let i = 0; i < earlier; i += 1) this.earlier.push(history?.[i] as number);
-    this.counts[n] = earlier / QUAD;
-    this.keys.push(key);
-    this.keyBytes += key.length;
+    for (let i = 0; i < earlier; i += 1) this.#earlier.push(history?.[i] as number);
+    this.#counts[n] = earlier / QUAD;
+    this.#lengths[n] = endAt(leaf, slot) - beginAt(leaf, slot);
+    this.keys += 1;
+    return true;
   }
 
-  encode(): Uint8Array {
-    const { keys, earlier, leases, keyBytes } = this;
-    const places = placesOf(keys.length, earlier.length / QUAD, leases.length, keyBytes);
+  /** Returns the block, and starts an empty one. */
+  take(): Uint8Array {
+    const { keys, leases } = this;
+    const earlier = this.#earlier;
+    const places = placesOf(keys, earlier.length / QUAD, leases.length, this.#keyBytes);
     const bytes = allocateBytes(places.end);
     const { buffer, byteOffset } = bytes;
-    new Uint32Array(buffer, byteOffset, HEAD_BYTES / 4).set([keys.length, earlier.length / QUAD, leases.length, keyBytes]);
-    new Float64Array(buffer, byteOffset + places.quads, keys.length * QUAD).set(this.quads.subarray(0, keys.length * QUAD));
+    new Uint32Array(buffer, byteOffset, HEAD_BYTES / 4).set([keys, earlier.length / QUAD, leases.length, this.#keyBytes]);
+    new Float64Array(buffer, byteOffset + places.quads, keys * QUAD).set(this.#quads.subarray(0, keys * QUAD));
     new Float64Array(buffer, byteOffset + places.earlier, earlier.length).set(earlier);
     new BigInt64Array(buffer, byteOffset + places.leases, leases.length).set(leases.map(({ id }) => BigInt.asIntN(64, id)));
     new Uint32Array(buffer, byteOffset + places.leaseKeys, leases.length).set(leases.map(({ key }) => key));
-    new Uint32Array(buffer, byteOffset + places.lengths, keys.length).set(keys.map((key) => key.length));
-    new Uint32Array(buffer, byteOffset + places.counts, keys.length).set(this.counts.subarray(0, keys.length));
-    bytes.set(latin1Bytes(keys.join("")), places.keys);
-    bytes.fill(0, places.keys + keyBytes);
+    new Uint32Array(buffer, byteOffset + places.lengths, keys).set(this.#lengths.subarray(0, keys));
+    new Uint32Array(buffer, byteOffset + places.counts, keys).set(this.#counts.subarray(0, keys));
+    bytes.set(this.#keyArea.subarray(0, this.#keyBytes), places.keys);
+    bytes.fill(0, places.keys + this.#keyBytes);
+    this.keys = 0;
+    this.#keyBytes = 0;
+    this.#earlier = [];
+    this.leases = [];
+    this.changed = [];
     return bytes;
   }
 }
@@ -138,19 +170,19 @@ function placesOf(keys: number, earlier: number, leases: number, keyBytes: numbe
 export async function* saveIndex(
   { index, rows }: { readonly index: TreeIndex; readonly rows: Rows },
   revision: Revision,
-  leaseOf: (key: KeyString) => LeaseId,
+  leaseOf: LeaseOf,
   slicer: Slicer,
 ): AsyncGenerator<Uint8Array, void, undefined> {
+  const block = new Block();
   for (let next: KeyString | undefined = FIRST_KEY; next !== undefined; ) {
-    const block = new Block();
     while (next !== undefined && !block.isFull) {
       next = walkLeaves(index.root, next, undefined, 1, (leaf, begin, end) => {
-        for (let slot = begin; slot < end; slot += 1) block.add(leaf, slot, revision, leaseOf);
+        block.addAll(leaf, begin, end, revision, leaseOf);
         return undefined;
       });
     }
     if (block.changed.length > 0) await findLeases(block, rows);
-    if (block.keys.length > 0) yield block.encode();
+    if (block.keys > 0) yield block.take();
     if (slicer.due) await slicer.pause();
   }
 }

@@ -6,9 +6,9 @@ import type { IndexPlace } from "../../src/server/state/index-file.ts";
 import type { State } from "../../src/server/state/state.ts";
 import { SimClock } from "../../src/testing/simulation/sim-clock.ts";
 
-function keeperOf(state: object): IndexSaver {
+function keeperOf(state: object, clock = new SimClock()): IndexSaver {
   return new IndexSaver({
-    clock: new SimClock(),
+    clock,
     logger: silentLogger,
     place: { disk: {}, directory: "db" } as unknown as IndexPlace,
     state: () => state as State,
@@ -61,8 +61,36 @@ it("saves the index again when much was written since, in however few requests",
     return saved;
   };
   expect(await saves(1100, 1.1e6)).toBe(false);
-  expect(await saves(1000 + 6e4, 1.9e6)).toBe(true);
-  expect(await saves(1100, 1e8)).toBe(true);
+  expect(await saves(1000 + 6e5, 1.9e6)).toBe(true);
+  expect(await saves(1100, 1e9)).toBe(true);
+});
+
+it.each([
+  ["when the writes pause", 5, 7],
+  ["after a minute of writes", 1000, 600],
+])("saves a smaller change %s", async (_when, writingSteps, expectedSteps) => {
+  const clock = new SimClock();
+  let isSaved = false;
+  const store = { rowCount: 1e6, bytesInUse: 1e6, appended: { rows: 1e5, bytes: 0 } };
+  const checkpoint = (): Promise<never> => {
+    isSaved = true;
+    return Promise.reject(new Error("far enough"));
+  };
+  const saver = keeperOf({ store, writer: { failed: undefined, checkpoint } }, clock);
+  let steps = 0;
+  for (; !isSaved && steps < 1000; steps += 1) {
+    if (steps < writingSteps) {
+      store.appended = { rows: store.appended.rows + 1, bytes: 0 };
+      saver.consider();
+    }
+    let isOver = false;
+    clock.timer(100, () => {
+      isOver = true;
+    });
+    while (!isOver) clock.fireNext();
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  expect(Math.abs(steps - expectedSteps)).toBeLessThanOrEqual(1);
 });
 
 it.each([
@@ -72,7 +100,7 @@ it.each([
   let begun = 0;
   const state = {
     savedIndex,
-    store: { rowCount: 1e5, bytesInUse: 3e6, appended: { rows: 1e5, bytes: 3e6 } },
+    store: { rowCount: 1e6, bytesInUse: 3e6, appended: { rows: 1e6, bytes: 3e6 } },
     writer: {
       failed: undefined,
       checkpoint: () => {

@@ -6,7 +6,7 @@
 import { linkKey } from "../../backend/index.ts";
 import { pause } from "../../base/async/waiting.ts";
 import { hexText } from "../../base/bytes/bytes.ts";
-import type { Clock } from "../../base/clock.ts";
+import type { Clock, Timer } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { RowTotals } from "../../mvcc/index.ts";
 import { isDamage } from "../start/bootstrap-error.ts";
@@ -18,10 +18,19 @@ const ROWS_MIN = 20_000;
 /** So many bytes count as one more row. */
 const ROW_BYTES = 3200;
 /**
- * Save again when the new rows exceed all rows divided by this. A start then spends about as long
- * on them as on the file, and the file adds about a tenth to the bytes written for large values.
+ * A save is due when the new rows exceed all rows divided by this. A start then spends about as
+ * long on them as on the file.
  */
-const ROWS_PER_NEW_ROW = 4;
+const ROWS_PER_NEW_ROW = 16;
+/**
+ * A due save waits until the writes pause for QUIET_MS, but at most for WAIT_MS_MAX. A bulk load
+ * would otherwise save the index many times over.
+ */
+const QUIET_MS = 200;
+const WAIT_MS_MAX = 60_000;
+/** It does not wait if the new rows exceed both of these. Reading so many takes a second or two. */
+const URGENT_ROWS_PER_NEW_ROW = 2;
+const URGENT_ROWS_MIN = 300_000;
 /** A lower threshold for a graceful shutdown, because a restart is likely to follow. */
 const ROWS_PER_NEW_ROW_AT_END = 50;
 /** The time limit for the save at shutdown. */
@@ -55,6 +64,7 @@ export class IndexSaver {
   #reading: Promise<void> | undefined;
   /** `MvccStore.appended` at the last failed save, as a number of rows. */
   #failedAt = 0;
+  #waiting: Timer | undefined;
 
   constructor(options: IndexSaverOptions) {
     this.#options = options;
@@ -72,14 +82,37 @@ export class IndexSaver {
   /** Resolves when the state is no longer used. Call it before replacing the state. */
   async pause(): Promise<void> {
     this.#abort.abort(new Error("the state is replaced"));
+    this.#stopWaiting();
     await Promise.all([this.#saving, this.#reading]);
   }
 
   /** Saves the index if it is due. Called after applying entries. */
   consider(): void {
     if (this.#saving !== undefined || this.#abort.signal.aborted || !this.#isDue(ROWS_PER_NEW_ROW, this.#keysMin)) return;
+    if (this.#isDue(URGENT_ROWS_PER_NEW_ROW, this.#options.keysMin ?? URGENT_ROWS_MIN)) this.#begin();
+    else if (this.#waiting === undefined) this.#beginWhenQuiet(WAIT_MS_MAX);
+  }
+
+  #beginWhenQuiet(leftMs: number): void {
+    const { clock, state } = this.#options;
+    const { rows } = state().store.appended;
+    this.#waiting = clock.timer(QUIET_MS, () => {
+      if (state().store.appended.rows === rows || leftMs <= QUIET_MS) this.#begin();
+      else this.#beginWhenQuiet(leftMs - QUIET_MS);
+    });
+  }
+
+  #stopWaiting(): void {
+    this.#waiting?.cancel();
+    this.#waiting = undefined;
+  }
+
+  #begin(): void {
+    this.#stopWaiting();
     this.#saving = this.#save(this.#abort.signal).finally(() => {
       this.#saving = undefined;
+      // The writes may have ended during the save.
+      this.consider();
     });
   }
 
