@@ -24,9 +24,11 @@ export class PlaceList {
   gapSubs: number[] = [];
   /** How many fit. */
   lengthMax = PLACES_MAX;
+  #gapsMax = PLACES_MAX;
 
   /** Empties the list and sets its capacity. */
-  begin(lengthMax: number): void {
+  begin(lengthMax: number, gapsMax: number): void {
+    this.#gapsMax = gapsMax;
     this.length = 0;
     this.lengthMax = Math.min(PLACES_MAX, lengthMax);
     if (this.gaps.length === 0) return;
@@ -60,5 +62,6 @@ export class PlaceList {
     this.gapMains.push(main);
     this.gapSubs.push(sub);
     this.push(main, 0, NO_COLUMNS, 0);
+    if (this.gaps.length === this.#gapsMax) this.lengthMax = this.length;
   }
 }

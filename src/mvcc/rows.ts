@@ -19,6 +19,12 @@ import type { WireCache } from "./wire-cache.ts";
  */
 export const LOAD_CHUNK_ROWS = 512;
 
+/**
+ * For `prev_kv`, values up to this size are in both caches, so that a stream of large values does
+ * not evict them. Buffers that outlive two minor garbage collections cause a full one every 32 MB.
+ */
+const KEPT_TWICE_BYTES_MAX = 2048;
+
 /** Rows that a prefetch holds, by main and sub revision. */
 export type PinnedRows = Map<number, Map<number, StoredPair>>;
 
@@ -35,6 +41,8 @@ export class Rows {
    */
   open: { changeAt(sub: number): ChangeEvent | undefined } | undefined = undefined;
   openMain = 0;
+  /** True once a watcher has requested `prev_kv`. */
+  keepsPrevious = false;
   readonly #pinned = new Set<PinnedRows>();
   /** For pairs out of the range cache. */
   readonly #arena = new ByteArena();
@@ -66,6 +74,19 @@ export class Rows {
     return this.wire.copyOne(place, main, arena) ? arena.view(arena.offset, arena.offset + this.wire.copied) : undefined;
   }
 
+  /** Caches a pair that was just written, unless the range cache is enough for it. */
+  keepNew(main: number, sub: number, pair: StoredPair): void {
+    const { wireLength } = pair;
+    if (!this.wire.keeps(wireLength) || (this.keepsPrevious && wireLength <= KEPT_TWICE_BYTES_MAX)) this.cache.add(main, sub, pair);
+  }
+
+  /** Keeps a pair that has just lost its `place`, until its successor is written. */
+  keepPrevious(main: number, sub: number, place: number): void {
+    if (!this.keepsPrevious || place < this.wire.floor || this.#peek(main, sub) !== undefined) return;
+    const pair = this.peek(main, sub, place);
+    if (pair !== undefined) this.cache.add(main, sub, pair);
+  }
+
   #peek(main: number, sub: number): StoredPair | undefined {
     const event = this.open !== undefined && main === this.openMain ? this.open.changeAt(sub) : this.recent.at(main, sub);
     if (event !== undefined) return event.pair;
@@ -80,15 +101,15 @@ export class Rows {
 
   /**
    * The pair put at that position; blocks the thread for a read if it is not in memory. Undefined
-   * if a compaction has removed the row.
+   * if a compaction has removed the row. `keep` puts what was read into the cache.
    */
-  tryLoadNow(main: number, sub: number, place = 0): StoredPair | undefined {
+  tryLoadNow(main: number, sub: number, place = 0, keep = true): StoredPair | undefined {
     const known = this.peek(main, sub, place);
     if (known !== undefined) return known;
     const row = this.backend.getSync(rowKey(main, sub));
     if (row === undefined) return this.list.has(main, sub) ? missing(main, sub) : undefined;
     const pair = this.#decode(row, main, sub);
-    this.cache.add(main, sub, pair);
+    if (keep) this.cache.add(main, sub, pair);
     return pair;
   }
 

@@ -101,12 +101,6 @@ export class MvccStore {
   readonly #hashedBytesMax: number;
   #appendedRows: number;
   #appendedBytes: number;
-  /**
-   * True once a watcher has requested `prev_kv`. New values then also go into the value cache,
-   * because the range cache drops a value when it is replaced. Otherwise that would only store them
-   * twice.
-   */
-  #previousAsked = false;
 
   /**
    * Builds the index from all rows in revision order, or from `saved` and the rows written after
@@ -306,13 +300,13 @@ export class MvccStore {
    */
   rowAt(position: RevisionPosition): KeyValue | undefined {
     const { main, sub } = position;
-    this.#previousAsked = true;
-    return this.#unlessCompacted(this.#rows.tryLoadNow(main, sub), main, sub);
+    this.#rows.keepsPrevious = true;
+    return this.#unlessCompacted(this.#rows.tryLoadNow(main, sub, 0, false), main, sub);
   }
 
   /** The same for many, in their order, in slices. @throws RowCorruptError */
   async rowsAt(positions: readonly RevisionPosition[]): Promise<(KeyValue | undefined)[]> {
-    this.#previousAsked = true;
+    this.#rows.keepsPrevious = true;
     const slicer = this.#slicer({});
     const result: (KeyValue | undefined)[] = [];
     for (let from = 0; from < positions.length; from += LOAD_CHUNK_ROWS) {
@@ -528,7 +522,7 @@ export class MvccStore {
       if (!Array.isArray(events)) continue;
       for (let sub = 0; sub < events.length; sub += 1) {
         const { pair, previous } = events[sub] as ChangeEvent;
-        if (pair !== undefined && (this.#previousAsked || !this.#rows.wire.keeps(pair.wireLength))) this.#rows.cache.add(main, sub, pair);
+        if (pair !== undefined) this.#rows.keepNew(main, sub, pair);
         // Watchers already have the previous value, and historical reads are rare.
         if (previous !== undefined) this.#rows.cache.delete(previous.main, previous.sub);
       }

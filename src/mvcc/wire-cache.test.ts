@@ -20,7 +20,7 @@ function read(index: TreeIndex, cache: WireCache, list: PlaceList): { mains: num
   const mains: number[] = [];
   let gaps = 0;
   for (let next: KeyString | undefined = "a" as KeyString; next !== undefined; ) {
-    list.begin(Number.POSITIVE_INFINITY);
+    list.begin(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
     next = index.placeSlice(next, undefined, Number.MAX_SAFE_INTEGER, list, cache.floor);
     const gapsAt: number[] = [];
     const held: WireSlab[] = [];
@@ -102,7 +102,7 @@ describe("the cache of pairs in wire form", () => {
     const answers: { readonly pieces: Uint8Array[]; readonly bytes: Buffer; readonly held: WireSlab[] }[] = [];
     let lent = 0;
     for (let round = 0; round < 120; round += 1) {
-      list.begin(Number.POSITIVE_INFINITY);
+      list.begin(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
       index.placeSlice("key/" as KeyString, undefined, Number.MAX_SAFE_INTEGER, list, cache.floor);
       const held: WireSlab[] = [];
       const pieces = cache.read(list, [], held);
@@ -136,7 +136,7 @@ describe("the cache of pairs in wire form", () => {
     for (let n = 0; n < 40_000; n += 1) index.put(`k${String(n).padStart(5, "0")}` as KeyString, 10 + n, 0);
     let steps = 0;
     for (let next: KeyString | undefined = "k" as KeyString; next !== undefined; steps += 1) {
-      list.begin(Number.POSITIVE_INFINITY);
+      list.begin(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
       next = index.placeSlice(next, undefined, 5, list, cache.floor);
       expect(list.length).toBe(0);
     }

@@ -182,7 +182,6 @@ export class WireCache {
         continue;
       }
       const slab = this.#slabAt(place);
-      slab.isRead = true;
       const from = pairAt(place);
       let at = from;
       do {
@@ -193,7 +192,9 @@ export class WireCache {
       runs[used] = place;
       runs[used + 1] = at;
       used += 2;
-      total += (slab.starts[at] as number) - (slab.starts[from] as number);
+      const runBytes = (slab.starts[at] as number) - (slab.starts[from] as number);
+      slab.readBytes += runBytes;
+      total += runBytes;
     }
     const count = used / 2;
     const isCopied = (count > FEW_RUNS && total < count * RUN_BYTES_LOW) || this.#left >= this.#slabs.length;
@@ -256,7 +257,8 @@ export class WireCache {
 
   /**
    * The current slab, with space for `size` bytes and `pairs` entries. If it is full, the oldest
-   * slab is recycled. That slab keeps its current entries if it has been read since it was filled.
+   * slab is recycled. That slab keeps its current entries if reads since it was filled add up to
+   * half its size. With a lower limit, a list of scattered keys would keep every slab.
    */
   #slabFor(size: number, pairs: number): WireSlab {
     const slabs = this.#slabs;
@@ -271,7 +273,7 @@ export class WireCache {
         former.isLeft = true;
         this.#left += 1;
       }
-      if (former?.isRead === true && tries < TRIES_MAX) this.#keepGood(former, slab);
+      if (former !== undefined && 2 * former.readBytes >= former.end && tries < TRIES_MAX) this.#keepGood(former, slab);
       else slab.clear();
       this.#floor = Math.max(1, this.#newest - slabs.length + 1) * SLAB_PLACES;
     }

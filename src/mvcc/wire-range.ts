@@ -15,6 +15,9 @@ import { frameBytes, type WireSlab, writeFrame } from "./wire-slab.ts";
 
 /** Leaves per step of a sliced count. */
 const COUNT_LEAVES = 64;
+/** A stretch loads about this much, because decoding and copying it blocks the event loop. */
+const LOAD_BYTES = 512 << 10;
+const LOAD_PAIRS_MIN = 64;
 
 export function isWireRange(request: RangeRequest): boolean {
   return (
@@ -41,6 +44,8 @@ export class WireRange {
   #found = 0;
   /** Bytes that this read has added to the cache. */
   #loaded = 0;
+  /** The most key-values that the next stretch loads. It follows the size of the last ones. */
+  #loadPairs = LOAD_PAIRS_MIN;
   readonly #pieces: Uint8Array[] = [];
   /** The cache slabs that the pieces reference. */
   readonly #held: WireSlab[] = [];
@@ -61,7 +66,7 @@ export class WireRange {
   now(headerRevision: number): EncodedRange | undefined {
     const count = this.#index.count(this.#from, this.#to);
     if (Math.min(count, this.#limit) > PLACES_MAX) return undefined;
-    this.#place();
+    this.#place(PLACES_MAX);
     if (this.#found < Math.min(count, this.#limit)) return undefined;
     const { gaps, gapMains, gapSubs } = this.#list;
     const pairs: StoredPair[] = [];
@@ -89,7 +94,7 @@ export class WireRange {
 
   async #read(headerRevision: number, slicer: Slicer, budget: AnswerBudget): Promise<EncodedRange> {
     while (this.#next !== undefined && this.#found < this.#limit) {
-      this.#place();
+      this.#place(this.#loadPairs);
       const piece = this.#list.gaps.length === 0 ? this.#take([]) : await this.#load();
       budget.take(piece);
       if (slicer.due) await slicer.pause();
@@ -110,9 +115,9 @@ export class WireRange {
     return counted;
   }
 
-  #place(): void {
+  #place(gapsMax: number): void {
     const list = this.#list;
-    list.begin(this.#limit - this.#found);
+    list.begin(this.#limit - this.#found, gapsMax);
     this.#next = this.#index.placeSlice(this.#next as KeyString, this.#to, this.#revision, list, this.#rows.wire.floor);
     this.#found += list.length;
   }
@@ -132,6 +137,8 @@ export class WireRange {
     // Read the cached entries now: they may be overwritten while the rest is loaded.
     const present = this.#rows.wire.read(this.#list, gapsAt, this.#held);
     const pairs = await this.#rows.loadMany(gapMains, gapSubs, false);
+    const bytes = pairs.reduce((sum, { wireLength }) => sum + wireLength, 0);
+    this.#loadPairs = Math.max(LOAD_PAIRS_MIN, Math.floor((LOAD_BYTES * pairs.length) / bytes));
     this.#keep(gapKeys, gapSubs, pairs);
     return this.#join(present, gapsAt, pairs);
   }

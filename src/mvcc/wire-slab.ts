@@ -14,8 +14,8 @@ export class WireSlab {
   count = 0;
   /** Where the next one begins. */
   end = 0;
-  /** Something was read from it since it was filled. */
-  isRead = false;
+  /** How much was read from it since it was filled. */
+  readBytes = 0;
   /**
    * The number of responses being sent from this slab. Its bytes must not change while any remain.
    */
@@ -40,7 +40,7 @@ export class WireSlab {
   clear(): void {
     this.count = 0;
     this.end = 0;
-    this.isRead = false;
+    this.readBytes = 0;
   }
 
   /** Records an entry of `size` bytes that the caller has already written at `end`. */

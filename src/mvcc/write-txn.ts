@@ -303,9 +303,11 @@ export class WriteTxn {
    * a read at `main - 1` sees.
    */
   #previous(key: KeyString, main: number): RevisionPosition | undefined {
-    const { index } = this.parts;
+    const { index, rows } = this.parts;
     if (index.main === main) return this.#visibleBefore(key, main);
-    return index.version === 0 ? undefined : { main: index.main, sub: index.sub };
+    if (index.version === 0) return undefined;
+    rows.keepPrevious(index.main, index.sub, index.place);
+    return { main: index.main, sub: index.sub };
   }
 
   #visibleBefore(key: KeyString, main: number): RevisionPosition | undefined {

@@ -25,6 +25,8 @@ const PARAMS = { [constants.BROTLI_PARAM_QUALITY]: 0, [constants.BROTLI_PARAM_LG
 const SPARE_BYTES = 64;
 /** Up to this many uncompressed bytes take about 0.2 ms, and are not worth a message. */
 const IN_THREAD_BYTES_MAX = 80 * 1024;
+/** The worker gets a third of the CPU time of a thread that competes with it. */
+const NICENESS = 5;
 
 export function decompressNow(block: Uint8Array, size: number): Uint8Array {
   return plainBytes(brotliDecompressSync(block, { chunkSize: size + SPARE_BYTES }));
@@ -57,6 +59,15 @@ export const threadedCodec: BlockCodec = {
 const WORKER_TEXT = `
 const { parentPort } = require("node:worker_threads");
 const { brotliCompressSync, brotliDecompressSync } = require("node:zlib");
+// Requests are served first when CPUs are scarce. Only Linux has a priority per thread.
+if (process.platform === "linux") {
+  const os = require("node:os");
+  try {
+    os.setPriority(Math.min(19, os.getPriority() + ${NICENESS}));
+  } catch {
+    // A sandbox may forbid it.
+  }
+}
 parentPort.on("message", ({ bytes, lengths, sizes }) => {
   let at = 0;
   const results = lengths.map((length, i) => {

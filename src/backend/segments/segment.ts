@@ -120,11 +120,10 @@ export class Segment {
     return this.#verified(block, bytes);
   }
 
-  /** The block's values, read on this thread. */
-  plainNow(block: number): Uint8Array {
-    const stored = this.storedNow(block);
+  /** The block's values, read on this thread. `scratch` may be overwritten, but is not returned. */
+  plainNow(block: number, scratch: Uint8Array): Uint8Array {
     const size = this.table.plainBytes(block);
-    return stored.length < size ? decompressNow(stored, size) : stored;
+    return this.table.storedBytes(block) < size ? decompressNow(this.storedNow(block, scratch), size) : this.storedNow(block);
   }
 
   /** These blocks, which must ascend, as they are stored. The caller holds the segment. */

@@ -21,9 +21,17 @@ export interface CompactionRunnerOptions {
   onRemoved?(rows: number): void;
 }
 
+/**
+ * A batch and its pause are split into up to this many slices, of at least SLICE_ROWS_MIN rows. A
+ * write waits for several event-loop iterations, and so for several slices.
+ */
+const SLICES_PER_BATCH = 4;
+const SLICE_ROWS_MIN = 250;
+
 /** Removes compacted rows slice by slice, with pauses, so that other work continues. */
 export class CompactionRunner {
   readonly #options: CompactionRunnerOptions;
+  readonly #slices: number;
   #running = false;
   #stopped = false;
   #paused = false;
@@ -40,6 +48,7 @@ export class CompactionRunner {
 
   constructor(options: CompactionRunnerOptions) {
     this.#options = options;
+    this.#slices = Math.max(1, Math.min(SLICES_PER_BATCH, Math.floor(options.batchRevisions / SLICE_ROWS_MIN)));
   }
 
   /** Defined while disk space is being returned, and resolves afterwards. */
@@ -118,7 +127,7 @@ export class CompactionRunner {
     const { clock } = this.#options;
     const startMs = clock.monotonicMs();
     this.#current = state.store
-      .compactSlice(() => state.writer.batch, this.#options.batchRevisions)
+      .compactSlice(() => state.writer.batch, Math.floor(this.#options.batchRevisions / this.#slices))
       .then(
         (done) => {
           if (this.#stopped) return;
@@ -154,7 +163,7 @@ export class CompactionRunner {
   }
 
   #sleep(): void {
-    this.#timer = this.#options.clock.timer(this.#options.sleepMs, () => this.#slice());
+    this.#timer = this.#options.clock.timer(this.#options.sleepMs / this.#slices, () => this.#slice());
   }
 
   #after(event: Promise<void>, resume: () => void): void {

@@ -57,6 +57,11 @@ const IDLE_HEARTBEATS = 10;
 /** Approximate payload that a single-node cluster keeps in its in-memory log. */
 const SINGLE_NODE_LOG_BYTES_MAX = 8 * 1024 * 1024;
 /**
+ * The same once the log is compacted, and a new member needs a snapshot anyway. Entries that are
+ * dropped this early are freed without a full garbage collection.
+ */
+const COMPACTED_LOG_BYTES_MAX = 512 * 1024;
+/**
  * Startup loads the whole WAL since the last checkpoint into memory. Beyond LOG_BYTES_FREE, every
  * ENTRY_BYTES therefore count as one entry toward the next checkpoint.
  */
@@ -152,7 +157,8 @@ export class Snapshots {
    */
   onApplied(index: LogIndex): void {
     const { storage, wal, config } = this.#options;
-    if (storage.bytesSinceCut > SINGLE_NODE_LOG_BYTES_MAX) this.#compactIfSingleNode(index);
+    const logBytesMax = storage.firstIndex() > 1 ? COMPACTED_LOG_BYTES_MAX : SINGLE_NODE_LOG_BYTES_MAX;
+    if (storage.bytesSinceCut > logBytesMax) this.#compactIfSingleNode(index);
     const entries = Math.max(index - this.#lastCheckpoint, (wal.bytesWritten - this.#loggedBytes - LOG_BYTES_FREE) / ENTRY_BYTES);
     if (entries <= config.snapshotCount) return;
     if (this.#checkpointing !== undefined || this.#closed || this.#installing !== undefined) return;

@@ -46,6 +46,8 @@ export class Connection implements Disposable {
   readonly #headerBlocks = new Map<string, Buffer>();
   readonly #input = Buffer.allocUnsafe(2 ** 20);
   #inputLength = 0;
+  /** The buffer of an ended stream. A new one for each list page would cause long GC pauses. */
+  #spare: Buffer = EMPTY;
   #output: Buffer[] = [];
   #nextId = 1;
   #initialWindow = DEFAULT_WINDOW;
@@ -217,12 +219,15 @@ export class Connection implements Disposable {
     }
     if (at === 0 && stream.buffered > 0) return;
     stream.buffered = 0;
-    if (at < bytes.length) append(stream, bytes.subarray(at));
+    if (at === bytes.length) return;
+    if (stream.buffer === EMPTY) [stream.buffer, this.#spare] = [this.#spare, EMPTY];
+    append(stream, bytes.subarray(at));
   }
 
   #end(stream: Stream): void {
     this.#streams.delete(stream.id);
     this.#sending.delete(stream);
+    if (stream.buffer.length > this.#spare.length) this.#spare = stream.buffer;
     stream.onEnd();
   }
 }
