@@ -268,12 +268,19 @@ const TARGETS: Readonly<Record<Target, number>> = {
 
 function compareMessage<V, K>(coding: Coding<V, K>, { target, key, relation, to, selection }: Compare<V, K>): api.Compare {
   TXN_OPTIONS.compare.warn("compare", selection);
-  return api.Compare.create({
-    ...coding.range(key, selection),
+  const range = coding.range(key, selection);
+  // Spreads and computed names would make this function ten times as slow.
+  return {
     result: RESULTS[relation],
     target: TARGETS[target],
-    [target]: target === "value" ? coding.value(to as ValueInput<V>) : to,
-  });
+    key: range.key,
+    version: target === "version" ? (to as number) : undefined,
+    createRevision: target === "createRevision" ? (to as number) : undefined,
+    modRevision: target === "modRevision" ? (to as number) : undefined,
+    value: target === "value" ? coding.value(to as ValueInput<V>) : undefined,
+    lease: target === "lease" ? (to as bigint) : undefined,
+    rangeEnd: range.rangeEnd,
+  };
 }
 
 function opMessage<V, K>(coding: Coding<V, K>, operation: Op<V, K>): api.RequestOp {

@@ -39,7 +39,7 @@ export class Needs {
   }
 
   addPut(request: PutRequest): void {
-    if (!request.prevKv && !request.ignoreValue && !request.ignoreLease) return;
+    if (!needsPrevious(request)) return;
     const index = this.#index;
     if (!index.find(keyStringOf(request.key)) || index.version === 0) return;
     this.#mains.push(index.main);
@@ -61,6 +61,7 @@ export class Needs {
    */
   addTxn(request: TxnRequest): void {
     for (const compare of request.compare) compareNeeds(this.#index, compare, NEWEST, this.#mains, this.#subs, this.#places);
+    if (!request.success.some(mayRead) && !request.failure.some(mayRead)) return;
     const succeeded = allHoldNow(this.#index, this.#rows, request.compare, NEWEST, false);
     if (succeeded !== false) this.#addOps(request.success);
     if (succeeded !== true) this.#addOps(request.failure);
@@ -101,6 +102,15 @@ export class Needs {
     }
     return mains.length === 0 ? undefined : loadAndPin(this.#rows, mains, subs, places, slicer);
   }
+}
+
+function mayRead({ requestPut, requestDeleteRange }: RequestOp): boolean {
+  if (requestPut !== undefined) return needsPrevious(requestPut);
+  return requestDeleteRange === undefined || requestDeleteRange.prevKv;
+}
+
+function needsPrevious({ prevKv, ignoreValue, ignoreLease }: PutRequest): boolean {
+  return prevKv || ignoreValue || ignoreLease;
 }
 
 async function loadAndPin(

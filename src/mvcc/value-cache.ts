@@ -24,9 +24,10 @@ const SHARD_PAIRS = 1024;
 
 type Shard = Map<number | string, StoredPair>;
 
-/** Most rows are the first of their revision. */
+/** Most rows are the first of their revision. Numbers are much faster to hash than strings. */
 function cacheKey(main: number, sub: number): number | string {
-  return sub === 0 ? main : `${main}/${sub}`;
+  if (sub === 0) return main;
+  return sub < 1024 && main < 2 ** 42 ? -(main * 1024 + sub) : `${main}/${sub}`;
 }
 
 function shards(count: number): Shard[] {

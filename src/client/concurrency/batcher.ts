@@ -1,5 +1,6 @@
 /** Combines concurrent calls into one request. */
-import { soon } from "../../base/async/waiting.ts";
+import { pause, soon } from "../../base/async/waiting.ts";
+import type { Clock } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { isOutage } from "./outages.ts";
 
@@ -12,6 +13,11 @@ export interface BatcherOptions<Item, Result> {
   /** The fraction of a batch that an item fills. A batch has at least one item. */
   readonly share: (item: Item) => number;
   readonly onIdle?: () => void;
+  /**
+   * With a clock, calls that waited for a batch also wait for that batch's callers to call again.
+   * Otherwise the callers form two groups that alternate, and each waits twice as long.
+   */
+  readonly clock?: Clock;
 }
 
 interface Call<Item, Result> {
@@ -43,7 +49,13 @@ export class Batcher<Item, Result> {
   }
 
   async #drain(): Promise<void> {
-    while (this.#waiting.length > 0) await this.#send(this.#nextBatch());
+    const { clock } = this.#options;
+    while (this.#waiting.length > 0) {
+      const batch = this.#nextBatch();
+      const isBacklog = this.#waiting.length > 0;
+      await this.#send(batch);
+      if (clock !== undefined && !isBacklog && this.#waiting.length > 0) await pause(clock, 0, undefined);
+    }
     this.#busy = false;
     this.#options.onIdle?.();
   }

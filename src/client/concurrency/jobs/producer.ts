@@ -47,6 +47,7 @@ export class Producer {
     this.#batcher = new Batcher({
       share: ({ ops, bytes }) => Math.max(ops.length / BATCH_OPS_MAX, bytes / BATCH_BYTES_MAX),
       send: (additions) => this.#send(additions),
+      clock: client.clock,
     });
   }
 

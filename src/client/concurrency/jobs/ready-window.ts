@@ -10,6 +10,8 @@ export const WINDOW_SIZE = 1024;
 /** Bounds the time that each worker gets to claim a job before the next one in line may. */
 const STEAL_STEP_MS = { min: 10, max: 100 } as const;
 const STEAL_STEPS_MAX = 5;
+/** The front of the queue has this many jobs for each that the workers can run concurrently. */
+const LOOK_AHEAD = 2;
 
 export interface ReadyJob {
   readonly key: string;
@@ -18,9 +20,9 @@ export interface ReadyJob {
   readonly record: Uint8Array;
   readonly dueAt: number;
   readonly hash: number;
-  /** When this worker learned of the job, in monotonic time. */
-  readonly seenMs: number;
-  /** This worker has tried to claim it. The watch will remove it, whichever worker won. */
+  /** When this worker first found the job due and near the front, in monotonic time. */
+  seenMs: number | undefined;
+  /** It is deleted, or this worker has tried to claim it and the watch will delete it. */
   tried: boolean;
 }
 
@@ -42,7 +44,9 @@ export interface Demand {
 /** Holds every `ready` key up to {@link last}, in key order. */
 export class ReadyWindow {
   readonly #layout: QueueLayout;
-  readonly #jobs: ReadyJob[] = [];
+  /** Also holds deleted jobs, until a quarter are deleted. Splicing out each one is slow. */
+  #sorted: ReadyJob[] = [];
+  readonly #jobs = new Map<string, ReadyJob>();
   /** The greatest key that the window covers, or undefined if it covers the whole queue. */
   last: string | undefined;
 
@@ -52,32 +56,39 @@ export class ReadyWindow {
   }
 
   get needsRefill(): boolean {
-    return this.last !== undefined && this.#jobs.length < WINDOW_SIZE / 2;
+    return this.last !== undefined && this.#jobs.size < WINDOW_SIZE / 2;
   }
 
   /** Appends the keys that follow {@link last}. */
-  extend(kvs: readonly KeyValue<Uint8Array>[], more: boolean, monotonicMs: number): void {
+  extend(kvs: readonly KeyValue<Uint8Array>[], more: boolean): void {
     this.last = more ? kvs.at(-1)?.key : undefined;
-    for (const kv of kvs) this.put(kv, monotonicMs);
+    for (const kv of kvs) this.put(kv);
   }
 
-  put({ key, value, modRevision }: KeyValue<Uint8Array>, monotonicMs: number): void {
-    if (this.last !== undefined && key > this.last) return;
-    const index = this.#indexOf(key);
-    const present = this.#jobs[index]?.key === key ? this.#jobs[index] : undefined;
-    if (present?.revision === modRevision) return;
+  put({ key, value, modRevision }: KeyValue<Uint8Array>): void {
+    if ((this.last !== undefined && key > this.last) || this.#jobs.get(key)?.revision === modRevision) return;
     const id = this.#layout.idOf(key);
     const dueAt = this.#layout.dueAtOf(key) || 0;
-    const job = { key, id, revision: modRevision, record: value, dueAt, hash: hashOf(id), seenMs: monotonicMs, tried: false };
-    this.#jobs.splice(index, present === undefined ? 0 : 1, job);
-    if (this.#jobs.length <= 2 * WINDOW_SIZE) return;
-    this.#jobs.length = WINDOW_SIZE;
-    this.last = this.#jobs.at(-1)?.key;
+    const job = { key, id, revision: modRevision, record: value, dueAt, hash: hashOf(id), seenMs: undefined, tried: false };
+    const index = this.#indexOf(key);
+    this.#sorted.splice(index, this.#sorted[index]?.key === key ? 1 : 0, job);
+    this.#jobs.set(key, job);
+    if (this.#jobs.size <= 2 * WINDOW_SIZE) return;
+    this.#dropDeleted();
+    for (const dropped of this.#sorted.splice(WINDOW_SIZE)) this.#jobs.delete(dropped.key);
+    this.last = this.#sorted.at(-1)?.key;
   }
 
   delete(key: string): void {
-    const index = this.#indexOf(key);
-    if (this.#jobs[index]?.key === key) this.#jobs.splice(index, 1);
+    const job = this.#jobs.get(key);
+    if (job === undefined) return;
+    job.tried = true;
+    this.#jobs.delete(key);
+    if (4 * this.#jobs.size < 3 * this.#sorted.length) this.#dropDeleted();
+  }
+
+  #dropDeleted(): void {
+    this.#sorted = this.#sorted.filter((job) => !job.tried || this.#jobs.has(job.key));
   }
 
   /**
@@ -93,16 +104,18 @@ export class ReadyWindow {
     const own: ReadyJob[] = [];
     const others: ReadyJob[] = [];
     let waitMs = Number.POSITIVE_INFINITY;
-    let lookAhead = 2 * demand.capacity * workers;
+    let lookAhead = LOOK_AHEAD * demand.capacity * workers;
     // A claim may wait for the worker's current write before it is sent.
     const stepMs = Math.min(Math.max(2 * demand.writeMs, STEAL_STEP_MS.min), STEAL_STEP_MS.max);
-    for (const job of this.#jobs) {
+    for (const job of this.#sorted) {
+      if (job.tried) continue;
       if (job.dueAt > wallMs) waitMs = Math.min(waitMs, job.dueAt - wallMs);
       if (job.dueAt > wallMs || own.length === count || lookAhead === 0) break;
-      if (job.tried || held.has(job.id)) continue;
+      if (held.has(job.id)) continue;
+      job.seenMs ??= monotonicMs;
       lookAhead -= 1;
       const distance = (job.hash + rank) % workers;
-      const leftMs = Math.min(distance, STEAL_STEPS_MAX) * stepMs - Math.min(monotonicMs - job.seenMs, wallMs - job.dueAt);
+      const leftMs = Math.min(distance, STEAL_STEPS_MAX) * stepMs - (monotonicMs - job.seenMs);
       if (distance === 0) own.push(job);
       else if (leftMs <= 0) others.push(job);
       else waitMs = Math.min(waitMs, leftMs);
@@ -112,10 +125,12 @@ export class ReadyWindow {
 
   /** The index of the first job whose key is not less than `key`. */
   #indexOf(key: string): number {
+    const sorted = this.#sorted;
+    if (sorted.length === 0 || (sorted[sorted.length - 1] as ReadyJob).key < key) return sorted.length;
     let low = 0;
-    for (let high = this.#jobs.length; low < high; ) {
+    for (let high = sorted.length; low < high; ) {
       const middle = (low + high) >> 1;
-      if ((this.#jobs[middle] as ReadyJob).key < key) low = middle + 1;
+      if ((sorted[middle] as ReadyJob).key < key) low = middle + 1;
       else high = middle;
     }
     return low;

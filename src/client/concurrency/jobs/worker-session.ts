@@ -69,7 +69,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
     this.#consumers = consumers;
     this.#onFree = onFree;
     this.#window = new ReadyWindow(policy.layout);
-    this.#moves = new Batcher({ share: () => 1 / BATCH_MAX, send: (moves) => this.#send(moves) });
+    this.#moves = new Batcher({ share: () => 1 / BATCH_MAX, send: (moves) => this.#send(moves), clock: this.client.clock });
     session.over.onEnd((error) => this.#lose(error));
   }
 
@@ -126,7 +126,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
   #apply(event: WatchEvent<Uint8Array>): string | undefined {
     const { key } = event;
     if (key.startsWith(this.#layout.ready)) {
-      if (event.type === "put") this.#window.put(event.kv, this.client.clock.monotonicMs());
+      if (event.type === "put") this.#window.put(event.kv);
       else this.#window.delete(key);
     } else if (key.startsWith(this.#layout.workers)) {
       this.#workers = this.#workers.filter((other) => other !== key);
@@ -144,7 +144,7 @@ export class WorkerSession<V, K> implements AttemptHost<V, K> {
   async #refill(signal: AbortSignal): Promise<void> {
     const range = { end: `${this.#layout.ready}\x7f`, limit: WINDOW_SIZE };
     const { kvs, more } = await this.#request(signal, (options) => this.#records.range(`${this.#window.last}\0`, { ...options, ...range }));
-    this.#window.extend(kvs, more, this.client.clock.monotonicMs());
+    this.#window.extend(kvs, more);
     this.dispatchSoon();
   }
 
