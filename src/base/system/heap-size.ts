@@ -23,8 +23,8 @@ export function heapBytes(): number {
  * The heap in MiB that a member with this `--quota-backend-bytes` needs, if Node's choice is too
  * small. Node takes half of the memory of the machine or container, but at most 2 to 4 GB.
  *
- * History of small values takes about as much heap as quota. The other half of the memory is for
- * keys, caches and buffers. A size that the operator has chosen stays.
+ * Small keys with leases take about as much heap as quota. The other half of the memory is for the
+ * index, caches and buffers. A size that the operator has chosen stays.
  */
 export function largerHeapMiB(quotaBackendBytes: number, memory = memoryBytes(), current = heapBytes): number | undefined {
   const wanted = Math.min(memory / 2, quotaBackendBytes < 0 ? Number.POSITIVE_INFINITY : quotaBackendBytes * 1.5);

@@ -187,7 +187,7 @@ test.each([
 test("a lone member forgets large entries that it has applied, unless somebody needs them; one of several keeps them", async () => {
   const alone = { voters: [ME], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
   for (const [confState, isOffered, first] of [
-    [alone, false, 14],
+    [alone, false, 20],
     [alone, true, 6],
     [{ ...alone, learners: [OTHER] }, false, 1],
   ] as const) {
