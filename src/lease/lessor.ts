@@ -200,6 +200,10 @@ export class Lessor implements LessorInterface {
     this.#leaseOf.set(key, lease);
   }
 
+  get attachedCount(): number {
+    return this.#leaseOf.size;
+  }
+
   leaseOf(key: KeyString): LeaseId {
     return this.#leaseOf.size === 0 || this.#isGone?.(key) === true ? NO_LEASE : (this.#leaseOf.get(key)?.id ?? NO_LEASE);
   }

@@ -24,6 +24,8 @@ export const LOAD_CHUNK_ROWS = 512;
  * not evict them. Buffers that outlive two minor garbage collections cause a full one every 32 MB.
  */
 const KEPT_TWICE_BYTES_MAX = 2048;
+/** For the same reason, larger values are cached only once they are read, or for `prev_kv`. */
+const KEPT_UNREAD_BYTES_MAX = 32 << 10;
 
 /** Rows that a prefetch holds, by main and sub revision. */
 export type PinnedRows = Map<number, Map<number, StoredPair>>;
@@ -74,10 +76,13 @@ export class Rows {
     return this.wire.copyOne(place, main, arena) ? arena.view(arena.offset, arena.offset + this.wire.copied) : undefined;
   }
 
-  /** Caches a pair that was just written, unless the range cache is enough for it. */
+  /** Decides whether a pair that was just written goes into the value cache. */
   keepNew(main: number, sub: number, pair: StoredPair): void {
     const { wireLength } = pair;
-    if (!this.wire.keeps(wireLength) || (this.keepsPrevious && wireLength <= KEPT_TWICE_BYTES_MAX)) this.cache.add(main, sub, pair);
+    const isKept = this.wire.keeps(wireLength)
+      ? this.keepsPrevious && wireLength <= KEPT_TWICE_BYTES_MAX
+      : this.keepsPrevious || wireLength <= KEPT_UNREAD_BYTES_MAX;
+    if (isKept) this.cache.add(main, sub, pair);
   }
 
   /** Keeps a pair that has just lost its `place`, until its successor is written. */

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { op } from "../../src/client/index.ts";
+import { type EtcdClient, op } from "../../src/client/index.ts";
 import { MemoryMonitor } from "../../src/server/space/memory-monitor.ts";
 import type { State } from "../../src/server/state/state.ts";
 import { inFull } from "../support/amounts.ts";
@@ -20,6 +20,7 @@ function monitored(storeBytes: number, isShared = false) {
   const clock = new ManualClock();
   const heap = { live: 0, garbage: 0, collections: 0 };
   const store = { bytesInUse: storeBytes, rowCount: 0 };
+  const lessor = { size: 0, attachedCount: 0 };
   const monitor = new MemoryMonitor({
     clock,
     gauge: {
@@ -27,7 +28,7 @@ function monitored(storeBytes: number, isShared = false) {
       read: () => ({ kind: "heap", usedBytes: heap.live + heap.garbage, limitBytes: 1000, collections: heap.collections }),
       collect: async () => void Object.assign(heap, { garbage: 0, collections: heap.collections + 1 }),
     },
-    state: () => ({ store, lessor: { size: 0 } }) as State,
+    state: () => ({ store, lessor }) as State,
     onCollected: () => undefined,
   });
   const after = async (seconds: number): Promise<string> => {
@@ -37,7 +38,7 @@ function monitored(storeBytes: number, isShared = false) {
     }
     return monitor.verdict;
   };
-  return { heap, store, after };
+  return { heap, store, lessor, after };
 }
 
 test("garbage causes no shortage, and neither does memory that the store does not hold", async () => {
@@ -49,12 +50,12 @@ test("garbage causes no shortage, and neither does memory that the store does no
   expect([await embedded.after(5), embedded.heap.collections]).toEqual(["enough", 0]);
 });
 
-test("a program's own heap causes no shortage, unless the store's index fills much of it", async () => {
-  const { heap, store, after } = monitored(5000, true);
+test("a program's own heap causes no shortage, unless keys with leases fill much of it", async () => {
+  const { heap, store, lessor, after } = monitored(5000, true);
   heap.live = 1100;
-  store.rowCount = 1;
-  expect([await after(5), heap.collections]).toEqual(["enough", 0]);
   store.rowCount = 3;
+  expect([await after(5), heap.collections]).toEqual(["enough", 0]);
+  lessor.attachedCount = 3;
   expect(await after(1)).toBe("short");
 });
 
@@ -91,30 +92,53 @@ inFull(
   600_000,
 );
 
+/** Runs a member with a heap of 64 MB. `write` puts 1,000 keys under a prefix. */
+async function withSmallHeap(
+  body: (client: EtcdClient, write: (prefix: string, lease?: bigint) => Promise<unknown>, output: () => string) => Promise<void>,
+): Promise<void> {
+  prepareBuild();
+  const root = mkdtempSync(join(tmpdir(), "holdfast-heap-"));
+  onTestFinished(() => rmSync(root, { recursive: true, force: true }));
+  const kind = holdfastKind(SERVER, ["--max-old-space-size=64"]);
+  await using member = await run({ kind, dataDir: join(root, "data"), flags: ["--max-txn-ops", "1000", "--threads", "0"] });
+  await using client = connect(member.url);
+  const write = (prefix: string, lease?: bigint): Promise<unknown> =>
+    client
+      .txn()
+      .do(...Array.from({ length: 1000 }, (_, i) => op.put(`${prefix}/${i}`, "", { lease })))
+      .commit({ timeoutMs: 60_000 });
+  await body(client, write, () => member.process.output());
+  expect(member.process.ending).toBeUndefined();
+}
+
 inFull(
-  "a member whose heap fills warns, rejects writes, and resumes after a compaction",
-  async () => {
-    prepareBuild();
-    const root = mkdtempSync(join(tmpdir(), "holdfast-heap-"));
-    onTestFinished(() => rmSync(root, { recursive: true, force: true }));
-    const kind = holdfastKind(SERVER, ["--max-old-space-size=64"]);
-    await using member = await run({ kind, dataDir: join(root, "data"), flags: ["--max-txn-ops", "1000", "--threads", "0"] });
-    await using client = connect(member.url);
-    const puts = Array.from({ length: 1000 }, (_, i) => op.put(`${i}`, ""));
-    const write = (): Promise<unknown> =>
-      client
-        .txn()
-        .do(...puts)
-        .commit({ timeoutMs: 60_000 });
-    const fill = async (): Promise<void> => {
-      for (let i = 0; i < 5000; i++) await write();
-    };
-    await expect(fill()).rejects.toMatchObject({ reason: "no-space" });
-    await eventually(() => member.process.output().includes("alarm NOSPACE raised: memory limit exceeded"));
-    expect(member.process.output()).toContain("memory is nearly exhausted");
-    await client.compact((await client.delete("0")).revision);
-    await eventually("writes resume", write, 120_000);
-    expect(member.process.ending).toBeUndefined();
-  },
+  "a small heap does not limit the keys or their history",
+  () =>
+    withSmallHeap(async (client, write, output) => {
+      for (let i = 0; i < 1500; i++) await write(`${i % 500}`);
+      expect(await client.count("", { prefix: true })).toBe(500_000);
+      expect(output()).not.toContain("memory is nearly exhausted");
+    }),
+  600_000,
+);
+
+inFull(
+  "a member whose heap fills warns, rejects writes, and resumes when its leases are revoked",
+  () =>
+    withSmallHeap(async (client, write, output) => {
+      const leases: bigint[] = [];
+      const fill = async (): Promise<void> => {
+        for (let i = 0; i < 5000; i++) {
+          if (i % 10 === 0) leases.push((await client.leases.grant({ ttlSeconds: 3600 })).id);
+          await write(`${i}`, leases.at(-1));
+        }
+      };
+      await expect(fill()).rejects.toMatchObject({ reason: "no-space" });
+      await eventually(() => output().includes("alarm NOSPACE raised: memory limit exceeded"));
+      expect(output()).toContain("memory is nearly exhausted");
+      for (const lease of leases) await client.leases.revoke(lease, { timeoutMs: 60_000 });
+      await client.compact(await client.revision());
+      await eventually("writes resume", () => write("last"), 120_000);
+    }),
   600_000,
 );

@@ -51,7 +51,8 @@ export class RowReader {
   /** Blocks the thread. @throws BackendCorruptError */
   readNow({ segment, row }: RowPlace): Uint8Array {
     const block = segment.table.blockOf(row);
-    if (this.#last?.segment !== segment || this.#last.block !== block) this.#last = { segment, block, plain: segment.plainNow(block, this.#buffer) };
+    if (this.#last?.segment !== segment || this.#last.block !== block)
+      this.#last = { segment, block, plain: segment.plainNow(block, this.#buffer) };
     return this.#copy(segment.table.valueIn(this.#last.plain, block, row));
   }
 

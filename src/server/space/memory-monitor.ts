@@ -19,6 +19,7 @@ const RETRY_MS_MAX = 600_000;
 const RELIEF_SHARE = 0.9;
 /** More than a row or a lease takes in memory, besides its key and value. */
 const ITEM_BYTES = 256;
+const ROW_HEAP_BYTES = 16;
 /**
  * Rejecting writes cannot help if the store accounts for less than this share of the limit. The
  * memory then belongs to clients' requests.
@@ -100,17 +101,18 @@ export class MemoryMonitor {
 
   #concernsStore({ kind, limitBytes }: MemoryReading): boolean {
     if (!this.#options.gauge.isShared) return this.#storeBytes >= limitBytes * STORE_SHARE_MIN;
-    // Values are on disk or in buffers, never on the heap.
-    return (kind === "heap" ? this.#itemBytes : this.#storeBytes) >= limitBytes * SHARED_STORE_SHARE_MIN;
+    return (kind === "heap" ? this.#heapBytes : this.#storeBytes) >= limitBytes * SHARED_STORE_SHARE_MIN;
   }
 
   /** An upper bound for the memory that the store's contents take. */
   get #storeBytes(): number {
-    return this.#options.state().store.bytesInUse + this.#itemBytes;
+    const { store, lessor } = this.#options.state();
+    return store.bytesInUse + ITEM_BYTES * (store.rowCount + lessor.size);
   }
 
-  get #itemBytes(): number {
+  /** The part of it that is on the heap: leases and their keys, and a little of the index. */
+  get #heapBytes(): number {
     const { store, lessor } = this.#options.state();
-    return ITEM_BYTES * (store.rowCount + lessor.size);
+    return ITEM_BYTES * (lessor.size + lessor.attachedCount) + ROW_HEAP_BYTES * store.rowCount;
   }
 }
