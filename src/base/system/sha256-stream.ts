@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
+import { addAbortListener, removeAbortListener } from "../async/abort-listeners.ts";
 import { allocateBytes } from "../bytes/bytes.ts";
 import { lateBuiltin } from "./builtin.ts";
 
@@ -15,6 +16,9 @@ export interface Sha256Stream {
 /** Starting a worker takes as long as hashing this much. */
 const THREADED_BYTES_MIN = 64 << 20;
 const CHUNK_BYTES = 2 << 20;
+/** Per process, because a worker takes over 10 MB. Further streams are hashed on this thread. */
+const WORKERS_MAX = 2;
+let workers = 0;
 
 /** Inline, because a file would have to be found from the sources, the package and bundles. */
 const WORKER_TEXT = `
@@ -27,9 +31,14 @@ parentPort.on("message", ({ chunk, length, isLast }) => {
 });
 `;
 
-export async function sha256Stream(expectedBytes: number): Promise<Sha256Stream> {
-  const worker = expectedBytes < THREADED_BYTES_MIN ? undefined : await startWorker();
-  if (worker !== undefined) return new ThreadedStream(worker);
+/** `signal` closes the stream, because a caller that waits for its own reader may never do so. */
+export async function sha256Stream(expectedBytes: number, signal: AbortSignal): Promise<Sha256Stream> {
+  if (expectedBytes >= THREADED_BYTES_MIN && workers < WORKERS_MAX) {
+    workers += 1;
+    const worker = await startWorker();
+    if (worker !== undefined) return new ThreadedStream(worker, signal);
+    workers -= 1;
+  }
   const hash = createHash("sha256");
   return { update: (bytes) => void hash.update(bytes), digest: async () => hash.digest(), close: () => undefined };
 }
@@ -49,15 +58,20 @@ async function startWorker(): Promise<Worker | undefined> {
 /** Fills one chunk while the worker hashes the other. */
 class ThreadedStream implements Sha256Stream {
   readonly #worker: Worker;
+  readonly #signal: AbortSignal;
   readonly #exited = new AbortController();
   #chunk = allocateBytes(CHUNK_BYTES);
   #length = 0;
+  #isClosed = false;
   /** The worker's response to the last message. */
   #response = Promise.resolve(allocateBytes(CHUNK_BYTES));
 
-  constructor(worker: Worker) {
+  constructor(worker: Worker, signal: AbortSignal) {
     this.#worker = worker;
+    this.#signal = signal;
     worker.on("error", (error) => this.#exited.abort(error)).on("exit", () => this.#exited.abort());
+    if (signal.aborted) this.close();
+    else addAbortListener(signal, this.close);
   }
 
   update(bytes: Uint8Array): Promise<void> | undefined {
@@ -72,9 +86,13 @@ class ThreadedStream implements Sha256Stream {
     return this.#response;
   }
 
-  close(): void {
+  readonly close = (): void => {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    workers -= 1;
+    removeAbortListener(this.#signal, this.close);
     void this.#worker.terminate();
-  }
+  };
 
   async #send(isLast: boolean): Promise<void> {
     const spare = await this.#response;

@@ -48,7 +48,7 @@ export async function* sendBackup(
   { copy, writer }: BegunBackup,
   { clock, defer, signal }: BackupOptions,
 ): AsyncGenerator<{ blob: Uint8Array; remainingBytes: number }> {
-  const digest = await sha256Stream(writer.sizeBytes);
+  const digest = await sha256Stream(writer.sizeBytes, signal);
   const watchdog = new SlowCopyWatchdog(clock, copy);
   try {
     let remainingBytes = writer.sizeBytes;
@@ -60,6 +60,9 @@ export async function* sendBackup(
       watchdog.moved(blob.length);
     }
     yield { blob: await digest.digest(), remainingBytes: 0 };
+  } catch (error) {
+    // The signal also ends the worker that computes the digest.
+    throw signal.aborted && error instanceof Error && error.name === "AbortError" ? abortError(signal) : error;
   } finally {
     digest.close();
     watchdog.stop();
