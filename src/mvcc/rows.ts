@@ -85,7 +85,10 @@ export class Rows {
     if (isKept) this.cache.add(main, sub, pair);
   }
 
-  /** Keeps a pair that has just lost its `place`, until its successor is written. */
+  /**
+   * Keeps a pair that has just lost its `place`, until its successor is written. It must not call
+   * the index, because the caller has yet to read the index's registers.
+   */
   keepPrevious(main: number, sub: number, place: number): void {
     if (!this.keepsPrevious || place < this.wire.floor || this.#peek(main, sub) !== undefined) return;
     const pair = this.peek(main, sub, place);

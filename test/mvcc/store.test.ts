@@ -1180,3 +1180,43 @@ it("what was put is read without the disk: the newest pairs, and those before as
   expect([await replaced("a"), read]).toEqual(["first", 1]);
   expect([await replaced("b"), read]).toEqual(["first", 1]);
 });
+
+it("a replaced value that only the range cache had is kept for prev_kv", async () => {
+  const backend = new FakeBackend();
+  const h = await MvccHarness.open({ cacheBytesMax: 1 << 20, rangeCacheBytesMax: 8 << 20 }, backend);
+  const large = (text: string): string => text.repeat(3000);
+  // This marks the store as watched with prev_kv.
+  await h.store.rowsAt([]);
+  h.txn({ success: ["a", "b", "c"].map((key) => putOp(key, large(key))) });
+  for (let n = 0; n < 300; n += 1) h.put("other", `${n}`);
+  await h.flush();
+  backend.getSync = () => expect.unreachable("read from the disk");
+  // A value of the same length overwrites its predecessor in the range cache.
+  const { events } = h.txn({ success: [putOp("a", large("x")), putOp("b", "short"), deleteOp("c")] });
+  const replaced = [...events].map(({ previous }) => previous && h.store.rowAt(previous));
+  expect(replaced.map((kv) => kv && [name(kv.key), kv.modRevision, name(kv.value)])).toEqual(
+    ["a", "b", "c"].map((key) => [key, 2, large(key)]),
+  );
+  expect(await h.all()).toEqual([`a 2 303 2 ${large("x")}`, "b 2 303 2 short", "other 3 302 300 299"]);
+});
+
+it.for([0, 64, 65, 300])("an encoded range with limit %i loads large values in stretches, while they are replaced", async (limit) => {
+  const backend = new FakeBackend();
+  const h = await MvccHarness.open({ cacheBytesMax: 0, rangeCacheBytesMax: 1 << 20 }, backend);
+  const keyOf = (n: number): string => `k${1000 + n}`;
+  for (let n = 0; n < 400; n += 1) h.put(keyOf(n), `${n}`.padEnd(n % 4 === 0 ? 10 : 8000, "v"));
+  await h.restart();
+  const expected = await h.range("k", "l", { limit });
+  const loads: number[] = [];
+  const { getMany } = backend;
+  backend.getMany = (keys) => {
+    loads.push(keys.length);
+    for (let n = loads.length; n < 400; n += 7) h.put(keyOf(n), "newer");
+    return getMany.call(backend, keys);
+  };
+  const response = await h.store.range(rangeOf("k", "l", { limit }), { encoded: true });
+  expect([response.count, response.more]).toEqual([400, limit > 0]);
+  expect(pairs(response)).toEqual(pairs(expected));
+  expect(loads.length).toBeGreaterThan(0);
+  expect(Math.max(...loads)).toBeLessThan(100);
+});
