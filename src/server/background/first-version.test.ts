@@ -9,4 +9,5 @@ test("a cluster without a version gets the lowest of those that answer, and neve
   expect(await firstVersion([told("3.10.2")])).toBe("3.7.0");
   expect(await firstVersion([Promise.reject(new Error("down")), told("3.5.36"), told("3.6.0")])).toBe("3.5.0");
   expect(await firstVersion([told("something else")])).toBe("3.7.0");
+  expect(await firstVersion([Promise.resolve("<h1>Bad Gateway</h1>"), told("3.6.0")])).toBe("3.6.0");
 });

@@ -18,8 +18,13 @@ interface MinorVersion {
 }
 
 function versionIn(json: string): readonly MinorVersion[] {
-  const { etcdserver = "" } = JSON.parse(json) as { etcdserver?: string };
-  return minor(etcdserver);
+  try {
+    const { etcdserver = "" } = JSON.parse(json) as { etcdserver?: string };
+    return minor(etcdserver);
+  } catch {
+    // A proxy may respond with an error page while its member is down.
+    return [];
+  }
 }
 
 function minor(version: string): readonly MinorVersion[] {
