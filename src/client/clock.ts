@@ -16,3 +16,16 @@ export const portableClock: Clock = {
     return { cancel: () => clearTimeout(handle) };
   },
 };
+
+const originalSetTimeout = setTimeout;
+
+/**
+ * Resolves in a later event-loop iteration. No time needs to pass, so unlike the timers of
+ * {@link portableClock}, this does not wait for a test to advance its fake timers.
+ */
+export function nextIteration(clock: Clock): Promise<void> {
+  return new Promise((resolve) => {
+    if (clock === portableClock) originalSetTimeout(resolve, 0);
+    else clock.timer(0, resolve);
+  });
+}

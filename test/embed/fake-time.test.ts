@@ -4,6 +4,7 @@ import { setTimeout as moduleTimeout } from "node:timers";
 import { setInterval as every, setImmediate as immediate, scheduler, setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { afterEach, describe, expect, it, vi } from "vitest";
+import { WorkQueue } from "../../src/client/concurrency/index.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient } from "../../src/client/index.ts";
 import { faultRun, startTestCluster, startTestEtcd } from "../../src/testing/index.ts";
@@ -29,6 +30,20 @@ describe("with fake timers", () => {
     await using etcd = await startTestEtcd({ listen: true });
     await using remote = createClient({ endpoints: etcd.endpoints.map((url) => url.replace("127.0.0.1", "localhost")), transport: grpc() });
     await remote.put("a", "1");
+  });
+
+  it("a network client adds and runs jobs that wait for each other's requests", async () => {
+    vi.useFakeTimers();
+    await using etcd = await startTestEtcd({ listen: true });
+    await using remote = createClient({ endpoints: etcd.endpoints, transport: grpc() });
+    const queue = new WorkQueue(remote, "q");
+    const first = queue.add("1");
+    await Promise.resolve(); // The first request is now in flight.
+    await Promise.all([first, queue.add("2")]);
+    const seen: string[] = [];
+    await using _worker = queue.work(({ value }) => seen.push(value), { concurrency: 2 });
+    for (let counts = await queue.counts(); counts.waiting + counts.delayed + counts.active > 0; ) counts = await queue.counts();
+    expect(seen).toEqual(["1", "2"]);
   });
 
   it("a cluster elects a new leader, and leaves the fake clock to the test", async () => {

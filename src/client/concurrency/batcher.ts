@@ -1,7 +1,8 @@
 /** Combines concurrent calls into one request. */
-import { pause, soon } from "../../base/async/waiting.ts";
+import { soon } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
+import { nextIteration } from "../clock.ts";
 import { isOutage } from "./outages.ts";
 
 /** Errors that reject a request as a whole, before anything is applied. Smaller ones may pass. */
@@ -54,7 +55,7 @@ export class Batcher<Item, Result> {
       const batch = this.#nextBatch();
       const isBacklog = this.#waiting.length > 0;
       await this.#send(batch);
-      if (clock !== undefined && !isBacklog && this.#waiting.length > 0) await pause(clock, 0, undefined);
+      if (clock !== undefined && !isBacklog && this.#waiting.length > 0) await nextIteration(clock);
     }
     this.#busy = false;
     this.#options.onIdle?.();
