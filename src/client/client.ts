@@ -9,6 +9,7 @@ import { portableClock } from "./clock.ts";
 import { bytes, type Codec, utf8 } from "./codec.ts";
 import { Coding, type KeyInput, type KeyValue, type ValueInput, verbatim } from "./coding.ts";
 import type { CallOptions } from "./deadline.ts";
+import { Ending } from "./ending.ts";
 import { Endpoints } from "./endpoints.ts";
 import { type DeletedPair, deletedBelow, historyOf } from "./history.ts";
 import type { LeaseInput } from "./ids.ts";
@@ -81,6 +82,7 @@ interface Shared {
   readonly hub: WatchHub;
   readonly ttlWriter: TtlWriter;
   readonly embedding: Embedding | undefined;
+  readonly failure: Ending;
   readonly cluster: ClusterClient;
   readonly maintenance: MaintenanceClient;
 }
@@ -356,6 +358,14 @@ export class EtcdClient<V = string, K = string> {
     return this.#shared.embedding;
   }
 
+  /**
+   * Ends when the client's embedded member has failed permanently.
+   * @internal
+   */
+  get failure(): Ending {
+    return this.#shared.failure;
+  }
+
   get endpoints(): readonly string[] {
     return this.#caller.endpoints.names;
   }
@@ -408,11 +418,14 @@ export function clientOver(options: ClientOptions): EtcdClient {
   const hub = new WatchHub(caller, options.watchSilenceMs ?? WATCH_SILENCE_MS);
   const coding = new Coding(utf8, utf8);
   const ttlWriter = new TtlWriter(new LeaseClient(caller, coding), clock);
+  const failure = new Ending();
+  void transport.embedding?.failed.then((error) => failure.end(error));
   const shared: Shared = {
     caller,
     hub,
     ttlWriter,
     embedding: transport.embedding,
+    failure,
     cluster: new ClusterClient(caller),
     maintenance: new MaintenanceClient(caller),
   };

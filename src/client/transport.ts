@@ -1,6 +1,7 @@
 /** The interface that every transport implements: in-process, HTTP/JSON and gRPC. */
 
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse, MethodDescriptor, WatchRequest, WatchResponse } from "../api/index.ts";
+import type { EtcdError } from "../base/errors.ts";
 import type { ClientTls } from "./tls.ts";
 
 /** Per-call metadata that accompanies a request. */
@@ -58,6 +59,8 @@ export interface Channel {
 export interface Embedding {
   /** The member's ID in hexadecimal. It is requested only after a call has succeeded. */
   memberId(): string;
+  /** Resolves when the member has failed permanently. */
+  readonly failed: Promise<EtcdError>;
   /** Names this process. It contains no space or slash. */
   readonly process: string;
   /** False if `name` is this process or one that has certainly exited. */

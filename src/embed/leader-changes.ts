@@ -1,4 +1,4 @@
-/** Leader changes as an async iterable. */
+/** Leader changes as an async iterable, and as calls to listeners. */
 
 /**
  * Yields the hex ID of the current leader, if any, and then of each new one. A slow reader skips
@@ -8,6 +8,7 @@
 export class LeaderChanges implements AsyncIterable<string> {
   readonly #current: () => string | undefined;
   readonly #readers = new Set<() => void>();
+  readonly #listeners = new Set<(leader: string) => void>();
   #last: string | undefined;
   #number = 0;
   #ended = false;
@@ -17,11 +18,18 @@ export class LeaderChanges implements AsyncIterable<string> {
     this.#current = current;
   }
 
+  /** Returns a function that removes the listener. */
+  listen(listener: (leader: string) => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
   /** For the member. */
   changed(leader: string): void {
     this.#last = leader;
     this.#number += 1;
     this.#wake();
+    for (const listener of [...this.#listeners]) listener(leader);
   }
 
   /** For the member. */

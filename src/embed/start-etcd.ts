@@ -93,7 +93,6 @@ class EmbeddedMember implements EtcdServer {
   #status: EtcdStatus = "starting";
   #onWarning = warn;
   #client: EtcdClient | undefined;
-  readonly #leaderListeners = new Set<(leader: string) => void>();
   readonly #leaderChanges = new LeaderChanges(() => this.leader);
   #ready: Promise<void>;
   readonly #readyTimeoutMs: number;
@@ -199,7 +198,7 @@ class EmbeddedMember implements EtcdServer {
   get client(): EtcdClient {
     if (this.#client === undefined) {
       const member = { name: this.name, services: () => this.services, explain: limitExplainer(this.#context.config.server) };
-      this.#client = localClient({ members: [member], clock: this.#context.clock, embedding: embeddingOf(() => this.id) });
+      this.#client = localClient({ members: [member], clock: this.#context.clock, embedding: embeddingOf(this) });
       if (this.#closing !== undefined) this.#client.close();
     }
     return this.#client;
@@ -218,8 +217,7 @@ class EmbeddedMember implements EtcdServer {
   }
 
   onLeaderChanged(listener: (leader: string) => void): () => void {
-    this.#leaderListeners.add(listener);
-    return () => this.#leaderListeners.delete(listener);
+    return this.#leaderChanges.listen(listener);
   }
 
   abortStart(): void {
@@ -364,11 +362,7 @@ class EmbeddedMember implements EtcdServer {
 
   #follow(instance: Server): void {
     bindMetrics(this.metrics, instance);
-    instance.onLeaderChanged((leader) => {
-      const id = hexId(leader);
-      this.#leaderChanges.changed(id);
-      for (const listener of [...this.#leaderListeners]) listener(id);
-    });
+    instance.onLeaderChanged((leader) => this.#leaderChanges.changed(hexId(leader)));
     if (this.#status !== "waiting") return;
     instance.ready.then(
       () => this.#setStatus("ready"),

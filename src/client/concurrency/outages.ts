@@ -1,7 +1,9 @@
 /** Lets long-running recipes wait out a failover or a loss of quorum. */
 import type { Clock } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
+import type { EtcdClient } from "../client.ts";
 import { type CallOptions, pause } from "../deadline.ts";
+import { ClosedError } from "../errors.ts";
 
 /** Short, so that a request to a dead leader is sent again soon after the election. */
 const ATTEMPT_FIRST_MS = 1000;
@@ -20,6 +22,23 @@ export function isOutage(error: unknown): boolean {
 /** Whether a session ended or could not be opened, so that a new session may work. */
 export function needsNewSession(error: unknown): boolean {
   return isOutage(error) || (EtcdError.is(error) && ["lock-lost", "lease-lost", "lease-not-found"].includes(error.reason));
+}
+
+/**
+ * Aborts `stop` when the client is closed or its embedded member has failed permanently. The errors
+ * of a failed member look like an outage, but that one never ends. Returns a function that cancels
+ * this.
+ * @internal
+ */
+export function abortWhenUnusable(client: Pick<EtcdClient, "failure" | "onClose">, stop: AbortController): () => void {
+  const { failure } = client;
+  if (failure.error !== undefined) stop.abort(failure.error);
+  const forgetFailure = failure.onEnd((error) => stop.abort(error));
+  const forgetClose = client.onClose(() => stop.abort(new ClosedError()));
+  return () => {
+    forgetFailure();
+    forgetClose();
+  };
 }
 
 /**

@@ -84,11 +84,11 @@ abstract class Queued<V, K> {
    *
    * Each item is delivered to at most one consumer. Without a session (see {@link QueueOptions}),
    * the item can be lost if the response is lost (see `mayHaveHappened`).
-   * @throws `canceled`, `deadline-exceeded`
+   * @throws `canceled`, `deadline-exceeded`, `server-failed`
    */
   async dequeue(options?: WaitOptions): Promise<QueueItem<V>> {
     WAIT_OPTIONS.warn("dequeue", options);
-    const deadline = new Deadline(this.client.clock, options?.timeoutMs ?? 0, options?.signal);
+    const deadline = new Deadline(this.client.clock, options?.timeoutMs ?? 0, options?.signal, this.client.failure);
     let leave: (() => void) | undefined;
     try {
       deadline.throwIfOver();

@@ -54,7 +54,8 @@ const LEADER_TTL_SECONDS = 15;
  * with itself: after a loss, its signal is aborted and the next campaign waits for it to finish.
  *
  * An outage does not end the call. If `fn` throws an `EtcdError` because the cluster is unavailable
- * or a request timed out, the process resigns and campaigns again.
+ * or a request timed out, the process resigns and campaigns again. The call rejects with
+ * `server-failed` if the client's embedded member has failed permanently.
  */
 export async function runWhileLeader<V, K, T>(
   client: EtcdClient<V, K>,
@@ -64,16 +65,17 @@ export async function runWhileLeader<V, K, T>(
 ): Promise<T> {
   OPTIONS.warn("runWhileLeader", options);
   const { signal } = options;
-  const throwIfAborted = (): void => {
+  const throwIfOver = (): void => {
     if (signal?.aborted === true) throw canceledError(signal);
+    if (client.failure.error !== undefined) throw client.failure.error;
   };
   for (;;) {
-    throwIfAborted();
+    throwIfOver();
     try {
       return await lead(client, name, fn, options);
     } catch (error) {
       if (error instanceof FnError) throw error.cause;
-      throwIfAborted();
+      throwIfOver();
       if (client.closed || !needsNewSession(error)) throw error;
     }
     await pause(client.clock, CAMPAIGN_PAUSE_MS, signal);

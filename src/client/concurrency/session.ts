@@ -63,7 +63,7 @@ export class Session<V = string, K = string> {
   readonly leaving = new Map<string, { readonly token: number; readonly gone: Promise<void> }>();
 
   /**
-   * Set if the session cannot outlive the embedded member of its client.
+   * Set if the session cannot outlive its client, and that is the client of an embedded member.
    * @internal
    */
   readonly holder: string | undefined;
@@ -74,7 +74,12 @@ export class Session<V = string, K = string> {
     this.client = client;
     this.raw = client.raw();
     this.lease = lease;
-    const onLost = (): void => this.over.end(lease.lost.reason as EtcdError);
+    // A failed member renews no lease, so the session's users need not wait for it to run out.
+    const forget = client.failure.onEnd(() => lease.abandon());
+    const onLost = (): void => {
+      forget();
+      this.over.end(lease.lost.reason as EtcdError);
+    };
     addAbortListener(lease.lost, onLost);
     if (lease.lost.aborted) onLost();
   }

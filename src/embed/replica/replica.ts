@@ -6,6 +6,7 @@ import { silentLogger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { type Channel, createClient, type EtcdClient } from "../../client/index.ts";
 import { ServerFailedError, type Services } from "../../server/index.ts";
+import { sharedEmbeddingOf } from "../embedding.ts";
 import type { EtcdServer, EtcdStatus } from "../etcd-server.ts";
 import { startOrReuse } from "../hot-reload.ts";
 import { LeaderChanges } from "../leader-changes.ts";
@@ -45,7 +46,6 @@ class RunningReplica implements Replica {
   readonly #access: MemberAccess;
   readonly #channel: SwitchingChannel;
   readonly #ending = new AbortController();
-  readonly #leaderListeners = new Set<(leader: string) => void>();
   readonly #leaderChanges = new LeaderChanges(() => this.leader);
   /** Settles when the access has ended and its member is closed. */
   readonly #stopped: Promise<boolean>;
@@ -61,16 +61,16 @@ class RunningReplica implements Replica {
     const { clock = systemClock(), logger = silentLogger } = settings.config;
     signal?.throwIfAborted();
     this.#channel = new SwitchingChannel(() => this.#waitingFor ?? "the member is not ready", settings.explain);
-    const transport = { local: false, connect: () => this.#channel };
+    this.failed = new Promise((resolve) => {
+      this.#settleFailed = resolve;
+    });
+    const transport = { local: false, connect: () => this.#channel, embedding: sharedEmbeddingOf(this) };
     this.client = createClient({ endpoints: [this.#channel.endpoint], transport, credentials: settings.credentials, clock });
     this.services = { ...linkedServices(this.#channel), health: switchingHealth(() => this.#hosted("services.health").services.health) };
     const ready = new Promise<void>((resolve, reject) => {
       this.#settleReady = { resolve, reject };
     });
     this.ready = readyWithin(readyTimeoutMs, { ready, notReadyReason: () => this.#waitingFor, clock, logger });
-    this.failed = new Promise((resolve) => {
-      this.#settleFailed = resolve;
-    });
     this.#access = new MemberAccess({
       ...{ settings, lockTimeoutMs, clock, logger, onWarning, signal: this.#ending.signal },
       onChannel: (channel) => this.#onChannel(channel),
@@ -142,8 +142,7 @@ class RunningReplica implements Replica {
   }
 
   onLeaderChanged(listener: (leader: string) => void): () => void {
-    this.#leaderListeners.add(listener);
-    return () => this.#leaderListeners.delete(listener);
+    return this.#leaderChanges.listen(listener);
   }
 
   async close(): Promise<void> {
@@ -187,7 +186,6 @@ class RunningReplica implements Replica {
     this.#facts = facts;
     if (leader === undefined || leader === before) return;
     this.#leaderChanges.changed(leader);
-    for (const listener of [...this.#leaderListeners]) listener(leader);
   }
 
   async #close(how: "close" | "leave"): Promise<boolean> {

@@ -84,7 +84,6 @@ class ThreadMember implements EtcdServer {
   readonly #worker: Worker;
   readonly #logger: Logger | undefined;
   readonly #exited: Promise<void>;
-  readonly #listeners = new Set<(leader: string) => void>();
   readonly #changes = new LeaderChanges(() => this.leader);
   readonly #metricsRequests = new Map<number, PromiseWithResolvers<string>>();
   #lastMetrics = 0;
@@ -166,8 +165,11 @@ class ThreadMember implements EtcdServer {
   }
 
   get client(): EtcdClient {
-    const transport = { local: true, connect: () => explaining(this.#channel, this.#explain), embedding: embeddingOf(() => this.id) };
-    this.#client ??= createClient({ endpoints: [this.name], clock: systemClock(), transport });
+    this.#client ??= createClient({
+      endpoints: [this.name],
+      clock: systemClock(),
+      transport: { local: true, connect: () => explaining(this.#channel, this.#explain), embedding: embeddingOf(this) },
+    });
     if (this.#closing !== undefined) this.#client.close();
     return this.#client;
   }
@@ -177,8 +179,7 @@ class ThreadMember implements EtcdServer {
   }
 
   onLeaderChanged(listener: (leader: string) => void): () => void {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
+    return this.#changes.listen(listener);
   }
 
   close(): Promise<void> {
@@ -242,7 +243,7 @@ class ThreadMember implements EtcdServer {
       case "leader":
         this.#leader = message.leader;
         this.#isLeader = message.isLeader;
-        if (message.changed && message.leader !== undefined) this.#leaderChanged(message.leader);
+        if (message.changed && message.leader !== undefined) this.#changes.changed(message.leader);
         return;
       case "metrics":
         this.#metricsRequests.get(message.call)?.resolve(message.text);
@@ -251,11 +252,6 @@ class ThreadMember implements EtcdServer {
       default:
         message satisfies never;
     }
-  }
-
-  #leaderChanged(leader: string): void {
-    this.#changes.changed(leader);
-    for (const listener of [...this.#listeners]) listener(leader);
   }
 
   #broke(error: ServerFailedError): void {

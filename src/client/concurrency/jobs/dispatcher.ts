@@ -1,10 +1,10 @@
 /** Serves the handlers of one queue in this process. They share a lease and a watch. */
-import { pauseUnlessAborted, settlesWithin } from "../../../base/async/waiting.ts";
+import { pauseUnlessAborted, settlesWithin, soon } from "../../../base/async/waiting.ts";
 import { EtcdError } from "../../../base/errors.ts";
 import type { EtcdClient } from "../../client.ts";
 import { ClosedError } from "../../errors.ts";
 import { OptionNames } from "../../option-names.ts";
-import { needsNewSession, untilAnswered } from "../outages.ts";
+import { abortWhenUnusable, needsNewSession, untilAnswered } from "../outages.ts";
 import { milliseconds } from "../recipe-input.ts";
 import { openSession } from "../session.ts";
 import { Consumer, type ConsumerOptions } from "./consumer.ts";
@@ -50,13 +50,13 @@ export class Dispatcher<V, K> {
     this.#client = client;
     this.#policy = policy;
     this.#ready = new Promise((resolve, reject) => {
-      const forget = client.onClose(() => this.#stop.abort(new ClosedError()));
+      const forget = abortWhenUnusable(client, this.#stop);
       this.#done = this.#run(resolve, reject).finally(forget);
     });
     this.#ready.catch(() => undefined);
   }
 
-  /** True once its last worker or the client is closed. */
+  /** True once its last worker or the client is closed, or the embedded member has failed. */
   get stopped(): boolean {
     return this.#stop.signal.aborted;
   }
@@ -106,7 +106,12 @@ export class Dispatcher<V, K> {
         await pauseUnlessAborted(client.clock, expected ? NEW_SESSION_PAUSE_MS : ERROR_PAUSE_MS, signal);
       }
     }
-    onRejected(signal.reason ?? new ClosedError());
+    const reason: unknown = signal.reason ?? new ClosedError();
+    onRejected(reason);
+    // Deferred, because a member that has already ended gets here before the first `start`.
+    soon(() => {
+      if (client.embedding !== undefined && [...this.#consumers].some(({ closing }) => !closing)) this.#policy.report(reason);
+    });
   }
 }
 

@@ -28,7 +28,8 @@ export interface RetryOptions {
   readonly ttlSeconds?: number | undefined;
   /**
    * Receives the errors of handlers, with their attempt, and the errors of the worker itself. The
-   * worker continues in both cases. Default: emit a process warning.
+   * worker continues, unless its embedded member has failed or was closed. Default: emit a process
+   * warning.
    */
   readonly onError?: ((error: unknown, attempt: FailedAttempt | undefined) => void) | undefined;
 }

@@ -9,6 +9,7 @@ import type { AttemptContext } from "../jobs/attempt.ts";
 import { type CloseOptions, Dispatcher, type Worker } from "../jobs/dispatcher.ts";
 import { type ActiveJob, QueueLayout } from "../jobs/layout.ts";
 import { type Endings, JobPolicy, RETRY_NAMES, type RetryOptions } from "../jobs/policy.ts";
+import { abortWhenUnusable } from "../outages.ts";
 import { callback, milliseconds, oneOf, prefixOf } from "../recipe-input.ts";
 import { decodeRecord, encodeRecord, type RecordClient } from "../records.ts";
 import { type Definition, type MissedPolicy, type OverlapPolicy, UNFINISHED_MAX } from "./plan.ts";
@@ -114,7 +115,7 @@ export function schedule<V, K>(
     describe: (id) => new Date(Number(id)).toJSON(),
   });
   const stop = new AbortController();
-  const forget = client.onClose(() => stop.abort(new ClosedError()));
+  const forget = abortWhenUnusable(client, stop);
   let ticking: Promise<void> | undefined;
   const defined = new Promise<void>((resolve, reject) => {
     ticking = new Ticker(records, policy, definition, timetable, stop.signal).run(resolve, reject).finally(forget);
