@@ -37,7 +37,7 @@ export interface Backend {
    * Returns the disk space of deleted rows where that is worth the copying. Reads and writes
    * continue. Left out where the backend does this by itself.
    */
-  reclaim?(): Promise<void>;
+  reclaim?(afterStep?: MergeThrottle): Promise<void>;
   /** Rewrites the store compactly without changing its content. Reads and writes continue. */
   defragment(): Promise<void>;
   /**
@@ -60,6 +60,9 @@ export interface BackendRange {
   /** Exclusive; undefined = to the end. */
   readonly lt?: Uint8Array | undefined;
 }
+
+/** Called after each step of a merge, with its duration and size. It may return a pause. */
+export type MergeThrottle = (busyMs: number, bytes: number) => Promise<void> | undefined;
 
 /** The key is `bytes[from, to)`, and is valid only during the call. */
 export type RowVisitor = (bytes: Uint8Array, from: number, to: number, valueBytes: number) => void;

@@ -71,10 +71,14 @@ export function chooseRun(sealed: readonly Segment[], isSparse: (segment: Segmen
   return sealed.slice(from, to);
 }
 
-/** Copies the rows that are not deleted, and seals the target. `pause` runs between the steps. */
-export async function copyRows(sources: readonly Segment[], target: SegmentWriter, pause: () => Promise<void>): Promise<void> {
+/**
+ * Copies the rows that are not deleted, and seals the target. `pause` runs before each step, with
+ * the bytes that the previous one copied.
+ */
+export async function copyRows(sources: readonly Segment[], target: SegmentWriter, pause: (bytes: number) => Promise<void>): Promise<void> {
   let operations: BackendOperation[] = [];
   let bytes = 0;
+  let stepBytes = 0;
   const flush = async (): Promise<void> => {
     addFrames(target.segment, await target.append(operations));
     operations = [];
@@ -82,13 +86,15 @@ export async function copyRows(sources: readonly Segment[], target: SegmentWrite
   };
   for (const source of sources) {
     for (let row = 0; row < source.table.rows && source.table.liveRows > 0; ) {
-      await pause();
+      await pause(stepBytes);
+      stepBytes = 0;
       const { rows, next } = await source.rows(row, source.table.rows, STEP_ROWS, STEP_BYTES);
       row = next;
       for (const [key, value] of rows) {
         operations.push({ type: "put", key, value });
-        bytes += value.length;
+        stepBytes += value.length;
       }
+      bytes += stepBytes;
       // The values are views of blocks that may be mostly deleted, so few are held at a time.
       if (bytes >= STEP_BYTES / 16 || operations.length >= STEP_ROWS / 16) await flush();
     }

@@ -20,7 +20,7 @@
 import { assert } from "../../base/assert.ts";
 import { bytesOfKey, compareBytes, copyBytes, EMPTY_BYTES, type KeyString, keyStringOf } from "../../base/bytes/bytes.ts";
 import { compareBytes as compareShort } from "../../base/bytes/bytes-portable.ts";
-import type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, RowVisitor } from "../backend.ts";
+import type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, MergeThrottle, RowVisitor } from "../backend.ts";
 import { createBatch } from "../batch.ts";
 import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError } from "../errors.ts";
 import { MemoryBackend } from "../memory.ts";
@@ -327,7 +327,7 @@ export class SegmentBackend implements Backend {
 
   // -- returning disk space --
 
-  async reclaim(): Promise<void> {
+  async reclaim(afterStep?: MergeThrottle): Promise<void> {
     this.#assertUsable();
     const active = this.#active;
     const garbageBytes = active.sizeBytes - neededBytes(active);
@@ -337,7 +337,7 @@ export class SegmentBackend implements Backend {
       });
     }
     const share = sparseShare(this.#sealed);
-    await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share);
+    await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, afterStep);
   }
 
   async defragment(): Promise<void> {
@@ -350,7 +350,7 @@ export class SegmentBackend implements Backend {
   }
 
   /** Rewrites each of the present segments at most once, so that it ends under any load. */
-  #mergeAll(isSparse: (segment: Segment) => boolean): Promise<void> {
+  #mergeAll(isSparse: (segment: Segment) => boolean, afterStep?: MergeThrottle): Promise<void> {
     return this.#merges.run(async () => {
       this.#assertUsable();
       const { disk, directory } = this.#options;
@@ -361,18 +361,18 @@ export class SegmentBackend implements Backend {
         for (const segment of run) left.delete(segment);
         const bytes = run.reduce((sum, segment) => sum + neededBytes(segment), 0);
         const fits = bytes === 0 || ((await disk.freeBytes?.(directory)) ?? Number.POSITIVE_INFINITY) >= 2 * bytes + FREE_BYTES_MIN;
-        if (run.length > 0 && fits) await this.#merge(run);
+        if (run.length > 0 && fits) await this.#merge(run, afterStep);
         run = chooseRun(this.#sealed, (segment) => left.has(segment) && isSparse(segment), this.#segmentBytes);
       } while (run.length > 0);
     });
   }
 
-  async #merge(run: readonly Segment[]): Promise<void> {
+  async #merge(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<void> {
     const deleted: Uint8Array[] = [];
     this.#deletedMeanwhile = deleted;
     let copy: Segment | undefined;
     try {
-      if (run.some(({ table }) => table.liveRows > 0)) copy = await this.#copyOf(run);
+      if (run.some(({ table }) => table.liveRows > 0)) copy = await this.#copyOf(run, afterStep);
       await this.#change((writer) => {
         this.#deletedMeanwhile = undefined;
         this.#segments.remove(run);
@@ -394,14 +394,17 @@ export class SegmentBackend implements Backend {
   }
 
   /** A failure to write the copy, such as a full disk, leaves the store usable. */
-  async #copyOf(run: readonly Segment[]): Promise<Segment> {
+  async #copyOf(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<Segment> {
     // The repair deletes unknown files, and may free the name that the copy is about to take.
     await this.#change(() => Promise.resolve());
     const writer = await SegmentWriter.create(this.#options, this.#nextId++);
     try {
-      await copyRows(run, writer, async () => {
-        await this.#options.yieldNow();
+      const { nowMs, yieldNow } = this.#options;
+      let startMs = nowMs();
+      await copyRows(run, writer, async (bytes) => {
+        await (afterStep?.(nowMs() - startMs, bytes) ?? yieldNow());
         this.#assertUsable();
+        startMs = nowMs();
       });
       return writer.segment;
     } catch (error) {

@@ -2,11 +2,13 @@
 
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { pause } from "../../base/async/waiting.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
 import type { State } from "../state/state.ts";
+import { UpkeepThrottle } from "./upkeep-throttle.ts";
 
 export interface CompactionRunnerOptions {
   readonly clock: Clock;
@@ -32,6 +34,7 @@ const SLICE_ROWS_MIN = 250;
 export class CompactionRunner {
   readonly #options: CompactionRunnerOptions;
   readonly #slices: number;
+  readonly #throttle = new UpkeepThrottle();
   #running = false;
   #stopped = false;
   #paused = false;
@@ -142,8 +145,8 @@ export class CompactionRunner {
           if (this.#paused) return;
           if (!done) {
             // Not after other slices: each batch adds links, which the next compaction must remove.
-            if (awaitsWrite) this.#after(state.writer.flushed(), () => this.#sleep());
-            else this.#sleep();
+            if (awaitsWrite) this.#after(state.writer.flushed(), () => this.#sleep(0));
+            else this.#sleep(this.#throttle.pauseMs(pauseMs, rows, state.store.appended.rows));
             return;
           }
           this.#running = false;
@@ -162,8 +165,8 @@ export class CompactionRunner {
       );
   }
 
-  #sleep(): void {
-    this.#timer = this.#options.clock.timer(this.#options.sleepMs / this.#slices, () => this.#slice());
+  #sleep(leastMs: number): void {
+    this.#timer = this.#options.clock.timer(Math.max(leastMs, this.#options.sleepMs / this.#slices), () => this.#slice());
   }
 
   #after(event: Promise<void>, resume: () => void): void {
@@ -200,11 +203,15 @@ export class CompactionRunner {
       this.#reclaimsAgain = true;
       return;
     }
-    const { backend, writer } = this.#options.state();
+    const { backend, writer, store } = this.#options.state();
     if (backend.reclaim === undefined) return;
     this.#reclaimsAgain = false;
+    const throttle = new UpkeepThrottle();
     this.#reclaiming = backend
-      .reclaim()
+      .reclaim((busyMs, bytes) => {
+        const pauseMs = throttle.pauseMs(busyMs, bytes, store.appended.bytes);
+        return pauseMs > 0 ? pause(this.#options.clock, pauseMs, undefined) : undefined;
+      })
       .catch((error: unknown) => {
         // A store that has failed reports that by itself.
         if (this.#stopped || this.#paused || writer.failed !== undefined) return;

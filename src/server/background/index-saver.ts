@@ -15,8 +15,8 @@ import type { State } from "../state/state.ts";
 
 /** Reading this many rows takes about 100 ms. */
 const ROWS_MIN = 20_000;
-/** So many bytes count as one more row. */
-const ROW_BYTES = 3200;
+/** So many bytes count as one more row, because a start decompresses and verifies them. */
+const ROW_BYTES = 1000;
 /**
  * A save is due when the new rows exceed all rows divided by this. A start then spends about as
  * long on them as on the file.

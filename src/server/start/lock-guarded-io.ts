@@ -121,9 +121,9 @@ function heldBackend(backend: Backend, lock: Hold): Backend {
       lock.confirm();
       await backend.checkpoint();
     },
-    reclaim: async () => {
+    reclaim: async (afterStep) => {
       lock.confirm();
-      await backend.reclaim?.();
+      await backend.reclaim?.(afterStep);
     },
     defragment: async () => {
       lock.confirm();

@@ -4,7 +4,7 @@
  * one file that names that memory, so that renaming, removing and losing the directory does to the
  * store what it does to a real one.
  */
-import type { Backend, BackendBatch, BackendIterator, BackendRange, RowVisitor } from "../../../src/backend/backend.ts";
+import type { Backend, BackendBatch, BackendIterator, BackendRange, MergeThrottle, RowVisitor } from "../../../src/backend/backend.ts";
 import { MemoryBackend, MemoryStorage } from "../../../src/backend/memory.ts";
 import { utf8Bytes, utf8Text } from "../../../src/base/bytes/bytes.ts";
 import type { Disk } from "../../../src/base/disk.ts";
@@ -137,8 +137,8 @@ export class SimBackend implements Backend {
     return this.#inner.visitRows(range, visitor);
   }
 
-  async reclaim(): Promise<void> {
-    await this.#inner.reclaim?.();
+  async reclaim(afterStep?: MergeThrottle): Promise<void> {
+    await this.#inner.reclaim?.(afterStep);
   }
 
   onFailure(listener: (error: Error) => void): void {

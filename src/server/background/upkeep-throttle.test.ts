@@ -1,0 +1,9 @@
+import { expect, test } from "vitest";
+import { UpkeepThrottle } from "./upkeep-throttle.ts";
+
+test("a step is followed by a pause only while writes arrive, and far more slowly than the steps", () => {
+  const throttle = new UpkeepThrottle();
+  const totals = [1000, 1010, 1010, 1210, 1220];
+  expect(totals.map((written) => throttle.pauseMs(2, 250, written))).toEqual([0, 6, 0, 0, 6]);
+  expect(throttle.pauseMs(10_000, 250, 1221)).toBe(50);
+});
