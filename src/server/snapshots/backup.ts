@@ -3,10 +3,10 @@
  * index, followed by its SHA-256. etcd's tools can verify and restore it. The file is generated
  * while it is sent and is never stored. See docs/internals/formats.md, "Backup".
  */
+import { createHash } from "node:crypto";
 import { abortError } from "../../api/rpc-errors.ts";
 import { allocateBytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
-import { sha256Stream } from "../../base/system/sha256-stream.ts";
 import type { BoltWriter } from "../../etcd-compat/bolt/writer.ts";
 import type { State } from "../state/state.ts";
 import { beginContents, type CopiedState, writeContents } from "./backup-contents.ts";
@@ -48,23 +48,19 @@ export async function* sendBackup(
   { copy, writer }: BegunBackup,
   { clock, defer, signal }: BackupOptions,
 ): AsyncGenerator<{ blob: Uint8Array; remainingBytes: number }> {
-  const digest = await sha256Stream(writer.sizeBytes, signal);
   const watchdog = new SlowCopyWatchdog(clock, copy);
   try {
+    const digest = createHash("sha256");
     let remainingBytes = writer.sizeBytes;
     for await (const blob of blobsOf(copy, writer, defer)) {
       if (signal.aborted) throw abortError(signal);
-      await digest.update(blob);
+      digest.update(blob);
       remainingBytes -= blob.length;
       yield { blob, remainingBytes };
       watchdog.moved(blob.length);
     }
-    yield { blob: await digest.digest(), remainingBytes: 0 };
-  } catch (error) {
-    // The signal also ends the worker that computes the digest.
-    throw signal.aborted && error instanceof Error && error.name === "AbortError" ? abortError(signal) : error;
+    yield { blob: digest.digest(), remainingBytes: 0 };
   } finally {
-    digest.close();
     watchdog.stop();
     copy.close();
   }
