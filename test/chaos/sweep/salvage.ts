@@ -84,9 +84,24 @@ export async function salvageProblem(image: Image, { states, atLeast, oneRow }: 
   const [has, wanted] = [partsOf(state), partsOf(expected)];
   const missing = [...wanted].filter((part) => !has.has(part));
   const more = [...has].filter((part) => !wanted.has(part));
-  // A compressed block takes all of its rows with it.
-  const lost = Number(/lost changes of (\d+) revisions/.exec(told)?.[1] ?? 1);
-  return missing.length <= lost && more.length <= lost ? undefined : `${told}; missing ${missing.join(" ")}, too much ${more.join(" ")}`;
+  const isReported = isLossReported(told, missing, more);
+  return isReported ? undefined : `${told}; missing ${missing.join(" ")}, too much ${more.join(" ")}`;
+}
+
+/**
+ * A compressed block takes all of its rows with it, and a revision may change several keys. Each
+ * missing key-value must have been written in one of the revisions that the report names.
+ */
+function isLossReported(report: string, missing: readonly string[], more: readonly string[]): boolean {
+  const named = /lost changes of (?:revision |\d+ revisions, from )(\d+)(?: to (\d+))?/.exec(report);
+  if (named === null) return missing.length <= 1 && more.length <= 1;
+  const first = Number(named[1]);
+  const last = Number(named[2] ?? first);
+  const isNamed = (pair: string): boolean => {
+    const modRevision = Number(/@\d+\.(\d+)\./.exec(pair)?.[1]);
+    return modRevision >= first && modRevision <= last;
+  };
+  return missing.every(isNamed) && more.length <= Math.max(missing.length, last - first + 1);
 }
 
 function onlyRead(disk: Disk): Disk {
