@@ -23,8 +23,6 @@ import {
   type PutResponse,
   type RangeRequest,
   type RangeResponse,
-  type RequestOp,
-  type ResponseOp,
   RpcError,
   type TxnRequest,
   type TxnResponse,
@@ -41,7 +39,6 @@ import type { ChangeEvent } from "./change-event.ts";
 import type { ChangeList } from "./changes.ts";
 import { checkDeleteRange, checkPut, checkRange, checkTxn } from "./checks.ts";
 import { COMPACT_ASKED_KEY, Compactor, encodeMark } from "./compaction.ts";
-import { allHold, allHoldNow } from "./compare.ts";
 import { executionError } from "./errors.ts";
 import { CompactionHashes, HistoryHash, type RevisionHash } from "./hash.ts";
 import { type HistoryLimits, type HistoryPage, type HistoryParts, hashHistory, readHistory } from "./history.ts";
@@ -51,7 +48,8 @@ import { LongTxn } from "./long-txn.ts";
 import { FIRST_REVISION, type Opened, type RowTotals, readAll } from "./open.ts";
 import { PlaceList } from "./place-list.ts";
 import { Needs, type Prefetched } from "./prefetch.ts";
-import { RangeRead, rangeSingle, responseHeader } from "./range.ts";
+import { RangeRead, rangeSingle } from "./range.ts";
+import { lowestRevision, readOnlyTxn, readOnlyTxnNow } from "./read-only-txn.ts";
 import { Readers } from "./readers.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import type { RevisionPosition } from "./revision.ts";
@@ -65,7 +63,7 @@ import { checkRows, readUnread } from "./unread-rows.ts";
 import { ValueCache } from "./value-cache.ts";
 import { weightOf } from "./weight.ts";
 import { isWireRange, WireRange } from "./wire-range.ts";
-import { checkTxnRevision, WriteTxn, type WriteTxnParts } from "./write-txn.ts";
+import { WriteTxn, type WriteTxnParts } from "./write-txn.ts";
 
 /**
  * Written changes kept as events: for watchers a little behind. Bytes are a share of the cache's.
@@ -242,23 +240,7 @@ export class MvccStore {
    * operations.
    */
   readOnlyTxnNow(request: TxnRequest): TxnResponse | undefined {
-    const revision = this.#revision;
-    const succeeded = allHoldNow(this.#index, this.#rows, request.compare, revision, false);
-    if (succeeded === undefined) return undefined;
-    const ops = succeeded ? request.success : request.failure;
-    this.#checkReadOps(ops);
-    const responses: ResponseOp[] = [];
-    for (const { requestRange } of ops) {
-      assert(requestRange !== undefined, "read-only transaction has an operation that is not a range");
-      const at = requestRange.revision > 0 ? Math.min(requestRange.revision, revision) : revision;
-      const response =
-        requestRange.rangeEnd.length === 0
-          ? rangeSingle(this.#index, this.#rows, requestRange, at, revision, false)
-          : new RangeRead(this.#index, this.#rows, requestRange, at).peek(revision, this.#isNewest(at));
-      if (response === undefined) return undefined;
-      responses.push(rangeOp(response));
-    }
-    return { header: responseHeader(revision), succeeded, responses };
+    return readOnlyTxnNow(this.#history, request, this.#revision, this.#compactRevision, this.#isNewest(this.#revision));
   }
 
   /**
@@ -275,19 +257,7 @@ export class MvccStore {
     const lowest = Math.max(compacted, lowestRevision(request, revision));
     this.#readers.enter(lowest);
     try {
-      const succeeded = await allHold(this.#index, this.#rows, request.compare, revision, slicer);
-      const ops = succeeded ? request.success : request.failure;
-      for (const { requestRange } of ops) {
-        if (requestRange !== undefined) checkTxnRevision(requestRange.revision, revision, compacted);
-      }
-      const responses: ResponseOp[] = [];
-      const budget = new AnswerBudget(this.#answerBytesMax);
-      for (const { requestRange } of ops) {
-        assert(requestRange !== undefined, "read-only transaction has an operation that is not a range");
-        const at = requestRange.revision > 0 ? Math.min(requestRange.revision, revision) : revision;
-        responses.push(rangeOp(await new RangeRead(this.#index, this.#rows, requestRange, at).sliced(revision, slicer, budget)));
-      }
-      return { header: responseHeader(revision), succeeded, responses };
+      return await readOnlyTxn(this.#history, request, revision, compacted, slicer, new AnswerBudget(this.#answerBytesMax));
     } finally {
       this.#readers.leave(lowest);
     }
@@ -682,12 +652,6 @@ export class MvccStore {
     return new WireRange(this.#index, this.#rows, this.#places, request, revision);
   }
 
-  #checkReadOps(ops: readonly RequestOp[]): void {
-    for (const { requestRange } of ops) {
-      if (requestRange !== undefined) checkTxnRevision(requestRange.revision, this.#revision, this.#compactRevision);
-    }
-  }
-
   #slicer(options: ReadOptions): Slicer {
     return new Slicer({ nowMs: this.#nowMs, yieldNow: this.#yieldNow, signal: options.signal });
   }
@@ -719,21 +683,6 @@ export class MvccStore {
     if (pair === undefined) return undefined;
     return this.#index.isKept(pair.keyString, main, sub, this.#compactRevision) ? pair.keyValue : undefined;
   }
-}
-
-function rangeOp(response: RangeResponse): ResponseOp {
-  return { responseRange: response, responsePut: undefined, responseDeleteRange: undefined, responseTxn: undefined };
-}
-
-/** The lowest past revision that an operation of either branch requests, or `current`. */
-function lowestRevision(request: TxnRequest, current: Revision): Revision {
-  let lowest = current;
-  for (const ops of [request.success, request.failure]) {
-    for (const { requestRange } of ops) {
-      if (requestRange !== undefined && requestRange.revision > 0 && requestRange.revision < lowest) lowest = requestRange.revision;
-    }
-  }
-  return lowest;
 }
 
 /** The store's public methods as a structural type, for fakes. */

@@ -35,43 +35,26 @@ import type { PositionList } from "./position-list.ts";
 import { type BuiltTree, TreeBuilder } from "./tree-builder.ts";
 import { checkTree } from "./tree-check.ts";
 import {
-  type ColumnStore,
   CREATE,
   childSlot,
-  cutKey,
   firstKey,
-  fitTogether,
   forgetEmptyHistories,
-  hasPrefix,
-  headArrived,
   historiesOf,
-  INNER_CHILDREN_JOINED,
-  INNER_CHILDREN_LOW,
-  INNER_CHILDREN_MAX,
-  Inner,
-  insertBeside,
-  insertKey,
   isFound,
   keyAt,
-  keyBytesOf,
-  LEAF_BYTES_MAX,
-  LEAF_KEYS_LOW,
-  LEAF_KEYS_MAX,
-  Leaf,
+  type Leaf,
   LIVE,
   liveIn,
   lowerBound,
   MAIN,
-  moveSlots,
   type Node,
   ownKeyAt,
   PLACE,
   SUB,
   searchLeaf,
-  setHeads,
-  sum,
   VERSION,
 } from "./tree-node.ts";
+import { TreeShape } from "./tree-shape.ts";
 
 /** Reads at "the newest, whatever it is". */
 export const NEWEST = Number.MAX_SAFE_INTEGER;
@@ -107,35 +90,26 @@ export class TreeIndex {
   /** Register after a sliced walk: what it counted. */
   counted = 0;
 
-  readonly #memory: ColumnStore;
-  #root: Node;
-  /** All keys, also the deleted ones. */
-  #size: number;
-  /** The path of the last descent: `#nodes[i].children[#slots[i]]` is the next node. */
-  readonly #nodes: Inner[] = [];
-  readonly #slots: number[] = [];
-  #depth = 0;
+  readonly #shape: TreeShape;
 
   /** Empty, or with what was built. */
   constructor(built: BuiltTree = new TreeBuilder().end()) {
-    this.#memory = built.memory;
-    this.#root = built.root;
-    this.#size = built.size;
+    this.#shape = new TreeShape(built);
   }
 
   /** For walks that are no part of the index (`tree-walks.ts`). They change nothing. */
   get root(): Node {
-    return this.#root;
+    return this.#shape.root;
   }
 
   /** Keys alive now. */
   get live(): number {
-    return this.#root.live;
+    return this.#shape.root.live;
   }
 
   /** Keys alive or deleted but not yet pruned. */
   get size(): number {
-    return this.#size;
+    return this.#shape.size;
   }
 
   /**
@@ -143,7 +117,7 @@ export class TreeIndex {
    * with version 0.
    */
   find(key: KeyString): boolean {
-    const leaf = this.#leafOf(key);
+    const leaf = this.#shape.leafOf(key);
     const slot = searchLeaf(leaf, key);
     if (!isFound(leaf, key)) return false;
     this.#load(leaf, slot);
@@ -152,7 +126,7 @@ export class TreeIndex {
 
   /** The pair visible at `revision`; false if the key is absent then. */
   findAt(key: KeyString, revision: number): boolean {
-    const leaf = this.#leafOf(key);
+    const leaf = this.#shape.leafOf(key);
     const slot = searchLeaf(leaf, key);
     if (!isFound(leaf, key)) return false;
     return this.#loadAt(leaf, slot, revision);
@@ -162,8 +136,8 @@ export class TreeIndex {
    * Records a put. The registers then hold what was before and the new create revision and version.
    */
   put(key: KeyString, main: number, sub: number): void {
-    const slot = this.#slotFor(key);
-    const leaf = this.#leafFound;
+    const slot = this.#shape.slotFor(key);
+    const leaf = this.#shape.leafFound;
     const at = leaf.base + slot * QUAD;
     const columns = leaf.columns;
     const version = undoubled(columns[at + VERSION] as number);
@@ -184,12 +158,12 @@ export class TreeIndex {
       this.newVersion = 1;
       columns[at + CREATE] = main;
       columns[at + VERSION] = 1;
-      this.#changed(leaf, main, 1);
+      this.#shape.changed(leaf, main, 1);
     } else {
       this.newCreate = undoubled(columns[at + CREATE] as number);
       this.newVersion = version + 1;
       columns[at + VERSION] = version + 1;
-      this.#changed(leaf, main, 0);
+      this.#shape.changed(leaf, main, 0);
     }
     columns[at + MAIN] = main;
     columns[at + SUB] = sub;
@@ -197,9 +171,9 @@ export class TreeIndex {
 
   /** Finds a change, if it is the newest one of its key, for `placed`; false if not. */
   seek(key: KeyString, main: number, sub: number): boolean {
-    const leaf = this.#leafOf(key);
+    const leaf = this.#shape.leafOf(key);
     const slot = searchLeaf(leaf, key);
-    this.#leafFound = leaf;
+    this.#shape.leafFound = leaf;
     this.#slotFound = slot;
     if (!isFound(leaf, key)) return false;
     const at = leaf.base + slot * QUAD;
@@ -208,7 +182,7 @@ export class TreeIndex {
 
   /** Call directly after `put` or `seek`. Records the change's place in the range cache. */
   placed(place: number): void {
-    const leaf = this.#leafFound;
+    const leaf = this.#shape.leafFound;
     leaf.columns[leaf.base + PLACE + this.#slotFound] = place;
   }
 
@@ -216,7 +190,7 @@ export class TreeIndex {
    * Call directly after a successful `seek`. True if the change has a place at or above `floor`.
    */
   isPlaced(floor: number): boolean {
-    const leaf = this.#leafFound;
+    const leaf = this.#shape.leafFound;
     return (leaf.columns[leaf.base + PLACE + this.#slotFound] as number) >= floor;
   }
 
@@ -225,7 +199,7 @@ export class TreeIndex {
    * the index stores the place, and changes no other register.
    */
   isPlacedAt(key: KeyString, place: number): boolean {
-    const leaf = this.#leafOf(key);
+    const leaf = this.#shape.leafOf(key);
     const slot = searchLeaf(leaf, key);
     if (!isFound(leaf, key)) return false;
     this.cellColumns = leaf.columns;
@@ -238,13 +212,13 @@ export class TreeIndex {
    * hold what was before.
    */
   remove(key: KeyString, main: number, sub: number): boolean {
-    const leaf = this.#descend(key);
+    const leaf = this.#shape.descend(key);
     const slot = searchLeaf(leaf, key);
     if (!isFound(leaf, key)) return false;
     if (leaf.columns[leaf.base + slot * QUAD + VERSION] === 0) return false;
     this.#load(leaf, slot);
     this.#bury(leaf, slot, main, sub);
-    this.#changed(leaf, main, -1);
+    this.#shape.changed(leaf, main, -1);
     return true;
   }
 
@@ -255,7 +229,7 @@ export class TreeIndex {
    */
   removeRange(from: KeyString, to: KeyString | undefined, main: number, sub: number, before: PositionList): number {
     if (to !== undefined && to <= from) return 0;
-    return this.#removeBelow(this.#root, from, to, main, sub, before);
+    return this.#removeBelow(this.#shape.root, from, to, main, sub, before);
   }
 
   /**
@@ -263,8 +237,8 @@ export class TreeIndex {
    * deletion. True if there was an earlier one.
    */
   restore(key: KeyString, main: number, sub: number, create: number, version: number): boolean {
-    const slot = this.#slotFor(key);
-    const leaf = this.#leafFound;
+    const slot = this.#shape.slotFor(key);
+    const leaf = this.#shape.leafFound;
     const at = leaf.base + slot * QUAD;
     const columns = leaf.columns;
     const wasLive = columns[at + VERSION] !== 0;
@@ -276,7 +250,7 @@ export class TreeIndex {
     columns[at + SUB] = sub;
     columns[at + CREATE] = create;
     columns[at + VERSION] = version;
-    this.#changed(leaf, main, (version !== 0 ? 1 : 0) - (wasLive ? 1 : 0));
+    this.#shape.changed(leaf, main, (version !== 0 ? 1 : 0) - (wasLive ? 1 : 0));
     return wasKnown;
   }
 
@@ -284,7 +258,7 @@ export class TreeIndex {
   count(from: KeyString, to: KeyString | undefined): number {
     if (to !== undefined && to <= from) return 0;
     const below = this.#liveBefore(from);
-    return (to === undefined ? this.#root.live : this.#liveBefore(to)) - below;
+    return (to === undefined ? this.#shape.root.live : this.#liveBefore(to)) - below;
   }
 
   /**
@@ -295,7 +269,7 @@ export class TreeIndex {
   countSlice(from: KeyString, to: KeyString | undefined, revision: number, leavesMax: number): KeyString | undefined {
     if (to !== undefined && to <= from) return undefined;
     this.#leavesLeft = leavesMax;
-    return this.#countBelow(this.#root, from, to, revision);
+    return this.#countBelow(this.#shape.root, from, to, revision);
   }
 
   /**
@@ -312,7 +286,7 @@ export class TreeIndex {
     keysMax: number,
   ): KeyString | undefined {
     if (to !== undefined && to <= from) return undefined;
-    let leaf: Leaf | undefined = this.#leafOf(from);
+    let leaf: Leaf | undefined = this.#shape.leafOf(from);
     let slot = lowerBound(leaf, from);
     let looked = 0;
     let length = into.length;
@@ -367,7 +341,7 @@ export class TreeIndex {
    */
   placeSlice(from: KeyString, to: KeyString | undefined, revision: number, into: PlaceList, floor: number): KeyString | undefined {
     if (to !== undefined && to <= from) return undefined;
-    let leaf: Leaf | undefined = this.#leafOf(from);
+    let leaf: Leaf | undefined = this.#shape.leafOf(from);
     let slot = lowerBound(leaf, from);
     let looked = 0;
     for (; leaf !== undefined; leaf = leaf.next, slot = 0) {
@@ -403,7 +377,7 @@ export class TreeIndex {
    * `to`.
    */
   keyAhead(from: KeyString, to: KeyString | undefined, keysMax: number): KeyString | undefined {
-    let leaf: Leaf | undefined = this.#leafOf(from);
+    let leaf: Leaf | undefined = this.#shape.leafOf(from);
     for (let passed = 0; leaf !== undefined && passed < keysMax; leaf = leaf.next) passed += leaf.size;
     const key = leaf === undefined ? undefined : firstKey(leaf);
     return key === undefined || (to !== undefined && key >= to) ? undefined : key;
@@ -412,7 +386,7 @@ export class TreeIndex {
   /** Estimates the keys in [from, to), including deleted ones. Stops counting at `max`. */
   span(from: KeyString, to: KeyString | undefined, max: number): number {
     if (to !== undefined && to <= from) return 0;
-    let leaf: Leaf | undefined = this.#leafOf(from);
+    let leaf: Leaf | undefined = this.#shape.leafOf(from);
     let keys = 0;
     while (leaf !== undefined && leaf.size > 0 && keys < max && (to === undefined || ownKeyAt(leaf, 0) < to)) {
       keys += leaf.size;
@@ -426,7 +400,7 @@ export class TreeIndex {
    * position.
    */
   isKept(key: KeyString, main: number, sub: number, revision: number): boolean {
-    const leaf = this.#leafOf(key);
+    const leaf = this.#shape.leafOf(key);
     const slot = searchLeaf(leaf, key);
     if (!isFound(leaf, key)) return false;
     if (!this.#loadNewestAt(leaf, slot, revision)) return false;
@@ -435,13 +409,13 @@ export class TreeIndex {
 
   /** Drops what a compaction at `revision` drops of this key; the whole key if nothing is left. */
   prune(key: KeyString, revision: number): void {
-    const leaf = this.#descend(key);
+    const leaf = this.#shape.descend(key);
     const slot = searchLeaf(leaf, key);
     if (!isFound(leaf, key)) return;
     const at = leaf.base + slot * QUAD;
     const main = leaf.columns[at + MAIN] as number;
     if (main <= revision && !staysAtCompaction(main, leaf.columns[at + VERSION] as number, revision)) {
-      this.#cut(leaf, slot);
+      this.#shape.cut(leaf, slot);
       return;
     }
     leaf.histories?.dropOldest(slot, countRemoved(leaf.histories.at(slot), main, revision));
@@ -450,7 +424,7 @@ export class TreeIndex {
 
   /** Drops the `count` oldest changes from the key's history, as the first part of a `prune`. */
   dropOldest(key: KeyString, count: number): void {
-    const leaf = this.#leafOf(key);
+    const leaf = this.#shape.leafOf(key);
     const slot = searchLeaf(leaf, key);
     if (!isFound(leaf, key)) return;
     leaf.histories?.dropOldest(slot, count);
@@ -459,37 +433,14 @@ export class TreeIndex {
 
   /** Recomputes every count and bound. For tests, through `verify`. */
   check(): void {
-    checkTree(this.#root, this.#size);
+    checkTree(this.#shape.root, this.#shape.size);
   }
 
   // -- finding --
 
-  /** The leaf that `#slotFor` found or made space in. */
-  #leafFound!: Leaf;
-  /** The slot there, after `put` and `restore`. */
+  /** The slot in `leafFound`, after `put`, `restore` and `seek`. */
   #slotFound = 0;
   #leavesLeft = 0;
-
-  #leafOf(key: KeyString): Leaf {
-    let node: Node = this.#root;
-    while (!node.isLeaf) node = node.children[childSlot(node, key)] as Node;
-    return node;
-  }
-
-  /** As `#leafOf`, and records the path. */
-  #descend(key: KeyString): Leaf {
-    let node: Node = this.#root;
-    let depth = 0;
-    while (!node.isLeaf) {
-      const slot = childSlot(node, key);
-      this.#nodes[depth] = node;
-      this.#slots[depth] = slot;
-      depth += 1;
-      node = node.children[slot] as Node;
-    }
-    this.#depth = depth;
-    return node;
-  }
 
   #load(leaf: Leaf, slot: number): void {
     const at = leaf.base + slot * QUAD;
@@ -527,7 +478,7 @@ export class TreeIndex {
 
   #liveBefore(key: KeyString): number {
     let before = 0;
-    let node: Node = this.#root;
+    let node: Node = this.#shape.root;
     while (!node.isLeaf) {
       const slot = childSlot(node, key);
       const below = node.columns;
@@ -570,7 +521,7 @@ export class TreeIndex {
 
   /** Pushes the newest change of a slot into its history. */
   #keepChange(leaf: Leaf, slot: number): void {
-    historiesOf(leaf, this.#memory).append(slot, leaf.columns, leaf.base + MAIN + slot * QUAD, 1);
+    historiesOf(leaf, this.#shape.memory).append(slot, leaf.columns, leaf.base + MAIN + slot * QUAD, 1);
   }
 
   #bury(leaf: Leaf, slot: number, main: number, sub: number): void {
@@ -582,19 +533,6 @@ export class TreeIndex {
     columns[at + CREATE] = 0;
     columns[at + VERSION] = 0;
     columns[leaf.base + PLACE + slot] = 0;
-  }
-
-  /** Propagates a change in `leaf` up the path of the last descent. */
-  #changed(leaf: Leaf, main: number, living: number): void {
-    leaf.live += living;
-    leaf.lastMain = main;
-    for (let i = this.#depth - 1; i >= 0; i -= 1) {
-      const node = this.#nodes[i] as Inner;
-      node.live += living;
-      node.lastMain = main;
-      const slot = this.#slots[i] as number;
-      node.columns[LIVE + slot] = (node.columns[LIVE + slot] as number) + living;
-    }
   }
 
   #removeBelow(node: Node, from: KeyString, to: KeyString | undefined, main: number, sub: number, before: PositionList): number {
@@ -633,197 +571,5 @@ export class TreeIndex {
       node.lastMain = main;
     }
     return removed;
-  }
-
-  /** The slot of `key` in `#leafFound`. Inserts a zeroed slot for a new key. Records the path. */
-  #slotFor(key: KeyString): number {
-    let leaf = this.#descend(key);
-    let slot = searchLeaf(leaf, key);
-    if (!isFound(leaf, key)) {
-      if (!hasPrefix(key, leaf.prefix)) slot = key < leaf.prefix ? 0 : leaf.size;
-      while (leaf.size === LEAF_KEYS_MAX || (leaf.size > 1 && keyBytesOf(leaf) + key.length > LEAF_BYTES_MAX)) {
-        this.#splitLeaf(leaf, slot);
-        leaf = this.#descend(key);
-        slot = lowerBound(leaf, key);
-      }
-      const { columns, base, size, histories } = leaf;
-      insertKey(leaf, slot, size, key);
-      const quads = base + MAIN;
-      columns.copyWithin(base + slot + 1, base + slot, base + size);
-      columns.copyWithin(quads + (slot + 1) * QUAD, quads + slot * QUAD, quads + size * QUAD);
-      columns.fill(0, quads + slot * QUAD, quads + (slot + 1) * QUAD);
-      const places = base + PLACE;
-      columns.copyWithin(places + slot + 1, places + slot, places + size);
-      columns[places + slot] = 0;
-      headArrived(leaf, slot, size + 1, key);
-      histories?.insertSlot(slot, size);
-      leaf.size = size + 1;
-      this.#size += 1;
-    }
-    this.#leafFound = leaf;
-    return slot;
-  }
-
-  // -- shape --
-
-  /**
-   * Splits a leaf that has several keys, found by the last descent, in which a key will go to
-   * `slot`.
-   */
-  #splitLeaf(leaf: Leaf, slot: number): void {
-    const right = new Leaf(this.#memory.take());
-    // Ascending insertion fills leaves to the brim: nothing moves, the new key starts the new leaf.
-    const from = slot === leaf.size ? leaf.size - 1 : leaf.size >>> 1;
-    moveSlots(leaf, from, right, this.#memory);
-    right.lastMain = leaf.lastMain;
-    right.next = leaf.next;
-    right.previous = leaf;
-    if (leaf.next !== undefined) leaf.next.previous = right;
-    leaf.next = right;
-    this.#insertChild(this.#depth - 1, leaf, ownKeyAt(right, 0), right);
-  }
-
-  /**
-   * `right` was split off `left`, a child of the path's node at `depth` (-1 if `left` was the
-   * root).
-   */
-  #insertChild(depth: number, left: Node, separator: KeyString, right: Node): void {
-    if (depth < 0) {
-      const root = new Inner();
-      root.children.push(left, right);
-      root.keys.push(separator);
-      setHeads(root, 1);
-      root.columns[LIVE + 0] = left.live;
-      root.columns[LIVE + 1] = right.live;
-      root.live = left.live + right.live;
-      root.lastMain = left.lastMain;
-      this.#root = root;
-      return;
-    }
-    const parent = this.#nodes[depth] as Inner;
-    const slot = this.#slots[depth] as number;
-    const count = parent.children.length;
-    if (count === INNER_CHILDREN_MAX) {
-      const sibling = new Inner();
-      const from = slot === count - 1 ? count - 1 : INNER_CHILDREN_MAX / 2;
-      const middle = parent.keys[from - 1] as KeyString;
-      sibling.children.push(...parent.children.splice(from));
-      sibling.keys.push(...parent.keys.splice(from));
-      parent.keys.pop();
-      for (let i = from; i < count; i += 1) sibling.columns[LIVE + i - from] = parent.columns[LIVE + i] as number;
-      parent.columns.fill(0, LIVE + from);
-      setHeads(sibling, sibling.keys.length);
-      setHeads(parent, parent.keys.length);
-      sum(sibling);
-      sum(parent);
-      sibling.lastMain = parent.lastMain;
-      this.#insertChild(depth - 1, parent, middle, sibling);
-      if (slot >= from) insertBeside(sibling, slot - from, left, separator, right);
-      else insertBeside(parent, slot, left, separator, right);
-      return;
-    }
-    insertBeside(parent, slot, left, separator, right);
-  }
-
-  /** Takes a deleted key out of `leaf`, found by the last descent, and keeps the tree in shape. */
-  #cut(leaf: Leaf, slot: number): void {
-    const { columns, base, histories } = leaf;
-    const quads = base + MAIN;
-    const size = leaf.size - 1;
-    cutKey(leaf, slot, size + 1);
-    columns.copyWithin(base + slot, base + slot + 1, base + size + 1);
-    columns.copyWithin(quads + slot * QUAD, quads + (slot + 1) * QUAD, quads + (size + 1) * QUAD);
-    columns.fill(0, quads + size * QUAD, quads + (size + 1) * QUAD);
-    const places = base + PLACE;
-    columns.copyWithin(places + slot, places + slot + 1, places + size + 1);
-    columns[places + size] = 0;
-    histories?.removeSlot(slot, size + 1);
-    forgetEmptyHistories(leaf);
-    leaf.size = size;
-    this.#size -= 1;
-    if (size < LEAF_KEYS_LOW && this.#depth > 0) this.#shrinkLeaf(leaf);
-  }
-
-  #shrinkLeaf(leaf: Leaf): void {
-    const depth = this.#depth - 1;
-    const parent = this.#nodes[depth] as Inner;
-    const slot = this.#slots[depth] as number;
-    if (leaf.size === 0 && leaf !== this.#root) {
-      if (leaf.previous !== undefined) leaf.previous.next = leaf.next;
-      if (leaf.next !== undefined) leaf.next.previous = leaf.previous;
-      this.#memory.give(leaf);
-      this.#removeChild(depth, slot);
-      return;
-    }
-    const right = parent.children[slot + 1] as Leaf | undefined;
-    if (right !== undefined && fitTogether(leaf, right)) {
-      this.#joinLeaves(depth, slot, leaf, right);
-      return;
-    }
-    const left = slot === 0 ? undefined : (parent.children[slot - 1] as Leaf);
-    if (left !== undefined && fitTogether(left, leaf)) this.#joinLeaves(depth, slot - 1, left, leaf);
-  }
-
-  /**
-   * Moves everything of `right`, the child after `left` at `slot` of the node at `depth`, into
-   * `left`.
-   */
-  #joinLeaves(depth: number, slot: number, left: Leaf, right: Leaf): void {
-    const parent = this.#nodes[depth] as Inner;
-    moveSlots(right, 0, left, this.#memory);
-    left.lastMain = Math.max(left.lastMain, right.lastMain);
-    left.next = right.next;
-    if (right.next !== undefined) right.next.previous = left;
-    parent.columns[LIVE + slot] = left.live;
-    this.#memory.give(right);
-    this.#removeChild(depth, slot + 1);
-  }
-
-  /** Removes an empty child from the path's node at `depth`. Any keys have moved to a neighbour. */
-  #removeChild(depth: number, slot: number): void {
-    const node = this.#nodes[depth] as Inner;
-    const count = node.children.length;
-    node.children.splice(slot, 1);
-    const gone = slot === 0 ? 0 : slot - 1;
-    node.keys.splice(gone, 1);
-    node.columns.copyWithin(gone, gone + 1, count - 1);
-    node.columns.copyWithin(LIVE + slot, LIVE + slot + 1, LIVE + count);
-    node.columns[LIVE + count - 1] = 0;
-    if (depth === 0) {
-      // One child left: it becomes the root, and so may its only child. None: an empty tree again.
-      let root: Node = node;
-      while (!root.isLeaf && root.children.length === 1) root = root.children[0] as Node;
-      if (!root.isLeaf && root.children.length === 0) root = new Leaf(this.#memory.take());
-      this.#root = root;
-      return;
-    }
-    const parent = this.#nodes[depth - 1] as Inner;
-    const at = this.#slots[depth - 1] as number;
-    if (node.children.length === 0) {
-      this.#removeChild(depth - 1, at);
-      return;
-    }
-    if (node.children.length >= INNER_CHILDREN_LOW) return;
-    const right = parent.children[at + 1] as Inner | undefined;
-    if (right !== undefined && node.children.length + right.children.length <= INNER_CHILDREN_JOINED) {
-      this.#joinInner(depth - 1, at, node, right);
-      return;
-    }
-    const left = at === 0 ? undefined : (parent.children[at - 1] as Inner);
-    if (left !== undefined && left.children.length + node.children.length <= INNER_CHILDREN_JOINED)
-      this.#joinInner(depth - 1, at - 1, left, node);
-  }
-
-  #joinInner(depth: number, slot: number, left: Inner, right: Inner): void {
-    const parent = this.#nodes[depth] as Inner;
-    const count = left.children.length;
-    for (let i = 0; i < right.children.length; i += 1) left.columns[LIVE + count + i] = right.columns[LIVE + i] as number;
-    left.children.push(...right.children);
-    left.keys.push(parent.keys[slot] as KeyString, ...right.keys);
-    setHeads(left, left.keys.length);
-    left.live += right.live;
-    left.lastMain = Math.max(left.lastMain, right.lastMain);
-    parent.columns[LIVE + slot] = left.live;
-    this.#removeChild(depth, slot + 1);
   }
 }
