@@ -1,6 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { atOnce } from "../base/async/steps.ts";
+import { seededRandom } from "../base/random.ts";
 import { RowList } from "./row-list.ts";
 
 const position = fc.tuple(fc.constantFrom(2, 3, 1023, 1024, 5000, 2 ** 40), fc.constantFrom(0, 1, 2, 2 ** 32 - 2));
@@ -39,4 +40,32 @@ test("a prepared revision appears only when it is added, and equals one that was
   for (let sub = 0; sub < 5000; sub += 1) single.add(1031, sub);
   expect(prepared.digest).toBe(single.digest);
   expect([prepared.has(1030, 0), prepared.has(1031, 4999), prepared.has(1031, 5000)]).toEqual([true, true, false]);
+});
+
+test.each([1, 2, 3])("revisions with more rows than a page holds stay in order while rows come and go (seed %i)", (seed) => {
+  const random = seededRandom(seed);
+  const list = new RowList();
+  /** The position is `main * SUBS + sub`. */
+  const SUBS = 2 ** 16;
+  const model = new Set<number>();
+  const shuffled = (items: Iterable<number>): number[] =>
+    Array.from(items, (item) => [random.below(2 ** 30), item] as const)
+      .sort(([a], [b]) => a - b)
+      .map(([, item]) => item);
+  for (let main = 1020; main < 1028; main += 1) {
+    const positions = Array.from({ length: random.below(12_000) }, (_, sub) => main * SUBS + sub);
+    if (random.below(2) === 0) atOnce(list.prepare(main, positions.length))();
+    else for (const one of main % 2 === 0 ? shuffled(positions) : positions) list.add(main, one % SUBS);
+    for (const one of positions) model.add(one);
+    const from = random.below(model.size);
+    for (const one of [...[...model].slice(from, from + 5000), ...shuffled(model).slice(0, 2000)]) {
+      list.remove(Math.floor(one / SUBS), one % SUBS);
+      model.delete(one);
+    }
+    const listed: number[] = [];
+    for (let found = list.seek(0, 0); found; found = list.seek(list.main, list.sub + 1)) listed.push(list.main * SUBS + list.sub);
+    expect(listed.join()).toBe([...model].join());
+    expect(list.size).toBe(model.size);
+    expect(positions.filter((one) => list.has(main, one % SUBS) !== model.has(one))).toEqual([]);
+  }
 });

@@ -7,19 +7,25 @@
  * position that is still listed when the read ends, and `digest` describes the batches so far.
  */
 
-import { STEP_ITEMS, type Steps } from "../base/async/steps.ts";
+import type { Steps } from "../base/async/steps.ts";
 import { scramble } from "../base/bytes/scramble.ts";
 
 const PAGE_REVISIONS = 1024;
 const ENTRIES_MIN = 8;
+/** Bounds the work of each call, also where one revision has millions of rows. */
+const ENTRIES_MAX = 4096;
 const SUBS = 2 ** 32;
+const PAGE_END = PAGE_REVISIONS * SUBS;
 /** Added to an entry, it marks it as removed and keeps the order. */
 const REMOVED = 0.5;
 const NO_ENTRIES = new Float64Array(0);
 
-/** The rows of consecutive revisions, 8 bytes each, outside the JavaScript heap. */
+/** Consecutive rows, 8 bytes each, outside the JavaScript heap. */
 interface Page {
+  /** A multiple of PAGE_REVISIONS. Several pages share it if those revisions have many rows. */
   readonly firstMain: number;
+  /** All entries are less than this. Those of the next page with this `firstMain` are not. */
+  end: number;
   /** (main - firstMain) * SUBS + sub */
   entries: Float64Array;
   /** The entries in use. The rest is spare capacity. */
@@ -33,7 +39,7 @@ export class RowList {
   main = 0;
   sub = 0;
   size = 0;
-  /** In order of revisions. */
+  /** In order of positions. */
   readonly #pages: Page[] = [];
   #digest = 0;
 
@@ -44,14 +50,15 @@ export class RowList {
 
   /** In any order. */
   add(main: number, sub: number): void {
-    const page = this.#pageFor(main);
+    const page = this.#pageFor(main, sub);
     const { length } = page;
-    if (length === page.entries.length) resize(page, Math.max(ENTRIES_MIN, 2 * length));
+    if (length === page.entries.length) resize(page, Math.min(ENTRIES_MAX, Math.max(ENTRIES_MIN, 2 * length)));
     const { entries } = page;
     const entry = entryOf(page, main, sub);
     if (length > 0 && entry < (entries[length - 1] as number)) page.isSorted = false;
     entries[length] = entry;
     page.length = length + 1;
+    if (page.length === ENTRIES_MAX) this.#pages.splice(this.#pageFrom(main, sub) + 1, 0, splitOff(page));
     this.size += 1;
     this.#digest = (this.#digest + positionHash(main, sub)) | 0;
   }
@@ -62,19 +69,24 @@ export class RowList {
    */
   *prepare(main: number, count: number): Steps<() => void> {
     const first = (main % PAGE_REVISIONS) * SUBS;
-    const entries = new Float64Array(count);
+    const pages: Page[] = [];
     let digest = 0;
-    for (let sub = 0; sub < count; sub += 1) {
-      if (sub > 0 && sub % STEP_ITEMS === 0) yield;
-      entries[sub] = first + sub;
-      digest = (digest + positionHash(main, sub)) | 0;
+    for (let sub = 0; sub < count; ) {
+      if (sub > 0) yield;
+      const entries = new Float64Array(Math.min(ENTRIES_MAX / 2, count - sub));
+      for (let i = 0; i < entries.length; i += 1, sub += 1) {
+        entries[i] = first + sub;
+        digest = (digest + positionHash(main, sub)) | 0;
+      }
+      pages.push(pageOf(main, sub < count ? first + sub : PAGE_END, entries));
     }
     return () => {
-      if (count === 0) return;
-      const page = this.#pageFor(main);
-      if (page.length + count > page.entries.length) resize(page, 2 * page.length + count);
-      page.entries.set(entries, page.length);
-      page.length += count;
+      const last = this.#pages.at(-1);
+      if (last !== undefined && last.firstMain === pages[0]?.firstMain) {
+        last.end = first;
+        resize(last, last.length);
+      }
+      for (const page of pages) this.#pages.push(page);
       this.size += count;
       this.#digest = (this.#digest + digest) | 0;
     };
@@ -82,7 +94,7 @@ export class RowList {
 
   /** Does nothing if the position is not listed. */
   remove(main: number, sub: number): void {
-    const at = this.#pageFrom(main);
+    const at = this.#pageFrom(main, sub);
     const page = this.#pages[at];
     const found = page === undefined ? -1 : indexIn(page, main, sub);
     if (page === undefined || found < 0) return;
@@ -95,13 +107,13 @@ export class RowList {
   }
 
   has(main: number, sub: number): boolean {
-    const page = this.#pages[this.#pageFrom(main)];
+    const page = this.#pages[this.#pageFrom(main, sub)];
     return page !== undefined && indexIn(page, main, sub) >= 0;
   }
 
   /** Finds the first position that is not before this one. False if there is none. */
   seek(main: number, sub: number): boolean {
-    for (let at = this.#pageFrom(main); at < this.#pages.length; at += 1) {
+    for (let at = this.#pageFrom(main, sub); at < this.#pages.length; at += 1) {
       const page = this.#pages[at] as Page;
       for (let i = entryFrom(page, entryOf(page, main, sub)); i < page.length; i += 1) {
         const entry = page.entries[i] as number;
@@ -115,30 +127,56 @@ export class RowList {
   }
 
   /** Creates the page if necessary. */
-  #pageFor(main: number): Page {
+  #pageFor(main: number, sub: number): Page {
     const last = this.#pages[this.#pages.length - 1];
-    if (last !== undefined && main >= last.firstMain && main < last.firstMain + PAGE_REVISIONS) return last;
-    const at = this.#pageFrom(main);
+    if (last !== undefined) {
+      const entry = entryOf(last, main, sub);
+      if (entry > (last.entries[0] as number) && entry < last.end) return last;
+    }
+    const at = this.#pageFrom(main, sub);
     const found = this.#pages[at];
     if (found !== undefined && found.firstMain <= main) return found;
-    const page: Page = { firstMain: main - (main % PAGE_REVISIONS), entries: NO_ENTRIES, length: 0, isSorted: true, removed: 0 };
+    const page = pageOf(main, PAGE_END, NO_ENTRIES);
     if (last !== undefined && found === undefined) resize(last, last.length);
     this.#pages.splice(at, 0, page);
     return page;
   }
 
-  /** The index of the first page that ends after this revision. */
-  #pageFrom(main: number): number {
+  /** The index of the first page that ends after this position. */
+  #pageFrom(main: number, sub: number): number {
     const pages = this.#pages;
     let low = 0;
     let high = pages.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((pages[middle] as Page).firstMain + PAGE_REVISIONS <= main) low = middle + 1;
+      const page = pages[middle] as Page;
+      if (page.end <= entryOf(page, main, sub)) low = middle + 1;
       else high = middle;
     }
     return low;
   }
+}
+
+/** `entries` must ascend. */
+function pageOf(main: number, end: number, entries: Float64Array): Page {
+  return { firstMain: main - (main % PAGE_REVISIONS), end, entries, length: entries.length, isSorted: true, removed: 0 };
+}
+
+/** Moves the upper half of the page's rows into a new page. */
+function splitOff(page: Page): Page {
+  if (page.removed > 0) dropRemoved(page);
+  sort(page);
+  const half = page.length >>> 1;
+  const upper = pageOf(page.firstMain, page.end, page.entries.slice(half, page.length));
+  page.end = upper.entries[0] as number;
+  page.length = half;
+  resize(page, half);
+  return upper;
+}
+
+function sort(page: Page): void {
+  if (!page.isSorted) page.entries.subarray(0, page.length).sort();
+  page.isSorted = true;
 }
 
 function entryOf({ firstMain }: Page, main: number, sub: number): number {
@@ -171,10 +209,7 @@ function indexIn(page: Page, main: number, sub: number): number {
 /** The index of the first entry that is not less than this one. Sorts the page if necessary. */
 function entryFrom(page: Page, entry: number): number {
   const { entries } = page;
-  if (!page.isSorted) {
-    entries.subarray(0, page.length).sort();
-    page.isSorted = true;
-  }
+  sort(page);
   let low = 0;
   let high = page.length;
   while (low < high) {
