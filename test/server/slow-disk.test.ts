@@ -167,7 +167,8 @@ test("a keep-alive counts before a quorum has confirmed the leader", async () =>
   const id = (await grant(leader, 60)) as LeaseId;
   const { lessor } = leader.server.state;
   const remainingMs = (): number => lessor.remainingMs(id, 0) ?? 0;
-  await clock.advance(1000);
+  // Less than an election timeout, because real messages may lag behind the virtual clock.
+  await clock.advance(100);
   await timeToLive(leader, id);
   expect(remainingMs()).toBeLessThan(60_000);
   const response = keepAlive(leader, id);
