@@ -42,3 +42,18 @@ test("the pool releases its memory when the histories are compacted", () => {
   expect(leaves.every(({ isEmpty }) => isEmpty)).toBe(true);
   expect(pool.bytes).toBeLessThan(needed / 50);
 });
+
+test("dropping a long history in slices copies each change about once", () => {
+  const CHANGES = 100_000;
+  const SLICE = 250;
+  const histories = new LeafHistories(new HistoryPool(), 1);
+  histories.append(0, new Float64Array(CHANGES * QUAD), 0, CHANGES);
+  let copied = 0;
+  while (histories.countAt(0) > SLICE) {
+    const rest = histories.at(0)?.subarray(SLICE * QUAD);
+    histories.dropOldest(0, SLICE);
+    const now = histories.at(0);
+    if (now?.buffer !== rest?.buffer || now?.byteOffset !== rest?.byteOffset) copied += histories.countAt(0);
+  }
+  expect(copied).toBeLessThan(2 * CHANGES);
+});

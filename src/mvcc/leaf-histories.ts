@@ -2,8 +2,16 @@
 import { type HistoryPool, offsetOf } from "./history-pool.ts";
 import { type KeyHistory, QUAD } from "./key-index.ts";
 
-/** Each slot has the number of its changes, and then the address of their piece. */
-const FIELDS = 2;
+/**
+ * Each slot has the number of its changes, the address of their piece, and the number of dropped
+ * changes that precede them in the piece.
+ */
+const FIELDS = 3;
+/**
+ * A compaction drops a history in slices, and moving the rest each time would take quadratic time.
+ * A longer history than this therefore stays in place until half of it has been dropped.
+ */
+const ALWAYS_MOVED_MAX = 256;
 
 export class LeafHistories {
   readonly #pool: HistoryPool;
@@ -29,7 +37,7 @@ export class LeafHistories {
     const count = this.countAt(slot);
     if (count === 0) return undefined;
     const address = this.#slots[slot * FIELDS + 1] as number;
-    const from = offsetOf(address);
+    const from = offsetOf(address) + this.#skippedAt(slot) * QUAD;
     return this.#pool.numbersOf(address).subarray(from, from + count * QUAD);
   }
 
@@ -38,7 +46,7 @@ export class LeafHistories {
     const count = this.countAt(slot);
     const address = this.#resize(slot, 0, count + added);
     const target = this.#pool.numbersOf(address);
-    const to = offsetOf(address) + count * QUAD;
+    const to = offsetOf(address) + (this.#skippedAt(slot) + count) * QUAD;
     for (let i = 0; i < added * QUAD; i += 1) target[to + i] = source[from + i] as number;
   }
 
@@ -49,14 +57,14 @@ export class LeafHistories {
   /** Opens an empty slot among `size` others. */
   insertSlot(slot: number, size: number): void {
     this.#slots.copyWithin((slot + 1) * FIELDS, slot * FIELDS, size * FIELDS);
-    this.#slots[slot * FIELDS] = 0;
+    this.#slots.fill(0, slot * FIELDS, (slot + 1) * FIELDS);
   }
 
   /** Removes one of `size` slots, with its history. */
   removeSlot(slot: number, size: number): void {
     this.dropOldest(slot, this.countAt(slot));
     this.#slots.copyWithin(slot * FIELDS, (slot + 1) * FIELDS, size * FIELDS);
-    this.#slots[(size - 1) * FIELDS] = 0;
+    this.#slots.fill(0, (size - 1) * FIELDS, size * FIELDS);
   }
 
   /** Moves the slots [from, to) to the empty slots of `target` from `base` on. */
@@ -70,21 +78,29 @@ export class LeafHistories {
     this.#slots.fill(0, from * FIELDS, to * FIELDS);
   }
 
+  #skippedAt(slot: number): number {
+    return this.#slots[slot * FIELDS + 2] as number;
+  }
+
   /** Drops the oldest changes and sets the number of changes. Returns their address. */
   #resize(slot: number, dropped: number, count: number): number {
     const pool = this.#pool;
     const before = this.countAt(slot);
     const old = this.#slots[slot * FIELDS + 1] as number;
-    const isMoved = capacityFor(count) !== capacityFor(before);
+    const capacity = capacityFor(this.#skippedAt(slot) + before);
+    const first = this.#skippedAt(slot) + dropped;
+    const stays = count > ALWAYS_MOVED_MAX && first < count && capacityFor(first + count) === capacity;
+    const isMoved = !stays && capacityFor(count) !== capacity;
     const address = isMoved && count > 0 ? pool.take(capacityFor(count)) : old;
-    if (before > dropped && (isMoved || dropped > 0)) {
-      const from = offsetOf(old);
-      pool.numbersOf(address).set(pool.numbersOf(old).subarray(from + dropped * QUAD, from + before * QUAD), offsetOf(address));
+    if (before > dropped && !stays && (isMoved || first > 0)) {
+      const from = offsetOf(old) + first * QUAD;
+      pool.numbersOf(address).set(pool.numbersOf(old).subarray(from, from + (before - dropped) * QUAD), offsetOf(address));
     }
     if (isMoved && before > 0) pool.give(old);
     this.#used += Math.sign(count) - Math.sign(before);
     this.#slots[slot * FIELDS] = count;
     this.#slots[slot * FIELDS + 1] = address;
+    this.#slots[slot * FIELDS + 2] = stays ? first : 0;
     return address;
   }
 }
