@@ -10,7 +10,7 @@
 import type { Slicer } from "../base/async/slicer.ts";
 import { allocateBytes, type KeyString, keyStringIn } from "../base/bytes/bytes.ts";
 import { type LeaseId, NO_LEASE, type Revision } from "../base/ids.ts";
-import { findChange, QUAD } from "./key-index.ts";
+import { findChange, type KeyHistory, QUAD } from "./key-index.ts";
 import { positionHash, type RowList } from "./row-list.ts";
 import type { Rows } from "./rows.ts";
 import { TreeBuilder } from "./tree-builder.ts";
@@ -59,7 +59,9 @@ class Block {
   readonly #lengths = new Uint32Array(BLOCK_KEYS + LEAF_KEYS_MAX);
   /** The number of earlier changes of each key. */
   readonly #counts = new Uint32Array(BLOCK_KEYS + LEAF_KEYS_MAX);
-  #earlier: number[] = [];
+  /** Not a plain array, because the history of one key may be larger than the JavaScript heap. */
+  #earlier = new Float64Array(0);
+  #earlierLength = 0;
   #keyArea = new Uint8Array(0);
   #keyBytes = 0;
   keys = 0;
@@ -70,17 +72,34 @@ class Block {
   changed: { key: number; main: number; sub: number }[] = [];
 
   get isFull(): boolean {
-    return this.keys >= BLOCK_KEYS || this.#earlier.length >= BLOCK_CHANGES * QUAD || this.#keyBytes >= BLOCK_KEY_BYTES;
+    return this.keys >= BLOCK_KEYS || this.#isFullOfChanges || this.#keyBytes >= BLOCK_KEY_BYTES;
   }
 
-  /** Adds the slots [begin, end) as they were at `revision`. */
-  addAll(leaf: Leaf, begin: number, end: number, revision: Revision, leaseOf: LeaseOf): void {
+  get #isFullOfChanges(): boolean {
+    return this.#earlierLength >= BLOCK_CHANGES * QUAD;
+  }
+
+  /** Adds the slots [begin, end) as they were at `revision`. Returns the first that did not fit. */
+  addAll(leaf: Leaf, begin: number, end: number, revision: Revision, leaseOf: LeaseOf): number {
     let first = begin;
-    for (let slot = begin; slot <= end; slot += 1) {
-      if (slot < end && this.#add(leaf, slot, revision, leaseOf)) continue;
+    for (let slot = begin; ; slot += 1) {
+      const isEnd = slot === end || this.#isFullOfChanges;
+      if (!isEnd && this.#add(leaf, slot, revision, leaseOf)) continue;
       if (first < slot) this.#copyKeys(leaf.keys.subarray(beginAt(leaf, first), beginAt(leaf, slot)));
+      if (isEnd) return slot;
       first = slot + 1;
     }
+  }
+
+  #copyEarlier(history: KeyHistory, length: number): void {
+    const from = this.#earlierLength;
+    this.#earlierLength += length;
+    if (this.#earlierLength > this.#earlier.length) {
+      const larger = new Float64Array(this.#earlierLength + BLOCK_CHANGES * QUAD);
+      larger.set(this.#earlier.subarray(0, from));
+      this.#earlier = larger;
+    }
+    for (let i = 0; i < length; i += 1) this.#earlier[from + i] = history[i] as number;
   }
 
   #copyKeys(keys: Uint8Array): void {
@@ -111,7 +130,7 @@ class Block {
       if (history[earlier + VERSION - MAIN] !== 0)
         this.changed.push({ key: n, main: history[earlier] as number, sub: history[earlier + 1] as number });
     }
-    for (let i = 0; i < earlier; i += 1) this.#earlier.push(history?.[i] as number);
+    if (history !== undefined) this.#copyEarlier(history, earlier);
     this.#counts[n] = earlier / QUAD;
     this.#lengths[n] = endAt(leaf, slot) - beginAt(leaf, slot);
     this.keys += 1;
@@ -121,7 +140,7 @@ class Block {
   /** Returns the block, and starts an empty one. */
   take(): Uint8Array {
     const { keys, leases } = this;
-    const earlier = this.#earlier;
+    const earlier = this.#earlier.subarray(0, this.#earlierLength);
     const places = placesOf(keys, earlier.length / QUAD, leases.length, this.#keyBytes);
     const bytes = allocateBytes(places.end);
     const { buffer, byteOffset } = bytes;
@@ -136,7 +155,7 @@ class Block {
     bytes.fill(0, places.keys + this.#keyBytes);
     this.keys = 0;
     this.#keyBytes = 0;
-    this.#earlier = [];
+    this.#earlierLength = 0;
     this.leases = [];
     this.changed = [];
     return bytes;
@@ -176,10 +195,13 @@ export async function* saveIndex(
   const block = new Block();
   for (let next: KeyString | undefined = FIRST_KEY; next !== undefined; ) {
     while (next !== undefined && !block.isFull) {
-      next = walkLeaves(index.root, next, undefined, 1, (leaf, begin, end) => {
-        block.addAll(leaf, begin, end, revision, leaseOf);
-        return undefined;
+      let stoppedAt: KeyString | undefined;
+      const rest = walkLeaves(index.root, next, undefined, 1, (leaf, begin, end) => {
+        const slot = block.addAll(leaf, begin, end, revision, leaseOf);
+        if (slot < end) stoppedAt = keyAt(leaf, slot);
+        return slot < end;
       });
+      next = stoppedAt ?? rest;
     }
     if (block.changed.length > 0) await findLeases(block, rows);
     if (block.keys > 0) yield block.take();
