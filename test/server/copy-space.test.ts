@@ -167,3 +167,18 @@ test("a backup whose reader stands still ends when a compaction has waited for i
   });
   expect((await backupOf(member)).length).toBeGreaterThan(0);
 }, 60_000);
+
+test.for(["its call is canceled", "its member stops"])("an abandoned backup is released when %s", async (ending) => {
+  cluster = await startCluster(["a"]);
+  const member = cluster.member("a");
+  await put(member, "key", VALUE);
+  const { store } = member.server.state;
+  const call = new AbortController();
+  const backup = member.services.maintenance.snapshot(api.SnapshotRequest.create(), { signal: call.signal })[Symbol.asyncIterator]();
+  await backup.next();
+  expect(store.readerCount).toBe(1);
+  if (ending === "its member stops") await member.close();
+  else call.abort();
+  expect(store.readerCount).toBe(0);
+  await expect(backup.next()).rejects.toThrow();
+});

@@ -5,6 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import { abortError } from "../../api/rpc-errors.ts";
+import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { allocateBytes } from "../../base/bytes/bytes.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { BoltWriter } from "../../etcd-compat/bolt/writer.ts";
@@ -49,6 +50,13 @@ export async function* sendBackup(
   { clock, defer, signal }: BackupOptions,
 ): AsyncGenerator<{ blob: Uint8Array; remainingBytes: number }> {
   const watchdog = new SlowCopyWatchdog(clock, copy);
+  // A reader that abandons the generator never runs `finally`, and the watchdog's timer would then
+  // keep the process alive after the member has stopped.
+  const onAbort = (): void => {
+    watchdog.stop();
+    copy.close(abortError(signal));
+  };
+  addAbortListener(signal, onAbort);
   try {
     const digest = createHash("sha256");
     let remainingBytes = writer.sizeBytes;
@@ -61,6 +69,7 @@ export async function* sendBackup(
     }
     yield { blob: digest.digest(), remainingBytes: 0 };
   } finally {
+    removeAbortListener(signal, onAbort);
     watchdog.stop();
     copy.close();
   }
