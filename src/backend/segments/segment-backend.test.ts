@@ -3,11 +3,12 @@ import { IS_FULL } from "../../../test/support/amounts.ts";
 import { describeBackend } from "../../../test/support/backend.contract.ts";
 import { DiskDeadError, DiskError, type DiskEvent, ModelDisk } from "../../../test/support/model-disk.ts";
 import { openModelStore } from "../../../test/support/model-store.ts";
+import { eventually } from "../../../test/support/waiting.ts";
 import { crc32, latin1Text } from "../../base/bytes/bytes.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
 import type { Backend, BackendBatch } from "../backend.ts";
 import { createBatch } from "../batch.ts";
-import { BackendCorruptError, BackendFailedError } from "../errors.ts";
+import { BackendClosedError, BackendCorruptError, BackendFailedError } from "../errors.ts";
 import { MemoryBackend, MemoryStorage } from "../memory.ts";
 import { slicesOf } from "../slices.ts";
 import { inThreadCodec, threadedCodec } from "./codec.ts";
@@ -249,6 +250,35 @@ describe("a store of segments", () => {
     await backend.close();
     const keys = [...(await contentsOf(await machine.open())).keys()];
     expect(keys).toEqual(Array.from({ length: 50 }, (_, i) => latin1Text(revision(8 * i + 5))));
+  });
+
+  it.for(["defragmented", "closed"])("keeps the writes made while a merge pauses, and can be %s meanwhile", async (action) => {
+    const machine = new Machine();
+    const { backend, history } = await filled(machine, 1, 80);
+    let resume: (() => void) | undefined;
+    const merging = backend.reclaim?.((_busyMs, bytes) => {
+      if (bytes === 0 || resume !== undefined) return undefined;
+      return new Promise((resolve) => {
+        resume = resolve;
+      });
+    });
+    await eventually("the merge pauses", () => resume !== undefined);
+    for (let i = 0; i < 40; i += 1) await backend.write(history.next());
+    // Some of these rows have been copied already.
+    const expected = new Map(history.states.at(-1));
+    const deletions = createBatch();
+    for (let main = 1; main <= 100; main += 1) {
+      deletions.delete(revision(main));
+      expected.delete(latin1Text(revision(main)));
+    }
+    await backend.write(deletions);
+    const ending = action === "closed" ? backend.close() : backend.defragment();
+    resume?.();
+    if (action === "closed") await expect(merging).rejects.toBeInstanceOf(BackendClosedError);
+    else await merging?.then(async () => expect(await contentsOf(backend)).toEqual(expected));
+    await ending;
+    await backend.close();
+    expect(await contentsOf(await machine.open())).toEqual(expected);
   });
 
   it("stays usable when there is no space for a merge", async () => {
