@@ -415,11 +415,11 @@ export function clientOver(options: ClientOptions): EtcdClient {
     local: transport.local,
     credentials: options.credentials,
   });
-  const hub = new WatchHub(caller, options.watchSilenceMs ?? WATCH_SILENCE_MS);
   const coding = new Coding(utf8, utf8);
   const ttlWriter = new TtlWriter(new LeaseClient(caller, coding), clock);
   const failure = new Ending();
   void transport.embedding?.failed.then((error) => failure.end(error));
+  const hub = new WatchHub(caller, options.watchSilenceMs ?? WATCH_SILENCE_MS, failure);
   const shared: Shared = {
     caller,
     hub,

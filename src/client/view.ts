@@ -111,9 +111,14 @@ export class View<V = string, K = string> implements Iterable<KeyValue<V, K>> {
     this.#onUndecodable =
       options.onUndecodable ?? ((error) => warn("HOLDFAST_UNDECODABLE", `${error.message}; the view keeps the previous value`));
     addAbortListener(this.#signal, this.#onAbort);
-    this.#releaseClient = hub.caller.closing.onEnd((error) => this.#finish(error));
+    // The view has no watch while it reads, so it cannot rely on the end of its watch.
+    const endings = [hub.caller.closing, hub.failure];
+    const releases = endings.map((ending) => ending.onEnd((error) => this.#finish(error)));
+    this.#releaseClient = () => {
+      for (const release of releases) release();
+    };
     if (this.#signal?.aborted === true) this.#onAbort();
-    if (hub.caller.closing.error !== undefined) this.#finish(hub.caller.closing.error);
+    for (const { error } of endings) if (error !== undefined) this.#finish(error);
     this.ready = this.#begin();
     this.ready.catch(() => undefined);
   }

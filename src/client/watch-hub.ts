@@ -89,24 +89,32 @@ const EMPTY = new Uint8Array(0);
 export class WatchHub {
   readonly caller: Caller;
   readonly silenceMs: number;
+  /** Ends when the embedded member has failed permanently, so that reconnecting is pointless. */
+  readonly failure: Ending;
   readonly #shared = new Map<boolean, Stream>();
   readonly #streams = new Set<Stream>();
 
   /**
    * @param silenceMs how long a stream may be unresponsive before it fails over to another member
    */
-  constructor(caller: Caller, silenceMs: number) {
+  constructor(caller: Caller, silenceMs: number, failure: Ending = new Ending()) {
     this.caller = caller;
     this.silenceMs = silenceMs;
-    caller.closing.onEnd((error) => {
+    this.failure = failure;
+    const endAll = (error: EtcdError): void => {
       for (const stream of [...this.#streams]) stream.end(error);
-    });
+    };
+    caller.closing.onEnd(endAll);
+    failure.onEnd(endAll);
   }
 
   open(options: WatchRequestOptions, sink: WatchSink): WatchHandle {
     if (this.caller.closed) throw new ClosedError();
     const watch = new Watch(options, sink);
-    this.#streamFor(watch).add(watch);
+    const { error } = this.failure;
+    if (error === undefined) this.#streamFor(watch).add(watch);
+    // Later, because the sink's owner does not have the handle yet.
+    else void Promise.resolve().then(() => watch.end(error));
     return watch;
   }
 

@@ -46,7 +46,7 @@ export class Barrier {
    */
   async wait(options?: WaitOptions): Promise<void> {
     WAIT_OPTIONS.warn("wait", options);
-    const deadline = new Deadline(this.#client.clock, options?.timeoutMs ?? 0, options?.signal);
+    const deadline = new Deadline(this.#client.clock, options?.timeoutMs ?? 0, options?.signal, this.#client.failure);
     const { signal } = deadline;
     try {
       for (;;) {

@@ -6,7 +6,7 @@
 import type { EtcdError } from "../../base/errors.ts";
 import type { EtcdClient } from "../client.ts";
 import type { KeyValue, ValueInput } from "../coding.ts";
-import type { CallOptions } from "../deadline.ts";
+import { type CallOptions, Deadline } from "../deadline.ts";
 import { canceledError } from "../errors.ts";
 import { stringifiable } from "../ids.ts";
 import { CALL_OPTIONS, SIGNAL_OPTION } from "../option-names.ts";
@@ -160,11 +160,12 @@ export async function* observeLeader<V, K>(
   SIGNAL_OPTION.warn("observeLeader", options);
   const { signal } = options;
   if (signal?.aborted === true) throw canceledError(signal);
-  const view: View<V, string> = await despiteOutages(client.clock, signal, async () => {
+  const opening = new Deadline(client.clock, 0, signal, client.failure);
+  const view: View<V, string> = await despiteOutages(client.clock, opening.signal, async () => {
     const opened = client.withTextKeys().view(`${name}/`, { signal });
     await opened.ready;
     return opened;
-  });
+  }).finally(() => opening.done());
   const isCandidate = isSessionKey(`${name}/`);
   let wake: (() => void) | undefined;
   let ended: EtcdError | undefined;
