@@ -1,5 +1,6 @@
 /** Binds the client ports, and serves gRPC and HTTP on them. */
 
+import { remoteAddressOf } from "../base/net/remote-address.ts";
 import { descriptorLimit, openDescriptors } from "../base/system/descriptors.ts";
 import type { ListenUrl } from "../config/config.ts";
 import {
@@ -15,10 +16,11 @@ import {
   RequestLog,
   type Tracer,
 } from "../serving/index.ts";
-import { boundUrl, byAddress, clientPort } from "./client-ports.ts";
+import { boundUrl, byAddress, clientPort, handOver } from "./client-ports.ts";
 import { type EmbedContext, httpBasics, isClosing } from "./context.ts";
 import type { MetricsListeners } from "./metrics-listeners.ts";
 import type { ClientThreads } from "./thread/client-threads.ts";
+import type { WorkerAccess, WorkerPort } from "./worker-port.ts";
 
 /** How long clients' running calls may take to end when the member closes. */
 const CLOSE_GRACE_MS = 500;
@@ -29,6 +31,7 @@ export class ClientListeners {
   #descriptors: ClientDescriptors | undefined;
   /** With `--threads`, worker threads listen on the client URLs instead of this thread. */
   #threads: ClientThreads | undefined;
+  #workers: { readonly port: WorkerPort; readonly access: WorkerAccess } | undefined;
   #http: HttpApp | undefined;
   #grpc: GrpcServer | undefined;
   #tracer: Tracer | undefined;
@@ -39,7 +42,11 @@ export class ClientListeners {
 
   /** False if the member has no client port. */
   get isBound(): boolean {
-    return this.#ports.length > 0 || this.#threads !== undefined;
+    return this.#ports.length > 0 || this.#threads !== undefined || this.#workers !== undefined;
+  }
+
+  get workerAccess(): WorkerAccess | undefined {
+    return this.#workers?.access;
   }
 
   /**
@@ -60,6 +67,17 @@ export class ClientListeners {
     }
     for (const url of listen.clientHttp) await this.#clientPort([url], connections, { http: true, http2: false }).listen();
     return urls;
+  }
+
+  /** Its connections need not wait, because the workers learn of it only from a ready member. */
+  async bindWorkerPort(): Promise<void> {
+    const { WorkerPort: Port } = await import("./worker-port.ts");
+    const port = new Port({
+      onGrpc: (socket) => handOver(socket, { remote: remoteAddressOf(socket) }, this.#grpc),
+      onHttp: (socket) => handOver(socket, { remote: remoteAddressOf(socket) }, this.#http),
+      onError: (error) => this.#context.logger.warn({ error: error.message }, "worker listener failed"),
+    });
+    this.#workers = { port, access: await port.listen() };
   }
 
   async #startClientThreads(): Promise<readonly string[]> {
@@ -177,7 +195,8 @@ export class ClientListeners {
   async close(metrics: MetricsListeners): Promise<void> {
     const portsClosed = Promise.all([...this.#ports.map((port) => port.close()), ...metrics.closePorts()]);
     const threadsClosed = this.#threads?.close(CLOSE_GRACE_MS);
-    await Promise.all([this.#http?.close({ graceMs: CLOSE_GRACE_MS }), this.#grpc?.close({ graceMs: CLOSE_GRACE_MS })]);
+    const drained = Promise.all([this.#http?.close({ graceMs: CLOSE_GRACE_MS }), this.#grpc?.close({ graceMs: CLOSE_GRACE_MS })]);
+    await Promise.all([drained, this.#workers?.port.close(drained)]);
     await metrics.closeConnections();
     await portsClosed;
     await threadsClosed;

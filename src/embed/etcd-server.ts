@@ -3,6 +3,7 @@
 import type { EtcdClient } from "../client/index.ts";
 import type { ServerMetrics } from "../metrics/index.ts";
 import type { Server, ServerFailedError, Services } from "../server/index.ts";
+import type { WorkerAccess } from "./worker-port.ts";
 
 /**
  * The state of a member. Apart from "ready", "closing" and "closed":
@@ -56,6 +57,11 @@ export interface EtcdServer {
   /** The client URLs, with the ports that were actually bound. */
   readonly clientUrls: readonly string[];
   readonly peerUrls: readonly string[];
+  /**
+   * Set if the member was started with `servesWorkers`.
+   * @internal
+   */
+  readonly workerAccess?: WorkerAccess | undefined;
   readonly metrics: ServerMetrics;
   /** The current server instance, for tests and tools. Not covered by semantic versioning. */
   readonly server: Server;
@@ -105,4 +111,12 @@ export interface StartOptions {
    * (`HOLDFAST_MEMORY`). Default: emits a process warning of type `HoldfastWarning`.
    */
   readonly onWarning?: ((code: string, text: string) => void) | undefined;
+}
+
+/** The options that only this package passes. */
+export interface InternalStartOptions extends StartOptions {
+  /** The member has a process or a thread to itself. */
+  readonly ownsHeap?: boolean;
+  /** Opens the port for the other processes of `joinCluster`: see `worker-port.ts`. */
+  readonly servesWorkers?: boolean | undefined;
 }

@@ -37,7 +37,7 @@ import type { EmbedContext } from "./context.ts";
 import { diskOf, serverDependencies } from "./dependencies.ts";
 import { discoverCluster, type InitialCluster } from "./discovery/index.ts";
 import { embeddingOf } from "./embedding.ts";
-import type { EtcdServer, EtcdStatus, StartOptions } from "./etcd-server.ts";
+import type { EtcdServer, EtcdStatus, InternalStartOptions, StartOptions } from "./etcd-server.ts";
 import { LeaderChanges } from "./leader-changes.ts";
 import { MetricsListeners } from "./metrics-listeners.ts";
 import { PeerTransports } from "./peer-transports.ts";
@@ -49,13 +49,9 @@ import { rejectingServices, switchingServices } from "./switching-services.ts";
 import { needsTakeover, takeOverEtcd } from "./take-over.ts";
 import { countedKv } from "./vitals/counted-kv.ts";
 import { warn } from "./warning.ts";
+import type { WorkerAccess } from "./worker-port.ts";
 
-export type { EtcdServer, EtcdStatus, StartOptions } from "./etcd-server.ts";
-
-interface InternalStartOptions extends StartOptions {
-  /** See {@link EmbedContext.ownsHeap}. */
-  readonly ownsHeap?: boolean;
-}
+export type { EtcdServer, EtcdStatus } from "./etcd-server.ts";
 
 /** See `start.ts`, which loads this file with all that it needs. */
 export async function startEtcd(config: EtcdConfig = {}, options: InternalStartOptions = {}): Promise<EtcdServer> {
@@ -216,6 +212,10 @@ class EmbeddedMember implements EtcdServer {
     return this.#transports.urls;
   }
 
+  get workerAccess(): WorkerAccess | undefined {
+    return this.#clientListeners.workerAccess;
+  }
+
   onLeaderChanged(listener: (leader: string) => void): () => void {
     return this.#leaderChanges.listen(listener);
   }
@@ -224,7 +224,7 @@ class EmbeddedMember implements EtcdServer {
     this.#abort.abort();
   }
 
-  async start(options: StartOptions): Promise<void> {
+  async start(options: InternalStartOptions): Promise<void> {
     const { clock, logger } = this.#context;
     this.#onWarning = options.onWarning ?? warn;
     for (const notice of this.#context.config.notices) logger[notice.level](notice.fields, notice.message);
@@ -235,6 +235,7 @@ class EmbeddedMember implements EtcdServer {
     await this.#transports.bind();
     await this.#takeOver(options);
     const clientUrls = await this.#clientListeners.bind();
+    if (options.servesWorkers === true) await this.#clientListeners.bindWorkerPort();
     await this.#metricsListeners.bind();
     this.#clientUrls = clientUrls;
     this.#context.config = withBoundPorts(this.#context.config, { peer: this.#transports.urls, client: this.#clientUrls });

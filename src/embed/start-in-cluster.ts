@@ -20,11 +20,12 @@ import { openTls } from "../config/open-tls.ts";
 import { createHttpPeerTransport } from "../peer/index.ts";
 import { BootstrapError, holdsMember } from "../server/index.ts";
 import type { TlsIdentity } from "../tls/index.ts";
+import type { InternalStartOptions } from "./etcd-server.ts";
 import { type ClusterChoice, findOrCreateCluster, newCluster } from "./joining/find-cluster.ts";
 import type { FounderSource } from "./joining/founders.ts";
 import { JoinedServer } from "./joining/joined-server.ts";
 import { clientTlsOf, OtherMembers } from "./joining/other-members.ts";
-import { type EtcdServer, type StartOptions, startEtcd } from "./start-etcd.ts";
+import { type EtcdServer, startEtcd } from "./start-etcd.ts";
 import { warn } from "./warning.ts";
 
 export { isScaledAway, SERVICE_ACCOUNT } from "./joining/stateful-set.ts";
@@ -72,7 +73,7 @@ interface Start {
 }
 
 /** @throws what {@link startEtcd} throws, and the signal's reason */
-export async function startInCluster(config: EtcdConfig, options: StartOptions, cluster: ClusterToJoin): Promise<JoinedServer> {
+export async function startInCluster(config: EtcdConfig, options: InternalStartOptions, cluster: ClusterToJoin): Promise<JoinedServer> {
   const resolved = resolveConfig(config);
   const { dataDirectory, walDirectory, inMemory, initialAdvertisePeerUrls } = resolved.server;
   if (inMemory || walDirectory !== `${dataDirectory}/member/wal`)
@@ -97,7 +98,7 @@ export async function startInCluster(config: EtcdConfig, options: StartOptions, 
   });
 }
 
-async function startMember(config: EtcdConfig, options: StartOptions, start: Start): Promise<EtcdServer> {
+async function startMember(config: EtcdConfig, options: InternalStartOptions, start: Start): Promise<EtcdServer> {
   const { resolved, disk, logger } = start;
   const founding = join(resolved.server.dataDirectory, FOUNDING);
   for (let attempt = 1; ; attempt += 1) {

@@ -1,18 +1,19 @@
 /**
- * Forwards `PREFIX/console/` to a member's client port. That works wherever the member runs: in
+ * Forwards `PREFIX/console/` to a member over a socket. That works wherever the member runs: in
  * this thread, in another one, or in another worker process. Nothing outside `/console/` is
  * reachable through it.
  *
  * WebSocket upgrades are not forwarded, because they bypass the app's hooks. The page then polls.
  */
 import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import type { Guard } from "./console-access.ts";
 
 export interface ConsoleProxyOptions {
   readonly guard: Guard;
-  /** The member's client URL, if it has one now. */
-  url(): string | undefined;
+  /** The member's client URL or a new connection to it, if it can be reached now. */
+  target(): string | Socket | undefined;
 }
 
 /** Segments that start with a letter, a digit or `_`, which rules out `..` and escapes. */
@@ -21,7 +22,7 @@ const CONSOLE_PATH = /^(\w[\w.-]*(\/\w[\w.-]*)*)?$/;
 const REQUEST_HEADER = /^(accept|accept-encoding|content-type|content-length|origin|sec-fetch-site|x-holdfast-.*)$/;
 const HOP_HEADER = /^(connection|keep-alive|transfer-encoding|trailer|access-control-.*)$/;
 
-export function mountConsole(scope: FastifyInstance, { guard, url }: ConsoleProxyOptions): void {
+export function mountConsole(scope: FastifyInstance, { guard, target }: ConsoleProxyOptions): void {
   const running = new Set<ClientRequest>();
   // A stream would otherwise keep the app from closing.
   scope.addHook("preClose", async () => {
@@ -36,13 +37,13 @@ export function mountConsole(scope: FastifyInstance, { guard, url }: ConsoleProx
     // The page uses relative URLs, so its address must end with a slash.
     if (path === "" && !request.url.split("?", 1)[0]?.endsWith("/")) return reply.redirect("console/");
     if (!CONSOLE_PATH.test(path)) return reply.code(404).send("Not Found\n");
-    const origin = url();
-    if (origin === undefined) return reply.code(503).send("The member is not ready, or has no http:// client URL.\n");
-    const forwarded = httpRequest(new URL(`/console/${path}`, origin), {
-      method: request.method,
-      headers: headersOf(request),
-      agent: false,
-    });
+    const member = target();
+    if (member === undefined) return reply.code(503).send("The member is not ready, or has no http:// client URL.\n");
+    const options = { method: request.method, path: `/console/${path}`, headers: headersOf(request) };
+    const forwarded =
+      typeof member === "string"
+        ? httpRequest(member, { ...options, agent: false })
+        : httpRequest({ ...options, createConnection: () => member });
     running.add(forwarded);
     reply.raw.once("close", () => {
       running.delete(forwarded);

@@ -2,12 +2,13 @@
  * `holdfast/fastify`: a plugin that opens a member or a client with the app and closes it with the
  * app. It can serve a health check and the console under a prefix.
  */
+import type { Socket } from "node:net";
 import type { FastifyInstance, FastifyPluginAsync } from "fastify";
 import { settlesWithin } from "../base/async/waiting.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { systemClock } from "../base/system/clock.ts";
 import { type EtcdClient, InvalidUseError } from "../client/index.ts";
-import { type JoinConfig, startReplica } from "../embed/start.ts";
+import { type JoinConfig, type Replica, startReplica } from "../embed/start.ts";
 import type { EtcdServer } from "../embed/start-etcd.ts";
 import { type ConsoleAccess, guardOf } from "./console-access.ts";
 import { mountConsole } from "./console-proxy.ts";
@@ -73,7 +74,7 @@ async function plugin(app: FastifyInstance, options: HoldfastOptions): Promise<v
     if (health) mountHealth(scope, client);
     if (console === false || guard === undefined) return;
     // The guard applies to every route of its scope, also to earlier ones.
-    await scope.register(async (guarded) => mountConsole(guarded, { guard, url: () => console.url ?? consoleUrlOf(member) }));
+    await scope.register(async (guarded) => mountConsole(guarded, { guard, target: () => console.url ?? consoleTargetOf(member) }));
   };
   await app.register(routes, { prefix });
 }
@@ -131,7 +132,8 @@ function mountHealth(scope: FastifyInstance, client: EtcdClient): void {
 }
 
 /** Prefers loopback, where a member serves the console without authentication of its own. */
-function consoleUrlOf(member: EtcdServer | undefined): string | undefined {
+function consoleTargetOf(member: EtcdServer | Replica | undefined): string | Socket | undefined {
+  if (member !== undefined && "dial" in member) return member.dial();
   const urls = member?.clientUrls.filter((url) => url.startsWith("http://")).map((url) => url.replace("//0.0.0.0:", "//127.0.0.1:")) ?? [];
   return urls.find((url) => url.startsWith("http://127.")) ?? urls[0];
 }

@@ -21,6 +21,8 @@ export interface ConnectionOptions {
   readonly clock: Clock;
   /** Used if the address is secure. */
   readonly tls?: TlsOptions | undefined;
+  /** Opens the socket, instead of connecting to the address. */
+  readonly dial?: (() => Socket) | undefined;
   readonly connectTimeoutMs: number;
   /** The maximum size of a received message. */
   readonly messageBytesMax: number;
@@ -202,7 +204,7 @@ export class Connection {
   #open(): Promise<void> {
     const { clock, connectTimeoutMs, failed } = this.#options;
     return new Promise((resolve, reject) => {
-      const socket = this.#socket();
+      const socket = this.#options.dial?.() ?? this.#socket();
       const session = connect(`${this.#scheme}://${authorityOf(this.#address)}`, {
         createConnection: () => socket,
         settings: { enablePush: false, initialWindowSize: WINDOW_BYTES },

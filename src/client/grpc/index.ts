@@ -3,6 +3,7 @@
  * grpc() })`.
  */
 
+import type { Socket } from "node:net";
 import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
 import { addressOf, CLIENT_PORT } from "../../grpc/index.ts";
 import { TLS_OPTIONS } from "../checked-options.ts";
@@ -40,7 +41,13 @@ const USER_AGENT = "holdfast-client";
  * All watches share one stream. An open connection keeps the process alive until the client is
  * closed.
  */
-export function grpc(options: GrpcOptions = {}): Transport {
+export function grpc(options?: GrpcOptions): Transport;
+/**
+ * `dial` opens the sockets, and the endpoint is only a name.
+ * @internal
+ */
+export function grpc(options: GrpcOptions, dial: () => Socket): Transport;
+export function grpc(options: GrpcOptions = {}, dial?: () => Socket): Transport {
   new OptionNames<GrpcOptions>({ tls: true, connectTimeoutMs: true, messageBytesMax: true, headers: true }).warn("grpc", options);
   TLS_OPTIONS.warn("tls", options.tls);
   const { connectTimeoutMs = CONNECT_TIMEOUT_MS, messageBytesMax = MESSAGE_BYTES_MAX } = options;
@@ -52,7 +59,7 @@ export function grpc(options: GrpcOptions = {}): Transport {
       if (address === undefined) {
         throw new InvalidUseError(`an endpoint must be a URL such as http://127.0.0.1:2379 or unix:///run/etcd.sock, not ${endpoint}`);
       }
-      return new GrpcChannel(endpoint, address, { clock: portableClock, tls, connectTimeoutMs, messageBytesMax, headers });
+      return new GrpcChannel(endpoint, address, { clock: portableClock, tls, dial, connectTimeoutMs, messageBytesMax, headers });
     },
   };
 }

@@ -30,6 +30,7 @@ export class MemberConsole {
     if (mode === "off") return;
     const { listen } = this.#context.config;
     const urls = listen.clientHttp.length > 0 ? listen.clientHttp.map(({ url }) => url) : clientUrls;
+    if (urls.length === 0) return;
     const authenticates = this.#context.config.server.clientCertAuth || this.#context.server().state.auth.enabled;
     const address = consoleUrl(urls, mode !== "auto" || authenticates);
     if (address !== undefined) logger.info({ address, mode }, "serving the console");

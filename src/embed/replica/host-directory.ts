@@ -1,7 +1,8 @@
 /**
  * Elects one of the processes that share a data directory as the host, which runs the member. The
  * host holds a file lock, which the operating system releases when the process dies, and publishes
- * the member's URLs in a file. There is no timeout, so a paused host is never replaced.
+ * the member's port and key in a private file. There is no timeout, so a paused host is never
+ * replaced.
  *
  * The member locks its data as always. Safety therefore does not depend on this election.
  */
@@ -9,6 +10,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DataDirectoryLockedError, type DirectoryLock, lockDirectories, systemFileLocks } from "../../backend/index.ts";
 import type { EtcdStatus } from "../etcd-server.ts";
+import type { WorkerAccess } from "../worker-port.ts";
 
 /** A member as the other processes see it. */
 export interface MemberFacts {
@@ -17,6 +19,7 @@ export interface MemberFacts {
   readonly clusterId: string;
   readonly clientUrls: readonly string[];
   readonly peerUrls: readonly string[];
+  readonly workerAccess: WorkerAccess;
   readonly leader: string | undefined;
   readonly status: EtcdStatus;
 }

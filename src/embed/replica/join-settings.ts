@@ -13,7 +13,6 @@ import type { DecidedSetting, JoinConfig, JoinOptions } from "./replica.contract
 const PEER_PORT = 2380;
 const CLIENT_PORT = 2379;
 const PORT_MAX = 65_535;
-const LOOPBACK_URL = "http://127.0.0.1:0";
 const BOOTSTRAP_EXPECT = 3;
 /** Replicas are scaled down without notice, so autopilot removes those that stay away. */
 const MIN_VOTERS = 3;
@@ -68,10 +67,10 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
   if (typeof leaveOnClose !== "boolean" && typeof leaveOnClose !== "function" && leaveOnClose !== "statefulset") {
     report("leaveOnClose", `leaveOnClose must be a boolean, a function or "statefulset", not ${JSON.stringify(leaveOnClose)}`);
   }
-  if (rest.listenClientUrls?.length === 0) {
-    report("listenClientUrls", "listenClientUrls must not be empty, because replicas and workers call the member there");
-  }
   const peers = readPeers(input, report);
+  if (peers !== undefined && rest.listenClientUrls?.length === 0) {
+    report("listenClientUrls", "listenClientUrls must not be empty, because the other replicas call the member there");
+  }
   if (problems.length > 0) throw new ConfigError(problems);
 
   const config = withDefaults({ dataDir: "default.etcd", autopilot: true, console: "auto" }, rest);
@@ -138,10 +137,10 @@ function peerUrlOf(text: string, scheme: string, defaultPort: number): ParsedUrl
   }
 }
 
-/** Adds the name and the URLs. Without `own`, the member is reachable only on this machine. */
+/** Adds the name and the URLs. Without `own`, the member has no URLs by default. */
 export function memberConfig(config: EtcdConfig, own: OwnAddress | undefined): EtcdConfig {
+  if (own === undefined) return withDefaults({ name: "local", listenPeerUrls: [], listenClientUrls: [] }, config);
   const scheme = config.certFile !== undefined || config.autoTls === true ? "https" : "http";
-  if (own === undefined) return withDefaults({ name: "local", listenPeerUrls: [], listenClientUrls: [`${scheme}://127.0.0.1:0`] }, config);
   const { url, listenHost } = own;
   if (isSecure(url) && scheme === "http" && config.listenClientUrls === undefined) {
     const message = "the peer port uses TLS, but the client port would not; set certFile and keyFile, or choose listenClientUrls";
@@ -150,15 +149,13 @@ export function memberConfig(config: EtcdConfig, own: OwnAddress | undefined): E
   const [listened] =
     config.listenClientUrls === undefined ? [] : [config.listenClientUrls].flat().flatMap((text) => String(text).split(","));
   const client = parseUrl(listened ?? `${scheme}://localhost:${url.port === PEER_PORT ? CLIENT_PORT : 0}`);
-  // The console is served on loopback without authentication, and workers connect there.
-  const loopback = scheme === "http" && !listenHost.startsWith("127.") && listenHost !== "0.0.0.0" ? [LOOPBACK_URL] : [];
   // A member rejects data of another name, and an IP address may pass from one replica to another.
   const name = isIP(url.host) === 0 ? url.host : hostname();
   const defaults: EtcdConfig = {
     name: url.port === PEER_PORT ? name : `${name}-${url.port}`,
     initialAdvertisePeerUrls: [url.text],
     listenPeerUrls: [withAddress(url, { host: listenHost }).text],
-    listenClientUrls: [withAddress(client, { host: listenHost }).text, ...loopback],
+    listenClientUrls: [withAddress(client, { host: listenHost }).text],
     advertiseClientUrls: [withAddress(client, { host: url.host }).text],
   };
   return withDefaults(defaults, config);

@@ -10,6 +10,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
+import { assert } from "../../base/assert.ts";
 import { pause, settlesWithin, unlessAborted } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -19,8 +20,8 @@ import { ConfigError } from "../../config/config.ts";
 import { ServerFailedError } from "../../server/index.ts";
 import type { EtcdServer } from "../etcd-server.ts";
 import type { JoinedServer } from "../joining/joined-server.ts";
-import { clientTlsOf } from "../joining/other-members.ts";
 import { startInCluster } from "../start-in-cluster.ts";
+import { dialWorkerPort, type WorkerAccess } from "../worker-port.ts";
 import { HostDirectory, type HostFacts, type MemberFacts } from "./host-directory.ts";
 import { type JoinSettings, memberConfig } from "./join-settings.ts";
 import { findOwnAddress, founderSource, type OwnAddress, type Peers, systemMachine } from "./own-address.ts";
@@ -92,7 +93,7 @@ export class MemberAccess {
       if (member !== undefined) {
         this.#requireSameCluster(member);
         onFacts(member);
-        if (connected !== confirmed) onChannel(grpc().connect(nearestOf(member.clientUrls), clientTlsOf(settings.config)));
+        if (connected !== confirmed) onChannel(channelTo(member.workerAccess));
         connected = confirmed;
       } else if (host !== undefined) {
         if (connected !== undefined) onChannel(undefined);
@@ -123,7 +124,7 @@ export class MemberAccess {
     this.#wait("the member is starting");
     const joined = await startInCluster(
       memberConfig(config, await this.#ownAddress()),
-      { signal, lockTimeoutMs, onWarning },
+      { signal, lockTimeoutMs, onWarning, servesWorkers: true },
       {
         founders: peers === undefined ? [] : founderSource(peers, this.#machine),
         knownCluster: this.#clusterId === undefined ? undefined : `this process has used cluster ${this.#clusterId}`,
@@ -222,11 +223,11 @@ export class MemberAccess {
   }
 }
 
-function factsOf({ name, id, clusterId, clientUrls, peerUrls, leader, status }: EtcdServer): MemberFacts {
-  return { name, id, clusterId, clientUrls, peerUrls, leader, status };
+function factsOf({ name, id, clusterId, clientUrls, peerUrls, workerAccess, leader, status }: EtcdServer): MemberFacts {
+  assert(workerAccess !== undefined, "the host's member has no port for workers");
+  return { name, id, clusterId, clientUrls, peerUrls, workerAccess, leader, status };
 }
 
-function nearestOf(clientUrls: readonly string[]): string {
-  const urls = clientUrls.map((url) => url.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:"));
-  return urls.find((url) => url.includes("//127.")) ?? urls[0] ?? "";
+function channelTo(access: WorkerAccess): Channel {
+  return grpc({}, () => dialWorkerPort(access, "h2")).connect(`https://127.0.0.1:${access.port}`);
 }

@@ -1,4 +1,5 @@
 /** The public types of `joinCluster`. */
+import type { Socket } from "node:net";
 import type { Credentials } from "../../client/index.ts";
 import type { EtcdConfig } from "../../config/config.ts";
 import type { EtcdServer, StartOptions } from "../etcd-server.ts";
@@ -70,4 +71,9 @@ export interface Replica extends EtcdServer {
    * it is the last one, the cluster has no quorum, or another process hosts it.
    */
   leave(): Promise<boolean>;
+  /**
+   * Opens an HTTP/1 connection to the member, wherever it runs. Undefined until it was ready.
+   * @internal
+   */
+  dial(): Socket | undefined;
 }

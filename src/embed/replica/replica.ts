@@ -1,4 +1,5 @@
 /** The object that `joinCluster` returns. It outlives the members that `MemberAccess` provides. */
+import type { Socket } from "node:net";
 import * as api from "../../api/index.ts";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
@@ -15,6 +16,7 @@ import { readyWithin } from "../ready.ts";
 import { switchingHealth } from "../switching-services.ts";
 import { linkedServices } from "../thread/channel.ts";
 import { warn } from "../warning.ts";
+import { dialWorkerPort } from "../worker-port.ts";
 import type { MemberFacts } from "./host-directory.ts";
 import { type JoinSettings, readJoinSettings } from "./join-settings.ts";
 import { MemberAccess } from "./member-access.ts";
@@ -143,6 +145,10 @@ class RunningReplica implements Replica {
 
   onLeaderChanged(listener: (leader: string) => void): () => void {
     return this.#leaderChanges.listen(listener);
+  }
+
+  dial(): Socket | undefined {
+    return this.#facts === undefined ? undefined : dialWorkerPort(this.#facts.workerAccess, "http/1.1");
   }
 
   async close(): Promise<void> {

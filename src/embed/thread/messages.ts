@@ -1,5 +1,6 @@
 /** Control messages between a program and its member's thread. */
 import type { EtcdStatus } from "../etcd-server.ts";
+import type { WorkerAccess } from "../worker-port.ts";
 import type { ErrorFacts } from "./errors.ts";
 import type { LogLine } from "./remote-logger.ts";
 
@@ -28,4 +29,5 @@ export interface MemberFacts {
   readonly clusterId: string;
   readonly clientUrls: readonly string[];
   readonly peerUrls: readonly string[];
+  readonly workerAccess: WorkerAccess | undefined;
 }

@@ -17,6 +17,7 @@ export interface ThreadStart {
   readonly logs: boolean;
   readonly lockTimeoutMs: number | undefined;
   readonly readyTimeoutMs: number | undefined;
+  readonly servesWorkers: boolean | undefined;
 }
 
 /** How often the member's status is sent to the program. */
@@ -27,7 +28,7 @@ const LAST_RESPONSES_MS = 500;
 /** `workerData` is a {@link ThreadStart}. */
 export function serveProgram(): void {
   const port = parentPort as NonNullable<typeof parentPort>;
-  const { memory, config, logs, ...limits } = workerData as ThreadStart;
+  const { memory, config, logs, ...options } = workerData as ThreadStart;
   const aborted = new AbortController();
   let member: EtcdServer | undefined;
   let server: LinkServer | undefined;
@@ -58,7 +59,7 @@ export function serveProgram(): void {
       signal: aborted.signal,
       ownsHeap: true,
       onWarning: (code, text) => post({ is: "warning", code, text }),
-      ...limits,
+      ...options,
     });
     member = running;
     link = new Link(
@@ -69,8 +70,8 @@ export function serveProgram(): void {
     );
     const calls = new LinkServer(running.services, link);
     server = calls;
-    const { name, id, clusterId, clientUrls, peerUrls } = running;
-    post({ is: "started", facts: { name, id, clusterId, clientUrls, peerUrls } });
+    const { name, id, clusterId, clientUrls, peerUrls, workerAccess } = running;
+    post({ is: "started", facts: { name, id, clusterId, clientUrls, peerUrls, workerAccess } });
     running.ready.then(
       () => post({ is: "ready" }),
       (error: unknown) => post({ is: "not-ready", error: factsOf(error) }),

@@ -13,7 +13,7 @@ import { type Channel, createClient, type EtcdClient } from "../../client/index.
 import { ConfigError, type EtcdConfig, resolveConfig } from "../../config/config.ts";
 import { ServerFailedError, type Services } from "../../server/index.ts";
 import { embeddingOf } from "../embedding.ts";
-import type { EtcdServer, EtcdStatus, StartOptions } from "../etcd-server.ts";
+import type { EtcdServer, EtcdStatus, InternalStartOptions } from "../etcd-server.ts";
 import { LeaderChanges } from "../leader-changes.ts";
 import { limitExplainer } from "../program-errors.ts";
 import { warn } from "../warning.ts";
@@ -28,7 +28,7 @@ import { startThread } from "./thread-program.ts";
 const OWN_THREAD_ONLY = ["clock", "random", "disk", "transport", "defer", "passwords"] as const;
 
 /** @throws as `startEtcd` does */
-export async function startInThread({ thread: _, ...config }: EtcdConfig, options: StartOptions): Promise<EtcdServer> {
+export async function startInThread({ thread: _, ...config }: EtcdConfig, options: InternalStartOptions): Promise<EtcdServer> {
   const given = OWN_THREAD_ONLY.filter((name) => config[name] !== undefined);
   if (given.length > 0) {
     throw new ConfigError(given.map((name) => ({ setting: name, message: `${name} cannot be given to a member in a thread of its own` })));
@@ -43,6 +43,7 @@ export async function startInThread({ thread: _, ...config }: EtcdConfig, option
     logs: logger !== undefined,
     lockTimeoutMs: options.lockTimeoutMs,
     readyTimeoutMs: options.readyTimeoutMs,
+    servesWorkers: options.servesWorkers,
   };
   const member = new ThreadMember(startThread(start, largerHeapMiB(server.quotaBackendBytes)), memory, logger, limitExplainer(server));
   member.onWarning = options.onWarning ?? warn;
@@ -146,6 +147,10 @@ class ThreadMember implements EtcdServer {
 
   get peerUrls(): readonly string[] {
     return this.#known.peerUrls;
+  }
+
+  get workerAccess(): MemberFacts["workerAccess"] {
+    return this.#known.workerAccess;
   }
 
   get leader(): string | undefined {
