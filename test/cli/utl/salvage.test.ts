@@ -107,6 +107,41 @@ describe("the command that a lone member with a damaged log names", () => {
   });
 });
 
+describe("a restored member, whose log never had the restored keys", () => {
+  async function restoredDirectory(): Promise<string> {
+    const origin = await start(join(directory, "origin"));
+    await origin.client.put("kept", "from the backup");
+    await origin.client.put("hit", "this value is damaged");
+    await stop(origin);
+    const [backup, dataDir] = [join(directory, "origin.db"), join(directory, "data")];
+    expect(await utl("salvage", backup, "--data-dir", join(directory, "origin"))).toMatchObject({ status: 0 });
+    expect(await utl("snapshot", "restore", backup, "--data-dir", dataDir)).toMatchObject({ status: 0 });
+    const restored = await start(dataDir, { name: "default" });
+    await restored.client.put("later", "from the log");
+    await stop(restored);
+    return dataDir;
+  }
+
+  it("keeps the readable keys of a damaged store, and reports the loss", async () => {
+    const dataDir = await restoredDirectory();
+    const segment = join(dataDir, "member/snap/db/format-2/00000001.seg");
+    const bytes = readFileSync(segment);
+    bytes.write("X", bytes.indexOf("this value is damaged"));
+    writeFileSync(segment, bytes);
+    const backup = join(directory, "salvaged.db");
+    expect(await utl("salvage", backup, "--data-dir", dataDir)).toMatchObject({ status: 3 });
+    const { client } = await restoredMember(backup);
+    expect(await client.get("kept")).toMatchObject({ value: "from the backup" });
+    expect(await client.get("later")).toMatchObject({ value: "from the log" });
+  });
+
+  it("is not reported as complete without its store", async () => {
+    const dataDir = await restoredDirectory();
+    rmSync(join(dataDir, "member/snap"), { recursive: true });
+    expect(await utl("salvage", join(directory, "salvaged.db"), "--data-dir", dataDir)).toMatchObject({ status: 3 });
+  });
+});
+
 describe("a store that does not say any more where it stands", () => {
   inFull("gives nothing twice: what its last batch has brought comes with the log", async () => {
     const dataDir = join(directory, "data");
