@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { SERVER_VERSION } from "../api/versions.ts";
 import { DirectoryLostError } from "../backend/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
+import { unlessAborted } from "../base/async/waiting.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import { silentLogger } from "../base/logger.ts";
@@ -87,6 +88,8 @@ class EmbeddedMember implements EtcdServer {
   #clientUrls: readonly string[] = [];
   #closing: Promise<void> | undefined;
   #status: EtcdStatus = "starting";
+  /** From damage until an instance is ready. A full disk can interrupt the rebuild. */
+  #isRebuilding = false;
   #onWarning = warn;
   #client: EtcdClient | undefined;
   readonly #leaderChanges = new LeaderChanges(() => this.leader);
@@ -125,7 +128,7 @@ class EmbeddedMember implements EtcdServer {
     this.#supervisor = new Supervisor({
       clock: this.#context.clock,
       logger: this.#context.logger,
-      startInstance: () => this.#startInstance(),
+      startInstance: async () => this.#whenRepaired(await this.#startInstance()),
       onStarted: (instance) => this.#follow(instance),
       onOutage: () => {
         this.#setStatus("waiting");
@@ -335,6 +338,24 @@ class EmbeddedMember implements EtcdServer {
     }
   }
 
+  /**
+   * Invariant: clients never see a store while it is rebuilt from the log. It passes through every
+   * earlier state, including those without authentication. As at the first start, clients get the
+   * instance only when it is ready, or when it is healing and rejects them itself.
+   */
+  async #whenRepaired(instance: Server): Promise<Server> {
+    this.#isRebuilding ||= this.#supervisor.outage instanceof RestartingError;
+    this.#isRebuilding &&= instance.services.health.outage() === undefined;
+    if (this.#isRebuilding) {
+      // The supervisor handles an instance that has failed, and closes it after an abort.
+      this.#isRebuilding = await unlessAborted(instance.ready, this.#abort.signal).then(
+        () => false,
+        () => true,
+      );
+    }
+    return instance;
+  }
+
   #dependencies(): ServerDependencies {
     return { ...serverDependencies(this.#context, this.#lockTimeoutMs, this.#tokens), processVitals: () => this.#console.vitals() };
   }
@@ -365,6 +386,8 @@ class EmbeddedMember implements EtcdServer {
     bindMetrics(this.metrics, instance);
     instance.onLeaderChanged((leader) => this.#leaderChanges.changed(hexId(leader)));
     if (this.#status !== "waiting") return;
+    // A repaired instance has found its leader already.
+    if (instance.leader !== 0n) this.#leaderChanges.changed(hexId(instance.leader));
     instance.ready.then(
       () => this.#setStatus("ready"),
       () => undefined, // As above.

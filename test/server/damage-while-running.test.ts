@@ -1,9 +1,11 @@
 /** What a member does when it finds damage while it runs. */
 import { existsSync, readFileSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import * as api from "../../src/api/index.ts";
 import type { Clock } from "../../src/base/clock.ts";
+import type { EtcdError } from "../../src/base/errors.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { RowCorruptError } from "../../src/mvcc/index.ts";
@@ -45,6 +47,25 @@ test("the scrub finds silent damage, and a single member rebuilds its store with
   await eventually("it serves again", () => member.server !== before && member.status === "ready");
   expect(await get(member, "key/29")).toBe("value 29");
   expect(metrics.damageFound.value).toBe(1);
+});
+
+test("a member that rebuilds its store does not serve the earlier states that it replays", async () => {
+  const cluster = await filled(["a"]);
+  const member = cluster.member("a");
+  const before = member.server;
+  const leaders: string[] = [];
+  member.onLeaderChanged((leader) => leaders.push(leader));
+  before.fail(DAMAGE);
+  const responses = new Set<string | undefined>();
+  const deadlineMs = system.monotonicMs() + 30_000;
+  // A read in every event-loop iteration, because the replay takes only a few.
+  while ((member.server === before || member.status !== "ready") && system.monotonicMs() < deadlineMs) {
+    responses.add(await get(member, "key/29", { serializable: true }).catch((error: EtcdError) => error.reason));
+    await setImmediate();
+  }
+  responses.add(await get(member, "key/29", { serializable: true }));
+  expect(responses).toEqual(new Set(["restarting", "value 29"]));
+  expect(leaders).toEqual([member.id]);
 });
 
 test("a single member whose log is cut stops, says what to do, and remembers the damage", async () => {
