@@ -64,12 +64,12 @@ async function saveBackup(file: string): Promise<string> {
   return cluster.directory(file);
 }
 
-async function restore(name: string, backup: string): Promise<void> {
+async function restore(name: string, backup: string, names = ABC): Promise<void> {
   await wipe(name);
   const settings = {
     name,
     dataDir: cluster.directory(name),
-    initialCluster: flagFor(ABC),
+    initialCluster: flagFor(names),
     initialClusterToken: "etcd-cluster",
     initialAdvertisePeerUrls: [urlOf(name)],
     ...{ skipHashCheck: false, bumpRevision: 0, markCompacted: false, logger: silentLogger },
@@ -123,6 +123,21 @@ const followerOf = async (): Promise<string> => {
 const histories = (): string[] => [...cluster.members.values()].map(({ server }) => JSON.stringify(server.history));
 
 describe("two histories", () => {
+  test("a restored store is rejected with the log from before the restore", async () => {
+    cluster = await startCluster([]);
+    const settings = { initialCluster: flagFor(["a"]), walDir: cluster.directory("wal") };
+    await (await cluster.start("a", settings)).ready;
+    await write("old");
+    const backup = await saveBackup("backup.db");
+    await write("mistake");
+    await restore("a", backup, ["a"]);
+    await expect(cluster.start("a", settings).then(({ status }) => status)).rejects.toThrow(
+      /^history mismatch: .* is from before the restore.*--wal-dir/,
+    );
+    await (await cluster.start("a", { ...settings, walDir: undefined })).ready;
+    expect(await get(cluster.member("a"), "key")).toBe("old");
+  });
+
   test("one restored member stops, and the others keep serving", async () => {
     await begin();
     const backup = await saveBackup("backup");

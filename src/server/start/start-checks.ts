@@ -55,7 +55,7 @@ export function rejectGrownInitialCluster(
 /** What to do with a member that has lost acknowledged state and is not healed automatically. */
 export function replacementAdvice(memberId: MemberId): string {
   return (
-    `Remove it from the cluster ("member remove ${hexId(memberId)}"), add it again, and start it with an empty data directory, ` +
+    `Remove it from the cluster ("member remove ${hexId(memberId)}"), add it again, and start it with empty data and WAL directories, ` +
     'the --initial-cluster that "member add" prints, and --initial-cluster-state existing. ' +
     "If the other members have no quorum without it, start one of them with --force-new-cluster instead"
   );
