@@ -29,7 +29,7 @@ export function whyLossIsFinal(
   if (!isHealable({ memberId, members })) {
     return (
       "The other voters have no quorum without it, so they cannot heal it. If it was only rolled back, start it again after the leader " +
-      `has stepped down, and it catches up. Otherwise: ${replacementAdvice(memberId)}`
+      `has stepped down, and it catches up. Otherwise, or if the cluster has gained voters since: ${replacementAdvice(memberId)}`
     );
   }
   const canHeal = members.some(({ id, isLearner }) => id !== memberId && !isLearner && transport.kindOf?.(id) !== "etcd");
