@@ -64,10 +64,10 @@ export class PeerTransports {
   /** Requests the member list from a peer URL. */
   membersFetcher(transport: PeerTransport): ServerOptions["fetchMembers"] {
     const { clock, tls, signal: closed } = this.#context;
-    return async (url, { timeoutMs, signal }) =>
+    return async (url, { timeoutMs, signal, member }) =>
       transport.fetchMembers === undefined
         ? fetchMembersOverHttp(url, { clock, timeoutMs, signal: AbortSignal.any([signal, closed]), tls: tls.peer })
-        : transport.fetchMembers();
+        : transport.fetchMembers(member);
   }
 
   /** Undefined with an injected transport, whose peer URLs are only names. */

@@ -90,6 +90,8 @@ class EmbeddedMember implements EtcdServer {
   #status: EtcdStatus = "starting";
   /** From damage until an instance is ready. A full disk can interrupt the rebuild. */
   #isRebuilding = false;
+  /** Only the first instance forces a new cluster. A later one would remove added members. */
+  #hasStarted = false;
   #onWarning = warn;
   #client: EtcdClient | undefined;
   readonly #leaderChanges = new LeaderChanges(() => this.leader);
@@ -310,8 +312,8 @@ class EmbeddedMember implements EtcdServer {
     const createBackup = backup === undefined ? undefined : await (await import("../archive/index.ts")).prepareBackup(backup);
     const transport = await this.#transports.take();
     try {
-      return await Server.start({
-        config,
+      const instance = await Server.start({
+        config: this.#hasStarted ? { ...config, forceNewCluster: false } : config,
         deps: this.#dependencies(),
         transport,
         fetchMembers: this.#transports.membersFetcher(transport),
@@ -332,6 +334,8 @@ class EmbeddedMember implements EtcdServer {
           this.#transports.observe(memberId);
         },
       });
+      this.#hasStarted = true;
+      return instance;
     } catch (error) {
       await transport.close();
       throw error;

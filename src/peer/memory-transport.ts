@@ -145,8 +145,9 @@ export class MemoryNetwork {
     return this.#speaksEtcd(one) || this.#speaksEtcd(other) ? "etcd" : "holdfast";
   }
 
-  /** Of the running member that has applied most. */
-  newestHandlers(): PeerHandlers | undefined {
+  /** Of `member`, or else of the running member that has applied most. */
+  newestHandlers(member?: MemberId): PeerHandlers | undefined {
+    if (member !== undefined) return this.#transports.get(member)?.handlers;
     let newest: PeerHandlers | undefined;
     for (const { handlers } of this.#transports.values()) {
       if (handlers !== undefined && (newest === undefined || handlers.appliedIndex() > newest.appliedIndex())) newest = handlers;
@@ -240,8 +241,8 @@ export class MemoryTransport implements PeerTransport {
     this.#clock.timer(0, () => handlers.onDuplicate?.("it is attached to the same in-process network"));
   }
 
-  fetchMembers(): FetchedCluster | undefined {
-    const handlers = this.#network.newestHandlers();
+  fetchMembers(member?: MemberId): FetchedCluster | undefined {
+    const handlers = this.#network.newestHandlers(member);
     if (handlers === undefined) return undefined;
     return { clusterId: handlers.clusterId, members: parseMembers(handlers.membersJson()), appliedIndex: handlers.appliedIndex() };
   }

@@ -64,10 +64,11 @@ export interface PeerTransport {
    */
   takesLateProposals?(): boolean;
   /**
-   * The member list from the running member with the highest applied index; undefined if none runs.
-   * Callable before `start`. HTTP transports omit it, since callers can use GET /members.
+   * The member list from `member`, or else from the running member with the highest applied index.
+   * Undefined if it does not run. Callable before `start`. HTTP transports omit it, since callers
+   * can use GET /members.
    */
-  fetchMembers?(): FetchedCluster | undefined;
+  fetchMembers?(member?: MemberId): FetchedCluster | undefined;
   /** Closes all connections; idempotent, also before and during `start`. */
   close(): Promise<void>;
 }

@@ -168,12 +168,16 @@ async function joinExisting(options: BootstrapOptions): Promise<MemberData> {
   }
 }
 
-/** The cluster that already runs at the other configured members, if there is one. */
-export function runningCluster(options: BootstrapOptions, otherUrls: readonly string[]): Promise<RemoteMembers | undefined> {
+/** The cluster that already runs at these URLs, if there is one. `member` is their one owner. */
+export function runningCluster(
+  options: BootstrapOptions,
+  otherUrls: readonly string[],
+  member?: MemberId,
+): Promise<RemoteMembers | undefined> {
   // A member that never had a quorum may be the misconfigured one, and must not keep the others
   // from starting.
   const fetchFrom: FetchMembers = async (url, limits) => {
-    const response = await options.fetchMembers(url, limits);
+    const response = await options.fetchMembers(url, { ...limits, member });
     return response !== undefined && hasFormed(response) ? response : undefined;
   };
   return newestMembers(otherUrls, { clock: options.deps.clock, timeoutMs: PROBE_MS, fetchFrom });

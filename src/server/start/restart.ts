@@ -12,6 +12,7 @@ import type { BootstrapOptions, MemberData } from "./booted.ts";
 import { BootstrapError } from "./bootstrap-error.ts";
 import { memberDirectory } from "./directories.ts";
 import { finishFounding, runningCluster } from "./first-start.ts";
+import { rejectForceBesideQuorum } from "./force-guard.ts";
 import { soleMemberLog } from "./force-new-cluster.ts";
 import { othersOf } from "./heal.ts";
 import type { Identity } from "./identity-file.ts";
@@ -51,6 +52,8 @@ export async function restart(options: BootstrapOptions, known: Identity | undef
         initialClusterSize: known?.initialClusterSize,
       });
     }
+    // Before anything is written: the flag also lets the log skip entries that it has lost.
+    if (config.forceNewCluster) await rejectForceBesideQuorum(options, { memberId, clusterId, members });
     const { storage, marker } = restoreLog(contents, state, config);
     if (marker !== undefined) await appendToWal(wal, { entries: [], snapshot: marker, mustSync: true });
     const isFounder = storage.term(storage.lastIndex()) === FOUNDING_TERM && state.membership.get(memberId) !== undefined;

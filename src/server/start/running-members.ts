@@ -6,7 +6,7 @@
 
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
-import type { ClusterId, LogIndex } from "../../base/ids.ts";
+import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
 
 export interface RemoteMembers {
   readonly clusterId: ClusterId;
@@ -31,11 +31,11 @@ export function hasFormed(remote: RemoteMembers): boolean {
 
 /**
  * Queries the member at `url`. Undefined without a usable response in time. The signal aborts a
- * request that is no longer needed.
+ * request that is no longer needed. `member` selects the responder where URLs are only names.
  */
 export type FetchMembers = (
   url: string,
-  options: { readonly timeoutMs: number; readonly signal: AbortSignal },
+  options: { readonly timeoutMs: number; readonly signal: AbortSignal; readonly member?: MemberId | undefined },
 ) => Promise<RemoteMembers | undefined>;
 
 export interface NewestMembersOptions {
