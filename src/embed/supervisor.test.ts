@@ -142,6 +142,25 @@ describe("a supervisor of lives", () => {
     expect(second.closed).toHaveLength(1);
   });
 
+  test("close waits for the restart after an instance that had already failed when it was returned", async () => {
+    const begun: ((instance: StubInstance) => void)[] = [];
+    const { clock, supervisor } = stage(() => new Promise((resolve) => begun.push(resolve)));
+    const instances = [new StubInstance(), new StubInstance()];
+    void supervisor.start();
+    for (const [at, instance] of instances.entries()) {
+      instance.fail(SPACE);
+      begun[at]?.(instance);
+      await settle();
+      await clock.fire();
+    }
+    const closed = supervisor.close();
+    await settle();
+    const last = new StubInstance();
+    begun[2]?.(last);
+    await closed;
+    expect(last.closed).toHaveLength(1);
+  });
+
   test("a life that cannot be ended has no successor", async () => {
     const instance = new StubInstance();
     instance.close = () => Promise.reject(BROKEN);

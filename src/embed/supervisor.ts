@@ -62,7 +62,7 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
   #pauseMs = PAUSE_MIN_MS;
   #readySinceMs: number | undefined;
   #pause: { timer: Timer; wake: () => void } | undefined;
-  /** The restart in progress. */
+  /** The most recent restart, which may have ended. */
   #restarting: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
@@ -148,9 +148,7 @@ export class Supervisor<I extends Instance<Failure>, Failure extends Error> {
     this.#outageLogged = true;
     this.#outage = outage;
     onOutage(outage);
-    this.#restarting = this.#restart(failure.message).finally(() => {
-      this.#restarting = undefined;
-    });
+    this.#restarting = this.#restart(failure.message);
   }
 
   async #restart(because: string): Promise<void> {
