@@ -36,10 +36,16 @@ export interface DiskWatchdogOptions {
 
 /** Every problem starts with this. */
 const SLOW_DISK = "slow disk: ";
+const HUNG_DISK = `${SLOW_DISK}no WAL fsync has completed`;
 /** Election timeouts without a completed WAL write, after which the disk counts as hung. */
 const HUNG_AFTER = 2;
 /** Election timeouts between two transfers. A transfer that fails blocks writes for one. */
 const TRANSFER_EVERY = 5;
+
+/** Whether an error in a member's status says that its disk hangs. */
+export function isHungDisk(problem: string | undefined): boolean {
+  return problem?.startsWith(HUNG_DISK) === true;
+}
 
 export class DiskWatchdog {
   readonly #options: DiskWatchdogOptions;
@@ -139,7 +145,7 @@ export class DiskWatchdog {
   #diagnose(): string | undefined {
     const { electionTicks, heartbeatMs } = this.#options;
     const hungTicks = HUNG_AFTER * electionTicks;
-    if (this.#hungTicks >= hungTicks) return `${SLOW_DISK}no WAL fsync has completed for more than ${hungTicks * heartbeatMs} ms`;
+    if (this.#hungTicks >= hungTicks) return `${HUNG_DISK} for more than ${hungTicks * heartbeatMs} ms`;
     if (this.#wal.lagging) return `${SLOW_DISK}WAL fsyncs take much longer than on the other members`;
     if (this.#store.lagging) return `${SLOW_DISK}applying entries to the store takes much longer than on the other members`;
     return undefined;

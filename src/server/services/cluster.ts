@@ -34,6 +34,7 @@ export type ClusterCore = Pick<
   | "requestPeer"
   | "caughtUp"
   | "activeSince"
+  | "diskProblem"
   | "deadline"
   | "header"
   | "onPromotion"

@@ -2,24 +2,30 @@
  * Decides whether the cluster can afford a membership change.
  *
  * With `--strict-reconfig-check` the rules are etcd's: the voters that have started, and those that
- * are healthy, must be a quorum of the new configuration.
+ * are healthy, must be a quorum of the new configuration. A voter whose disk hangs stays connected
+ * but acknowledges no entry, so it is not healthy.
  *
  * One rule applies without the flag too: the voters that are not healing must be a quorum of the
  * new configuration. A healing member does not vote, and needs a quorum of the others to finish
  * (docs/internals/adr/0004-healing.md). A configuration that depends on it may never elect a leader
  * again.
  */
+import * as api from "../../api/index.ts";
 import type { MemberRecord } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { endingOf } from "../../base/async/abort-listeners.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { MemberId } from "../../base/ids.ts";
+import { isHungDisk } from "../consensus/disk-watchdog.ts";
 import { CallDeadline } from "./call-deadline.ts";
 import type { ServiceCore } from "./core.ts";
 import type { CallContext } from "./services.contract.ts";
 
-export type ReconfigurationCore = Pick<ServiceCore, "config" | "clock" | "memberId" | "state" | "requestPeer" | "activeSince">;
+export type ReconfigurationCore = Pick<
+  ServiceCore,
+  "config" | "clock" | "memberId" | "state" | "requestPeer" | "activeSince" | "diskProblem"
+>;
 
 /** How long a peer must have been connected to count as healthy. */
 const HEALTH_MS = 5000;
@@ -27,7 +33,7 @@ const HEALTH_MS = 5000;
 const PROBE_MS = 2000;
 
 /** A `reconnected` member votes, but has not been connected for long enough to count as healthy. */
-type Condition = "healthy" | "reconnected" | "healing" | "unavailable";
+type Condition = "healthy" | "reconnected" | "healing" | "hung" | "unavailable";
 
 /** @throws not-enough-started-members, unhealthy-cluster */
 export async function checkAdd(core: ReconfigurationCore, isLearner: boolean, context: CallContext): Promise<void> {
@@ -37,7 +43,10 @@ export async function checkAdd(core: ReconfigurationCore, isLearner: boolean, co
   const needed = quorum(voters.length + 1);
   const isSingleNode = voters.length === 1 && started === 1;
   if (!isLearner && !isSingleNode && started < needed) throw rpcError("not-enough-started-members");
-  if (voters.length > 1 && count(await probeAll(core, voters, context), "healthy") < needed) throw rpcError("unhealthy-cluster");
+  if (voters.length <= 1) return;
+  const conditions = await probeAll(core, voters, context);
+  // A learner does not change the quorum, and may be the replacement for the hung voter.
+  if (count(conditions, "healthy") + (isLearner ? count(conditions, "hung") : 0) < needed) throw rpcError("unhealthy-cluster");
 }
 
 /**
@@ -71,6 +80,7 @@ export async function checkPromote(core: ReconfigurationCore, learner: MemberRec
   if (!learner.isLearner) return;
   const conditions = await probeAll(core, [learner, ...voters], context);
   if (conditions[0] === "healing") throw rpcError("learner-not-ready");
+  if (core.config.strictReconfigCheck && conditions[0] === "hung") throw rpcError("learner-not-ready");
   if (dependsOnHealing(conditions)) throw rpcError("unhealthy-cluster");
 }
 
@@ -86,12 +96,13 @@ function probeAll(core: ReconfigurationCore, members: readonly MemberRecord[], c
 /** An open connection does not show that a member votes, so the member is asked for its status. */
 async function probe(core: ReconfigurationCore, id: MemberId, context: CallContext): Promise<Condition> {
   // This member would have rejected the call if it were healing.
-  if (id === core.memberId) return "healthy";
+  if (id === core.memberId) return isHungDisk(core.diskProblem) ? "hung" : "healthy";
   const since = core.activeSince(id);
   if (since === undefined) return "unavailable";
   const deadline = new CallDeadline(core.clock, PROBE_MS, endingOf(context));
   try {
-    await core.requestPeer(id, "status", EMPTY_BYTES, deadline);
+    const { errors } = api.StatusResponse.decode(await core.requestPeer(id, "status", EMPTY_BYTES, deadline));
+    if (errors.some(isHungDisk)) return "hung";
   } catch (error) {
     if (!EtcdError.is(error)) throw error;
     if (error.reason === "healing") return "healing";
