@@ -88,9 +88,7 @@ class EmbeddedMember implements EtcdServer {
   #clientUrls: readonly string[] = [];
   #closing: Promise<void> | undefined;
   #status: EtcdStatus = "starting";
-  /** From damage until an instance is ready. A full disk can interrupt the rebuild. */
-  #isRebuilding = false;
-  /** Only the first instance forces a new cluster. A later one would remove added members. */
+  /** Only the first instance may found a cluster, or force a new one and remove its members. */
   #hasStarted = false;
   #onWarning = warn;
   #client: EtcdClient | undefined;
@@ -130,7 +128,7 @@ class EmbeddedMember implements EtcdServer {
     this.#supervisor = new Supervisor({
       clock: this.#context.clock,
       logger: this.#context.logger,
-      startInstance: async () => this.#whenRepaired(await this.#startInstance()),
+      startInstance: async () => this.#whenReplayed(await this.#startInstance()),
       onStarted: (instance) => this.#follow(instance),
       onOutage: () => {
         this.#setStatus("waiting");
@@ -139,10 +137,10 @@ class EmbeddedMember implements EtcdServer {
       outageOf: (error) => {
         const { failure } = error;
         if (failure === "replaced") return new RejoiningError({ cause: error });
-        const isRepairable = damageIn(error) !== undefined && !config.server.inMemory && !this.#transports.spent;
-        if (isRepairable) return new RestartingError({ cause: error });
-        const isShortage = (failure === "space" || failure === "descriptors") && !this.#transports.spent;
-        return isShortage ? shortageError(failure, { cause: error }) : undefined;
+        // A restart in memory would begin without the data.
+        if (config.server.inMemory || this.#transports.spent) return undefined;
+        if (damageIn(error) !== undefined) return new RestartingError({ cause: error });
+        return failure === "space" || failure === "descriptors" ? shortageError(failure, { cause: error }) : undefined;
       },
       // Another process may have taken the port temporarily.
       mayRetry: (error) => shortageIn(error) !== undefined || (error as { code?: unknown }).code === "EADDRINUSE",
@@ -305,8 +303,9 @@ class EmbeddedMember implements EtcdServer {
   async #startInstance(): Promise<Server> {
     const { clock, logger, disk } = this.#context;
     const { server: config, backup } = this.#context.config;
-    // Deleted files look like damage. A restart without them would found a new, empty cluster.
-    if (this.#supervisor.outage instanceof RestartingError && !(await holdsMember(config, { disk, logger }))) {
+    // Deleted files look like damage, and a full volume may be emptied or unmounted. A restart
+    // without the files would found a new, empty cluster.
+    if (this.#hasStarted && !(await holdsMember(config, { disk, logger }))) {
       throw new DirectoryLostError(config.dataDirectory, "the member's data was removed while it was running");
     }
     const createBackup = backup === undefined ? undefined : await (await import("../archive/index.ts")).prepareBackup(backup);
@@ -343,20 +342,17 @@ class EmbeddedMember implements EtcdServer {
   }
 
   /**
-   * Invariant: clients never see a store while it is rebuilt from the log. It passes through every
-   * earlier state, including those without authentication. As at the first start, clients get the
-   * instance only when it is ready, or when it is healing and rejects them itself.
+   * Invariant: clients never see a restarted instance while it replays its log. The store may lag
+   * (after a full disk) or be empty (after damage), so the replay passes through earlier states,
+   * including those without authentication. As at the first start, clients get the instance only
+   * when it is ready, or when it is healing and rejects them itself.
    */
-  async #whenRepaired(instance: Server): Promise<Server> {
-    this.#isRebuilding ||= this.#supervisor.outage instanceof RestartingError;
-    this.#isRebuilding &&= instance.services.health.outage() === undefined;
-    if (this.#isRebuilding) {
-      // The supervisor handles an instance that has failed, and closes it after an abort.
-      this.#isRebuilding = await unlessAborted(instance.ready, this.#abort.signal).then(
-        () => false,
-        () => true,
-      );
-    }
+  async #whenReplayed(instance: Server): Promise<Server> {
+    if (this.#supervisor.outage === undefined || instance.outage !== undefined) return instance;
+    const { clock, logger, signal } = this.#context;
+    const ready = unlessAborted(instance.ready, signal);
+    // The supervisor handles an instance that has failed, and closes it after an abort.
+    await readyWithin(0, { ready, notReadyReason: () => instance.notReadyReason, clock, logger }).catch(() => undefined);
     return instance;
   }
 
@@ -390,7 +386,7 @@ class EmbeddedMember implements EtcdServer {
     bindMetrics(this.metrics, instance);
     instance.onLeaderChanged((leader) => this.#leaderChanges.changed(hexId(leader)));
     if (this.#status !== "waiting") return;
-    // A repaired instance has found its leader already.
+    // A restarted instance has found its leader already.
     if (instance.leader !== 0n) this.#leaderChanges.changed(hexId(instance.leader));
     instance.ready.then(
       () => this.#setStatus("ready"),

@@ -28,6 +28,8 @@ export class SnapshotInstaller {
     await member.background.index.pause();
     const primary = member.state.lessor.primary;
     const state = await member.snapshots.install(index, this.#stateOptions);
+    // The skipped entries may have changed a password or deleted a user, which voids tokens.
+    if (state.auth.revision !== member.state.auth.revision) member.requests.tokens.forgetAll();
     member.state = state;
     this.#running = false;
     member.consensus.proposals.skippedTo(state.appliedTerm);
