@@ -2,7 +2,7 @@
  * Creates the fastify instance that routes HTTP requests. Its hooks apply the rules of etcd's Go
  * router in the same order: target syntax, host and certificate checks, CORS, path cleaning.
  */
-import type { IncomingMessage, RequestListener } from "node:http";
+import { type IncomingMessage, METHODS, type RequestListener } from "node:http";
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 import type { Logger } from "../../base/logger.ts";
 import type { AccessControl } from "./access.ts";
@@ -39,10 +39,11 @@ export async function createRouter({ logger, access }: RouterOptions, addRoutes:
     // Without these, fastify loads Ajv and its serializer compiler, which the bundles leave out.
     schemaController: { compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas } },
   });
+  // `addHttpMethod` rejects a method that Node does not know, such as QUERY on Node 20.19.0.
+  const methods = app.supportedMethods.filter((method) => METHODS.includes(method));
   // fastify parses no bodies. The routes that take one read it themselves, whatever its content
   // type, within the connection table's memory limit and timeouts.
-  const methods = new Set<string | undefined>(app.supportedMethods);
-  for (const method of app.supportedMethods) app.addHttpMethod(method, { hasBody: false, overrideExisting: true });
+  for (const method of methods) app.addHttpMethod(method, { hasBody: false, overrideExisting: true });
   app.addHook("onRequest", (request, reply, done) => {
     if (replyBeforeRoute(request, reply, access) === undefined) done();
   });
@@ -65,7 +66,7 @@ export async function createRouter({ logger, access }: RouterOptions, addRoutes:
   return (req, res) => {
     // Go routes every method, but no route treats a rare one such as PROPFIND differently from
     // TRACE. Registering them all would quadruple the routing table and slow the start.
-    if (!methods.has(req.method)) req.method = "TRACE";
+    if (!methods.includes(req.method ?? "")) req.method = "TRACE";
     app.routing(req, res);
   };
 }
