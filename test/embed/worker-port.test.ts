@@ -1,6 +1,6 @@
 /** Only processes that can read the data directory reach the member of `joinCluster`. */
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { get } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -83,6 +83,18 @@ it("a worker sends nothing to a listener without the key, as on the port of a de
   const { port } = other.address() as AddressInfo;
   await expect(statusOver(dialWorkerPort({ port, key: "11".repeat(32) }, "http/1.1"))).rejects.toThrow();
   expect(accepted).toBe(0);
+});
+
+it("a new host does not write its key into a file that others can read", LONG, async () => {
+  // The file of a killed host, after a recursive chmod or a copy of the directory.
+  const dataDir = newDirectory();
+  const file = join(dataDir, "host/host.json");
+  mkdirSync(join(dataDir, "host"));
+  writeFileSync(file, "");
+  chmodSync(file, 0o644);
+  await start({ dataDir });
+  expect(published(dataDir).key).toHaveLength(WRONG_KEY.length);
+  expect(statSync(file).mode & 0o077).toBe(0);
 });
 
 inFull("workers log in to a member in a thread, also after a takeover", LONG, async () => {

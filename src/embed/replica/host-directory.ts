@@ -65,6 +65,8 @@ export class HostDirectory {
 
   /** The file is not replaced by a rename, which fails on Windows while a reader has it open. */
   publish(facts: HostFacts): void {
+    // The mode applies only to a new file, and that of a dead host may have another one by now.
+    if (this.#published === undefined && process.platform !== "win32") rmSync(this.#file, { force: true });
     const text = JSON.stringify(facts);
     if (text !== this.#published) writeFileSync(this.#file, text, { mode: 0o600 });
     this.#published = text;
