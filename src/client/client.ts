@@ -413,6 +413,7 @@ export function clientOver(options: ClientOptions): EtcdClient {
     endpoints,
     timeoutMs: options.timeoutMs ?? TIMEOUT_MS,
     local: transport.local,
+    embedded: transport.embedding !== undefined,
     credentials: options.credentials,
   });
   const coding = new Coding(utf8, utf8);

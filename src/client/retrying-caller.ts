@@ -32,6 +32,8 @@ export interface CallerOptions {
   readonly timeoutMs: number;
   /** The members run in this process and enforce their own deadlines. */
   readonly local: boolean;
+  /** The client belongs to an embedded member, so it has no address that could be wrong. */
+  readonly embedded?: boolean | undefined;
   readonly credentials: Credentials | undefined;
   /**
    * A token sent with every call instead of credentials. A proxy uses it to call on a client's
@@ -67,9 +69,9 @@ export class Caller {
   readonly #direct: Channel | undefined;
   /**
    * Endpoints that could not be reached. Undefined once one has responded or the warning was
-   * emitted.
+   * emitted, and for an embedded member.
    */
-  #refused: Map<string, string> | undefined = new Map();
+  #refused: Map<string, string> | undefined;
   /** The error of the last attempt, cleared by the next success. */
   #lastFailure: unknown;
 
@@ -78,6 +80,7 @@ export class Caller {
     this.endpoints = options.endpoints;
     this.#timeoutMs = options.timeoutMs;
     this.#local = options.local;
+    this.#refused = options.embedded === true ? undefined : new Map();
     this.#token = options.token;
     this.#attemptMs = options.attemptMs ?? ATTEMPT_MS;
     const { credentials } = options;

@@ -97,6 +97,21 @@ it("a new host does not write its key into a file that others can read", LONG, a
   expect(statSync(file).mode & 0o077).toBe(0);
 });
 
+it("a worker whose first calls meet a takeover emits no warning", LONG, async () => {
+  const warnings: string[] = [];
+  const record = (warning: Error): void => void warnings.push(warning.message);
+  process.on("warning", record);
+  onTestFinished(() => void process.off("warning", record));
+  const dataDir = newDirectory();
+  const [host, worker] = [await start({ dataDir }), await start({ dataDir })];
+  await host.close();
+  const watch = worker.client.watch("a", { fromRevision: 1 });
+  await worker.client.put("a", "1");
+  await watch.next();
+  watch.close();
+  expect(warnings).toEqual([]);
+});
+
 inFull("workers log in to a member in a thread, also after a takeover", LONG, async () => {
   const config = { dataDir: newDirectory(), thread: true, credentials: { username: "root", password: "secret" }, bcryptCost: 4 };
   const host = await start(config);
