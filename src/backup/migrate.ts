@@ -13,11 +13,13 @@ import { parentOf } from "../base/system/paths.ts";
 import { type EtcdEntry, encodeFirstSegment, encodeSnapshotFile, FIRST_SEGMENT, snapshotFileName } from "../etcd-compat/files/index.ts";
 import { EntryUntranslatableError, toEtcd } from "../etcd-compat/raft/index.ts";
 import type { Entry } from "../raft/index.ts";
+import { mixedDataText } from "../server/history/mixed-data.ts";
 import { SWITCH_MARKER } from "../server/snapshots/swap.ts";
+import { type Identity, readIdentity } from "../server/start/identity-file.ts";
 import { openState } from "../server/state/open-state.ts";
 import type { State } from "../server/state/state.ts";
 import { Wal, type WalContents } from "../wal/index.ts";
-import { StoreUnusableError } from "./offline.ts";
+import { rejectForked, rejectWith, StoreUnusableError } from "./offline.ts";
 import { decidesAlone, replay } from "./salvage/replay.ts";
 import { saveBackup } from "./save-backup.ts";
 
@@ -59,11 +61,13 @@ export async function migrateToEtcd(options: MigrateOptions): Promise<Migrated> 
     if (await disk.exists(unfinished))
       throw new StoreUnusableError(`${dataDirectory} is in the middle of a change: start the member once, and stop it`);
   }
+  const known = await readIdentity(disk, member, logger);
+  rejectForked(known);
   const log = await Wal.read({ disk, directory: walDirectory, logger });
   const part = `${output}.part`;
   await outputDisk.removeTree(part);
   try {
-    const migrated = await writeInto(part, log, options);
+    const migrated = await writeInto(part, log, known, options);
     await outputDisk.removeTree(output);
     await outputDisk.rename(part, output);
     await outputDisk.syncDirectory(parentOf(output));
@@ -74,7 +78,7 @@ export async function migrateToEtcd(options: MigrateOptions): Promise<Migrated> 
   }
 }
 
-async function writeInto(directory: string, log: WalContents, options: MigrateOptions): Promise<Migrated> {
+async function writeInto(directory: string, log: WalContents, known: Identity | undefined, options: MigrateOptions): Promise<Migrated> {
   const { outputDisk: disk, clock, defer, target } = options;
   const snap = `${directory}/member/snap`;
   const wal = `${directory}/member/wal`;
@@ -84,6 +88,7 @@ async function writeInto(directory: string, log: WalContents, options: MigrateOp
   const state = await openState(options, await options.openCopy(copy));
   let migrated: Migrated;
   try {
+    rejectWith(await mixedDataText(options, state, log, known));
     const isAlone = await applyCommitted(state, log, options);
     const { appliedIndex: index, appliedTerm: term, confState, membership, store } = state;
     migrated = { revision: store.revision, index };

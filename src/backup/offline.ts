@@ -15,7 +15,10 @@ import type { BoltSource } from "../etcd-compat/bolt/index.ts";
 import type { RevisionHash } from "../mvcc/index.ts";
 import { decodeConfChange, type Entry } from "../raft/index.ts";
 import { decodeRaftRequest, type RaftRequest } from "../server/consensus/raft-request.ts";
+import { partialStoreText } from "../server/history/mixed-data.ts";
 import { SWITCH_MARKER } from "../server/snapshots/swap.ts";
+import type { Identity } from "../server/start/identity-file.ts";
+import { otherHistoryText } from "../server/start/start-checks.ts";
 import { openState } from "../server/state/open-state.ts";
 import type { State } from "../server/state/state.ts";
 import { LOCK_NAME, Wal, type WalContents } from "../wal/index.ts";
@@ -36,6 +39,19 @@ export class StoreUnusableError extends EtcdError {
     super("store-unusable", GrpcCode.FailedPrecondition, message, options);
     this.name = "StoreUnusableError";
   }
+}
+
+/** @throws StoreUnusableError if a check has returned a message */
+export function rejectWith(message: string | undefined): void {
+  if (message !== undefined) throw new StoreUnusableError(message);
+}
+
+/**
+ * etcd and release 0.2.0 cannot detect another history, so they would serve this member's data.
+ * @throws StoreUnusableError
+ */
+export function rejectForked(known: Identity | undefined): void {
+  if (known?.fork !== undefined) throw new StoreUnusableError(otherHistoryText(known.fork, known.memberId));
 }
 
 /**
@@ -61,6 +77,7 @@ async function openStore(options: OfflineStoreOptions): Promise<Backend> {
 async function withState<T>(options: OfflineStoreOptions, work: (state: State) => Promise<T>): Promise<T> {
   const state = await openState(options, await openStore(options));
   try {
+    rejectWith(partialStoreText(options.directory, state));
     return await work(state);
   } finally {
     await state.close();

@@ -8,10 +8,13 @@ import type { LogIndex, MemberId } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import { decodeConfChange } from "../../raft/index.ts";
 import { FOUNDING_TERM } from "../../server/history/history.ts";
-import { readIdentity } from "../../server/start/identity-file.ts";
+import { type LogOutline, otherLogText } from "../../server/history/mixed-data.ts";
+import { type Identity, readIdentity } from "../../server/start/identity-file.ts";
 import { type LogHole, type LogPiece, loadEntries, readPieces, Wal } from "../../wal/index.ts";
+import { rejectWith } from "../offline.ts";
 
 export interface MemberLog {
+  readonly identity: Identity | undefined;
   /** Undefined when neither the log nor the file beside it records it. */
   readonly memberId: MemberId | undefined;
   /** As the file beside the log knew them. */
@@ -33,8 +36,9 @@ export interface MemberPlaces {
   readonly logger: Logger;
 }
 
-/** @throws the disk's error */
-export async function readMemberLog({ dataDirectory, walDirectory, disk, logger }: MemberPlaces): Promise<MemberLog> {
+/** @throws StoreUnusableError for the log of another history; the disk's error */
+export async function readMemberLog(places: MemberPlaces): Promise<MemberLog> {
+  const { dataDirectory, walDirectory, disk, logger } = places;
   const member = `${dataDirectory}/member`;
   const identity = await readIdentity(disk, member, logger);
   const setAside = await setAsideIn(disk, member);
@@ -47,12 +51,28 @@ export async function readMemberLog({ dataDirectory, walDirectory, disk, logger 
     let log = await readPieces(disk, directory, identity);
     // The directory may mix two members' files. A WAL with another identity is better than none.
     if (log.pieces.length === 0 && identity !== undefined) log = await readPieces(disk, directory, undefined);
+    if (directory === walDirectory) await rejectOtherLog(places, log.pieces, identity);
     for (const piece of log.pieces) pieces.push(await withoutRestoredFounding(disk, piece));
     holes.push(...log.holes);
     lastIndex = Math.max(lastIndex, log.lastIndex);
   }
   const memberId = identity?.memberId ?? (await Wal.readMetadata(disk, walDirectory))?.memberId;
-  return { memberId, members: identity?.members ?? [], pieces, holes, lastIndex, setAside };
+  return { identity, memberId, members: identity?.members ?? [], pieces, holes, lastIndex, setAside };
+}
+
+async function rejectOtherLog(places: MemberPlaces, pieces: readonly LogPiece[], identity: Identity | undefined): Promise<void> {
+  const first = pieces.flatMap(({ entries }) => entries.filter(({ index }) => index === identity?.history?.first?.index));
+  for await (const entries of loadEntries(places.disk, first))
+    for (const entry of entries) rejectWith(otherLogText(places, entry, identity));
+}
+
+export function outlineOf({ pieces }: MemberLog): LogOutline {
+  const last = pieces.at(-1);
+  return {
+    // The founding entries of a restore are left out of the pieces.
+    beginsEmpty: pieces.some(({ entries }) => entries[0]?.term === FOUNDING_TERM),
+    lastTerm: (last?.entries.at(-1) ?? last?.before)?.term ?? 0,
+  };
 }
 
 /**

@@ -8,12 +8,14 @@ import type { Disk } from "../../base/disk.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
+import { logBeforeRestoreText } from "../../server/history/mixed-data.ts";
 import { openState } from "../../server/state/open-state.ts";
 import type { State } from "../../server/state/state.ts";
 import { loadEntries, type PlacedEntry } from "../../wal/index.ts";
+import { rejectWith } from "../offline.ts";
 import { committedOf, entriesAfter } from "./history.ts";
 import { readLinks, type StoreLinks, type StorePosition } from "./links.ts";
-import { type MemberLog, readMemberLog } from "./member-log.ts";
+import { type MemberLog, outlineOf, readMemberLog } from "./member-log.ts";
 import { type Loss, type RebuildOptions, rebuild } from "./rebuild.ts";
 import { type Certainty, ReplayStoppedError, replay } from "./replay.ts";
 import { inDoubtPath, makeReport, type SalvageReport } from "./report.ts";
@@ -56,7 +58,7 @@ export interface Salvaged {
     | undefined;
 }
 
-/** @throws NothingToSalvageError; the disks' errors. Leaves no output behind then */
+/** @throws NothingToSalvageError, StoreUnusableError, the disks' errors. Leaves no output then */
 export async function salvage(options: SalvageOptions): Promise<SalvageReport> {
   const log = await readMemberLog(options);
   const work = new Salvage(options, log);
@@ -120,6 +122,7 @@ class Salvage {
     if (best === undefined && this.#log.pieces.some(({ entries }) => entries.length > 0)) {
       best = await this.#tryOpen("", async () => openState(this.#options, await scratch.empty()));
     }
+    if (best !== undefined) rejectWith(await logBeforeRestoreText(this.#options, best.state, outlineOf(this.#log), this.#log.identity));
     const intact = best === undefined ? undefined : await this.#addLog(best, undefined);
     // A store that opens cleanly may be older than its own files, if its manifest was truncated.
     const { lastIndex } = this.#log;

@@ -15,7 +15,7 @@ import {
 } from "../../backend/index.ts";
 import { whenUnlocked } from "../../backend/lock-wait.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
-import type { Logger } from "../../base/logger.ts";
+import { type Logger, silentLogger } from "../../base/logger.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { readNow, systemDisk } from "../../base/system/disk.ts";
 import { absolutePath } from "../../base/system/paths.ts";
@@ -23,6 +23,7 @@ import { parseInitialCluster } from "../../config/addresses.ts";
 import { parseUrls } from "../../config/urls.ts";
 import type { BoltSource } from "../../etcd-compat/bolt/index.ts";
 import { DataDirectoryLockedError } from "../../server/index.ts";
+import { readIdentity } from "../../server/start/identity-file.ts";
 import {
   type BackupStatus,
   backupHashKv,
@@ -39,6 +40,7 @@ import {
   storeHashKv,
   type WalInspection,
 } from "../index.ts";
+import { rejectForked } from "../offline.ts";
 import { checkRestore, type RestoreOptions } from "../restore.ts";
 import { keepingOwner } from "./keep-owner.ts";
 
@@ -157,6 +159,7 @@ export async function downgradeStore(dataDir: string, patience: Patience): Promi
   if (!(await stat(directory)).isDirectory()) throw new StoreUnusableError(`${directory} is a database of etcd, not a store of holdfast`);
   return withStore(directory, patience, async (store) => {
     await requireStore(store);
+    rejectForked(await readIdentity(store.disk, `${dataDir}/member`, silentLogger));
     return downgradeStoreDirectory(directory);
   });
 }

@@ -4,6 +4,7 @@ import type { Backend } from "../../backend/index.ts";
 import type { ClusterId, MemberId } from "../../base/ids.ts";
 import { Wal, type WalAppend, type WalContents, type WalOptions, type WriteAheadLog } from "../../wal/index.ts";
 import type { ServerConfig } from "../config.ts";
+import { partialStoreText } from "../history/mixed-data.ts";
 import { finishSwap } from "../snapshots/index.ts";
 import { State } from "../state/state.ts";
 import type { BootstrapOptions } from "./booted.ts";
@@ -19,6 +20,8 @@ export async function openFresh(options: BootstrapOptions): Promise<{ backend: B
   const backend = await deps.openBackend(backendDirectory(config));
   try {
     const state = await State.open({ ...options.stateOptions, backend });
+    const partial = partialStoreText(config.dataDirectory, state);
+    if (partial !== undefined) throw new BootstrapError(partial);
     if (state.appliedIndex > 0) {
       throw new BootstrapError(
         `the data directory holds a store but no log: write-ahead log is missing in ${config.walDirectory}. If it is elsewhere, set --wal-dir; ` +

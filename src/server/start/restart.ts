@@ -3,14 +3,14 @@
 import { assert } from "../../base/assert.ts";
 import { hexId, type LogIndex, type MemberId } from "../../base/ids.ts";
 import type { HardState } from "../../raft/index.ts";
-import { Wal, type WalContents, type WriteAheadLog } from "../../wal/index.ts";
+import type { WalContents, WriteAheadLog } from "../../wal/index.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
 import { FOUNDING_TERM } from "../history/history.ts";
-import { foundedOn, isEmptyState, randomHistory } from "../history/new-history.ts";
+import { mixedDataText } from "../history/mixed-data.ts";
+import { foundedOn, randomHistory } from "../history/new-history.ts";
 import type { State } from "../state/state.ts";
 import type { BootstrapOptions, MemberData } from "./booted.ts";
 import { BootstrapError } from "./bootstrap-error.ts";
-import { memberDirectory } from "./directories.ts";
 import { finishFounding, runningCluster } from "./first-start.ts";
 import { rejectForceBesideQuorum } from "./force-guard.ts";
 import { soleMemberLog } from "./force-new-cluster.ts";
@@ -33,12 +33,15 @@ export async function restart(options: BootstrapOptions, known: Identity | undef
   const opened = await openExisting(options);
   const { wal, contents, backend, state } = opened;
   try {
+    // Without fsync, a power loss can make the log forget the entry that the identity names.
+    const identified = config.unsafeNoFsync && known !== undefined ? { ...known, history: undefined } : known;
+    const mixed = await mixedDataText({ ...config, disk: deps.disk }, state, contents, identified);
+    if (mixed !== undefined) throw new BootstrapError(mixed);
     if (isUntouched(contents) && state.appliedIndex === 0 && config.initialClusterState === "new" && known === undefined) {
       // The member crashed after creating the WAL but before its first entries. Nothing was
       // acknowledged.
       return await finishFounding(options, opened);
     }
-    await rejectLogFromBeforeRestore(options, opened, known);
     const { memberId, clusterId } = contents.metadata;
     const applied = state.membership.list();
     // A member that joined but has applied nothing yet takes the membership from its identity file.
@@ -92,29 +95,6 @@ export async function restart(options: BootstrapOptions, known: Identity | undef
     await state.close();
     throw error;
   }
-}
-
-/**
- * Invariant: a restored store continues only with the log that its restore has written.
- *
- * A restore with the same flags has the ids and the founding positions of the former cluster. The
- * former log, left in a `--wal-dir`, would therefore fit and be applied a second time.
- */
-async function rejectLogFromBeforeRestore(
-  { config, deps }: BootstrapOptions,
-  { contents, state }: { contents: WalContents; state: State },
-  known: Identity | undefined,
-): Promise<void> {
-  const { snapshot, entries } = contents;
-  if (state.appliedTerm !== FOUNDING_TERM || isEmptyState(state) || (entries.at(-1) ?? snapshot).term <= FOUNDING_TERM) return;
-  const defaultDirectory = `${memberDirectory(config)}/wal`;
-  const hasUnusedLog = known === undefined && config.walDirectory !== defaultDirectory && (await Wal.exists(deps.disk, defaultDirectory));
-  // The log of a restore has a snapshot marker.
-  if (snapshot.index > 0 && !hasUnusedLog) return;
-  throw new BootstrapError(
-    `history mismatch: the store in ${config.dataDirectory} was restored from a backup, but the write-ahead log in ${config.walDirectory} ` +
-      "is from before the restore. Move both directories away, and restore again with this member's --data-dir and --wal-dir",
-  );
 }
 
 /**
