@@ -7,7 +7,7 @@ import { compareMinor } from "../api/versions.ts";
 import type { Backend } from "../backend/index.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Disk } from "../base/disk.ts";
-import type { LogIndex, Revision } from "../base/ids.ts";
+import { hexId, type LogIndex, type Revision } from "../base/ids.ts";
 import type { Logger } from "../base/logger.ts";
 import { parentOf } from "../base/system/paths.ts";
 import { type EtcdEntry, encodeFirstSegment, encodeSnapshotFile, FIRST_SEGMENT, snapshotFileName } from "../etcd-compat/files/index.ts";
@@ -64,6 +64,12 @@ export async function migrateToEtcd(options: MigrateOptions): Promise<Migrated> 
   const known = await readIdentity(disk, member, logger);
   rejectForked(known);
   const log = await Wal.read({ disk, directory: walDirectory, logger });
+  if (known !== undefined && known.memberId !== log.metadata.memberId) {
+    throw new StoreUnusableError(
+      `${dataDirectory} belongs to member ${hexId(known.memberId)}, but the write-ahead log in ${walDirectory} to member ` +
+        `${hexId(log.metadata.memberId)}: name this member's own --wal-dir`,
+    );
+  }
   const part = `${output}.part`;
   await outputDisk.removeTree(part);
   try {

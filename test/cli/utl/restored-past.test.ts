@@ -119,3 +119,10 @@ it("a member that stopped with a history mismatch is not converted for a server 
   await run([], { forceNewCluster: true });
   expect(await utl(...migrate())).toMatchObject({ status: 0 });
 });
+
+it("migrate rejects the log of another member, whose id and vote etcd would take", async () => {
+  await run([]);
+  const walDir = join(bench.directory, "other-log");
+  await run([], { dataDir: join(bench.directory, "other-data"), walDir, initialClusterToken: "other" });
+  await expectRejection(migrate("--wal-dir", walDir), /belongs to member \w+, but the write-ahead log in .* to member/);
+});
