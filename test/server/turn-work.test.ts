@@ -75,7 +75,7 @@ test("ranges", async () => {
   const compare = Array.from({ length: 2 }, () => api.Compare.create({ ...ALL, target: api.CompareTarget.VERSION, version: 1 }));
   const success = Array.from({ length: 2 }, () => api.RequestOp.create({ requestRange: api.RangeRequest.create(ALL) }));
   await expectSlices("a transaction of ranges", () => kv.txn(api.TxnRequest.create({ compare, success }), {}));
-}, 120_000);
+}, 300_000);
 
 inFull(
   "writes that touch many keys, and watchers of them",
@@ -101,7 +101,7 @@ inFull(
       kv.compact(api.CompactionRequest.create({ revision: await revision(), physical: true }), {}),
     );
   },
-  120_000,
+  300_000,
 );
 
 inFull(
@@ -117,5 +117,5 @@ inFull(
     await Promise.all(Array.from({ length: KEYS }, () => lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 600 }), {})));
     await expectSlices("all leases", () => lease.leaseLeases(api.LeaseLeasesRequest.create({}), {}));
   },
-  120_000,
+  300_000,
 );

@@ -62,7 +62,7 @@ it.each<[object, string]>([
   await expect(ownOf(config)).rejects.toThrow(message);
 });
 
-it("a store without peers listens on loopback only, with autopilot", () => {
+it("a store without peers has no client or peer URL, and has autopilot", () => {
   const config = memberConfig(readJoinSettings({ peers: undefined, autopilot: undefined }, {}).config, undefined);
-  expect(config).toMatchObject({ autopilot: true, listenPeerUrls: [], listenClientUrls: ["http://127.0.0.1:0"] });
+  expect(config).toMatchObject({ autopilot: true, listenPeerUrls: [], listenClientUrls: [] });
 });
