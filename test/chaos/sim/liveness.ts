@@ -389,6 +389,8 @@ export class Liveness {
       if (hadSlowDisks && world.now < world.faultsEndedAt + SLOW_OPERATION_MS_MAX + 4 * this.#electionMs) {
         return (await this.#waitForLeader()) && this.#calm();
       }
+      // The operator's last transfer was still running when the calm began.
+      if (world.now < world.transferDeadline) return (await this.#waitForLeader()) && this.#calm();
       // A learner outside the core was promoted, and the leader missed it before it joined the
       // core.
       const changedAt = world.log[(world.oracle.confs.at(-1)?.index ?? 0) - 1]?.at ?? 0;

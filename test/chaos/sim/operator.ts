@@ -216,6 +216,7 @@ export class Operator {
     const [to] = world.choose(target, dice);
     const id = to?.memberId;
     if (leader === undefined || id === undefined) return false;
+    world.transferDeadline = world.now + CALL_MS;
     const result = await this.#call(dice, leader, (services, context) =>
       services.maintenance.moveLeader(api.MoveLeaderRequest.create({ targetId: id }), context),
     );

@@ -79,6 +79,8 @@ export class World implements History {
   stopping = false;
   /** A change of the members was asked for, and its outcome is not known yet. */
   memberChangePending = false;
+  /** When the operator's last leadership transfer times out. */
+  transferDeadline = Number.NEGATIVE_INFINITY;
   /** The faults are over. */
   calm = false;
   readonly #trace: TraceLine | undefined;
