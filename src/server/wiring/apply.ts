@@ -49,7 +49,8 @@ function onApplied(member: Member, index: LogIndex): void {
   member.consensus.guard.onApplied(index);
   member.joining.onApplied();
   member.consensus.barrier.onApplied();
-  member.snapshots.onApplied(index);
+  // A founder takes its identity from the beginning of the log, so that must not be compacted yet.
+  if (member.consensus.guard.history?.settled !== false) member.snapshots.onApplied(index);
   member.background.index.consider();
   member.background.space.check();
 }
