@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { leaderOf, observeLeader, openSession, withLock } from "../../src/client/concurrency/index.ts";
 import { json } from "../../src/client/index.ts";
 import { startTestCluster, startTestEtcd, useTestEtcd } from "../../src/testing/index.ts";
+import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { failureOf } from "./support.ts";
 
@@ -86,7 +87,7 @@ describe("endings", () => {
     await own.close();
   });
 
-  it("without a majority take no longer than the lease, and leave result and error of the program's function alone", async () => {
+  inFull("without a majority take no longer than the lease, and leave result and error of the program's function alone", async () => {
     const cluster = await startTestCluster();
     const { client } = cluster;
     const session = await openSession(client, { ttlSeconds: 2 });

@@ -11,7 +11,7 @@ import { createInterface } from "node:readline";
 import { transformSync } from "esbuild";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { startTestCluster, startTestEtcd } from "../../src/testing/index.ts";
-import { IS_FULL, someOf } from "../support/amounts.ts";
+import { IS_FULL, inFull, someOf } from "../support/amounts.ts";
 import { prepareBuild, programOf, ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { checkedOnce, filesIn, PACKAGE_TYPES } from "../support/known-good.ts";
@@ -206,7 +206,7 @@ describe("the guide", () => {
     120_000,
   );
 
-  it("closes all that it opens: the process of its programs ends by itself", async () => {
+  inFull("closes all that it opens: the process of its programs ends by itself", async () => {
     expect({ code: await runner.end(), stderr: runner.stderr }).toEqual({ code: 0, stderr: "" });
   });
 });

@@ -9,7 +9,7 @@ import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type * as concurrency from "../../src/client/concurrency/index.ts";
 import type * as holdfast from "../../src/index.ts";
-import { IS_FULL } from "../support/amounts.ts";
+import { IS_FULL, inFull } from "../support/amounts.ts";
 import { prepareBuild, ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { eventually } from "../support/waiting.ts";
@@ -93,7 +93,7 @@ describe("thread: true", () => {
     expect(server.status).toBe("closed");
   });
 
-  it("keeps its leadership and its followers while the program blocks", async () => {
+  inFull("keeps its leadership and its followers while the program blocks", async () => {
     const port = await freePorts(3);
     const urls = [0, 1, 2].map((i) => `http://127.0.0.1:${port + i}`);
     const initialCluster = urls.map((url, i) => `m${i}=${url}`).join(",");

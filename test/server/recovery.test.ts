@@ -142,31 +142,35 @@ async function flipStore(directory: string): Promise<void> {
   }
 }
 
-test("a member is whole again whatever happened to its log or its store (BW13, BW17, BW18, BW20)", async () => {
-  cluster = await startCluster(NAMES);
-  const members = cluster;
-  const lost = follower(members);
-  let healings = 0;
-  for (const { what, byOthers, damage } of DAMAGES) {
-    let earlier = "";
-    if (damage.length === 2) {
+inFull(
+  "a member is whole again whatever happened to its log or its store (BW13, BW17, BW18, BW20)",
+  async () => {
+    cluster = await startCluster(NAMES);
+    const members = cluster;
+    const lost = follower(members);
+    let healings = 0;
+    for (const { what, byOthers, damage } of DAMAGES) {
+      let earlier = "";
+      if (damage.length === 2) {
+        await members.stop(lost);
+        earlier = copyOf(members.directory(lost));
+        await (await members.start(lost)).ready;
+      }
+      for (let i = 0; i < 30; i++) await put(members.member(lost), `key/${i}`, what);
       await members.stop(lost);
-      earlier = copyOf(members.directory(lost));
-      await (await members.start(lost)).ready;
+      await damage(members.directory(lost), earlier);
+      const healed = await members.start(lost);
+      await healed.ready;
+      expect(await get(healed, "key/29")).toBe(what);
+      if (byOthers) healings += 1;
+      const places = (await readdir(join(members.directory(lost), "member"))).filter((name) => name.startsWith("damaged-"));
+      expect(places, what).toHaveLength(healings);
+      await put(healed, "after", what);
+      await expectSame(members);
     }
-    for (let i = 0; i < 30; i++) await put(members.member(lost), `key/${i}`, what);
-    await members.stop(lost);
-    await damage(members.directory(lost), earlier);
-    const healed = await members.start(lost);
-    await healed.ready;
-    expect(await get(healed, "key/29")).toBe(what);
-    if (byOthers) healings += 1;
-    const places = (await readdir(join(members.directory(lost), "member"))).filter((name) => name.startsWith("damaged-"));
-    expect(places, what).toHaveLength(healings);
-    await put(healed, "after", what);
-    await expectSame(members);
-  }
-}, 120_000);
+  },
+  120_000,
+);
 
 test("a member that is being healed says so, serves nobody and does not vote (BW20)", async () => {
   const members = await three();

@@ -144,7 +144,7 @@ test("a keep-alive waits for an unapplied grant or revocation of its own lease, 
   expect(await Promise.all(waiting)).toEqual([0, 0, -1, 60]);
 });
 
-test("an expiry does not hit a new lease with the same id that the leader has not applied yet", async () => {
+inFull("an expiry does not hit a new lease with the same id that the leader has not applied yet", async () => {
   const clock = new VirtualClock();
   const { leader, follower } = await start(2, { clock, electionTimeout: 1000 });
   const id = await grant(leader, 3);
