@@ -190,6 +190,11 @@ export class AuthStore {
     return user === undefined ? undefined : { hash: utf8Text(user.password), noPassword: user.noPassword };
   }
 
+  /** The users that `later` lacks, or has with another password hash. */
+  usersChangedIn(later: AuthStore): string[] {
+    return [...this.#users.keys()].filter((name) => this.passwordOf(name)?.hash !== later.passwordOf(name)?.hash);
+  }
+
   /**
    * Checks that the user can get a token, apart from the password. @throws auth-not-enabled,
    * auth-failed, no-password-user

@@ -70,28 +70,39 @@ test("after a full disk, a member does not serve the earlier state that its stor
   expect(responses).toEqual(new Set(["out-of-space", "user-empty"]));
 });
 
-test("a password change voids the tokens on a member that receives it in a snapshot", async () => {
+test("a snapshot voids the tokens of users who were deleted or got a new password, and no others", async () => {
   cluster = await startCluster(["a", "b", "c"], { snapshotCount: 10, snapshotCatchupEntries: 5, bcryptCost: 4, electionTimeout: 600 });
   const leader = await cluster.leader();
   const [lagging, other] = [...cluster.members.values()].filter((member) => member !== leader) as [EtcdServer, EtcdServer];
   const { auth, kv } = leader.services;
-  const login = async () => ({
-    token: (await auth.authenticate(api.AuthenticateRequest.create({ name: "root", password: "old" }), {})).token,
+  const login = async (name = "root") => ({
+    token: (await auth.authenticate(api.AuthenticateRequest.create({ name, password: "old" }), {})).token,
   });
   const read = api.RangeRequest.create({ key: text("key") });
+  await auth.userAdd(api.AuthUserAddRequest.create({ name: "unchanged", password: "old" }), {});
+  await auth.userGrantRole(api.AuthUserGrantRoleRequest.create({ user: "unchanged", role: "root" }), {});
   await enableAuth(leader);
+  // A member that lags now could miss the login in an earlier snapshot.
+  await eventually("it has caught up", () => lagging.server.appliedIndex >= leader.server.appliedIndex);
+  const unchanged = await login("unchanged");
+  await lagging.services.kv.range(read, unchanged);
   const former = await eventually("it has missed the change and installed a snapshot", async () => {
     const caller = await login();
+    await auth.userAdd(api.AuthUserAddRequest.create({ name: "deleted", password: "old" }), caller);
+    const deleted = await login("deleted");
     await lagging.services.kv.range(read, caller);
     const { state } = lagging.server;
     cluster.network.partition([[leader.server.memberId, other.server.memberId], [lagging.server.memberId]]);
+    await auth.userDelete(api.AuthUserDeleteRequest.create({ name: "deleted" }), caller);
     await auth.userChangePassword(api.AuthUserChangePasswordRequest.create({ name: "root", password: "old" }), caller);
     const writer = await login();
     for (let i = 0; i < 60; i++) await kv.put(api.PutRequest.create({ key: text("key") }), writer);
     cluster.network.partition([]);
     await eventually("it has caught up", () => lagging.server.appliedIndex >= leader.server.appliedIndex);
-    return lagging.server.state === state ? undefined : caller;
+    return lagging.server.state === state ? undefined : [caller, deleted];
   });
-  await expect(lagging.services.kv.range(read, former)).rejects.toMatchObject({ reason: "invalid-auth-token" });
+  for (const caller of former)
+    await expect(lagging.services.kv.range(read, caller)).rejects.toMatchObject({ reason: "invalid-auth-token" });
+  await lagging.services.kv.range(read, unchanged);
   await lagging.services.kv.range(read, await login());
 });

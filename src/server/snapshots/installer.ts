@@ -28,8 +28,11 @@ export class SnapshotInstaller {
     await member.background.index.pause();
     const primary = member.state.lessor.primary;
     const state = await member.snapshots.install(index, this.#stateOptions);
-    // The skipped entries may have changed a password or deleted a user, which voids tokens.
-    if (state.auth.revision !== member.state.auth.revision) member.requests.tokens.forgetAll();
+    // Void the tokens that the skipped entries voided, but no others: etcd's Go client cannot
+    // replace the token of an open watch stream.
+    const { tokens } = member.requests;
+    if (!state.auth.enabled) tokens.forgetAll();
+    for (const username of member.state.auth.usersChangedIn(state.auth)) tokens.forgetUser(username);
     member.state = state;
     this.#running = false;
     member.consensus.proposals.skippedTo(state.appliedTerm);
