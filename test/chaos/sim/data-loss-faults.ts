@@ -114,7 +114,13 @@ async function wipe(world: World, machine: Machine): Promise<boolean> {
   await machine.wipe();
   world.recovery.lost(machine, "wipe");
   if (machine.initialState === "existing") world.refreshInitialCluster(machine);
+  else if (world.plan.joinFounders === undefined) markIfOnlyFounder(world, machine);
   return true;
+}
+
+/** It elects itself, and leads until the cluster's leader reaches it and it stops. */
+function markIfOnlyFounder(world: World, machine: Machine): void {
+  if (world.founders === 1) machine.isOutsider = true;
 }
 
 async function rollBack(world: World, machine: Machine, { forMs }: DataLossFault): Promise<boolean> {
@@ -145,7 +151,6 @@ async function restore(world: World, machine: Machine, { forMs }: DataLossFault,
   await machine.wipe();
   await machine.restore(backup.value);
   world.recovery.lost(machine, "restore");
-  // The only founder elects itself, and leads until the cluster's leader reaches it and it stops.
-  if (world.founders === 1) machine.isOutsider = true;
+  markIfOnlyFounder(world, machine);
   return true;
 }

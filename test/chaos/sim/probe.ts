@@ -44,7 +44,10 @@ export class Probe {
   }
 
   async grant(ttl: number): Promise<void> {
-    [this.lease, this.#secondLease] = await Promise.all([this.#grant(1n, ttl), this.#grant(2n, 2 * ttl)]);
+    const [first, second] = [this.#grant(1n, ttl), this.#grant(2n, 2 * ttl)];
+    // The first lease needs keep-alives while the second grant is pending.
+    this.lease = await first;
+    this.#secondLease = await second;
   }
 
   /** Revokes the second lease and then renews it. The lease checks (L6) judge the response. */

@@ -443,9 +443,11 @@ export class World implements History {
       void this.autopilot?.restartAsStandby(machine, life);
       return;
     }
-    if (failure === "removed") {
-      const id = life.server?.memberId;
-      const isMember = id !== undefined && [...this.oracle.conf.voters, ...this.oracle.conf.learners].includes(id);
+    const id = life.server?.memberId;
+    const isMember = id !== undefined && [...this.oracle.conf.voters, ...this.oracle.conf.learners].includes(id);
+    // Members that have all lost their identity make up a new one once its last holder is removed.
+    const hasFormerIdentity = failure === "other-history" && !isMember && this.machines.some((one) => one.identitiesLost > 0);
+    if (failure === "removed" || hasFormerIdentity) {
       if (isMember) this.violate("C2", `${machine.name} believes that it was removed`);
       machine.retired = "removed";
       this.kill(machine, "kill");
