@@ -317,6 +317,11 @@ export class Liveness {
       if (leader !== undefined && (this.#core.has(leader) || !this.#frozen.has(leader)) && this.#followed(leader)) return true;
       await world.sleep(100);
     }
+    // A leader becomes ready only once a majority has its whole log, which can take long.
+    const { leader } = world;
+    const isElected =
+      leader !== undefined && this.#core.has(leader) && this.#coreVoters().every(({ server }) => server?.leader === leader.memberId);
+    if (isElected && (await world.until(() => this.#followed(leader), this.#catchUpMs, 100))) return true;
     world.violate("J11", `a healed majority has no leader after ${bound} ms: ${this.#describe()}`);
     return false;
   }
