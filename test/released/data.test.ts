@@ -15,7 +15,7 @@ import { recordingIo } from "../cli/ctl/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { eventually } from "../support/waiting.ts";
 import { base64, call, oldestRevisionTime } from "./json-api.ts";
-import { joiningConfig, memberConfig } from "./member-config.ts";
+import { backupSource, joiningConfig, memberConfig, restoreFlags } from "./member-config.ts";
 import { Members, observed, rootToken, urlOf } from "./members.ts";
 import type { Observed } from "./observe.ts";
 import { ReleasedLeader } from "./released-leader.ts";
@@ -162,9 +162,18 @@ describe.each(RELEASES)("a released backup of %s", (release) => {
     expect(await utl("snapshot", "status", file, "-w", "json")).toMatchObject(holds.status);
     expect(await utl("hashkv", file, "-w", "json")).toMatchObject(holds.hashKv);
     const dataDir = join(members.directory, "again");
-    const { initialAdvertisePeerUrls, initialCluster } = memberConfig("again", dataDir);
-    const cluster = ["--initial-cluster", String(initialCluster), "--initial-advertise-peer-urls", String(initialAdvertisePeerUrls)];
-    await utl("snapshot", "restore", file, "--data-dir", dataDir, "--name", "again", ...cluster);
+    await utl("snapshot", "restore", file, ...restoreFlags("again", dataDir));
+    await expectWhole("again", { dataDir }, { ...holds, logs: {} });
+  });
+});
+
+describe.each(releasesFrom("8cbfb4d1"))("a continuous backup of %s", (release) => {
+  it.each(["continuous", "encrypted"] as const)("is verified and restored: %s", async (name) => {
+    const { sample, holds } = sampleOf(name, release);
+    const source = backupSource(members.unpack(name, sample));
+    await utl("backup", "verify", ...source);
+    const dataDir = join(members.directory, "again");
+    await utl("backup", "restore", ...source, "--bump-revision", "0", ...restoreFlags("again", dataDir));
     await expectWhole("again", { dataDir }, { ...holds, logs: {} });
   });
 });

@@ -1,4 +1,7 @@
 /** How the samples' members were started, and are started again. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import type { ClusterToJoin } from "../../src/embed/start-in-cluster.ts";
 import type { EtcdConfig } from "../../src/index.ts";
 
@@ -20,6 +23,18 @@ export function memberConfig(name: string, dataDir: string, others: readonly str
     electionTimeout: 200,
     bcryptCost: 4,
   };
+}
+
+/** The flags that restore a backup to a single-node cluster. */
+export function restoreFlags(name: string, dataDir: string): string[] {
+  const url = peerUrl(name);
+  return ["--data-dir", dataDir, "--name", name, "--initial-cluster", `${name}=${url}`, "--initial-advertise-peer-urls", url];
+}
+
+/** The arguments that read the sample of a continuous backup. An encrypted one includes its key. */
+export function backupSource(directory: string): string[] {
+  const identity = join(directory, "identity");
+  return [pathToFileURL(join(directory, "backup")).href, ...(existsSync(identity) ? ["--identity", identity] : [])];
 }
 
 /** For `holdfast join` with this member as the only founder. */

@@ -27,7 +27,7 @@ export class ReleasedLeader implements PeerTransport {
 
   /** Resolves when the member has taken it. */
   async stream(): Promise<void> {
-    const { id, from, to, term, index, indexTerm, voters, learners, bytes } = this.#state;
+    const { id, estimatedBytes, from, to, term, index, indexTerm, voters, learners, bytes } = this.#state;
     if (this.#handlers === undefined) throw new Error("the member does not listen yet");
     const ids = (list: readonly string[]): MemberId[] => list.map((one) => BigInt(one) as MemberId);
     const confState = { voters: ids(voters), votersOutgoing: [], learners: ids(learners), learnersNext: [], autoLeave: false };
@@ -42,7 +42,9 @@ export class ReleasedLeader implements PeerTransport {
     async function* chunks(): AsyncGenerator<Uint8Array> {
       for (let at = 0; at < contents.byteLength; at += CHUNK_BYTES) yield contents.subarray(at, at + CHUNK_BYTES);
     }
-    await this.#handlers.onSnapshot(message, chunks(), { id, sizeBytes: contents.byteLength });
+    const size =
+      estimatedBytes === undefined ? { sizeBytes: contents.byteLength } : { sizeBytes: estimatedBytes, isEstimate: true as const };
+    await this.#handlers.onSnapshot(message, chunks(), { id, ...size });
   }
 
   async start(handlers: PeerHandlers): Promise<void> {

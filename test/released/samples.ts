@@ -19,6 +19,10 @@ export interface DirectoryHolds {
   readonly logs: Readonly<Record<string, LogHolds>>;
 }
 
+export interface DataHolds {
+  readonly data: Observed;
+}
+
 export interface BackupHolds {
   /** What `holdfastutl snapshot status -w json` and `holdfastutl hashkv -w json` said. */
   readonly status: Readonly<Record<string, unknown>>;
@@ -31,6 +35,8 @@ export interface BackupHolds {
 /** A state as a leader streams it, with what goes with it. Ids are decimal. */
 export interface StateSample {
   readonly id: string;
+  /** From 8cbfb4d1 on, the leader offers an estimate instead of the exact size and digest. */
+  readonly estimatedBytes?: number | undefined;
   readonly from: string;
   readonly to: string;
   readonly term: number;
@@ -53,7 +59,7 @@ interface Samples {
   readonly three: [PackedFiles, DirectoryHolds];
   readonly restored: [PackedFiles, DirectoryHolds];
   readonly backup: [PackedFiles, BackupHolds];
-  readonly state: [StateSample, { readonly data: Observed }];
+  readonly state: [StateSample, DataHolds];
   // From 5de6f9a on.
   readonly indexed: [PackedFiles, DirectoryHolds & { readonly oldestTime: RevisionTime }];
   /**
@@ -62,6 +68,12 @@ interface Samples {
   readonly takeover: [PackedFiles, DirectoryHolds];
   readonly mixed: [PackedFiles, DirectoryHolds];
   readonly founder: [PackedFiles, DirectoryHolds];
+  // From 8cbfb4d1 on.
+  /** The directories `1` to `3` of a `joinCluster` cluster, and `4` of a replica that has left it. */
+  readonly replicas: [PackedFiles, DataHolds];
+  readonly "single-machine": [PackedFiles, DataHolds];
+  readonly continuous: [PackedFiles, DataHolds];
+  readonly encrypted: [PackedFiles, DataHolds];
 }
 
 export type SampleName = keyof Samples;

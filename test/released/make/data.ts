@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import type { EtcdConfig, EtcdServer } from "../../../src/index.ts";
 import { ROOT_USER } from "../../support/etcd-contents.ts";
 import { login } from "../json-api.ts";
-import { memberConfig } from "../member-config.ts";
+import { memberConfig, restoreFlags } from "../member-config.ts";
 import { type Observed, observe } from "../observe.ts";
 import { type PackedFiles, packFiles, unpackFiles } from "../packed-files.ts";
 import { NEWEST_RELEASE } from "../releases.ts";
@@ -23,12 +23,14 @@ import {
   sampleFile,
   sampleOf,
 } from "../samples.ts";
+import { makeContinuousBackup } from "./continuous-backup.ts";
 import { makeInterruptedFounder } from "./founder.ts";
 import { makeFormerMixedMember, makeTakeovers } from "./from-etcd.ts";
 import { makeMemberWithLogDirectory } from "./log-directory.ts";
 import { makeLoneMember } from "./lone-member.ts";
 import { checkKinds } from "./record-kinds.ts";
 import type { Released } from "./released.ts";
+import { makeReplicas, makeSingleMachine } from "./replicas.ts";
 import { makeMemberWithSavedFiles } from "./saved-files.ts";
 import { makeThreeMembers, type StreamedState, THREE } from "./three-members.ts";
 
@@ -39,6 +41,12 @@ const BUMP = ["--bump-revision", "1000", "--mark-compacted"];
 export async function makeData(released: Released, scratch: string): Promise<void> {
   const place = (name: string): string => join(scratch, name);
   mkdirSync(new URL(".", sampleFile(NEWEST_RELEASE, "lone")), { recursive: true });
+
+  write("replicas", ...(await makeReplicas(released, place("replicas"))));
+  write("single-machine", ...(await makeSingleMachine(released, place("single-machine"))));
+  for (const name of ["continuous", "encrypted"] as const) {
+    write(name, ...(await makeContinuousBackup(released, place(name), name === "encrypted")));
+  }
 
   const oldestTime = await makeMemberWithSavedFiles(released, place("indexed"));
   await makeDirectory(released, "indexed", place("indexed"), "indexed", [""], { holds: { oldestTime } });
@@ -102,8 +110,7 @@ export async function makeData(released: Released, scratch: string): Promise<voi
 async function makeBackups(released: Released, place: (name: string) => string): Promise<void> {
   const file = place("backup/lone.db");
   const restore = async (name: string, words: readonly string[]): Promise<Observed> => {
-    const cluster = ["--initial-cluster", `${name}=http://${name}.test:2380`, "--initial-advertise-peer-urls", `http://${name}.test:2380`];
-    released.run("etcdutl", "snapshot", "restore", file, "--data-dir", place(name), "--name", name, ...cluster, ...words);
+    released.run("etcdutl", "snapshot", "restore", file, ...restoreFlags(name, place(name)), ...words);
     unpackFiles(packFiles(place(name)), place(`${name}-copy`));
     const server = await started(released, name, place(`${name}-copy`));
     const data = await observeMember(server, PASSWORD);
@@ -192,10 +199,11 @@ function logsOf(released: Released, directory: string, below: readonly string[])
   return Object.fromEntries(below.map((path) => [path, inspect(path)]));
 }
 
-function writeState({ message, id, bytes, holds }: StreamedState): void {
+function writeState({ message, info, bytes, holds }: StreamedState): void {
   const { metadata } = message.snapshot;
   const sample: StateSample = {
-    id,
+    id: info.id,
+    estimatedBytes: info.isEstimate ? info.sizeBytes : undefined,
     from: String(message.from),
     to: String(message.to),
     term: message.term,

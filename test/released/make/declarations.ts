@@ -25,6 +25,7 @@ export const ENTRIES = {
   client: "client/index",
   grpc: "client/grpc/index",
   concurrency: "client/concurrency/index",
+  fastify: "fastify/index",
   msgpack: "client/msgpack",
   testing: "testing/index",
 } as const;
@@ -78,6 +79,7 @@ export async function makeDeclarations(
     const imports = NAMES.map((entry) => `import * as ${entry} from "${sourceOf(entry)}";`);
     return [
       head(release),
+      'import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from "fastify";',
       ...imports,
       "",
       "type Nothing<Missing extends never> = Missing;",

@@ -39,6 +39,11 @@ export class Released {
     );
   }
 
+  /** An entry point of the built package. */
+  built<Module>(entry: string): Promise<Module> {
+    return import(pathToFileURL(join(this.checkout, "dist", `${entry}.js`)).href) as Promise<Module>;
+  }
+
   network(): Peer.MemoryNetwork {
     return new this.#peer.MemoryNetwork({ clock: systemClock });
   }

@@ -7,8 +7,8 @@ import { oldestRevisionTime } from "../json-api.ts";
 import type { RevisionTime } from "../samples.ts";
 import type { Released } from "./released.ts";
 
-/** The release saves no index for fewer keys. */
-const KEYS_MIN = 20_000;
+/** The release saves no index for a smaller store. */
+const BYTES_MIN = 20_000_000;
 
 /** The store has rows after the saved index, as after a crash. Returns the oldest recorded time. */
 export async function makeMemberWithSavedFiles(released: Released, dataDir: string): Promise<RevisionTime> {
@@ -18,9 +18,9 @@ export async function makeMemberWithSavedFiles(released: Released, dataDir: stri
   for (let i = 0; i < 24; i += 1) await first.client.put(`key/${i % 8}`, `value ${i}`, i % 3 === 0 ? { lease } : {});
   await first.client.compact(10, { physical: true });
   await first.client.delete("key/2");
-  // The count only decides whether the index is saved. Real keys would make the sample 50 times
+  // The size only decides whether the index is saved. Real keys would make the sample 50 times
   // larger.
-  Object.defineProperty(first.server.state.store, "keyCount", { value: KEYS_MIN });
+  Object.defineProperty(first.server.state.store, "bytesInUse", { value: BYTES_MIN });
   await first.close();
 
   const second = await released.start("indexed", dataDir, released.network(), { console: "on" });

@@ -34,6 +34,12 @@ const VALUES: Readonly<Record<string, Values>> = {
   "log-level": { "log-level": "warn" },
   "log-format": { "log-format": "console" },
   "enable-log-rotation": { "enable-log-rotation": "true", "log-outputs": "holdfast.log" },
+  standby: { standby: "true", autopilot: "true", "initial-cluster": "b=http://127.0.0.1:1" },
+  "backup-url": { "backup-url": "file:///backup" },
+  "backup-recipient": {
+    "backup-recipient": "age1kfcr3l544k6xthk0vqn3gpcd2657yrhx03kn9ry5amqyaqwwy9mqd8exht",
+    "backup-url": "file:///backup",
+  },
   // Only what they are without being set.
   logger: { logger: "zap" },
   "memory-mlock": { "memory-mlock": "false" },

@@ -3,7 +3,7 @@
  * it got the state of the leader, which is kept as it was streamed; then it was promoted.
  */
 import type { EtcdConfig, EtcdServer } from "../../../src/index.ts";
-import type { MemoryNetwork, PeerTransport } from "../../../src/peer/index.ts";
+import type { MemoryNetwork, PeerTransport, SnapshotInfo } from "../../../src/peer/index.ts";
 import type { SnapshotRequest } from "../../../src/raft/index.ts";
 import { eventually } from "../../support/waiting.ts";
 import { base64, call } from "../json-api.ts";
@@ -15,8 +15,7 @@ export const THREE = ["a", "b", "c"] as const;
 
 interface Streamed {
   readonly message: SnapshotRequest;
-  /** Its name among snapshots. */
-  readonly id: string;
+  readonly info: SnapshotInfo;
   readonly bytes: Uint8Array;
 }
 
@@ -76,7 +75,7 @@ function listening(network: MemoryNetwork, onState: (state: Streamed) => void): 
   transport.sendSnapshot = async (message, source, signal) => {
     const chunks: Uint8Array[] = [];
     for await (const chunk of source.read(0)) chunks.push(chunk.slice());
-    onState({ message, id: source.info.id, bytes: Buffer.concat(chunks) });
+    onState({ message, info: source.info, bytes: Buffer.concat(chunks) });
     await send(message, source, signal);
   };
   return transport;

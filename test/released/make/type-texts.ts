@@ -29,7 +29,14 @@ const INNER = new Set(["Server", "ServerMetrics", "PeerTransport"]);
  * What the package's functions put into what is only handed back to it; the functions' arguments
  * are compared.
  */
-const KEPT_INSIDE = new Set(["GetOp.options", "RangeOp.options", "PutOp.options", "DeleteOp.options", "Compare.selection"]);
+const KEPT_INSIDE = new Set([
+  "GetOp.options",
+  "RangeOp.options",
+  "PutOp.options",
+  "DeleteOp.options",
+  "Compare.selection",
+  "HoldfastOptions.member",
+]);
 /** How a type that is not compared is called in the text. */
 export const ANYTHING = "Anything";
 /** Made of the table of settings: each member is written out. */
