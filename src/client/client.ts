@@ -39,7 +39,7 @@ import {
   type RangeResult,
   rangeResult,
 } from "./results.ts";
-import { Caller } from "./retrying-caller.ts";
+import { Caller, type CallerOptions } from "./retrying-caller.ts";
 import { hasTtl, TtlWriter } from "./time-to-live.ts";
 import type { Credentials } from "./tokens.ts";
 import type { Embedding, Transport } from "./transport.ts";
@@ -354,6 +354,16 @@ export class EtcdClient<V = string, K = string> {
   }
 
   /** @internal */
+  get caller(): Caller {
+    return this.#caller;
+  }
+
+  /** @internal */
+  get watchHub(): WatchHub {
+    return this.#shared.hub;
+  }
+
+  /** @internal */
   get embedding(): Embedding | undefined {
     return this.#shared.embedding;
   }
@@ -404,11 +414,15 @@ export class EtcdClient<V = string, K = string> {
 }
 
 /** Creates a client for any transport. It connects on the first call. */
-export function clientOver(options: ClientOptions): EtcdClient {
+export function clientOver(
+  options: ClientOptions,
+  tuning?: Pick<CallerOptions, "token" | "attemptMs" | "retryWindowMs" | "warn">,
+): EtcdClient {
   const clock = options.clock ?? portableClock;
   const { transport } = options;
   const endpoints = new Endpoints({ clock, transport, endpoints: options.endpoints, first: Math.floor(Math.random() * 0x10000) });
   const caller = new Caller({
+    ...tuning,
     clock,
     endpoints,
     timeoutMs: options.timeoutMs ?? TIMEOUT_MS,

@@ -7,12 +7,13 @@ import * as api from "../api/index.ts";
 import type { Timer } from "../base/clock.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import type { Coding } from "./coding.ts";
-import { type CallOptions, Deadline, pause } from "./deadline.ts";
+import { type CallOptions, Deadline } from "./deadline.ts";
 import { Ending } from "./ending.ts";
 import { ClientError, ClosedError, InvalidUseError } from "./errors.ts";
 import { type LeaseInput, leaseId, stringifiable } from "./ids.ts";
 import { CALL_NAMES, CALL_OPTIONS, OptionNames } from "./option-names.ts";
 import type { Caller } from "./retrying-caller.ts";
+import type { Channel } from "./transport.ts";
 
 export interface GrantOptions extends CallOptions {
   /**
@@ -73,7 +74,7 @@ const TIME_TO_LIVE_OPTIONS = new OptionNames<CallOptions & { keys: boolean }>({ 
 const RENEWALS_PER_TTL = 3;
 const RETRY_MS = 250;
 const CLOSE_MS_MIN = 1000;
-/** The maximum time that a keep-alive attempt waits before another member is tried. */
+/** The maximum time that a keep-alive is unanswered before another member is also tried. */
 const ATTEMPT_MS_MAX = 5000;
 /** The safety margin for clock drift and late timers: 1/100 of the TTL, and at least 100 ms. */
 const MARGIN_PARTS = 100;
@@ -90,12 +91,19 @@ export class Lease {
   readonly id: bigint;
   /** The TTL that the cluster granted. */
   readonly ttlSeconds: number;
+  /**
+   * Receives the response to each successful keep-alive.
+   * @internal
+   */
+  onKeepAlive: ((response: api.LeaseKeepAliveResponse) => void) | undefined;
   readonly #caller: Caller;
   readonly #lost = new AbortController();
   readonly #closing = new Ending();
   readonly #releaseClient: () => void;
   /** The time on this client's clock until which the lease certainly has not expired. */
   #safeUntilMs: number;
+  /** When the newest confirmed request was sent. */
+  #confirmedMs: number;
   #ending: Timer | undefined;
   #renewal: Timer | undefined;
   #closed: Promise<void> | undefined;
@@ -106,9 +114,10 @@ export class Lease {
     this.id = facts.id;
     this.ttlSeconds = facts.ttlSeconds;
     this.#safeUntilMs = 0;
+    this.#confirmedMs = facts.sentMs;
     stringifiable(this);
     this.#confirmed(facts.sentMs);
-    if (facts.keepAlive) this.#scheduleRenewal();
+    if (facts.keepAlive) this.#scheduleRenewal(this.#dueInMs);
     this.#releaseClient = caller.closing.onEnd(() => this.abandon());
     if (caller.closed) this.abandon();
   }
@@ -140,14 +149,19 @@ export class Lease {
    */
   async renew(options?: CallOptions): Promise<void> {
     CALL_OPTIONS.warn("renew", options);
+    await this.#renew(options);
+  }
+
+  async #renew(options: CallOptions | undefined, onChannel?: (channel: Channel) => void): Promise<void> {
     if (this.lost.aborted) throw this.lost.reason;
     const sentMs = this.#caller.clock.monotonicMs();
-    const ttlSeconds = await keepAliveOnce(this.#caller, this.id, options, this.#closing);
-    if (ttlSeconds <= 0) {
+    const response = await attemptKeepAlive(this.#caller, this.id, options, this.#closing, onChannel);
+    if (response.ttl <= 0) {
       this.#lose("expired");
       throw this.lost.reason;
     }
     this.#confirmed(sentMs);
+    this.onKeepAlive?.(response);
   }
 
   /** Stops the keep-alives without revoking the lease, which then expires after its TTL. */
@@ -189,6 +203,7 @@ export class Lease {
     const safeUntilMs = sentMs + ttlMs - Math.max(MARGIN_MIN_MS, ttlMs / MARGIN_PARTS);
     if (safeUntilMs <= this.#safeUntilMs) return;
     this.#safeUntilMs = safeUntilMs;
+    this.#confirmedMs = sentMs;
     if (this.#ending === undefined) this.#scheduleEnd();
   }
 
@@ -204,33 +219,44 @@ export class Lease {
     });
   }
 
-  #scheduleRenewal(): void {
-    const periodMs = (this.ttlSeconds * 1000) / RENEWALS_PER_TTL;
-    this.#renewal = this.#caller.clock.timer(periodMs, () => {
-      this.#renewUntilConfirmed(periodMs).then(
-        () => {
-          if (!this.lost.aborted) this.#scheduleRenewal();
-        },
-        // This rejects only when the lease is lost, which `lost` has already reported.
-        () => undefined,
-      );
+  get #periodMs(): number {
+    return (this.ttlSeconds * 1000) / RENEWALS_PER_TTL;
+  }
+
+  get #dueInMs(): number {
+    return Math.max(0, this.#confirmedMs + this.#periodMs - this.#caller.clock.monotonicMs());
+  }
+
+  #scheduleRenewal(afterMs: number, before?: () => void): void {
+    this.#renewal?.cancel();
+    if (this.lost.aborted) return;
+    this.#renewal = this.#caller.clock.timer(afterMs, () => {
+      before?.();
+      this.#renewInBackground();
     });
   }
 
-  async #renewUntilConfirmed(periodMs: number): Promise<void> {
-    for (;;) {
-      try {
-        await this.renew({ timeoutMs: Math.max(Math.min(periodMs, ATTEMPT_MS_MAX), RETRY_MS), signal: this.lost });
-        return;
-      } catch (error) {
-        if (this.lost.aborted) throw error;
-        if (EtcdError.is(error) && NON_RETRYABLE_CODES.has(error.grpcCode)) {
-          this.#lose("unconfirmed", error);
-          throw error;
-        }
-      }
-      await pause(this.#caller.clock, Math.min(RETRY_MS, periodMs), this.lost);
-    }
+  /**
+   * A late keep-alive stays in flight while the next one is sent, preferably to another member.
+   * Canceling it would lose the lease whenever every response takes a third of the TTL.
+   */
+  #renewInBackground(): void {
+    const lateMs = Math.max(Math.min(this.#periodMs, ATTEMPT_MS_MAX), RETRY_MS);
+    let used: Channel | undefined;
+    this.#scheduleRenewal(lateMs, () => {
+      if (used === undefined) return;
+      this.#caller.endpoints.failed(used, true);
+      used.connection?.probe?.();
+    });
+    this.#renew({ timeoutMs: lateMs * RENEWALS_PER_TTL, signal: this.lost }, (channel) => {
+      used = channel;
+    }).then(
+      () => this.#scheduleRenewal(this.#dueInMs),
+      (error: unknown) => {
+        if (EtcdError.is(error) && NON_RETRYABLE_CODES.has(error.grpcCode)) this.#lose("unconfirmed", error);
+        else this.#scheduleRenewal(Math.max(RETRY_MS, this.#dueInMs));
+      },
+    );
   }
 
   #lose(end: LeaseEnd, cause?: unknown): void {
@@ -247,20 +273,43 @@ const UNHEALTHY_CODES: ReadonlySet<number> = new Set([GrpcCode.Unavailable, Grpc
 /** Errors that a retry would not fix. */
 const NON_RETRYABLE_CODES: ReadonlySet<number> = new Set([GrpcCode.PermissionDenied, GrpcCode.Unimplemented, GrpcCode.Unauthenticated]);
 
-/** Returns the TTL after the keep-alive, or 0 if the lease does not exist. */
-async function keepAliveOnce(caller: Caller, id: bigint, options: CallOptions | undefined, closing?: Ending): Promise<number> {
-  const endings = closing === undefined ? [caller.closing] : [closing, caller.closing];
-  const deadline = new Deadline(caller.clock, options?.timeoutMs ?? 0, options?.signal, ...endings);
+/**
+ * Sends one keep-alive, with retries and failover. The response has a TTL of 0 if the lease does
+ * not exist. `sentMs` is when the successful attempt began.
+ */
+export function sendKeepAlive(
+  caller: Caller,
+  id: bigint,
+  options: CallOptions | undefined,
+): Promise<{ readonly response: api.LeaseKeepAliveResponse; readonly sentMs: number }> {
+  return caller.idempotent(async (channel, context) => {
+    const sentMs = caller.clock.monotonicMs();
+    return { response: await channel.keepAlive({ id }, context), sentMs };
+  }, options);
+}
+
+/** Tries one member. A {@link Lease} schedules its own retries, to fit them into its TTL. */
+async function attemptKeepAlive(
+  caller: Caller,
+  id: bigint,
+  options: CallOptions | undefined,
+  closing: Ending,
+  onChannel: ((channel: Channel) => void) | undefined,
+): Promise<api.LeaseKeepAliveResponse> {
+  const deadline = new Deadline(caller.clock, options?.timeoutMs ?? 0, options?.signal, closing, caller.closing);
   try {
     for (let refused = 0; ; refused += 1) {
-      const { channel, waitMs } = caller.endpoints.pick();
+      let { channel, waitMs } = caller.endpoints.pick();
       // Cap the backoff, because the lease is running out.
       if (waitMs > 0) await deadline.pause(Math.min(waitMs, RETRY_MS));
       const context = await caller.context(deadline, options);
       try {
-        const { ttl } = await channel.keepAlive({ id }, context);
+        const reached = caller.endpoints.reached(channel);
+        if (reached !== channel) channel = await deadline.race(Promise.resolve(reached));
+        onChannel?.(channel);
+        const response = await channel.keepAlive({ id }, context);
         caller.endpoints.worked(channel);
-        return ttl;
+        return response;
       } catch (error) {
         if (caller.tokenRefused(error, context.token) && refused < 2) continue;
         const failure = deadline.error ?? error;
@@ -288,15 +337,21 @@ export class LeaseClient<K> {
     LEASE_OPTIONS.warn("lease", options);
     const sentMs = this.#caller.clock.monotonicMs();
     const { id, ttlSeconds } = await this.#grant(options);
-    return new Lease(this.#caller, { id, ttlSeconds, sentMs, keepAlive: options.keepAlive ?? true });
+    const keepAlive = options.keepAlive ?? true;
+    // A grant that waited out an outage proves too little of the TTL to reach the first keep-alive.
+    const isStale = this.#caller.clock.monotonicMs() - sentMs > (ttlSeconds * 1000) / RENEWALS_PER_TTL;
+    return keepAlive && isStale ? this.#adopt(id, options) : new Lease(this.#caller, { id, ttlSeconds, sentMs, keepAlive });
   }
 
   /** Keeps an existing lease alive, whichever client granted it. */
   async adopt(lease: LeaseInput, options?: CallOptions): Promise<Lease> {
     CALL_OPTIONS.warn("adopt", options);
-    const id = leaseId(lease);
-    const sentMs = this.#caller.clock.monotonicMs();
-    const ttlSeconds = await keepAliveOnce(this.#caller, id, options);
+    return this.#adopt(leaseId(lease), options);
+  }
+
+  async #adopt(id: bigint, options: CallOptions | undefined): Promise<Lease> {
+    const { response, sentMs } = await sendKeepAlive(this.#caller, id, options);
+    const ttlSeconds = response.ttl;
     if (ttlSeconds <= 0) throw new LeaseLostError({ lease: id, end: "expired" });
     return new Lease(this.#caller, { id, ttlSeconds, sentMs, keepAlive: true });
   }
@@ -327,7 +382,7 @@ export class LeaseClient<K> {
   /** Sends one keep-alive. Returns the new TTL in seconds, or 0 if the lease does not exist. */
   async keepAliveOnce(lease: LeaseInput, options?: CallOptions): Promise<number> {
     CALL_OPTIONS.warn("keepAliveOnce", options);
-    return keepAliveOnce(this.#caller, leaseId(lease), options);
+    return (await sendKeepAlive(this.#caller, leaseId(lease), options)).response.ttl;
   }
 
   /** Returns undefined if the lease does not exist. */

@@ -1,5 +1,5 @@
 /**
- * Sends unary requests with retries and failover. It picks the endpoint, applies the deadline,
+ * Sends requests with retries and failover. It picks the endpoint, applies the deadline,
  * attaches the auth token and handles failures.
  *
  * Retry policy:
@@ -45,17 +45,24 @@ export interface CallerOptions {
    * With 0, only the call's deadline applies.
    */
   readonly attemptMs?: number | undefined;
+  /** How long a call without a deadline is retried. Default 15,000. */
+  readonly retryWindowMs?: number | undefined;
+  /** Receives warnings about the cluster's state. Default: they become process warnings. */
+  readonly warn?: typeof warn | undefined;
 }
 
 const ATTEMPT_MS = 5000;
-/** How long a call without a deadline is retried. */
 const RETRY_WINDOW_MS = 15_000;
 const RETRY_POLICIES = ["safe", "always", "never"];
 const PLAIN: CallContext = {};
 
 export type Kind = "read" | "write";
 
+/** Makes one attempt of a call. */
+type Send<Response> = (channel: Channel, context: CallContext) => Promise<Response>;
+
 export class Caller {
+  readonly warn: typeof warn;
   readonly clock: Clock;
   readonly endpoints: Endpoints;
   readonly #timeoutMs: number;
@@ -63,6 +70,7 @@ export class Caller {
   readonly #tokens: Tokens | undefined;
   readonly #token: string | undefined;
   readonly #attemptMs: number;
+  readonly #retryWindowMs: number;
   /** Ends when the client is closed. */
   readonly closing = new Ending();
   /** A fast path that skips the retry loop, for a single in-process member without credentials. */
@@ -83,11 +91,13 @@ export class Caller {
     this.#refused = options.embedded === true ? undefined : new Map();
     this.#token = options.token;
     this.#attemptMs = options.attemptMs ?? ATTEMPT_MS;
+    this.#retryWindowMs = options.retryWindowMs ?? RETRY_WINDOW_MS;
+    this.warn = options.warn ?? warn;
     const { credentials } = options;
     this.#tokens =
       credentials === undefined
         ? undefined
-        : new Tokens(credentials, (method, request) => this.#sendWithRetries(method, request, undefined, true, false, undefined));
+        : new Tokens(credentials, (method, request) => this.#sendWithRetries(unaryOf(method, request), undefined, true, false, undefined));
     this.#direct = options.local && credentials === undefined ? options.endpoints.single : undefined;
   }
 
@@ -113,7 +123,7 @@ export class Caller {
     const idempotent = kind === "read" ? options?.retry !== "never" : options?.retry === "always";
     const direct = this.#direct;
     if (direct === undefined || this.closed || (options?.timeoutMs ?? 0) > 0) {
-      return this.#sendWithRetries(method, request, options, idempotent, true, signal);
+      return this.#sendWithRetries(unaryOf(method, request), options, idempotent, true, signal);
     }
     const context = options === undefined ? PLAIN : { signal, requireLeader: options.requireLeader };
     const answer = direct.unary(method, request, context);
@@ -121,8 +131,41 @@ export class Caller {
     if (!idempotent) return method.name === "Put" ? answer : answer.catch(rethrowWithCallerStack);
     return answer.catch((error: unknown) => {
       if (signal?.aborted === true || !shouldRetry(error, true)) rethrowWithCallerStack(error);
-      return this.#sendWithRetries(method, request, options, true, true, signal);
+      return this.#sendWithRetries(unaryOf(method, request), options, true, true, signal);
     });
+  }
+
+  /** Retries `send` like a read. It is for idempotent calls that are not unary. */
+  idempotent<Response>(send: Send<Response>, options: CallOptions | undefined): Promise<Response> {
+    return this.#sendWithRetries(send, options, options?.retry !== "never", true, options?.signal);
+  }
+
+  /**
+   * Makes a server-streaming read, which is retried until its first response arrives. The timeout
+   * covers the whole stream, and there is none by default.
+   */
+  async *stream<Request extends object, Response extends object>(
+    method: MethodDescriptor<Request, Response>,
+    request: Request,
+    options: CallOptions | undefined,
+  ): AsyncGenerator<Response, void, undefined> {
+    const deadline = new Deadline(this.clock, options?.timeoutMs ?? 0, options?.signal, this.closing);
+    const { signal } = deadline;
+    let responses: AsyncIterator<Response> | undefined;
+    try {
+      let next = await this.idempotent(
+        (channel, context) => {
+          // The stream outlives the attempt, so it cannot use the attempt's signal.
+          responses = channel.stream(method, request, { ...context, signal, timeoutMs: deadline.leftMs })[Symbol.asyncIterator]();
+          return responses.next();
+        },
+        { ...options, signal, timeoutMs: 0 },
+      );
+      for (; next.done !== true && responses !== undefined; next = await responses.next()) yield next.value;
+    } finally {
+      deadline.done();
+      await responses?.return?.();
+    }
   }
 
   /** Sends the request to one specific endpoint, without retries. */
@@ -145,7 +188,7 @@ export class Caller {
 
   /** Builds the context for one attempt. Fetches a token if there is none yet. */
   async context(deadline: Deadline, options: CallOptions | undefined): Promise<CallContext> {
-    const token = await this.token();
+    const token = await (this.#tokens === undefined ? this.#token : deadline.race(this.#tokens.get()));
     deadline.throwIfOver();
     return {
       signal: deadline.signal,
@@ -165,7 +208,7 @@ export class Caller {
     if (this.#refused === undefined || !(failure instanceof UnavailableError) || failure.requestSent) return;
     this.#refused.set(failure.endpoint, failure.message);
     if (this.#refused.size < this.endpoints.count) return;
-    warn("HOLDFAST_UNREACHABLE", `the client has not been able to reach any endpoint: ${[...this.#refused.values()].join("; ")}`);
+    this.warn("HOLDFAST_UNREACHABLE", `the client has not been able to reach any endpoint: ${[...this.#refused.values()].join("; ")}`);
     this.#refused = undefined;
   }
 
@@ -189,9 +232,8 @@ export class Caller {
     return new Deadline(this.clock, options?.timeoutMs ?? standard, signal, this.closing);
   }
 
-  async #sendWithRetries<Request extends object, Response extends object>(
-    method: MethodDescriptor<Request, Response>,
-    request: Request,
+  async #sendWithRetries<Response>(
+    send: Send<Response>,
     options: CallOptions | undefined,
     idempotent: boolean,
     withToken: boolean,
@@ -201,7 +243,7 @@ export class Caller {
     const { clock } = this;
     const deadline = this.#deadline(options, signal);
     // If there is a deadline, only it ends the retries, so a timeout always gives the same error.
-    const retryUntilMs = deadline.leftMs === undefined ? clock.monotonicMs() + RETRY_WINDOW_MS : Number.POSITIVE_INFINITY;
+    const retryUntilMs = deadline.leftMs === undefined ? clock.monotonicMs() + this.#retryWindowMs : Number.POSITIVE_INFINITY;
     let tokensRefused = 0;
     let tried = false;
     let lastFailure: unknown;
@@ -224,7 +266,7 @@ export class Caller {
         try {
           const reached = this.endpoints.reached(channel);
           if (reached !== channel) channel = await unlessAborted(Promise.resolve(reached), context.signal);
-          const response = await this.#attempt(channel, method, request, context, idempotent);
+          const response = await this.#attempt(channel, send, context, idempotent);
           this.endpoints.worked(channel);
           this.#refused = undefined;
           this.#lastFailure = undefined;
@@ -263,22 +305,23 @@ export class Caller {
     }
   }
 
-  async #attempt<Request extends object, Response extends object>(
-    channel: Channel,
-    method: MethodDescriptor<Request, Response>,
-    request: Request,
-    context: CallContext,
-    idempotent: boolean,
-  ): Promise<Response> {
+  async #attempt<Response>(channel: Channel, send: Send<Response>, context: CallContext, idempotent: boolean): Promise<Response> {
     // Limit each attempt, so that an unresponsive member cannot use up the whole deadline.
-    if (!idempotent || this.endpoints.count === 1 || this.#attemptMs === 0) return channel.unary(method, request, context);
+    if (!idempotent || this.endpoints.count === 1 || this.#attemptMs === 0) return send(channel, context);
     const attempt = new Deadline(this.clock, this.#attemptMs, context.signal);
     try {
-      return await channel.unary(method, request, { ...context, signal: attempt.signal });
+      return await send(channel, { ...context, signal: attempt.signal });
     } finally {
       attempt.done();
     }
   }
+}
+
+function unaryOf<Request extends object, Response extends object>(
+  method: MethodDescriptor<Request, Response>,
+  request: Request,
+): Send<Response> {
+  return (channel, context) => channel.unary(method, request, context);
 }
 
 function isLearnerRejection(error: unknown): boolean {

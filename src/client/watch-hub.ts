@@ -30,14 +30,16 @@ export interface WatchSink {
    * modify them, and copy any bytes that you keep. `revision` is that of the last event, and
    * `present` is the store's revision when they were sent.
    */
-  onEvents(events: readonly api.Event[], revision: number, present: number): void;
+  onEvents(events: readonly api.Event[], revision: number, present: number, header?: api.ResponseHeader): void;
   /**
    * All matching events up to `revision` have been delivered. `periodic` is true for the member's
    * own progress notifications, and false for responses to a progress request.
    */
-  onProgress(revision: number, periodic: boolean): void;
-  /** The watch has ended. No further calls follow. */
-  onEnd(error: EtcdError): void;
+  onProgress(revision: number, periodic: boolean, header?: api.ResponseHeader): void;
+  /** The stream to `endpoint` has ended or could not be opened. The watch will be recreated. */
+  onInterrupted?(endpoint: string, failure: unknown): void;
+  /** The watch has ended, with `response` if a member canceled it. No further calls follow. */
+  onEnd(error: EtcdError, response?: api.WatchResponse): void;
 }
 
 export interface WatchRequestOptions extends KeyRange {
@@ -184,11 +186,11 @@ class Watch implements WatchHandle {
     this.stream?.remove(this);
   }
 
-  end(error: EtcdError): void {
+  end(error: EtcdError, response?: api.WatchResponse): void {
     if (this.ended) return;
     this.ended = true;
     this.stream?.remove(this);
-    this.sink.onEnd(error);
+    this.sink.onEnd(error, response);
   }
 }
 
@@ -332,14 +334,17 @@ class Stream {
       while (!over.over) {
         await this.#somethingToWatch();
         const picked = same === undefined ? caller.endpoints.pick() : { channel: same, waitMs: 0 };
-        const { channel } = picked;
+        let { channel } = picked;
         if (picked.waitMs > 0) await deadline.pause(picked.waitMs);
         const renewing = this.#leave === "renew";
+        this.#leave = undefined;
         same = undefined;
         let failure: unknown;
         try {
           const context = await caller.context(deadline, { requireLeader: this.#requireLeader });
           this.#token = context.token;
+          const reached = caller.endpoints.reached(channel);
+          if (reached !== channel) channel = await deadline.race(Promise.resolve(reached));
           if (!renewing) this.#lastResponseMs = caller.clock.monotonicMs();
           await this.#serve(channel, context);
         } catch (error) {
@@ -359,6 +364,7 @@ class Stream {
         // Back off even if the member ended the stream cleanly, to avoid a tight reconnect loop.
         caller.endpoints.failed(channel);
         caller.onUnreachable(failure);
+        for (const watch of [...this.#watches]) watch.sink.onInterrupted?.(channel.endpoint, failure);
       }
     } catch (error) {
       if (!over.over) throw error;
@@ -380,7 +386,6 @@ class Stream {
 
   /** Runs one session until it ends. */
   async #serve(channel: Channel, context: CallContext): Promise<void> {
-    this.#leave = undefined;
     const session = channel.watch(context);
     this.#session = session;
     this.#channel = channel;
@@ -455,7 +460,10 @@ class Stream {
 
   #unansweredOnce(): void {
     this.#unanswered += 1;
-    if (this.#unanswered >= UNANSWERED_MAX) this.#move("move");
+    if (this.#unanswered < UNANSWERED_MAX) return;
+    // If the connection is dead, a new stream on it would be silent too.
+    this.#channel?.connection?.probe?.();
+    this.#move("move");
   }
 
   /**
@@ -562,7 +570,7 @@ class Stream {
       this.#move("again");
       return;
     }
-    watch.end(error);
+    watch.end(error, response);
   }
 
   #onCanceled(response: api.WatchResponse): void {
@@ -572,12 +580,12 @@ class Stream {
     if (compactRevision !== 0) {
       // The ID stays in use until the client also cancels the watch.
       this.withdraw(watch);
-      watch.end(new api.CompactedError({ requested: watch.position, compacted: compactRevision }));
+      watch.end(new api.CompactedError({ requested: watch.position, compacted: compactRevision }), response);
       return;
     }
     this.#byId.delete(response.watchId);
     watch.id = undefined;
-    if (cancelReason !== "") watch.end(errorOfCancelReason(cancelReason));
+    if (cancelReason !== "") watch.end(errorOfCancelReason(cancelReason), response);
     else this.create(watch);
   }
 
@@ -586,7 +594,7 @@ class Stream {
     if (revision === 0) return;
     if (response.watchId !== -1n) {
       const watch = this.#byId.get(response.watchId);
-      if (watch !== undefined) this.#progressed(watch, revision, true);
+      if (watch !== undefined) this.#progressed(watch, revision, true, response.header);
       return;
     }
     // The response does not identify its request, so assume the oldest. It applies only to watches
@@ -594,14 +602,15 @@ class Stream {
     const request = this.#progressOpen.shift();
     if (request === undefined) return;
     for (const watch of [...this.#byId.values()]) {
-      if (watch.createdAfter !== undefined && watch.createdAfter < request.number) this.#progressed(watch, revision, false);
+      if (watch.createdAfter !== undefined && watch.createdAfter < request.number)
+        this.#progressed(watch, revision, false, response.header);
     }
   }
 
-  #progressed(watch: Watch, revision: number, periodic: boolean): void {
+  #progressed(watch: Watch, revision: number, periodic: boolean, header: api.ResponseHeader | undefined): void {
     if (watch.pieces !== undefined || revision + 1 < watch.position) return;
     watch.advance(revision + 1);
-    watch.sink.onProgress(revision, periodic);
+    watch.sink.onProgress(revision, periodic, header);
   }
 
   #onEvents(response: api.WatchResponse): void {
@@ -627,7 +636,7 @@ class Stream {
     if (known > 0) events = events.slice(known);
     if (events.length === 0) return;
     watch.position = last + 1;
-    watch.sink.onEvents(events, last, response.header?.revision ?? last);
+    watch.sink.onEvents(events, last, response.header?.revision ?? last, response.header);
   }
 }
 
@@ -643,7 +652,7 @@ function isTransient(error: unknown): boolean {
     case GrpcCode.Internal:
     case GrpcCode.Unknown:
     case GrpcCode.ResourceExhausted:
-      return error.reason !== "client-closed";
+      return error.reason !== "client-closed" && error.reason !== "message-too-large";
     default:
       return false;
   }

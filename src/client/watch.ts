@@ -1,13 +1,13 @@
 /** A watch as an async iterable of batches. Each batch holds one or more complete revisions. */
 
 import * as api from "../api/index.ts";
-import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { Coding, KeyInput, KeySelection, KeyValue } from "./coding.ts";
-import { BadAnswerError, canceledError } from "./errors.ts";
+import { BadAnswerError } from "./errors.ts";
 import { warnUnlessOneOf } from "./option-names.ts";
+import { type RawBatch, RawWatch } from "./raw-watch.ts";
 import { counter } from "./requests.ts";
-import type { WatchHandle, WatchHub } from "./watch-hub.ts";
+import type { WatchHub } from "./watch-hub.ts";
 
 export interface WatchOptions<K = string> extends KeySelection<K> {
   /**
@@ -79,13 +79,6 @@ export function filtersOf(only: "puts" | "deletes" | undefined): readonly number
   return [only === "puts" ? api.FilterType.NODELETE : api.FilterType.NOPUT];
 }
 
-const BUFFERED_EVENTS_MAX = 10_000;
-
-interface Waiting<V, K> {
-  resolve(result: IteratorResult<WatchBatch<V, K>, undefined>): void;
-  reject(error: unknown): void;
-}
-
 /**
  * A running watch. Iterate it once. To stop it, call `close`, leave the loop, or use `await using`.
  *
@@ -97,71 +90,31 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
   /** Resolves with the member's current revision once the watch has been created. */
   readonly ready: Promise<number>;
   readonly #coding: Coding<V, K>;
-  readonly #handle: WatchHandle;
-  readonly #signal: AbortSignal | undefined;
-  readonly #eventsMax: number;
-  #queue: { readonly events: readonly api.Event[]; readonly revision: number }[] = [];
-  #queuedEvents = 0;
-  #waiting: Waiting<V, K>[] = [];
-  #stopped = false;
-  #end: EtcdError | "closed" | undefined;
-  /** Undefined once `ready` has resolved. */
-  #settleReady: { resolve: (revision: number) => void; reject: (error: EtcdError) => void } | undefined;
+  readonly #raw: RawWatch;
 
   constructor(hub: WatchHub, coding: Coding<V, K>, key: KeyInput<K>, options: WatchOptions<K> = {}) {
     this.#coding = coding;
-    this.#eventsMax = Math.max(1, options.bufferedEventsMax ?? BUFFERED_EVENTS_MAX);
-    const range = coding.range(key, options);
-    const startRevision = counter(options.fromRevision, "fromRevision");
-    this.ready = new Promise((resolve, reject) => {
-      this.#settleReady = { resolve, reject };
+    this.#raw = new RawWatch(hub, {
+      ...coding.range(key, options),
+      startRevision: counter(options.fromRevision, "fromRevision"),
+      previous: options.previous === true,
+      filters: filtersOf(options.only),
+      progressNotify: options.progress === true,
+      allProgress: options.progress === true,
+      requireLeader: options.requireLeader ?? true,
+      bufferedEventsMax: options.bufferedEventsMax,
+      signal: options.signal,
     });
-    // Awaiting `ready` is optional. The iteration also reports the error.
-    this.ready.catch(() => undefined);
-    this.#handle = hub.open(
-      {
-        ...range,
-        startRevision,
-        previous: options.previous === true,
-        filters: filtersOf(options.only),
-        progressNotify: options.progress === true,
-        requireLeader: options.requireLeader ?? true,
-      },
-      {
-        onCreated: (revision) => {
-          this.#settleReady?.resolve(revision);
-          this.#settleReady = undefined;
-        },
-        onEvents: (events, revision) => this.#push(events, revision),
-        onProgress: (revision) => {
-          if (options.progress === true) this.#push([], revision);
-        },
-        onEnd: (error) => this.#finish(error),
-      },
-    );
-    this.#signal = options.signal;
-    if (this.#signal?.aborted === true) this.#onAbort();
-    else addAbortListener(this.#signal, this.#onAbort);
+    this.ready = this.#raw.ready;
   }
 
   /** The revision of the next event expected from the server; 0 before the watch has started. */
   get position(): number {
-    return this.#handle.position;
+    return this.#raw.position;
   }
 
   next(): Promise<IteratorResult<WatchBatch<V, K>, undefined>> {
-    const batch = this.#queue.shift();
-    if (batch !== undefined) {
-      this.#queuedEvents -= batch.events.length;
-      if (this.#stopped && this.#queuedEvents <= this.#eventsMax / 2) {
-        this.#stopped = false;
-        this.#handle.resume();
-      }
-      return this.#deliver(batch);
-    }
-    if (this.#end === "closed") return Promise.resolve({ done: true, value: undefined });
-    if (this.#end !== undefined) return Promise.reject(this.#end);
-    return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }));
+    return this.#raw.next().then(this.#decode);
   }
 
   return(): Promise<IteratorResult<WatchBatch<V, K>, undefined>> {
@@ -171,9 +124,7 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
 
   /** Ends the watch and drops any unconsumed events. Idempotent. */
   close(): void {
-    this.#queue = [];
-    this.#queuedEvents = 0;
-    this.#finish("closed");
+    this.#raw.close();
   }
 
   [Symbol.asyncIterator](): this {
@@ -184,51 +135,16 @@ export class Watcher<V = string, K = string> implements AsyncIterableIterator<Wa
     this.close();
   }
 
-  readonly #onAbort = (): void => {
-    this.#queue = [];
-    this.#finish(canceledError(this.#signal as AbortSignal));
-  };
-
-  #push(events: readonly api.Event[], revision: number): void {
-    const batch = { events, revision };
-    const waiting = this.#waiting.shift();
-    if (waiting !== undefined) {
-      this.#deliver(batch).then(waiting.resolve, waiting.reject);
-      return;
-    }
-    this.#queue.push(batch);
-    this.#queuedEvents += events.length;
-    if (this.#queuedEvents <= this.#eventsMax || this.#stopped) return;
-    this.#stopped = true;
-    this.#handle.pause();
-  }
-
-  #deliver(batch: {
-    readonly events: readonly api.Event[];
-    readonly revision: number;
-  }): Promise<IteratorResult<WatchBatch<V, K>, undefined>> {
+  readonly #decode = (batch: RawBatch | undefined): IteratorResult<WatchBatch<V, K>, undefined> => {
+    if (batch === undefined) return { done: true, value: undefined };
     try {
       const events = batch.events.map((event) => watchEvent(this.#coding, event));
-      return Promise.resolve({ done: false, value: { events, revision: batch.revision } });
+      return { done: false, value: { events, revision: batch.revision } };
     } catch (error) {
-      this.#finish(EtcdError.is(error) ? error : new BadAnswerError(String(error), { cause: error }));
-      return Promise.reject(error);
+      this.#raw.finish(EtcdError.is(error) ? error : new BadAnswerError(String(error), { cause: error }));
+      // Drop later batches, which would otherwise be delivered after a gap.
+      this.#raw.close();
+      throw error;
     }
-  }
-
-  #finish(how: EtcdError | "closed"): void {
-    if (this.#end !== undefined) return;
-    // Closing the client closes its watches, so their iterations end without an error.
-    const over = how === "closed" || how.reason === "client-closed";
-    this.#end = over ? "closed" : how;
-    this.#handle?.close();
-    removeAbortListener(this.#signal, this.#onAbort);
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    this.#settleReady?.reject(how === "closed" ? new api.RpcError("canceled") : how);
-    for (const one of waiting) {
-      if (over) one.resolve({ done: true, value: undefined });
-      else one.reject(how);
-    }
-  }
+  };
 }

@@ -184,8 +184,12 @@ export class Connection {
       timer = clock.timer(withinMs, check);
     };
     timer = clock.timer(withinMs, check);
-    socket.once("close", () => timer.cancel());
-    session.ping(() => timer.cancel());
+    const done = (): void => {
+      timer.cancel();
+      socket.off("close", done);
+    };
+    socket.once("close", done);
+    session.ping(done);
   }
 
   #keepAlive(established: Established): void {

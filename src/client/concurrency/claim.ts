@@ -5,13 +5,14 @@
  */
 
 import { equalBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import type { Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
+import type { EtcdClient } from "../client.ts";
 import { hexLease } from "../coding.ts";
 import { type CallOptions, Deadline, unlessAborted } from "../deadline.ts";
 import { WAIT_OPTIONS } from "../option-names.ts";
 import type { RangeResult } from "../results.ts";
 import { type AnyTxnResult, type Compare, compare, type Op, op, TxnBuilder } from "../txn.ts";
-import { warn } from "../warning.ts";
 import { isPredecessor } from "./embedded-holder.ts";
 import { LockLostError } from "./errors.ts";
 import { despiteOutages } from "./outages.ts";
@@ -21,6 +22,8 @@ const EMPTY = new Uint8Array(0);
 const RELEASE_MS_MIN = 100;
 /** How long one holder may block a lock without a timeout before the waiter emits a warning. */
 const SILENT_WAIT_MS = 5000;
+/** How long a holder waits before it watches its key. Most locks are released sooner. */
+const WATCH_AFTER_MS = 500;
 
 /** Identifies a claim and the queue that it waits in. */
 export interface ClaimQueue {
@@ -58,6 +61,7 @@ export class Claim<V, K> {
    * cost.
    */
   #ending: AbortController | undefined;
+  #watchTimer: Timer | undefined;
   #ended = false;
   #cause: unknown;
   #leave: (() => void) | undefined;
@@ -82,6 +86,7 @@ export class Claim<V, K> {
     if (this.#ending === undefined) {
       this.#ending = new AbortController();
       if (this.#ended) this.#ending.abort(this.#reason);
+      else this.#watchTimer = this.#session.client.clock.timer(WATCH_AFTER_MS, () => void this.#watchKey());
     }
     return this.#ending.signal;
   }
@@ -202,6 +207,26 @@ export class Claim<V, K> {
     this.#leave = undefined;
   }
 
+  /**
+   * Ends the claim when another client deletes its key or revokes its lease. Keep-alives never
+   * reveal the former, and reveal the latter up to a third of the TTL late.
+   */
+  async #watchKey(): Promise<void> {
+    const { key, signal } = this;
+    const { raw } = this.#session;
+    try {
+      for (;;) {
+        const { kvs, revision } = await despiteOutages(raw.clock, signal, () => raw.range(key, { signal }));
+        if (kvs[0]?.createRevision !== this.token) break;
+        await untilDeleted(this.#session, key, revision + 1, signal);
+      }
+      this.#lost();
+    } catch (error) {
+      // The claim has ended, or the key cannot be read. The lease still reports its own loss.
+      if (!EtcdError.is(error)) throw error;
+    }
+  }
+
   #lost(): LockLostError {
     const error = new LockLostError({ key: this.key });
     this.#end(error);
@@ -212,6 +237,7 @@ export class Claim<V, K> {
     if (this.#ended) return;
     this.#ended = true;
     this.#cause = cause;
+    this.#watchTimer?.cancel();
     this.#forget?.();
     this.#ending?.abort(this.#reason);
   }
@@ -341,10 +367,10 @@ async function untilFirst<V, K>(session: Session<V, K>, queue: ClaimQueue, token
 const warnedAboutWait = new WeakSet<object>();
 
 /** Warns once per client, since long waits are normal in some programs. */
-function warnAboutWait(client: object, key: Uint8Array): void {
+function warnAboutWait(client: Pick<EtcdClient, "caller">, key: Uint8Array): void {
   if (warnedAboutWait.has(client)) return;
   warnedAboutWait.add(client);
-  warn(
+  client.caller.warn(
     "HOLDFAST_LOCK_WAIT",
     `a lock has waited ${SILENT_WAIT_MS / 1000} s for the key ${JSON.stringify(utf8Text(key))}; if its process has died, the wait ends when its session expires (ttlSeconds, 60 by default); pass timeoutMs to limit the wait`,
   );
@@ -399,10 +425,10 @@ async function nextAhead<V, K>(
  * Warns once per session and prefix. etcd's own clients treat such a key as a holder and wait for
  * it forever.
  */
-function warnAboutUnrelatedKey<V, K>({ warnedPrefixes }: Session<V, K>, ahead: string, name: string): void {
+function warnAboutUnrelatedKey<V, K>({ warnedPrefixes, client }: Session<V, K>, ahead: string, name: string): void {
   if (warnedPrefixes.has(ahead)) return;
   warnedPrefixes.add(ahead);
-  warn(
+  client.caller.warn(
     "HOLDFAST_KEY_AMONG_CLAIMS",
     `the key ${JSON.stringify(name)} is under the prefix of a lock or election but does not belong to it; etcd clients in other languages will wait for it forever, so move or delete it`,
   );

@@ -12,7 +12,7 @@ import { stringifiable } from "../ids.ts";
 import { CALL_OPTIONS, SIGNAL_OPTION } from "../option-names.ts";
 import { op, type TxnBuilder } from "../txn.ts";
 import type { View } from "../view.ts";
-import { type Claim, claim, isSessionKey } from "./claim.ts";
+import { type Claim, type ClaimQueue, claim, isSessionKey } from "./claim.ts";
 import { despiteOutages } from "./outages.ts";
 import type { Session, WaitOptions } from "./session.ts";
 
@@ -158,15 +158,23 @@ export async function* observeLeader<V, K>(
   options: { readonly signal?: AbortSignal | undefined } = {},
 ): AsyncGenerator<Leader<V>, void, undefined> {
   SIGNAL_OPTION.warn("observeLeader", options);
-  const { signal } = options;
+  for await (const kv of observeOldest(client, `${name}/`, isSessionKey(`${name}/`), options.signal)) yield leaderFrom(kv);
+}
+
+/** Like {@link observeLeader}, but yields the key-value of the oldest candidate under `prefix`. */
+export async function* observeOldest<V, K>(
+  client: EtcdClient<V, K>,
+  prefix: string,
+  isCandidate: ClaimQueue["isClaim"],
+  signal: AbortSignal | undefined,
+): AsyncGenerator<KeyValue<V, string>, void, undefined> {
   if (signal?.aborted === true) throw canceledError(signal);
   const opening = new Deadline(client.clock, 0, signal, client.failure);
   const view: View<V, string> = await despiteOutages(client.clock, opening.signal, async () => {
-    const opened = client.withTextKeys().view(`${name}/`, { signal });
+    const opened = client.withTextKeys().view(prefix, { signal });
     await opened.ready;
     return opened;
   }).finally(() => opening.done());
-  const isCandidate = isSessionKey(`${name}/`);
   let wake: (() => void) | undefined;
   let ended: EtcdError | undefined;
   const stop = view.onChange(() => wake?.());
@@ -175,11 +183,11 @@ export async function* observeLeader<V, K>(
     wake?.();
   });
   try {
-    let lastYielded: Leader<V> | undefined;
+    let lastYielded: KeyValue<V, string> | undefined;
     for (;;) {
       const oldest = first(view, isCandidate);
       if (ended !== undefined) throw ended;
-      if (oldest !== undefined && oldest.revision !== lastYielded?.revision) {
+      if (oldest !== undefined && oldest.modRevision !== lastYielded?.modRevision) {
         lastYielded = oldest;
         yield oldest;
         continue;
@@ -195,10 +203,10 @@ export async function* observeLeader<V, K>(
   }
 }
 
-function first<V>(view: View<V, string>, isCandidate: (key: string, lease: bigint) => boolean): Leader<V> | undefined {
+function first<V>(view: View<V, string>, isCandidate: ClaimQueue["isClaim"]): KeyValue<V, string> | undefined {
   let oldest: KeyValue<V, string> | undefined;
   for (const kv of view) {
     if (isCandidate(kv.key, kv.lease) && (oldest === undefined || kv.createRevision < oldest.createRevision)) oldest = kv;
   }
-  return oldest === undefined ? undefined : leaderFrom(oldest);
+  return oldest;
 }

@@ -17,7 +17,8 @@ export interface LockContext<V = string, K = string> {
    */
   readonly token: number;
   /**
-   * Aborted before the cluster can grant the lock to another client. Stop working when it fires.
+   * Aborted before the cluster can grant the lock to another client, and soon after another
+   * client deletes its key or revokes its lease. Stop working when it fires.
    */
   readonly signal: AbortSignal;
   /**
@@ -126,8 +127,8 @@ export class HeldLock<V = string, K = string> {
   }
 
   /**
-   * @throws LockLostError if the lock is lost according to the local clock. This does not detect a
-   * deleted key.
+   * @throws LockLostError if the lock is lost according to the local clock. This detects a deleted
+   * key only once {@link signal} has.
    */
   throwIfLost(): void {
     this.#claim.throwIfLost();

@@ -12,9 +12,14 @@ export class GrpcChannel implements Channel {
   readonly fullDuplex = true;
   readonly connection: Connection;
 
-  constructor(endpoint: string, address: Address, options: Omit<ConnectionOptions, "failed">) {
+  constructor(
+    endpoint: string,
+    address: Address,
+    options: Omit<ConnectionOptions, "failed">,
+    errorOf: typeof errorOfFailure = errorOfFailure,
+  ) {
     this.endpoint = endpoint;
-    this.connection = new Connection(address, { ...options, failed: (failure) => this.#failed(failure) });
+    this.connection = new Connection(address, { ...options, failed: (failure) => this.#failed(failure, errorOf(endpoint, failure)) });
   }
 
   async unary<Request extends object, Response extends object>(
@@ -70,8 +75,7 @@ export class GrpcChannel implements Channel {
     this.connection.close();
   }
 
-  #failed(failure: Failure): EtcdError {
-    const error = errorOfFailure(this.endpoint, failure);
+  #failed(failure: Failure, error: EtcdError): EtcdError {
     // The call timed out, so check whether the connection is dead.
     if (failure.kind === "canceled" && isDeadlineExceeded(error)) this.connection.probe();
     return error;
