@@ -192,7 +192,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     server: "entry",
     backup: "entry",
     archive: "entry",
-    client: "entry",
+    client: "all",
     proxy: "entry",
     doctor: "entry",
     config: "entry",

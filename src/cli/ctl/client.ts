@@ -1,93 +1,118 @@
-/** A gRPC client that authenticates, and reauthenticates when its token is no longer valid. */
+/**
+ * Adapts the library's client to the commands, which print raw responses and etcdctl's error texts.
+ * Retries, failover and auth tokens are the library's.
+ */
 
-import type { MethodDescriptor } from "../../api/index.ts";
 import * as api from "../../api/index.ts";
 import { GrpcCode } from "../../base/errors.ts";
-import { type Credentials, isAuthOff, isInvalidToken } from "./credentials.ts";
-import { type CallOptions, type DuplexCall, GrpcClient, type GrpcClientOptions } from "./grpc-client.ts";
-import type { GrpcError } from "./grpc-error.ts";
+import { clientOver, type EtcdClient } from "../../client/client.ts";
+import { type CallOptions, Deadline } from "../../client/deadline.ts";
+import { RawWatch, type RawWatchOptions } from "../../client/raw-watch.ts";
+import type { Credentials } from "./credentials.ts";
+import { type ConnectOptions, channelTo } from "./endpoint.ts";
+import { ContextError, GrpcError, inEtcdctlWords } from "./grpc-error.ts";
+import type { KeyRange } from "./key-ranges.ts";
 
 export type Warn = (message: string, fields: Readonly<Record<string, unknown>>) => void;
 
+export interface ClientOptions extends ConnectOptions {
+  /** At least one. */
+  readonly endpoints: readonly string[];
+  readonly maxSendBytes: number;
+}
+
+/** As in etcdctl, a call without `timeoutMs` waits indefinitely, and one with 0 fails. */
+type Limits = Pick<CallOptions, "timeoutMs" | "signal">;
+
 export class Client {
   readonly endpoints: readonly string[];
-  readonly #grpc: GrpcClient;
-  readonly #credentials: Credentials | undefined;
+  /** For the recipes. It throws `EtcdError`, which `withCtl` rewords. */
+  readonly library: EtcdClient<Uint8Array, Uint8Array>;
+  readonly #maxSendBytes: number;
   readonly #warn: Warn;
-  #token: string | undefined;
 
-  constructor(options: GrpcClientOptions, credentials: Credentials | undefined, warn: Warn) {
+  constructor(options: ClientOptions, credentials: Credentials | undefined, warn: Warn) {
     this.endpoints = options.endpoints;
-    this.#grpc = new GrpcClient(options);
-    this.#credentials = credentials;
+    this.#maxSendBytes = options.maxSendBytes;
     this.#warn = warn;
-    if (credentials !== undefined && "token" in credentials) this.#token = credentials.token;
+    const hasUser = credentials !== undefined && "user" in credentials;
+    this.library = clientOver(
+      {
+        endpoints: options.endpoints,
+        transport: { local: false, connect: (endpoint) => channelTo(endpoint, options) },
+        credentials: hasUser ? { username: credentials.user, password: credentials.password } : undefined,
+        timeoutMs: 0,
+      },
+      {
+        token: hasUser ? undefined : credentials?.token || undefined,
+        // A large read may need all of --command-timeout. Keep-alive pings detect a dead member.
+        attemptMs: 0,
+        retryWindowMs: Number.POSITIVE_INFINITY,
+        // etcdctl waits silently for a member or a lock.
+        warn: () => undefined,
+      },
+    ).raw();
   }
 
   close(): void {
-    this.#grpc.close();
+    this.library.close();
   }
 
   /** Gets a token, if there is a user. That authentication is off is no error. @throws GrpcError */
   async authenticate(timeoutMs: number): Promise<void> {
-    const credentials = this.#credentials;
-    if (credentials === undefined || "token" in credentials) return;
-    const request = api.AuthenticateRequest.create({ name: credentials.user, password: credentials.password });
+    const { caller, clock } = this.library;
+    const deadline = new Deadline(clock, timeoutMs, undefined);
     try {
-      const response = await this.#grpc.unary(api.AuthService.authenticate, request, { timeoutMs, repeatable: true });
-      this.#token = response.token;
+      if ((await deadline.race(caller.token())) === "") this.#warn("authentication is not enabled; continuing without it", {});
     } catch (error) {
-      if (!isAuthOff(error)) throw error;
-      this.#warn("authentication is not enabled; continuing without it", {});
+      throw inEtcdctlWords(error);
+    } finally {
+      deadline.done();
     }
   }
 
   /** @throws GrpcError */
   async call<Request extends object, Response extends object>(
-    method: MethodDescriptor<Request, Response>,
+    method: api.MethodDescriptor<Request, Response>,
     request: Request,
-    options: CallOptions = {},
+    limits: Limits = {},
   ): Promise<Response> {
-    const attempt = (): Promise<Response> =>
-      this.#grpc.unary(method, request, {
-        ...options,
-        headers: this.#headers(options),
-        repeatable: api.REPEATABLE.has(method.path),
-        onFailure: (error, count) => this.#report(method.path, error, count),
-      });
     try {
-      return await attempt();
-    } catch (error) {
-      if (!isInvalidToken(error) || this.#credentials === undefined || "token" in this.#credentials) throw error;
-      await this.authenticate(options.timeoutMs ?? 5000);
-      return attempt();
+      this.#checkLimits(method.request.byteLength(request), limits);
+      return await this.library.caller.unary(method, request, limits, api.REPEATABLE.has(method.path) ? "read" : "write");
+    } catch (failure) {
+      const error = inEtcdctlWords(failure);
+      // A server's rejection is reported only once, as the command's error.
+      if (error instanceof GrpcError && (error.code === GrpcCode.Unavailable || error.code === GrpcCode.DeadlineExceeded)) {
+        this.#warn("retrying of unary invoker failed", { target: this.endpoints.join(","), method: method.path, error: error.rpcText });
+      }
+      throw error;
     }
   }
 
-  stream<Request extends object, Response extends object>(
-    method: MethodDescriptor<Request, Response>,
+  /** @throws GrpcError */
+  async *stream<Request extends object, Response extends object>(
+    method: api.MethodDescriptor<Request, Response>,
     request: Request,
-    options: CallOptions = {},
+    limits: Limits = {},
   ): AsyncGenerator<Response, void, undefined> {
-    return this.#grpc.serverStream(method, request, { ...options, headers: this.#headers(options) });
+    this.#checkLimits(method.request.byteLength(request), limits);
+    try {
+      yield* this.library.caller.stream(method, request, limits);
+    } catch (error) {
+      throw inEtcdctlWords(error);
+    }
   }
 
-  duplex<Request extends object, Response extends object>(
-    method: MethodDescriptor<Request, Response>,
-    options: CallOptions = {},
-  ): Promise<DuplexCall<Request, Response>> {
-    return this.#grpc.duplex(method, { ...options, headers: this.#headers(options) });
+  watch(range: KeyRange, options: Partial<RawWatchOptions>): RawWatch {
+    const defaults = { startRevision: 0, previous: false, filters: [], progressNotify: false, requireLeader: true };
+    return new RawWatch(this.library.watchHub, { ...defaults, ...range, ...options });
   }
 
-  #headers(options: CallOptions): Readonly<Record<string, string>> {
-    return { ...options.headers, ...(this.#token === undefined ? {} : { token: this.#token }) };
-  }
-
-  /**
-   * Logs only transport failures. A server's rejection is reported once, as the command's error.
-   */
-  #report(method: string, error: GrpcError, attempt: number): void {
-    if (error.code !== GrpcCode.Unavailable && error.code !== GrpcCode.DeadlineExceeded) return;
-    this.#warn("retrying of unary invoker failed", { target: this.endpoints.join(","), method, attempt, error: error.rpcText });
+  #checkLimits(bytes: number, { timeoutMs }: Limits): void {
+    if (timeoutMs !== undefined && timeoutMs <= 0) throw new ContextError("deadline");
+    if (bytes > this.#maxSendBytes) {
+      throw new GrpcError(GrpcCode.ResourceExhausted, `trying to send message larger than max (${bytes} vs. ${this.#maxSendBytes})`);
+    }
   }
 }

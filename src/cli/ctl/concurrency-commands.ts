@@ -1,94 +1,46 @@
-/**
- * lock and elect, by the server's own lock and election services; the session is a lease kept alive
- * here.
- */
+/** lock and elect, built on the library's sessions and claims. */
+import { once } from "node:events";
 import * as api from "../../api/index.ts";
-import { GrpcCode } from "../../base/errors.ts";
+import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
+import { type Claim, claim } from "../../client/concurrency/claim.ts";
+import { observeOldest } from "../../client/concurrency/election.ts";
+import { needsNewSession } from "../../client/concurrency/outages.ts";
+import { openSession, type Session } from "../../client/concurrency/session.ts";
+import { linked } from "../../client/deadline.ts";
+import { LeaseLostError } from "../../client/lease.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";
-import { badArguments, type Call, type Ctl, Status, withClient } from "./context.ts";
-import { GrpcError } from "./grpc-error.ts";
+import { badArguments, type Call, type Ctl, logLine, Status, withClient } from "./context.ts";
 import { keyOf } from "./key-ranges.ts";
 import { showRange } from "./kv-answers.ts";
-import { keepAlive } from "./lease-keeper.ts";
 
 const ELECTION_TTL_SECONDS = 60;
-/** Timeout for releasing a lock or leadership on exit. */
-const RELEASE_MS = 5000;
+const ELECTION_EXPIRED = "elect: session expired";
 
-/** A lease that lives as long as this object is open and its server can be reached. */
-class Session {
-  readonly id: bigint;
-  /** Resolves when the lease is lost. */
-  readonly expired: Promise<"expired">;
-  readonly #client: Client;
-  readonly #abort = new AbortController();
+/** As in etcdctl, and unlike in the library, every key under the name takes part in the queue. */
+const everyKey = (): boolean => true;
 
-  private constructor(client: Client, id: bigint) {
-    this.#client = client;
-    this.id = id;
-    this.expired = this.#keep();
-  }
-
-  static async open(client: Client, ttlSeconds: number): Promise<Session> {
-    const { id } = await client.call(api.LeaseService.leaseGrant, api.LeaseGrantRequest.create({ ttl: ttlSeconds }));
-    return new Session(client, id);
-  }
-
-  async close(): Promise<void> {
-    this.#abort.abort();
-    await this.#client
-      .call(api.LeaseService.leaseRevoke, api.LeaseRevokeRequest.create({ id: this.id }), { timeoutMs: RELEASE_MS })
-      .catch(ignoreRpc);
-  }
-
-  async #keep(): Promise<"expired"> {
-    try {
-      for await (const response of keepAlive(this.#client, this.id, this.#abort.signal)) {
-        if (response.ttl <= 0) break;
-      }
-    } catch (error) {
-      if (!(error instanceof GrpcError)) throw error;
-    }
-    // The lease was released, not lost, so this never resolves.
-    if (this.#abort.signal.aborted) return new Promise(() => undefined);
-    return "expired";
-  }
+interface Run {
+  readonly client: Client;
+  readonly ctl: Ctl;
+  /** Aborted by SIGINT or SIGTERM. */
+  readonly signal: AbortSignal;
 }
 
-/** A failed release is harmless, because the lease expires. */
-function ignoreRpc(error: unknown): void {
-  if (!(error instanceof GrpcError)) throw error;
+interface Contender {
+  readonly name: string;
+  readonly ttlSeconds: number | undefined;
+  readonly value?: Uint8Array;
+  /** The error text if the session expires in the queue. */
+  readonly expired: string;
 }
 
-/** A promise of the first SIGINT or SIGTERM, and how to stop listening. */
-function stopped(io: ToolIo): { signal: Promise<"signal">; off: () => void } {
-  let off = (): void => undefined;
-  const signal = new Promise<"signal">((resolve) => {
-    off = io.onSignal(() => resolve("signal"));
-  });
-  return { signal, off };
-}
-
-/** Runs `work` and aborts it on a signal. @throws ExitError if aborted */
-async function untilStopped<T>(stop: Promise<"signal">, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-  const abort = new AbortController();
-  void stop.then(() => abort.abort());
-  try {
-    return await work(abort.signal);
-  } catch (error) {
-    if (abort.signal.aborted) throw new ExitError(Status.error, "context canceled");
-    throw error;
-  }
-}
-
-async function showOwn(client: Client, { printer, timeoutMs }: Ctl, key: Uint8Array, lost: string): Promise<api.KeyValue> {
-  const response = await client.call(api.KvService.range, api.RangeRequest.create({ key }), { timeoutMs });
-  const [own] = response.kvs;
-  if (own === undefined) throw new ExitError(Status.error, lost);
-  showRange(printer, response);
-  return own;
+interface Holder {
+  readonly session: Session<Uint8Array, Uint8Array>;
+  readonly held: Claim<Uint8Array, Uint8Array>;
+  /** The holder's key, read after it reached the front of the queue. */
+  readonly response: api.RangeResponse;
 }
 
 export const lock: Command<ToolIo> = {
@@ -98,36 +50,9 @@ export const lock: Command<ToolIo> = {
   run: async (call) => {
     const [name, ...program] = call.args;
     if (name === undefined) throw badArguments("lock takes a lock name argument and an optional command to execute");
-    await withClient(call, (client, ctl) => holdLock(client, ctl, name, program, call));
+    await withSignal(call, (run) => holdLock(run, name, program));
   },
 };
-
-async function holdLock(client: Client, ctl: Ctl, name: string, program: readonly string[], call: Call): Promise<void> {
-  const { io } = ctl;
-  const stop = stopped(io);
-  const session = await Session.open(client, Number(call.flags.integer("ttl")));
-  try {
-    const request = api.LockRequest.create({ name: keyOf(name), lease: session.id });
-    const { key, header } = await untilStopped(stop.signal, (signal) => client.call(api.LockService.lock, request, { signal }));
-    try {
-      if (program.length > 0) {
-        const status = await io.runProgram(program, {
-          ETCD_LOCK_KEY: Buffer.from(key).toString("utf8"),
-          ETCD_LOCK_REV: String(header?.revision ?? 0),
-        });
-        if (status !== 0) throw new ExitError(status, `exit status ${status}`);
-        return;
-      }
-      await showOwn(client, ctl, key, "lock lost on init");
-      if ((await Promise.race([stop.signal, session.expired])) === "expired") throw new ExitError(Status.error, "session expired");
-    } finally {
-      await client.call(api.LockService.unlock, api.UnlockRequest.create({ key }), { timeoutMs: RELEASE_MS }).catch(ignoreRpc);
-    }
-  } finally {
-    stop.off();
-    await session.close();
-  }
-}
 
 export const elect: Command<ToolIo> = {
   use: "elect <election-name> [proposal]",
@@ -140,45 +65,95 @@ export const elect: Command<ToolIo> = {
       throw badArguments("elect takes one election name argument and an optional proposal argument");
     if (listen) {
       if (proposal !== undefined) throw badArguments("proposal given but -l is set");
-      await withClient(call, (client, ctl) => observe(client, ctl, name));
+      await withSignal(call, (run) => observe(run, name));
       return;
     }
     if (proposal === undefined) throw badArguments("no proposal argument but -l not set");
-    await withClient(call, (client, ctl) => campaign(client, ctl, name, proposal));
+    await withSignal(call, (run) => campaign(run, name, proposal));
   },
 };
 
-async function observe(client: Client, { printer, io }: Ctl, name: string): Promise<void> {
-  const stop = stopped(io);
-  const abort = new AbortController();
-  void stop.signal.then(() => abort.abort());
-  try {
-    for await (const { header, kv } of client.stream(api.ElectionService.observe, api.LeaderRequest.create({ name: keyOf(name) }), {
-      signal: abort.signal,
-    })) {
-      if (kv !== undefined) showRange(printer, api.RangeResponse.create({ header, kvs: [kv] }));
-    }
-  } catch (error) {
-    if (abort.signal.aborted) return;
-    if (!(error instanceof GrpcError) || error.code === GrpcCode.PermissionDenied) throw error;
-  } finally {
-    stop.off();
-  }
-  if (!abort.signal.aborted) throw new ExitError(Status.error, "elect: observer lost");
+function withSignal(call: Call, work: (run: Run) => Promise<void>): Promise<void> {
+  return withClient(call, (client, ctl) => {
+    const stop = new AbortController();
+    const off = ctl.io.onSignal(() => stop.abort());
+    return work({ client, ctl, signal: stop.signal }).finally(off);
+  });
 }
 
-async function campaign(client: Client, ctl: Ctl, name: string, proposal: string): Promise<void> {
-  const stop = stopped(ctl.io);
-  const session = await Session.open(client, ELECTION_TTL_SECONDS);
+async function holdLock(run: Run, name: string, program: readonly string[]): Promise<void> {
+  const ttl = Number(run.ctl.flags.integer("ttl"));
+  const holder = await acquire(run, { name, ttlSeconds: ttl > 0 ? ttl : undefined, expired: "mutex: session is expired" });
+  await (program.length === 0 ? holdUntilSignal(run, holder, "session expired") : holdForProgram(run.ctl.io, holder, program));
+}
+
+async function campaign(run: Run, name: string, proposal: string): Promise<void> {
+  const holder = await acquire(run, { name, ttlSeconds: ELECTION_TTL_SECONDS, value: keyOf(proposal), expired: ELECTION_EXPIRED });
+  await holdUntilSignal(run, holder, ELECTION_EXPIRED);
+}
+
+/**
+ * Waits for the front of the queue. A waiter holds nothing yet, so it need not give up when its
+ * lease is merely unconfirmed. It resumes the session, and keeps its position if the lease exists.
+ */
+async function acquire({ client: { library }, signal }: Run, { name, ttlSeconds, value, expired }: Contender): Promise<Holder> {
+  const ahead = `${name}/`;
+  let session: Holder["session"] | undefined;
+  for (;;) {
+    try {
+      session = await openSession(library, { ttlSeconds, lease: session?.lease.id, signal, retry: "always" });
+      const held = await claim(session, { key: ahead + session.suffix, ahead, isClaim: everyKey, value }, { signal });
+      const reading = linked(signal, session.lost);
+      const response = await library
+        .call(api.KvService.range, { key: keyOf(held.key) }, { signal: reading.signal, retry: "always" })
+        .finally(reading.done);
+      if (response.kvs.length === 0) throw new ExitError(Status.error, expired);
+      session.lease.throwIfLost();
+      return { session, held, response };
+    } catch (error) {
+      if (error instanceof LeaseLostError && error.end === "unconfirmed") continue;
+      await session?.end();
+      throw needsNewSession(error) ? new ExitError(Status.error, expired) : error;
+    }
+  }
+}
+
+async function holdUntilSignal({ ctl, signal }: Run, { session, held, response }: Holder, expired: string): Promise<void> {
+  showRange(ctl.printer, response);
+  const over = linked(signal, held.signal).signal;
+  if (!over.aborted) await once(over, "abort");
+  // Scripts take a running process for the holder, so exit without waiting for a revocation.
+  if (held.signal.aborted) throw new ExitError(Status.error, expired);
+  await session.end();
+}
+
+/** As in etcdctl, the program runs to its end and sets the exit status, even without the lock. */
+async function holdForProgram(io: ToolIo, { session, held, response }: Holder, program: readonly string[]): Promise<void> {
+  const onLost = (): void => logLine(io, "warn", "session expired; the command is still running without the lock", { key: held.key });
+  addAbortListener(held.signal, onLost);
   try {
-    const request = api.CampaignRequest.create({ name: keyOf(name), lease: session.id, value: keyOf(proposal) });
-    const { leader } = await untilStopped(stop.signal, (signal) => client.call(api.ElectionService.campaign, request, { signal }));
-    if (leader === undefined) throw new ExitError(Status.error, "no leader elected");
-    await showOwn(client, ctl, leader.key, "no leader elected");
-    if ((await Promise.race([stop.signal, session.expired])) === "expired") throw new ExitError(Status.error, "elect: session expired");
-    await client.call(api.ElectionService.resign, api.ResignRequest.create({ leader }), { timeoutMs: RELEASE_MS }).catch(ignoreRpc);
+    const status = await io.runProgram(program, { ETCD_LOCK_KEY: held.key, ETCD_LOCK_REV: String(response.header?.revision ?? 0) });
+    if (status !== 0) throw new ExitError(status, `exit status ${status}`);
+  } catch (error) {
+    if (error instanceof ExitError) throw error;
+    const { code, message } = error as NodeJS.ErrnoException;
+    throw new ExitError(Status.error, `exec: "${program[0]}": ${code === "ENOENT" ? "executable file not found in $PATH" : message}`);
   } finally {
-    stop.off();
-    await session.close();
+    removeAbortListener(held.signal, onLost);
+    await session.end();
+  }
+}
+
+async function observe({ client, ctl, signal }: Run, name: string): Promise<void> {
+  const prefix = `${name}/`;
+  try {
+    // The recipe yields no response headers, and some output formats print one.
+    const first = await client.call(api.KvService.range, api.RangeRequest.create({ key: keyOf(prefix), countOnly: true }), { signal });
+    for await (const kv of observeOldest(client.library, prefix, everyKey, signal)) {
+      const header = api.ResponseHeader.create({ ...first.header, revision: Math.max(first.header?.revision ?? 0, kv.modRevision) });
+      showRange(ctl.printer, api.RangeResponse.create({ header, kvs: [api.KeyValue.create({ ...kv, key: keyOf(kv.key) })] }));
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error;
   }
 }

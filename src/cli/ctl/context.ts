@@ -10,7 +10,7 @@ import { Client } from "./client.ts";
 import type { Credentials } from "./credentials.ts";
 import { discoverEndpoints } from "./discovery.ts";
 import type { ConnectOptions } from "./endpoint.ts";
-import { GrpcError } from "./grpc-error.ts";
+import { GrpcError, inEtcdctlWords } from "./grpc-error.ts";
 import { isFormat, type Printer, printerOf } from "./printer.ts";
 
 /** Exit statuses, which scripts look at. */
@@ -259,7 +259,8 @@ export async function withCtl(call: Call, work: (ctl: Ctl) => Promise<void>): Pr
   const ctl = new Ctl(call);
   try {
     await work(ctl);
-  } catch (error) {
+  } catch (failure) {
+    const error = inEtcdctlWords(failure);
     throw error instanceof GrpcError ? new ExitError(Status.error, error.message) : error;
   } finally {
     ctl.close();

@@ -1,5 +1,9 @@
 /** Endpoints as they are typed, with or without a scheme, and connections to them. */
-import { type Address, CLIENT_PORT, Connection, KEEPALIVE_MIN_MS, type TlsOptions } from "../../grpc/index.ts";
+
+import { UnavailableError } from "../../client/errors.ts";
+import { errorOfFailure as libraryErrorOf } from "../../client/grpc/failures.ts";
+import { GrpcChannel } from "../../client/grpc/grpc-channel.ts";
+import { type Address, CLIENT_PORT, Connection, type ConnectionOptions, KEEPALIVE_MIN_MS, type TlsOptions } from "../../grpc/index.ts";
 import { clock } from "./clock.ts";
 import { errorOfFailure } from "./grpc-error.ts";
 
@@ -17,18 +21,35 @@ export interface ConnectOptions {
 
 const USER_AGENT = "holdfastctl";
 
+/** A channel for the library's client. The cause of each error has etcdctl's text for it. */
+export function channelTo(endpoint: string, options: ConnectOptions): GrpcChannel {
+  const address = parseEndpoint(endpoint, options.tls !== undefined);
+  return new GrpcChannel(endpoint, address, connectionOptions(options), (_, failure) => {
+    const error = libraryErrorOf(endpoint, failure);
+    if (failure.kind === "canceled") return error;
+    const cause = errorOfFailure(address, failure);
+    // Unlike the library, etcdctl also keeps dialing after a certificate is rejected.
+    if (failure.kind === "unreachable") return new UnavailableError({ endpoint, requestSent: false, message: error.message }, { cause });
+    return Object.assign(error, { cause });
+  });
+}
+
+/** A bare connection, without retries. */
 export function connectionTo(endpoint: string, options: ConnectOptions): Connection {
   const address = parseEndpoint(endpoint, options.tls !== undefined);
+  return new Connection(address, { ...connectionOptions(options), failed: (failure) => errorOfFailure(address, failure) });
+}
+
+function connectionOptions(options: ConnectOptions): Omit<ConnectionOptions, "failed"> {
   const { keepaliveMs, keepaliveTimeoutMs, connectTimeoutMs, maxRecvBytes } = options;
-  return new Connection(address, {
+  return {
     clock,
     tls: options.tls ?? options.secureTls,
     connectTimeoutMs,
     messageBytesMax: maxRecvBytes,
     headers: { "user-agent": USER_AGENT },
     keepalive: keepaliveMs <= 0 ? undefined : { everyMs: Math.max(keepaliveMs, KEEPALIVE_MIN_MS), timeoutMs: keepaliveTimeoutMs },
-    failed: (failure) => errorOfFailure(address, failure),
-  });
+  };
 }
 
 export function parseEndpoint(endpoint: string, secure: boolean): Address {

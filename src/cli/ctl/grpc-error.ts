@@ -1,6 +1,6 @@
 /** Call errors, with the texts of etcdctl and grpc-go. */
 import { STATUS_CODES } from "node:http";
-import { GrpcCode } from "../../base/errors.ts";
+import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { tlsReason } from "../../base/net/tls-reasons.ts";
 import type { Address, Failure } from "../../grpc/index.ts";
 
@@ -10,14 +10,11 @@ export class GrpcError extends Error {
   readonly code: number;
   /** The server's message, or a local one if no server responded. */
   readonly details: string;
-  /** The request has certainly not reached a server, so it may be sent again whatever it does. */
-  readonly unsent: boolean;
 
-  constructor(code: number, details: string, options: { unsent?: boolean; cause?: unknown } = {}) {
+  constructor(code: number, details: string, options: { cause?: unknown } = {}) {
     super(textOf(code, details), options);
     this.code = code;
     this.details = details;
-    this.unsent = options.unsent ?? false;
   }
 
   /** The form that gRPC libraries log. */
@@ -35,14 +32,18 @@ export class ContextError extends GrpcError {
   }
 }
 
-/**
- * True for transient errors, after which etcd's client reopens a stream: Unavailable and Internal.
- */
-export function isPassing(error: unknown): boolean {
-  return error instanceof GrpcError && (error.code === GrpcCode.Unavailable || error.code === GrpcCode.Internal);
+/** Rewords an error of the library as etcdctl would report it. Other errors are unchanged. */
+export function inEtcdctlWords(error: unknown): unknown {
+  if (!EtcdError.is(error)) return error;
+  // The tool's channels attach this cause.
+  if (error.cause instanceof GrpcError) return error.cause;
+  if (error.reason === "canceled") return new ContextError("canceled");
+  if (error.reason !== "deadline-exceeded") return new GrpcError(error.grpcCode, error.message);
+  const last = inEtcdctlWords(error.cause);
+  return new ContextError("deadline", last instanceof GrpcError ? `latest balancer error: ${last.details}` : undefined);
 }
 
-export function codeName(code: number): string {
+function codeName(code: number): string {
   return CODE_NAMES.get(code) ?? `Code(${code})`;
 }
 
@@ -87,7 +88,7 @@ export function errorOfFailure(address: Address, failure: Failure): GrpcError {
     case "refused":
       return resetError(
         RESETS.findIndex(([name]) => name === "REFUSED_STREAM"),
-        { unsent: true, cause: failure.cause },
+        { cause: failure.cause },
       );
     case "broken":
       return new GrpcError(GrpcCode.Unavailable, `error reading from server: ${failure.cause?.message ?? "EOF"}`, failure);
@@ -122,7 +123,7 @@ export function errorOfFailure(address: Address, failure: Failure): GrpcError {
   }
 }
 
-function resetError(code: number, options: { unsent?: boolean; cause: Error | undefined }): GrpcError {
+function resetError(code: number, options: { cause: Error | undefined }): GrpcError {
   const [name, grpcCode] = RESETS[code] ?? [`unknown error code 0x${code.toString(16)}`, GrpcCode.Unknown];
   return new GrpcError(grpcCode, `stream terminated by RST_STREAM with error code: ${name}`, options);
 }
@@ -136,8 +137,7 @@ const DIAL_TEXTS: Readonly<Record<string, string>> = {
 };
 
 function dialError({ path, host, port }: Address, why: string | undefined, cause: Error | undefined): GrpcError {
-  const failed = (text: string): GrpcError =>
-    new GrpcError(GrpcCode.Unavailable, `connection error: desc = "${text}"`, { unsent: true, cause });
+  const failed = (text: string): GrpcError => new GrpcError(GrpcCode.Unavailable, `connection error: desc = "${text}"`, { cause });
   const reason = cause === undefined ? "" : tlsReason(cause);
   if (/^(remote error: )?tls: /.test(reason)) return failed(`transport: authentication handshake failed: ${reason}`);
   const { code = "" } = (cause ?? {}) as NodeJS.ErrnoException;

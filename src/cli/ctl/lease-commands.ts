@@ -1,14 +1,21 @@
 /** lease grant, revoke, timetolive, list and keep-alive. */
+
+import { once } from "node:events";
 import * as api from "../../api/index.ts";
+import { isDeadlineExceeded } from "../../client/errors.ts";
+import { Lease, sendKeepAlive } from "../../client/lease.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { NumberError, parseInteger } from "../cobra/flags.ts";
 import { quoted } from "../cobra/go-format.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
+import type { Client } from "./client.ts";
 import { badArguments, type Call, type Ctl, Status, withClient } from "./context.ts";
 import { goJson } from "./go-json.ts";
-import { GrpcError } from "./grpc-error.ts";
-import { keepAlive } from "./lease-keeper.ts";
+import { GrpcError, inEtcdctlWords } from "./grpc-error.ts";
 import { hexLease, type Printer } from "./printer.ts";
+
+/** etcdctl waits this much longer than --dial-timeout for the first keep-alive response. */
+const FIRST_KEEP_ALIVE_MS = 1000;
 
 function leaseArgument(call: Call, command: string): bigint {
   const [text] = call.args;
@@ -36,7 +43,8 @@ function headerBytes(header: api.ResponseHeader | undefined): Uint8Array {
   return api.ResponseHeader.encode(header ?? api.ResponseHeader.create());
 }
 
-function badConnection(error: unknown): unknown {
+function badConnection(failure: unknown): unknown {
+  const error = inEtcdctlWords(failure);
   return error instanceof GrpcError ? new ExitError(Status.badConnection, error.message) : error;
 }
 
@@ -163,27 +171,41 @@ const keepAliveCommand: Command<ToolIo> = {
   flags: [{ name: "once", kind: "bool", help: "Send one keep-alive and exit" }],
   run: async (call) => {
     const id = leaseArgument(call, "keep-alive");
-    const once = call.flags.bool("once");
     await withClient(call, async (client, ctl) => {
-      const abort = new AbortController();
       try {
-        for await (const response of keepAlive(client, id, abort.signal)) {
-          if (response.ttl <= 0) {
-            if (once) throw new ExitError(Status.badConnection, api.RPC_ERRORS["lease-not-found"][1]);
-            break;
-          }
-          showKeepAlive(ctl, response);
-          if (once) return;
-        }
+        await (call.flags.bool("once") ? keepAliveOnce(client, ctl, id) : keepAliveUntilLost(client, ctl, id));
       } catch (error) {
         throw badConnection(error);
-      } finally {
-        abort.abort();
       }
-      call.context.stdout(`lease ${hexLease(id)} expired or revoked.\n`);
     });
   },
 };
+
+async function keepAliveOnce({ library }: Client, ctl: Ctl, id: bigint): Promise<void> {
+  const { response } = await sendKeepAlive(library.caller, id, undefined);
+  if (response.ttl <= 0) throw api.rpcError("lease-not-found");
+  showKeepAlive(ctl, response);
+}
+
+/** Like etcdctl, this also reports a lease as expired when no member confirms it in time. */
+async function keepAliveUntilLost({ library: { caller } }: Client, ctl: Ctl, id: bigint): Promise<void> {
+  try {
+    const timeoutMs = ctl.flags.durationMs("dial-timeout") + FIRST_KEEP_ALIVE_MS;
+    const { response, sentMs } = await sendKeepAlive(caller, id, { timeoutMs });
+    if (response.ttl > 0) {
+      showKeepAlive(ctl, response);
+      const held = new Lease(caller, { id, ttlSeconds: response.ttl, sentMs, keepAlive: true });
+      held.onKeepAlive = (next) => showKeepAlive(ctl, next);
+      await once(held.lost, "abort");
+      // A member rejected the keep-alive, for example after a change of permissions.
+      const { cause } = held.lost.reason as Error;
+      if (cause !== undefined) throw cause;
+    }
+  } catch (error) {
+    if (!isDeadlineExceeded(error)) throw error;
+  }
+  ctl.io.stdout(`lease ${hexLease(id)} expired or revoked.\n`);
+}
 
 function showKeepAlive({ printer }: Ctl, { header, id, ttl }: api.LeaseKeepAliveResponse): void {
   printer.show({

@@ -1,12 +1,11 @@
 /** make-mirror: copies keys to another cluster, then follows their changes. */
 import * as api from "../../api/index.ts";
-import { type Command, ExitError } from "../cobra/command.ts";
+import type { Command } from "../cobra/command.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";
-import { badArguments, type Call, type Ctl, Status, userCredentials, withCtl } from "./context.ts";
+import { badArguments, type Call, type Ctl, userCredentials, withCtl } from "./context.ts";
 import { EVERYTHING, type KeyRange, keyOf, prefixRange } from "./key-ranges.ts";
 import { counter } from "./kv-requests.ts";
-import { WatchStream } from "./watcher.ts";
 
 const PAGE_KEYS = 1000;
 const REPORT_MS = 30_000;
@@ -71,15 +70,7 @@ async function mirror(source: Client, target: Client, ctl: Ctl, call: Call): Pro
   try {
     let next = startRevision;
     if (next === 0) next = (await copyAll(source, range, writer)) + 1;
-    const abort = new AbortController();
-    const stream = new WatchStream(source, abort.signal);
-    stream.add(api.WatchCreateRequest.create({ ...range, startRevision: next }), async (response) => {
-      if (response.canceled) {
-        throw new ExitError(Status.error, response.compactRevision > 0 ? api.RPC_ERRORS.compacted[1] : response.cancelReason);
-      }
-      await writer.apply(response.events);
-    });
-    await stream.run();
+    for await (const { events } of source.watch(range, { startRevision: next })) await writer.apply(events);
   } finally {
     clearInterval(report);
   }

@@ -1,19 +1,22 @@
 /** watch, also with programs to run for events, and interactively with several watches. */
 import * as api from "../../api/index.ts";
+import type { RawWatch } from "../../client/raw-watch.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { FlagError, FlagSet, type FlagSpec } from "../cobra/flags.ts";
 import { quoted } from "../cobra/go-format.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
 import type { Client } from "./client.ts";
 import { badArguments, type Ctl, Status, withClient } from "./context.ts";
+import { GrpcError, inEtcdctlWords } from "./grpc-error.ts";
 import { type KeyRange, keyOf, prefixRange } from "./key-ranges.ts";
 import { showWatch } from "./kv-answers.ts";
 import { counter } from "./kv-requests.ts";
 import { splitWords } from "./quoted-text.ts";
-import { isProgressNotify, WatchStream } from "./watcher.ts";
 
 const KEY_VARIABLE = "ETCDCTL_WATCH_KEY";
 const END_VARIABLE = "ETCDCTL_WATCH_RANGE_END";
+/** As in etcdctl, a watch ends without a leader. This delay lets it outlast an election. */
+const LEADERLESS_MS_MAX = 3000;
 
 /** Flags that each line of the interactive mode may have, too. */
 const LINE_FLAGS: readonly FlagSpec[] = [
@@ -35,11 +38,8 @@ export const watch: Command<ToolIo> = {
     }
     const wanted = wantedOf(args, dash, flags, call.context);
     await withClient(call, async (client, ctl) => {
-      const stream = new WatchStream(client, new AbortController().signal);
-      add(stream, wanted, flags.bool("progress-notify"), ctl, () => {
-        throw new ExitError(Status.interrupted, "watch is canceled by the server");
-      });
-      await stream.run();
+      await follow(open(client, wanted, ctl), wanted.program, ctl);
+      throw new ExitError(Status.interrupted, "watch is canceled by the server");
     });
   },
 };
@@ -80,22 +80,29 @@ function wantedOf(args: readonly string[], dash: number, flags: FlagSet, io: Too
   };
 }
 
-function add(stream: WatchStream, wanted: Wanted, progressNotify: boolean, ctl: Ctl, onCanceled: () => void): void {
-  const { range, startRevision, prevKv, program } = wanted;
-  const request = api.WatchCreateRequest.create({ ...range, startRevision, prevKv, progressNotify });
-  const { io, printer } = ctl;
-  stream.add(request, async (response) => {
-    if (response.canceled) {
-      const why = response.compactRevision > 0 ? api.RPC_ERRORS.compacted[1] : response.cancelReason || api.RPC_ERRORS["watch-canceled"][1];
-      io.stderr(`watch was canceled (${why})\n`);
+function open(client: Client, { range, startRevision, prevKv }: Wanted, { flags }: Ctl): RawWatch {
+  const progressNotify = flags.bool("progress-notify");
+  return client.watch(range, { startRevision, previous: prevKv, progressNotify, leaderlessMsMax: LEADERLESS_MS_MAX });
+}
+
+/** Prints the responses until the watch ends. @throws ExitError if the program fails */
+async function follow(watching: RawWatch, program: readonly string[], { io, printer }: Ctl): Promise<void> {
+  try {
+    for await (const { header, events, revision } of watching) {
+      const response = api.WatchResponse.create({ header, events: [...events] });
+      if (events.length === 0) io.stdout(`progress notify: ${revision}\n`);
+      showWatch(printer, response);
+      if (program.length === 0) continue;
+      for (const event of events) await runFor(event, response, program, io);
     }
-    if (isProgressNotify(response)) io.stdout(`progress notify: ${response.header?.revision}\n`);
-    showWatch(printer, response);
-    if (program.length > 0) {
-      for (const event of response.events) await runFor(event, response, program, io);
-    }
-    if (response.canceled) onCanceled();
-  });
+  } catch (failure) {
+    const error = inEtcdctlWords(failure);
+    if (!(error instanceof GrpcError)) throw error;
+    const { cancellation } = watching;
+    io.stderr(`watch was canceled (${cancellation?.cancelReason || error.message})\n`);
+    // etcdctl prints the member's response only if the watch had been created before.
+    showWatch(printer, cancellation?.created === false ? cancellation : api.WatchResponse.create({ canceled: true }));
+  }
 }
 
 /** Runs the program for one event. Its failure ends everything. */
@@ -118,20 +125,14 @@ async function runFor(event: api.Event, response: api.WatchResponse, program: re
   if (status !== 0) throw fail(`exit status ${status}`);
 }
 
-async function interactive(client: Client, ctl: Ctl): Promise<void> {
-  const { flags } = ctl;
-  const abort = new AbortController();
-  const stream = new WatchStream(client, abort.signal);
-  const running = stream.run();
-  try {
-    await Promise.race([readLines(stream, ctl, flags.bool("progress-notify")), running]);
-  } finally {
-    abort.abort();
-  }
+/** Ends only by an error: the end of the input, an invalid line, or the failure of a program. */
+function interactive(client: Client, ctl: Ctl): Promise<never> {
+  return new Promise((_, reject) => readLines(client, ctl, reject).catch(reject));
 }
 
-async function readLines(stream: WatchStream, ctl: Ctl, progressNotify: boolean): Promise<void> {
+async function readLines(client: Client, ctl: Ctl, onFailure: (error: unknown) => void): Promise<never> {
   const { io } = ctl;
+  const watches = new Set<RawWatch>();
   for (;;) {
     const line = await io.stdin.readLine();
     if (line === undefined) throw new ExitError(Status.invalidInput, "error reading watch request line: EOF");
@@ -140,14 +141,19 @@ async function readLines(stream: WatchStream, ctl: Ctl, progressNotify: boolean)
     if (command === undefined) {
       io.stderr(`Invalid command: ${line.trim()} (watch and progress supported)\n`);
     } else if (command === "progress") {
-      stream.progress();
+      for (const watching of watches) watching.requestProgress();
     } else if (command !== "watch") {
       io.stderr(`Invalid command ${line} (only support watch)\n`);
     } else if (rest.length === 0 && (io.environment[KEY_VARIABLE] ?? "") === "") {
       io.stderr(`Invalid command ${line} (command type or key is not provided)\n`);
     } else {
       try {
-        add(stream, lineWanted(rest, io), progressNotify, ctl, () => undefined);
+        const wanted = lineWanted(rest, io);
+        const watching = open(client, wanted, ctl);
+        watches.add(watching);
+        follow(watching, wanted.program, ctl).then(() => watches.delete(watching), onFailure);
+        // A progress request applies only to watches that exist. `follow` reports a rejection.
+        await Promise.allSettled([watching.ready]);
       } catch (error) {
         if (!(error instanceof KeyRangeError)) throw error;
         io.stderr(`Invalid command ${line} (${error.message})\n`);

@@ -154,6 +154,19 @@ describe("the packed tool", () => {
     TEST_MS,
   );
 
+  it("exits when the key of its lock is deleted", async () => {
+    const holder = ctl("lock", "deleted");
+    await holder.says(/\n\n$/);
+    await server.client.delete("deleted/", { prefix: true });
+    expect([(await holder.ended).code, holder.stderr]).toEqual([1, "Error: session expired\n"]);
+  });
+
+  it("releases the lock if its command cannot start", async () => {
+    const holder = ctl("lock", "missing", "nonesuch");
+    expect([(await holder.ended).code, holder.stderr]).toEqual([1, 'Error: exec: "nonesuch": executable file not found in $PATH\n']);
+    expect(await keysOf(server, "missing/")).toEqual([]);
+  });
+
   it(
     "stands for election, and watches elections",
     async () => {
