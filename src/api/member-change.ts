@@ -66,6 +66,11 @@ export interface MemberChange {
    * If it is absent, each member uses its own setting.
    */
   readonly learnersMax?: number | undefined;
+  /**
+   * With "update": takes the member's vote, or returns it. Only Raft's step holds this, so the stored
+   * record stays that of a voter, and every release applies the change in the same way.
+   */
+  readonly vote?: boolean | undefined;
 }
 
 const ACTIONS = ["add", "promote", "update", "remove"] as const;

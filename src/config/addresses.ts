@@ -195,3 +195,8 @@ export function localAddressOf(peerUrls: readonly string[]): string | undefined 
   }
   return undefined;
 }
+
+/** Whether members on other machines could use this URL. */
+export function isOnNetwork(url: ParsedUrl): boolean {
+  return !isSocketFile(url) && !/^(localhost$|127\.|0\.0\.0\.0$|::1?$)/.test(url.host);
+}

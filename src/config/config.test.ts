@@ -41,6 +41,7 @@ describe("defaults", () => {
       strictReconfigCheck: true,
       forceNewCluster: false,
       maxLearners: 1,
+      listensBeforeFounding: false,
       autopilot: false,
       autopilotMinHistoryMs: 0,
       snapshotCount: 10_000,

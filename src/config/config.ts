@@ -22,6 +22,7 @@ import {
   checkAdvertised,
   checkOverlap,
   defaultRouteAddress,
+  isOnNetwork,
   type ListenUrl,
   replaceDefaultHosts,
   resolveInitialCluster,
@@ -324,6 +325,8 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         autopilot: values.autopilot,
         autopilotMinHistoryMs: Math.max(0, values["autopilot-min-history"]),
         ...autopilot,
+        // A cluster on one machine is for development, where the start should be quick.
+        listensBeforeFounding: input.transport === undefined && listenPeer.length > 0 && advertisedPeer.urls.some(isOnNetwork),
         snapshotCount: values["snapshot-count"] || SETTINGS["snapshot-count"].default,
         snapshotCatchUpEntries: values["snapshot-catchup-entries"] || SETTINGS["snapshot-catchup-entries"].default,
         maxWals: values["max-wals"] || Number.POSITIVE_INFINITY,

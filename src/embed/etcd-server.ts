@@ -2,14 +2,16 @@
 
 import type { EtcdClient } from "../client/index.ts";
 import type { ServerMetrics } from "../metrics/index.ts";
-import type { Server, ServerFailedError, Services } from "../server/index.ts";
+import type { Intent, ReplicaConfig, Server, ServerFailedError, Services } from "../server/index.ts";
+import type { MemberApiAccess } from "./joining/unmanaged-cluster.ts";
 import type { WorkerAccess } from "./worker-port.ts";
 
 /**
  * The state of a member. Apart from "ready", "closing" and "closed":
  * - "starting": it has not served yet.
  * - "waiting": it cannot serve because the disk is full, file descriptors ran out, or it is
- *   restarting to repair damaged data. It recovers automatically.
+ *   restarting to repair damaged data. A replica of `joinCluster` also waits while it has no quorum.
+ *   It recovers automatically.
  * - "failed": it stopped permanently (see `failed`) and has not been closed yet.
  */
 export type EtcdStatus = "starting" | "ready" | "waiting" | "failed" | "closing" | "closed";
@@ -70,6 +72,11 @@ export interface EtcdServer {
    * in any state.
    */
   close(): Promise<void>;
+  /**
+   * See `Server.handOver`.
+   * @internal
+   */
+  handOver?(intent: Intent, withinMs: number): Promise<boolean>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
@@ -119,4 +126,8 @@ export interface InternalStartOptions extends StartOptions {
   readonly ownsHeap?: boolean;
   /** Opens the port for the other processes of `joinCluster`: see `worker-port.ts`. */
   readonly servesWorkers?: boolean | undefined;
+  /** Makes the member a replica. */
+  readonly join?: { readonly replica: ReplicaConfig; readonly access: MemberApiAccess } | undefined;
+  /** Receives the reason why a replica cannot serve, and undefined when it can. */
+  readonly onWaiting?: ((reason: string | undefined) => void) | undefined;
 }

@@ -22,6 +22,7 @@ import { bindMetrics, metricsObserver, ServerMetrics } from "../metrics/index.ts
 import {
   damageIn,
   holdsMember,
+  type Intent,
   RejoiningError,
   RestartingError,
   Server,
@@ -90,7 +91,7 @@ class EmbeddedMember implements EtcdServer {
   #status: EtcdStatus = "starting";
   /** Only the first instance may found a cluster, or force a new one and remove its members. */
   #hasStarted = false;
-  #onWarning = warn;
+  #options: InternalStartOptions = {};
   #client: EtcdClient | undefined;
   readonly #leaderChanges = new LeaderChanges(() => this.leader);
   #ready: Promise<void>;
@@ -229,7 +230,7 @@ class EmbeddedMember implements EtcdServer {
 
   async start(options: InternalStartOptions): Promise<void> {
     const { clock, logger } = this.#context;
-    this.#onWarning = options.onWarning ?? warn;
+    this.#options = options;
     for (const notice of this.#context.config.notices) logger[notice.level](notice.fields, notice.message);
     this.#tokens = await openTokens(this.#context.config.authTokens, clock);
     if (this.#context.config.tls.client !== undefined || this.#context.config.tls.peer !== undefined) {
@@ -309,20 +310,22 @@ class EmbeddedMember implements EtcdServer {
       throw new DirectoryLostError(config.dataDirectory, "the member's data was removed while it was running");
     }
     const createBackup = backup === undefined ? undefined : await (await import("../archive/index.ts")).prepareBackup(backup);
+    const { join: joining, onWarning = warn, onWaiting } = this.#options;
     const transport = await this.#transports.take();
     try {
       const instance = await Server.start({
-        config: this.#hasStarted ? { ...config, forceNewCluster: false } : config,
+        config: { ...config, replica: joining?.replica, forceNewCluster: config.forceNewCluster && !this.#hasStarted },
         deps: this.#dependencies(),
         transport,
         fetchMembers: this.#transports.membersFetcher(transport),
-        postStandby: this.#transports.standbyPoster(),
+        joinNetwork: this.#transports.joinNetwork(joining?.access),
         discoverCluster: this.#discovery(),
         createBackup,
         observer: {
           ...metricsObserver(this.metrics, () => this.#memberId, clock),
           // Later, so that an exception in the program's callback cannot stop the member.
-          onWarning: (code, text) => queueMicrotask(() => this.#onWarning(code, text)),
+          onWarning: (code, text) => queueMicrotask(() => onWarning(code, text)),
+          onWaiting: (reason) => queueMicrotask(() => onWaiting?.(reason)),
         },
         onIdentity: ({ memberId }) => {
           if (this.#memberId === memberId) return;
@@ -373,6 +376,10 @@ class EmbeddedMember implements EtcdServer {
     return rejectingServices(outage, () =>
       instance === undefined ? { server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" } : instance.services.health.versions(),
     );
+  }
+
+  handOver(intent: Intent, withinMs: number): Promise<boolean> {
+    return this.server.handOver(intent, withinMs);
   }
 
   close(): Promise<void> {

@@ -71,7 +71,7 @@ async function plugin(app: FastifyInstance, options: HoldfastOptions): Promise<v
     throw error;
   }
   const routes: FastifyPluginAsync = async (scope) => {
-    if (health) mountHealth(scope, client);
+    if (health) mountHealth(scope, client, member);
     if (console === false || guard === undefined) return;
     // The guard applies to every route of its scope, also to earlier ones.
     await scope.register(async (guarded) => mountConsole(guarded, { guard, target: () => console.url ?? consoleTargetOf(member) }));
@@ -117,7 +117,7 @@ async function untilStarted(app: FastifyInstance, member: EtcdServer, waitMs: nu
 }
 
 /** Healthy means that a linearizable read reaches a quorum. */
-function mountHealth(scope: FastifyInstance, client: EtcdClient): void {
+function mountHealth(scope: FastifyInstance, client: EtcdClient, member: EtcdServer | Replica | undefined): void {
   scope.get("/health", async (_request, reply) => {
     reply.header("cache-control", "no-store");
     try {
@@ -125,7 +125,10 @@ function mountHealth(scope: FastifyInstance, client: EtcdClient): void {
     } catch (error) {
       // The key is arbitrary, so the user need not be allowed to read it.
       if (!EtcdError.is(error)) throw error;
-      if (error.grpcCode !== GrpcCode.PermissionDenied) return reply.code(503).send({ health: "false", reason: error.reason });
+      // The route may be public, and the full text has the addresses of the members.
+      const hasNoQuorum = member !== undefined && "waitingFor" in member && member.waitingFor?.includes("there is no quorum") === true;
+      const reason = hasNoQuorum ? "no-quorum" : error.reason;
+      if (error.grpcCode !== GrpcCode.PermissionDenied) return reply.code(503).send({ health: "false", reason });
     }
     return { health: "true", reason: "" };
   });

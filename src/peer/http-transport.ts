@@ -3,7 +3,7 @@
  * other member.
  *
  * - GET /members, /version: the member list, for joining members, and the version.
- *   A member may announce its current URLs with the request for the list (announcements.ts).
+ * - POST /members/join, /members/standby: the join protocol (join-requests.ts).
  * - etcd's other peer endpoints: etcd/endpoints.ts.
  * - Upgrade on /raft/stream: raft messages and requests from dialler to acceptor (peer-link.ts,
  *   inbound-stream.ts).
@@ -25,7 +25,7 @@ import { hexId, type MemberId } from "../base/ids.ts";
 import { removeStaleSocket } from "../base/system/socket-file.ts";
 import type { Message, SnapshotRequest } from "../raft/index.ts";
 import { TlsAcceptor, type TlsRefusal } from "../tls/index.ts";
-import { AnnouncedUrls, announcementIn } from "./announcements.ts";
+import { announcementIn } from "./announcements.ts";
 import { PeerFrameError, PeerTransportClosedError, PeerUnavailableError, SnapshotInProgressError } from "./errors.ts";
 import { EtcdEndpoints } from "./etcd/endpoints.ts";
 import { sendSnapshotToEtcd } from "./etcd/snapshot-out.ts";
@@ -34,24 +34,24 @@ import { FramedSocket } from "./framed-socket.ts";
 import {
   ADDRESSEE_MISMATCH,
   BAD_CERTIFICATE_ANSWER,
-  CLUSTER_MISMATCH,
   checkHandshake,
   DUPLICATE_STATUS,
   headerText,
   INSTANCE_HEADER,
   parseMemberId,
   parsePeerUrl,
-  parsePeerUrls,
   protocolFor,
   RAFT_PATH,
   senderOf,
 } from "./handshake.ts";
 import { InboundStream } from "./inbound-stream.ts";
+import { serveJoinRequest } from "./join-requests.ts";
 import { MemberLinks } from "./member-links.ts";
 import { PeerLink } from "./peer-link.ts";
 import { SnapshotAcceptor } from "./snapshot-accept.ts";
 import { sendSnapshot } from "./snapshot-send.ts";
 import type {
+  JoinHandlers,
   PeerAddress,
   PeerHandlers,
   PeerKind,
@@ -116,7 +116,7 @@ class HttpTransport implements HttpPeerTransport {
   /** Every connection, of whatever kind, until it is closed. */
   readonly #sockets = new Set<Socket>();
   #peers: readonly PeerAddress[] = [];
-  readonly #announced = new AnnouncedUrls();
+  #applicant: JoinHandlers | undefined;
   #links: MemberLinks | undefined;
   #etcd: EtcdEndpoints | undefined;
   readonly #streams = new Map<MemberId, InboundStream>();
@@ -191,6 +191,10 @@ class HttpTransport implements HttpPeerTransport {
     await this.bind();
     if (this.#closing !== undefined) throw new PeerTransportClosedError();
     this.#reconcile();
+  }
+
+  serveApplicant(handlers: JoinHandlers): void {
+    this.#applicant = handlers;
   }
 
   bind(): Promise<void> {
@@ -328,7 +332,7 @@ class HttpTransport implements HttpPeerTransport {
   #reconcile(): void {
     const handlers = this.#handlers;
     if (this.#links === undefined || handlers === undefined || this.#closing !== undefined) return;
-    for (const id of this.#links.setPeers(this.#announced.addTo(this.#peers))) {
+    for (const id of this.#links.setPeers(this.#peers)) {
       this.#snapshotsOut.get(id)?.abort(new PeerUnavailableError(id, "it is no longer a member"));
     }
     for (const [id, stream] of this.#streams) {
@@ -444,6 +448,8 @@ class HttpTransport implements HttpPeerTransport {
 
   #answer(request: http.IncomingMessage, response: http.ServerResponse): void {
     if (this.#closing === undefined && this.#etcd?.serve(request, response) === true) return;
+    const joining = this.#closing === undefined ? (this.#handlers ?? this.#applicant) : undefined;
+    if (serveJoinRequest({ clock: this.#options.clock, limits: this.#limits }, joining, request, response)) return;
     const { status, headers, body } = this.#takeAnnouncement(request) ?? this.#plain(request.method, request.url);
     // A body is of no use here; closing spares reading it.
     const hasBody = request.headers["content-length"] !== undefined || request.headers["transfer-encoding"] !== undefined;
@@ -453,16 +459,15 @@ class HttpTransport implements HttpPeerTransport {
     if (hasBody) response.once("finish", () => request.socket.destroy());
   }
 
-  /** Notes an announcement by a member of this cluster. Returns the rejection of a removed one. */
+  /** Passes an announcement on. Returns the rejection of a removed member. */
   #takeAnnouncement(request: http.IncomingMessage): PlainResponse | undefined {
     const handlers = this.#handlers;
     const sender = announcementIn(request);
-    if (handlers === undefined || sender?.clusterId !== handlers.clusterId) return undefined;
-    if (handlers.isRemoved(sender.memberId)) {
+    if (sender === undefined) return undefined;
+    if (sender.clusterId === handlers?.clusterId && handlers.isRemoved(sender.memberId)) {
       return { status: 410, headers: { "X-Etcd-Cluster-Id": hexId(handlers.clusterId) }, body: "removed member\n" };
     }
-    this.#announced.note(sender);
-    this.#reconcile();
+    (handlers ?? this.#applicant)?.onContact?.(sender, request.url === "/members" ? "announcement" : "dial");
     return undefined;
   }
 
@@ -498,6 +503,7 @@ class HttpTransport implements HttpPeerTransport {
     this.#track(socket);
     if (this.#closing !== undefined) return;
     if (context === undefined || handlers === undefined) {
+      this.#takeAnnouncement(request);
       const { status, headers, body } = this.#plain(request.method, request.url);
       this.#writeResponse(socket, status, headers, body);
       return;
@@ -515,7 +521,6 @@ class HttpTransport implements HttpPeerTransport {
     if (!outcome.ok) {
       context.observer.receiveFailed?.(undefined);
       this.#warnRefused(context, request, outcome.text);
-      if (outcome.text === CLUSTER_MISMATCH) handlers.onOtherCluster?.(parsePeerUrls(headerText(request.headers, "x-peerurls")));
       const sender = outcome.text === ADDRESSEE_MISMATCH ? parseMemberId(headerText(request.headers, "x-server-from")) : undefined;
       if (sender !== undefined) handlers.onMisaddressed?.(sender, senderOf(request.headers).stamp);
       this.#refuse(socket, outcome.status, outcome.text);

@@ -3,9 +3,11 @@
  * HTTP Upgrade on the peer port) and in process. Sending never blocks: messages to a slow or absent
  * peer are dropped, and the peer is reported to raft as unreachable.
  */
+
 import type { LightEnding } from "../base/async/abort-listeners.ts";
 import type { ClusterId, LogIndex, MemberId } from "../base/ids.ts";
 import type { Message, SnapshotRequest } from "../raft/index.ts";
+import type { Announcement } from "./announcements.ts";
 import type { FetchedCluster } from "./fetch-members.ts";
 
 export interface PeerTransport {
@@ -18,6 +20,8 @@ export interface PeerTransport {
    * inside a call to the transport.
    */
   start(handlers: PeerHandlers): Promise<void>;
+  /** Serves the peer port until `start`, for a process that is not a member yet. */
+  serveApplicant?(handlers: JoinHandlers): void;
   /**
    * The members to talk to, without this one. Called again after every membership change:
    * connections to removed members are closed.
@@ -102,7 +106,17 @@ export interface PeerRequestOptions {
   readonly token?: string | undefined;
 }
 
-export interface PeerHandlers {
+/** The requests that a process receives from outside its cluster too. */
+export interface JoinHandlers {
+  /** Serves POST /members/join, from JSON to JSON. */
+  readonly onJoinRequest?: ((json: string) => string) | undefined;
+  /** The same for POST /members/standby. */
+  readonly onStandbyRequest?: ((json: string) => string) | undefined;
+  /** A member of any cluster has announced itself, or has dialled this address before `start`. */
+  onContact?(sender: Announcement, how: "dial" | "announcement"): void;
+}
+
+export interface PeerHandlers extends JoinHandlers {
   readonly clusterId: ClusterId;
   readonly memberId: MemberId;
   /**
@@ -138,8 +152,6 @@ export interface PeerHandlers {
   ): Uint8Array | Promise<Uint8Array>;
   /** Serves GET /downgrade/enabled for a joining etcd member. Absent means false. */
   isDowngradeEnabled?(options: { signal: AbortSignal }): Promise<boolean>;
-  /** Serves POST /members/standby, from JSON to JSON. Absent without autopilot. */
-  readonly onStandbyRequest?: ((json: string) => string) | undefined;
   onUnreachable(peer: MemberId): void;
   /**
    * A previously connected peer now refuses connections at all its addresses, so its process has
@@ -157,11 +169,6 @@ export interface PeerHandlers {
   isRemoved(peer: MemberId): boolean;
   /** This member learns from a peer that it has been removed. Called at most once for each. */
   onRemoved(by: MemberId): void;
-  /**
-   * A member of another cluster dialled this address and was rejected. It can be reached at
-   * `peerUrls`.
-   */
-  onOtherCluster?(peerUrls: readonly string[]): void;
   /** For GET /members on the peer port (for joining members), and /version. Sent unchanged. */
   membersJson(): string;
   /** Sent with `membersJson`, to show which member's list is newer. */

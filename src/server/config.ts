@@ -8,6 +8,7 @@ import type { Logger } from "../base/logger.ts";
 import type { MemoryGauge } from "../base/memory-gauge.ts";
 import type { Random } from "../base/random.ts";
 import type { Vitals } from "../doctor/doctor.contract.ts";
+import type { ReplicaConfig } from "./joining/protocol.ts";
 
 /**
  * What one member runs with: resolved, validated and frozen by `config/config.ts` (all problems
@@ -45,6 +46,10 @@ export interface ServerConfig {
   readonly autopilotMinVoters?: number | undefined;
   /** Without data, join as a learner instead of founding a cluster. */
   readonly standby?: boolean | undefined;
+  /** Present for a member of `joinCluster` or `holdfast join`. */
+  readonly replica?: ReplicaConfig | undefined;
+  /** The only founder of a cluster first listens for members that know it from before. */
+  readonly listensBeforeFounding?: boolean | undefined;
   readonly leaderPriority?: number | undefined;
 
   readonly snapshotCount: number;

@@ -9,9 +9,21 @@ export {
 } from "../auth/index.ts";
 export { DataDirectoryLockedError } from "../backend/index.ts";
 export { LEASE_TTL_SECONDS_MAX } from "../lease/lease-row.ts";
-export { RejoiningError } from "./autopilot/rejoin.ts";
 export type { ServerConfig, ServerDependencies } from "./config.ts";
 export type { ConsoleMemory } from "./console/console.contract.ts";
+export { RejoiningError } from "./joining/admitted-start.ts";
+export {
+  type Decision,
+  type Intent,
+  type JoinNetwork,
+  type JoinRequest,
+  type JoinResponse,
+  MAX_VOTERS_DEFAULT,
+  MEMBERS_MAX,
+  parseResponse,
+  type ReplicaConfig,
+} from "./joining/protocol.ts";
+export { fromStandbyResponse, toStandbyRequest } from "./joining/standby-request.ts";
 export type { ServerObserver } from "./observer.ts";
 export { Server, type ServerOptions } from "./server.ts";
 export { type FailureReason, ServerFailedError } from "./server-failed.ts";
@@ -21,6 +33,7 @@ export { quotaBytes } from "./space/pressure.ts";
 export { BootstrapError, DataDamagedError } from "./start/bootstrap-error.ts";
 export { holdsMember } from "./start/holds-member.ts";
 export { memberIdOf } from "./start/identity.ts";
+export { identityToJson, idFromHex } from "./start/identity-file.ts";
 export type { RemoteMembers } from "./start/running-members.ts";
 export { BackendBrokenError } from "./state/state.ts";
 export { shortageError, shortageIn } from "./storage-failure.ts";

@@ -16,6 +16,7 @@ import type { ContinuousBackup } from "./backup.contract.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";
 import type { Peers } from "./consensus/peers.ts";
 import type { RequestIdGenerator } from "./consensus/request-id.ts";
+import type { JoinLoop } from "./joining/join-loop.ts";
 import type { ServerObserver } from "./observer.ts";
 import type { Shutdown } from "./shutdown.ts";
 import type { SnapshotInstaller } from "./snapshots/installer.ts";
@@ -63,10 +64,18 @@ export interface Member {
   readonly applyLoop: ApplyLoop;
   readonly joining: Joining;
   readonly requests: Requests;
-  /** Undefined without `--autopilot`. */
+  /** These two are undefined without `--autopilot`, unless the member is a replica. */
+  readonly joinLoop: JoinLoop | undefined;
   readonly autopilot: Autopilot | undefined;
 }
 
 export function isLearner({ state, memberId }: Member): boolean {
   return state.membership.get(memberId)?.isLearner === true;
+}
+
+/** As in etcd, a learner serves few requests. A ready replica or a demoted voter serves all. */
+export function rejectsAsLearner(member: Member): boolean {
+  if (!isLearner(member)) return false;
+  const { config, state, memberId, joinLoop } = member;
+  return config.replica === undefined || config.standby === true ? !state.membership.isDemoted(memberId) : joinLoop?.hasResumed !== true;
 }

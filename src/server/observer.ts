@@ -41,6 +41,8 @@ export interface ServerObserver {
   onSlowDiskTransfer?(): void;
   /** The member needs attention soon. The log has the same warning. */
   onWarning?(code: string, text: string): void;
+  /** Why a replica or a standby cannot serve. Undefined when it can. */
+  onWaiting?(reason: string | undefined): void;
   onAutopilotAction?(kind: AutopilotActionKind): void;
   /** An entry was applied; `state` is as of it. For the simulator's oracle. */
   onEntry?(entry: Entry, state: State): void;

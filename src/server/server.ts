@@ -14,7 +14,6 @@ import type { RaftStatus } from "../raft/index.ts";
 import type { WatchHub } from "../watch/index.ts";
 import { AutopilotActions } from "./autopilot/actions.ts";
 import { Autopilot } from "./autopilot/autopilot.ts";
-import type { PostStandby } from "./autopilot/standby-request.ts";
 import { ClusterVersionDecider } from "./background/cluster-version.ts";
 import type { BackupStatus, ContinuousBackup } from "./backup.contract.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";
@@ -22,6 +21,9 @@ import { Peers } from "./consensus/peers.ts";
 import { RequestIdGenerator } from "./consensus/request-id.ts";
 import type { ConsoleMemory, ConsoleService } from "./console/console.contract.ts";
 import type { History } from "./history/history.ts";
+import { JoinClient } from "./joining/join-client.ts";
+import { JoinLoop } from "./joining/join-loop.ts";
+import type { Intent, JoinNetwork } from "./joining/protocol.ts";
 import { isLearner, type Member } from "./member.ts";
 import type { ServerObserver } from "./observer.ts";
 import type { ServerFailedError } from "./server-failed.ts";
@@ -50,8 +52,8 @@ export interface ServerOptions {
   readonly deps: ServerDependencies;
   readonly transport: PeerTransport;
   readonly fetchMembers: FetchMembers;
-  /** Without it, this member cannot join or rejoin as a standby. */
-  readonly postStandby?: PostStandby | undefined;
+  /** Without it, this member cannot request to join a cluster. */
+  readonly joinNetwork?: JoinNetwork | undefined;
   /** Called only if there is no data yet. Default: the configuration lists the members. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   readonly observer?: ServerObserver | undefined;
@@ -62,7 +64,7 @@ export interface ServerOptions {
 }
 
 /** Builds the components in the order that {@link Member} describes. */
-function assemble(options: ServerOptions, booted: Booted, stateOptions: Omit<StateOptions, "backend">): Member {
+function assemble(options: ServerOptions, booted: Booted, stateOptions: Omit<StateOptions, "backend">, joinClient: JoinClient): Member {
   const { config, transport, observer = {} } = options;
   const { deps, memberId, clusterId } = booted;
   // The cast is needed because each component is built from the earlier ones.
@@ -95,7 +97,9 @@ function assemble(options: ServerOptions, booted: Booted, stateOptions: Omit<Sta
   member.applyLoop = createApplyLoop(member);
   member.joining = createJoining(member);
   member.requests = createRequests(member);
-  member.autopilot = config.autopilot === true ? new Autopilot(member, options.postStandby) : undefined;
+  const isManaged = config.autopilot === true || config.replica !== undefined;
+  member.joinLoop = isManaged ? new JoinLoop(member, joinClient) : undefined;
+  member.autopilot = isManaged ? new Autopilot(member) : undefined;
   return member;
 }
 
@@ -122,12 +126,15 @@ export class Server {
     // The store and the WAL are opened first, and call back once the member exists.
     let member: Member | undefined;
     const stateOptions = stateOptionsOf(config, deps, options.observer, (error) => member?.shutdown.onError(error));
+    const onWaiting = (reason: string | undefined): void => options.observer?.onWaiting?.(reason);
+    const joinClient = new JoinClient({ config, deps, network: options.joinNetwork, onWaiting });
     const booted = await bootstrap({
       config,
       deps,
       stateOptions,
       fetchMembers: options.fetchMembers,
-      postStandby: options.postStandby,
+      joinClient,
+      transport: options.transport,
       discoverCluster: options.discoverCluster,
       walHooks: {
         // In a cluster, a hung fsync must leave the event loop free to hand over and to forward
@@ -138,7 +145,7 @@ export class Server {
       },
     });
     options.onIdentity?.({ memberId: booted.memberId, clusterId: booted.clusterId });
-    member = assemble(options, booted, stateOptions);
+    member = assemble(options, booted, stateOptions, joinClient);
     const server = new Server(member);
     try {
       await member.startup.run();
@@ -255,6 +262,14 @@ export class Server {
    */
   onLeaderChanged(listener: (leader: MemberId) => void): () => void {
     return this.#member.consensus.leadership.onChanged(listener);
+  }
+
+  /**
+   * Call it on a replica before `close`. It waits until the quorum does not depend on this member,
+   * for at most `withinMs`. Resolves to true if the member has left the cluster.
+   */
+  async handOver(intent: Intent, withinMs: number): Promise<boolean> {
+    return (await this.#member.joinLoop?.handOver(intent, withinMs)) ?? false;
   }
 
   /** Hands leadership over when this member leads others, then stops. Idempotent, in any state. */

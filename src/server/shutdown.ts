@@ -3,7 +3,7 @@
 import { rpcError } from "../api/rpc-errors.ts";
 import { InvariantError } from "../base/assert.ts";
 import type { EtcdError } from "../base/errors.ts";
-import { RejoiningError } from "./autopilot/rejoin.ts";
+import { RejoiningError } from "./joining/admitted-start.ts";
 import type { Member } from "./member.ts";
 import { type FailureReason, ServerFailedError } from "./server-failed.ts";
 import { backendDirectory } from "./start/directories.ts";

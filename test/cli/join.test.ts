@@ -115,7 +115,7 @@ it("a StatefulSet founds, loses volumes, grows to five and shrinks again, and ke
   prepareBuild();
   for (const ordinal of [2, 1]) start(ordinal);
   // Without the first of them nobody can know that there is no cluster yet.
-  await eventually("a founder waits", () => pods.get(1)?.output().includes("waiting to create or join a cluster"));
+  await eventually("a founder waits", () => pods.get(1)?.output().includes("this replica is waiting for its cluster"));
   start(0);
   await untilVoters([0, 1, 2]);
   await put(1, "first");
@@ -151,6 +151,6 @@ it("a StatefulSet founds, loses volumes, grows to five and shrinks again, and ke
   // Its volume is still there, and of no use any more.
   replicas = 4;
   start(3);
-  await untilVoters([0, 1, 2, 3]);
+  await untilServing(pods.get(3) as ServerProcess, clientUrl(3));
   expect(await holds(3, "with five")).toBe(true);
 });

@@ -145,10 +145,11 @@ inFull("a store grows from one machine to five replicas, and shrinks to three an
   expect(await first.leave()).toBe(false);
 
   // A replica that has left never creates a cluster, even if it is now its own only peer.
-  await expect(deployment.reasonToWait(1, [1], "belonged to one")).resolves.toContain("delete that directory");
+  await expect(deployment.reasonToWait(1, [1], " no ")).resolves.toMatch(/no quorum|no member of its cluster/);
   expect(await read(await start(0), "from")).toBe("one");
-  rmSync(join(deployment.dataDir(1), "removed"), { recursive: true });
-  expect(await read(await deployment.start(1, [1]), "from")).toBeUndefined();
+  rmSync(deployment.dataDir(1), { recursive: true });
+  // Without its directory, it learns of the cluster from the member that contacts it.
+  expect(await read(await deployment.start(1, [1]), "from")).toBe("one");
 });
 
 inFull("a replica returns after it was wiped or removed, and its client survives the removal", LONG, async () => {

@@ -17,18 +17,18 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 type Started = Awaited<ReturnType<typeof startInCluster>>;
 
-it("the first founder begins when no other has data, and who lost its data gets another seat", { timeout: 180_000 }, async () => {
+it("two founders form a cluster, and one that has left joins again under a new id", { timeout: 180_000 }, async () => {
   const port = await freePorts(4);
   const client = (at: number): string => `http://127.0.0.1:${port + 2 * at}`;
   const peer = (at: number): string => `http://127.0.0.1:${port + 2 * at + 1}`;
   const founders = [0, 1].map(peer);
-  const start = (at: number, leaves = false): Promise<Started> =>
+  const start = (at: number): Promise<Started> =>
     startInCluster(
       {
         ...{ name: `m${at}`, dataDir: join(root, `m${at}`), listenClientUrls: [client(at)], listenPeerUrls: [peer(at)] },
       },
       {},
-      { founders, endsForGood: () => Promise.resolve(leaves), leaveWithinMs: 60_000 },
+      { founders },
     );
   const members = async (): Promise<{ ID: string; name: string; isLearner?: boolean }[]> =>
     JSON.parse((await postJson(client(0), "/v3/cluster/member/list", {})).text).members;
@@ -39,16 +39,17 @@ it("the first founder begins when no other has data, and who lost its data gets 
       return found.length === 2 && found.every(({ isLearner }) => isLearner !== true) && second?.ID;
     });
 
-  const started = await Promise.all([start(0), start(1, true)]);
+  const started = await Promise.all([start(0), start(1)]);
   const [first] = started;
   let [, second] = started;
   try {
     const id = await untilTwoVote();
     await eventually("a put", async () => (await postJson(client(1), "/v3/kv/put", { key: "YQ==", value: "YQ==" })).status === 200);
+    expect(await second.handOver?.("leave", 60_000)).toBe(true);
     await second.close();
     await eventually("only the first is left", async () => (await members()).map(({ name }) => name).join() === "m0");
-    // What it had is set aside, so it is without data again.
     second = await start(1);
+    await second.ready;
     expect(await untilTwoVote()).not.toBe(id);
     await eventually(
       "the key is there",
@@ -71,7 +72,7 @@ inFull(
       startInCluster(
         { name: `n${at}`, dataDir: directory(at), listenClientUrls: [client(at)], listenPeerUrls: [peer(at)] },
         {},
-        { founders: [peer(0)], endsForGood: () => Promise.resolve(false) },
+        { founders: [peer(0)] },
       );
     const put = (at: number): Promise<{ cluster_id: string; member_id: string }> =>
       eventually("a put", async () => JSON.parse((await postJson(client(at), "/v3/kv/put", { key: "YQ==" })).text).header);
@@ -82,7 +83,6 @@ inFull(
       running[0] = await start(0);
     };
     try {
-      // A learner takes no puts.
       const [before] = await Promise.all([0, 1, 2].map(put));
       await restartFounderEmpty();
       const after = await put(0);

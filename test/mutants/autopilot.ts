@@ -29,7 +29,7 @@ export const AUTOPILOT_MUTANTS: readonly Mutant[] = [
     name: "autopilot-judges-by-commit",
     breaks: "a majority whose disks hang does not count as a quorum",
     edits: [
-      { file: "src/server/autopilot/autopilot.ts", from: "endRound(peers, driver.appendedIndex)", to: "endRound(peers, driver.commit)" },
+      { file: "src/server/autopilot/leader-view.ts", from: "endRound(peers, driver.appendedIndex)", to: "endRound(peers, driver.commit)" },
     ],
   },
   {

@@ -40,5 +40,5 @@ export function backupSource(directory: string): string[] {
 /** For `holdfast join` with this member as the only founder. */
 export function joiningConfig(name: string, dataDir: string): { readonly config: EtcdConfig; readonly cluster: ClusterToJoin } {
   const { initialCluster: _, ...config } = memberConfig(name, dataDir);
-  return { config, cluster: { founders: [peerUrl(name)], endsForGood: async () => false } };
+  return { config, cluster: { founders: [peerUrl(name)] } };
 }

@@ -96,7 +96,7 @@ inFull("a standby replaces a dead voter, which returns as the standby and keeps 
       const previous = { memberId: formerId, clusterId: leader.clusterId, commitIndex: 1, stamp: "{}", ...more };
       const response = await postStandby(leader.name, JSON.stringify({ name: "c", peerUrls: [urlOf("c")], previous }));
       const { outcome, reason } = (await response.json()) as { outcome: string; reason: string };
-      return outcome === "rejected" && reason;
+      return outcome === "wait" && reason.includes("data is unchanged") && reason;
     });
   expect(await rejection({ stamp: JSON.stringify({ history: { origin: "a backup", settled: false } }) })).toContain("another history");
   expect(await rejection({ commitIndex: 1e9 })).toContain("has committed index 1000000000");
@@ -185,5 +185,6 @@ it("invalid standby requests change nothing", { timeout: PATIENCE_MS }, async ()
     (await post(JSON.stringify({ ...valid, previous: { ...previous, ...more } }))).json();
   expect(await respond({ memberId: "xyz" })).toMatchObject({ outcome: "rejected" });
   expect(await respond({ clusterId: "1" })).toEqual({ outcome: "rejected", reason: "cluster ID mismatch" });
-  expect(await respond({})).toMatchObject({ outcome: "wait", reason: "this member has not been removed" });
+  expect(await respond({ memberId: "1" })).toMatchObject({ outcome: "wait" });
+  expect(member("a").server.state.membership.size).toBe(1);
 });

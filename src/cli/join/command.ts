@@ -3,29 +3,38 @@
  * a cluster by itself.
  */
 import { parseUrls, ValueError } from "../../config/index.ts";
-import { isScaledAway, SERVICE_ACCOUNT, startInCluster } from "../../embed/start-in-cluster.ts";
+import { isScaledAway, maxVotersProblem, SERVICE_ACCOUNT, startInCluster } from "../../embed/start-in-cluster.ts";
 import { createLogger } from "../log.ts";
 import { type Ending, type ProcessIo, type RunningServer, runCli } from "../run.ts";
 
 const HELP = `Usage:
 
-  holdfast join URL[,URL...] [--kubernetes[=DIRECTORY]] [flags of the server]
+  holdfast join URL[,URL...] [--kubernetes[=DIRECTORY]] [--max-voters=N] [--no-bootstrap] [flags of the server]
 
 Starts a member that bootstraps or joins a cluster automatically. The URLs are the peer URLs of the
 founding members, and must be the same on every member. The first one bootstraps the cluster.
-A member without data joins the running cluster, replacing any member that had its URLs. A member
-with data restarts from that data.
+A member without data requests to join the running cluster. A member with data restarts from that
+data. The leader decides which members vote.
 
   --kubernetes
     The member is a pod of a StatefulSet, and leaves the cluster when a scale-down removes the pod.
     The service account must be allowed to get the StatefulSet.
     DIRECTORY holds its token. Default: ${SERVICE_ACCOUNT}
+  --max-voters
+    The most members that vote: 3, 5, 7 or 9. The others serve clients too. Default: 7
+  --no-bootstrap
+    Never take part in bootstrapping an empty cluster.
 
-ETCDCTL_USER (name:password) is the user for membership changes, if authentication is enabled and
-the certificate does not identify a user.
+ETCDCTL_USER (name:password) is the user that adds this member, if authentication is enabled, the
+cluster runs without --autopilot, and the certificate does not identify a user.
 `;
 
+/** Process managers typically allow about ten seconds for a shutdown. */
+const HAND_OVER_MS = 8000;
+
 interface Wanted {
+  readonly bootstrap: boolean;
+  readonly maxVoters: number | undefined;
   readonly founders: readonly string[];
   readonly serviceAccount: string | undefined;
   readonly flags: readonly string[];
@@ -53,11 +62,15 @@ export async function runJoin(words: readonly string[], io: ProcessIo, started: 
   const [username = "", ...password] = (io.environment.ETCDCTL_USER ?? "").split(":");
   return runCli(wanted.flags, io, {
     async startEtcd(config, options) {
-      const server = await startInCluster(config, options, {
-        founders: wanted.founders,
-        credentials: username === "" ? undefined : { username, password: password.join(":") },
-        endsForGood: () => endsForGood(wanted.serviceAccount, config.name ?? "", io),
-      });
+      const { founders, bootstrap, maxVoters, serviceAccount } = wanted;
+      const credentials = username === "" ? undefined : { username, password: password.join(":") };
+      const member = await startInCluster(config, options, { founders, bootstrap, maxVoters, credentials, isStandalone: true });
+      const close = async (): Promise<void> => {
+        await member.handOver?.((await endsForGood(serviceAccount, member.name, io)) ? "leave" : "close", HAND_OVER_MS);
+        await member.close();
+      };
+      const { ready, failed, clientUrls, peerUrls } = member;
+      const server = { ready, failed, clientUrls, peerUrls, close };
       waiting = false;
       started(server);
       return server;
@@ -86,11 +99,19 @@ function readWords([urls = "", ...rest]: readonly string[]): Wanted {
   // Parsed individually to keep their order: the first member bootstraps the cluster.
   const founders = urls.split(",").flatMap((url) => parseUrls([url]).map(({ text }) => text));
   let serviceAccount: string | undefined;
-  const flags = rest.filter((word) => {
-    const [, directory] = /^--?kubernetes(?:=(.*))?$/.exec(word) ?? [undefined, null];
-    if (directory === null) return true;
-    serviceAccount = directory === undefined || directory === "" ? SERVICE_ACCOUNT : directory;
-    return false;
-  });
-  return { founders, serviceAccount, flags };
+  let maxVoters: number | undefined;
+  let bootstrap = true;
+  const flags: string[] = [];
+  for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
+    const [, name, value] = /^--?([a-z-]+)(?:=(.*))?$/.exec(word) ?? [];
+    if (name === "kubernetes") serviceAccount = value || SERVICE_ACCOUNT;
+    else if (name === "no-bootstrap") bootstrap = value === "false";
+    else if (name === "max-voters") {
+      const text = value ?? rest.shift() ?? "";
+      maxVoters = Number(text);
+      const problem = maxVotersProblem(maxVoters || text);
+      if (problem !== undefined) throw new ValueError(`--max-voters ${problem}`);
+    } else flags.push(word);
+  }
+  return { founders, serviceAccount, maxVoters, bootstrap, flags };
 }

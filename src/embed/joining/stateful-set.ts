@@ -1,5 +1,5 @@
 /** Determines whether a terminating pod will return, from the replica count of its StatefulSet. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
 
@@ -19,6 +19,12 @@ export interface PodOptions {
 interface StatefulSet {
   readonly metadata?: { readonly deletionTimestamp?: string };
   readonly spec?: { readonly replicas?: number; readonly ordinals?: { readonly start?: number } };
+}
+
+/** Undefined outside Kubernetes, and in a pod without its service account. */
+export function podNamespace(): string | undefined {
+  const path = join(SERVICE_ACCOUNT, "namespace");
+  return existsSync(path) ? readFileSync(path, "utf8").trim() : undefined;
 }
 
 /** @throws when Kubernetes does not say */

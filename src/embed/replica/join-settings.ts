@@ -1,12 +1,12 @@
 /** Checks the options of `joinCluster`, and derives the settings of its member. */
 import { isIP } from "node:net";
 import { hostname } from "node:os";
-import type { Credentials } from "../../client/index.ts";
 import { ConfigError, type ConfigProblem, type EtcdConfig, resolveConfig } from "../../config/config.ts";
 import { ValueError } from "../../config/go-values.ts";
 import { isSecure, isSocketFile, type ParsedUrl, parseUrl, withAddress } from "../../config/urls.ts";
 import { isScaledAway, SERVICE_ACCOUNT } from "../joining/stateful-set.ts";
 import { limitExplainer } from "../program-errors.ts";
+import { type ClusterToJoin, maxVotersProblem } from "../start-in-cluster.ts";
 import type { OwnAddress, Peers } from "./own-address.ts";
 import type { DecidedSetting, JoinConfig, JoinOptions } from "./replica.contract.ts";
 
@@ -29,7 +29,7 @@ const DECIDED: Readonly<Record<DecidedSetting, string>> = {
   discoveryEndpoints: NO_LIST,
   initialAdvertisePeerUrls: "use address",
   forceNewCluster: "every replica would become a cluster of its own; use startEtcd once, on one replica",
-  standby: "every replica votes; start a standby with startEtcd",
+  standby: "the leader decides which replicas vote; start a standby with startEtcd",
   inMemory: OWN_DATA,
   walDir: OWN_DATA,
   transport: "replicas find each other over the network",
@@ -42,7 +42,7 @@ export interface JoinSettings {
   readonly dataDirectory: string;
   /** Undefined for a store that only this machine uses. */
   readonly peers: Peers | undefined;
-  readonly credentials: Credentials | undefined;
+  readonly cluster: ClusterToJoin;
   endsForGood(): Promise<boolean>;
   /** Rethrows the error of a call, with the limit that it hit. */
   explain(error: unknown): never;
@@ -52,7 +52,8 @@ type Report = (setting: string, message: string) => void;
 
 /** @throws ConfigError */
 export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinSettings {
-  const { peers: _list, dns: _name, bootstrapExpect: _expect, address: _own, leaveOnClose = false, credentials, ...rest } = input;
+  const { peers: _list, dns: _name, bootstrapExpect: _expect, address: _own, ...others } = input;
+  const { leaveOnClose = false, credentials: _root, bootstrap: _may, service: _names, maxVoters: _most, ...rest } = others;
   const problems: ConfigProblem[] = [];
   const report: Report = (setting, message) => void problems.push({ setting, message });
   for (const [setting, why] of Object.entries(DECIDED)) {
@@ -68,6 +69,7 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
     report("leaveOnClose", `leaveOnClose must be a boolean, a function or "statefulset", not ${JSON.stringify(leaveOnClose)}`);
   }
   const peers = readPeers(input, report);
+  const cluster = readCluster(input, peers, report);
   if (peers !== undefined && rest.listenClientUrls?.length === 0) {
     report("listenClientUrls", "listenClientUrls must not be empty, because the other replicas call the member there");
   }
@@ -89,9 +91,25 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
     config: { ...withDefaults(removal, config), dataDir: dataDirectory },
     dataDirectory,
     peers,
-    credentials,
+    cluster,
     endsForGood,
     explain: limitExplainer(server),
+  };
+}
+
+function readCluster({ service, bootstrap, maxVoters, credentials }: JoinConfig, peers: Peers | undefined, report: Report): ClusterToJoin {
+  const serviceNames = service === undefined ? undefined : [service].flat();
+  if (serviceNames?.length === 0 || serviceNames?.some((name) => typeof name !== "string" || !/^.{1,253}$/.test(name))) {
+    report("service", `service must be a name of up to 253 characters or a list of them, not ${JSON.stringify(service)}`);
+  }
+  if (bootstrap !== undefined && typeof bootstrap !== "boolean")
+    report("bootstrap", `bootstrap must be a boolean, not ${JSON.stringify(bootstrap)}`);
+  const problem = maxVoters === undefined ? undefined : maxVotersProblem(maxVoters);
+  if (problem !== undefined) report("maxVoters", `maxVoters ${problem}`);
+  return {
+    founders: peers?.kind === "list" ? peers.urls.map(({ text }) => text) : [],
+    dns: peers?.kind === "dns" ? { url: peers.first.text, expect: peers.expect } : undefined,
+    ...{ serviceNames, bootstrap, maxVoters, credentials },
   };
 }
 

@@ -1,7 +1,6 @@
 /**
  * Gives a process access to the member of its data directory, for as long as the process wants it.
- * The process calls the host's member until the host ends, and then tries to become the host. A
- * host whose member was removed from the cluster joins again.
+ * The process calls the host's member until the host ends, and then tries to become the host.
  *
  * Invariant: a process only ever uses one cluster. Once it has seen a cluster it creates no other,
  * and it fails if its data directory turns out to hold another one.
@@ -11,7 +10,7 @@ import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { assert } from "../../base/assert.ts";
-import { pause, settlesWithin, unlessAborted } from "../../base/async/waiting.ts";
+import { pause, unlessAborted } from "../../base/async/waiting.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import { grpc } from "../../client/grpc/index.ts";
@@ -19,16 +18,17 @@ import { type Channel, inProcess } from "../../client/index.ts";
 import { ConfigError } from "../../config/config.ts";
 import { ServerFailedError } from "../../server/index.ts";
 import type { EtcdServer } from "../etcd-server.ts";
-import type { JoinedServer } from "../joining/joined-server.ts";
 import { startInCluster } from "../start-in-cluster.ts";
 import { dialWorkerPort, type WorkerAccess } from "../worker-port.ts";
 import { HostDirectory, type HostFacts, type MemberFacts } from "./host-directory.ts";
 import { type JoinSettings, memberConfig } from "./join-settings.ts";
-import { findOwnAddress, founderSource, type OwnAddress, type Peers, systemMachine } from "./own-address.ts";
+import { findOwnAddress, type OwnAddress, type Peers, systemMachine } from "./own-address.ts";
 
 /** How often the other processes check the host, and the host updates its file. */
 const POLL_MS = 100;
 const RESOLVE_MS = 500;
+/** Kubernetes kills a pod 30 s after it has asked it to stop. */
+const HAND_OVER_MS = 20_000;
 
 export interface MemberAccessOptions {
   readonly settings: JoinSettings;
@@ -41,7 +41,8 @@ export interface MemberAccessOptions {
   onChannel(channel: Channel | undefined): void;
   /** Called often while a member is usable. */
   onFacts(facts: MemberFacts): void;
-  onWaiting(reason: string): void;
+  /** Undefined: the member serves. */
+  onWaiting(reason: string | undefined): void;
   onWarning(code: string, text: string): void;
 }
 
@@ -49,7 +50,10 @@ export class MemberAccess {
   readonly #options: MemberAccessOptions;
   readonly #directory: HostDirectory;
   readonly #machine = systemMachine();
-  #joined: JoinedServer | undefined;
+  #member: EtcdServer | undefined;
+  /** Why the member, which has been ready, cannot serve now. */
+  #outage: string | undefined;
+  #isServing = false;
   #clusterId: string | undefined;
   #instance = "";
 
@@ -60,24 +64,32 @@ export class MemberAccess {
 
   /** The member, if it runs in this process. */
   get member(): EtcdServer | undefined {
-    return this.#joined?.member;
+    return this.#member;
   }
 
   /** Never resolves. Rejects with a fatal error or the signal's reason. Then call {@link stop}. */
   async run(): Promise<never> {
     await this.#followHost();
-    for (;;) await this.#host();
+    throw await this.#host();
   }
 
   /** Returns true if the member has left the cluster. */
   async stop(how: "close" | "leave" | "failed"): Promise<boolean> {
     try {
-      if (how === "leave") return (await this.#joined?.leave()) ?? false;
-      await (how === "close" ? this.#joined?.close() : this.#joined?.stop());
-      return false;
+      if (how === "failed" || this.#member === undefined || this.#options.settings.peers === undefined) return false;
+      const intent = how === "leave" || (await this.#endsForGood()) ? "leave" : "close";
+      return (await this.#member.handOver?.(intent, HAND_OVER_MS)) === true;
     } finally {
-      await this.#directory.release();
+      await Promise.resolve(this.#member?.close()).finally(() => this.#directory.release());
     }
+  }
+
+  #endsForGood(): Promise<boolean> {
+    const { settings, logger } = this.#options;
+    return settings.endsForGood().catch((error: unknown) => {
+      logger.warn({ error: String(error) }, "cannot determine whether this replica will return; it stays a member");
+      return false;
+    });
   }
 
   /** Returns when this process has become the host. */
@@ -95,6 +107,7 @@ export class MemberAccess {
         onFacts(member);
         if (connected !== confirmed) onChannel(channelTo(member.workerAccess));
         connected = confirmed;
+        onWaiting(host?.waitingFor);
       } else if (host !== undefined) {
         if (connected !== undefined) onChannel(undefined);
         connected = undefined;
@@ -115,36 +128,25 @@ export class MemberAccess {
     throw new ConfigError([{ setting: "dataDir", message }]);
   }
 
-  /** Runs one member. Returns when it was removed from the cluster. */
-  async #host(): Promise<void> {
-    const { settings, lockTimeoutMs, logger, signal, onWarning } = this.#options;
-    const { config, peers, credentials } = settings;
+  /** Runs the member until it fails. */
+  async #host(): Promise<ServerFailedError> {
+    const { settings, lockTimeoutMs, signal, onWarning } = this.#options;
     signal.throwIfAborted();
     this.#instance = randomUUID();
     this.#wait("the member is starting");
-    const joined = await startInCluster(
-      memberConfig(config, await this.#ownAddress()),
-      { signal, lockTimeoutMs, onWarning, servesWorkers: true },
-      {
-        founders: peers === undefined ? [] : founderSource(peers, this.#machine),
-        knownCluster: this.#clusterId === undefined ? undefined : `this process has used cluster ${this.#clusterId}`,
-        followsAddresses: peers !== undefined,
-        credentials,
-        onWaiting: (reason) => this.#wait(reason),
-        endsForGood: () =>
-          settings.endsForGood().catch((error: unknown) => {
-            logger.warn({ error: String(error) }, "cannot determine whether this replica will return; it stays a member");
-            return false;
-          }),
-      },
+    const onWaiting = (reason: string | undefined): void => {
+      this.#outage = reason;
+      if (!this.#isServing && reason !== undefined && !signal.aborted) this.#wait(reason);
+    };
+    const member = await startInCluster(
+      memberConfig(settings.config, await this.#ownAddress()),
+      { signal, lockTimeoutMs, onWarning, onWaiting, servesWorkers: true },
+      { ...settings.cluster, knownCluster: this.#clusterId },
     );
-    this.#joined = joined;
-    this.#requireSameCluster(joined.member);
-    const failure = await this.#serve(joined);
-    if (failure.failure !== "removed") throw failure;
-    logger.warn({ "local-member-id": joined.member.id }, "this member was removed from the cluster; joining again");
-    await joined.close();
-    this.#joined = undefined;
+    this.#member = member;
+    this.#requireSameCluster(member);
+    await unlessAborted(member.ready, signal);
+    return this.#serve(member);
   }
 
   async #ownAddress(): Promise<OwnAddress | undefined> {
@@ -170,25 +172,22 @@ export class MemberAccess {
   }
 
   /** Offers the member to this process and the others, until it fails. */
-  async #serve({ member, voting, failed }: JoinedServer): Promise<ServerFailedError> {
-    const { settings, clock, signal, onChannel, onFacts } = this.#options;
+  async #serve(member: EtcdServer): Promise<ServerFailedError> {
+    const { clock, signal, onChannel, onFacts, onWaiting } = this.#options;
     let failure: ServerFailedError | undefined;
-    const failing = failed.then((error) => {
+    void member.failed.then((error) => {
       failure = error;
     });
-    const started = Promise.race([voting, failing]);
-    while (!(await unlessAborted(settlesWithin(clock, RESOLVE_MS, started), signal))) {
-      const reason = settings.config.thread === true ? undefined : member.server.notReadyReason;
-      this.#wait(member.status === "ready" ? "the member is a learner and waits for its promotion" : (reason ?? "the member is not ready"));
-    }
-    if (failure !== undefined) return failure;
-    const unsubscribe = member.onLeaderChanged(() => onFacts(factsOf(member)));
+    const facts = (): MemberFacts => ({ ...factsOf(member), ...(this.#outage === undefined ? {} : { status: "waiting" }) });
+    const unsubscribe = member.onLeaderChanged(() => onFacts(facts()));
+    this.#isServing = true;
     try {
-      onFacts(factsOf(member));
+      onFacts(facts());
       onChannel(inProcess([{ name: member.name, services: () => member.services }]).connect(member.name));
       while (failure === undefined) {
-        onFacts(factsOf(member));
-        this.#publish(factsOf(member), undefined);
+        onFacts(facts());
+        onWaiting(this.#outage);
+        this.#publish(facts(), this.#outage);
         await pause(clock, POLL_MS, signal);
       }
       return failure;

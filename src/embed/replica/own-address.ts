@@ -6,7 +6,6 @@ import { hostname, networkInterfaces } from "node:os";
 import { sharedLookup } from "../../base/system/lookup.ts";
 import { ConfigError } from "../../config/config.ts";
 import { type ParsedUrl, withAddress } from "../../config/urls.ts";
-import type { FounderSource } from "../joining/founders.ts";
 
 export type Peers = {
   /** The first entry of the list, or the DNS name. It supplies the default scheme and port. */
@@ -61,11 +60,9 @@ export function systemMachine(): Machine {
   };
 }
 
-export function founderSource(peers: Peers, machine: Machine): FounderSource {
-  if (peers.kind === "list") return peers.urls.map(({ text }) => text);
-  const peerUrls = async (): Promise<string[]> =>
-    (await addressesOf(peers.first, machine)).map((host) => withAddress(peers.first, { host }).text);
-  return { name: peers.first.host, expect: peers.expect, peerUrls };
+/** The peer URLs of all replicas that a DNS name resolves to. */
+export async function urlsBehind(url: ParsedUrl, machine: Machine): Promise<readonly string[]> {
+  return (await addressesOf(url, machine)).map((host) => withAddress(url, { host }).text);
 }
 
 /**

@@ -35,6 +35,15 @@ export interface JoinConfig extends Omit<EtcdConfig, DecidedSetting> {
    * more than half of the replicas of the first deployment. Default 3.
    */
   readonly bootstrapExpect?: number | undefined;
+  /** False: this replica never takes part in creating an empty cluster. Default true. */
+  readonly bootstrap?: boolean | undefined;
+  /**
+   * The name of the service. A replica without data joins only replicas that share one of its names
+   * and its `initialClusterToken`. Default: the `dns` name, or the list of `peers`.
+   */
+  readonly service?: string | readonly string[] | undefined;
+  /** The most replicas that vote: 3, 5, 7 or 9. The others serve the same requests. Default 7. */
+  readonly maxVoters?: number | undefined;
   /**
    * Where the other replicas reach this one, in the form of a `peers` entry. Default: the entry of
    * `peers`, or the address of `dns`, that belongs to this machine.
@@ -66,6 +75,8 @@ export interface Replica extends EtcdServer {
    * `isLeader` is false, and `metrics`, `server` and `services.health` throw.
    */
   readonly isHost: boolean;
+  /** Why `status` is "starting" or "waiting", such as a lost quorum. */
+  readonly waitingFor?: string | undefined;
   /**
    * Removes the member from the cluster and closes. Resolves to false if it stays a member, because
    * it is the last one, the cluster has no quorum, or another process hosts it.

@@ -67,7 +67,7 @@ class RunningReplica implements Replica {
       this.#settleFailed = resolve;
     });
     const transport = { local: false, connect: () => this.#channel, embedding: sharedEmbeddingOf(this) };
-    this.client = createClient({ endpoints: [this.#channel.endpoint], transport, credentials: settings.credentials, clock });
+    this.client = createClient({ endpoints: [this.#channel.endpoint], transport, credentials: settings.cluster.credentials, clock });
     this.services = { ...linkedServices(this.#channel), health: switchingHealth(() => this.#hosted("services.health").services.health) };
     const ready = new Promise<void>((resolve, reject) => {
       this.#settleReady = { resolve, reject };
@@ -78,7 +78,7 @@ class RunningReplica implements Replica {
       onChannel: (channel) => this.#onChannel(channel),
       onFacts: (facts) => this.#onFacts(facts),
       onWaiting: (reason) => {
-        if (reason !== this.#waitingFor) onStatus?.(reason);
+        if (reason !== undefined && reason !== this.#waitingFor) onStatus?.(reason);
         this.#waitingFor = reason;
       },
     });
@@ -129,6 +129,10 @@ class RunningReplica implements Replica {
 
   get status(): EtcdStatus {
     return this.#status === "ready" && this.#facts?.status !== "ready" ? "waiting" : this.#status;
+  }
+
+  get waitingFor(): string | undefined {
+    return this.#waitingFor;
   }
 
   get leaderChanged(): AsyncIterable<string> {

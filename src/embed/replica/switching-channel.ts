@@ -75,8 +75,9 @@ export class SwitchingChannel implements Channel {
     try {
       return await call(this.#target);
     } catch (error) {
-      // The member is a learner only until it has caught up, so the client should retry.
-      if (EtcdError.is(error) && error.reason === "not-supported-for-learner") throw this.#notSent("the member is catching up");
+      // A member that has joined again rejects calls until it has the data, so the client should retry.
+      if (EtcdError.is(error) && (error.reason === "healing" || error.reason === "not-supported-for-learner"))
+        throw this.#notSent("the member is catching up");
       return this.#explain(error);
     }
   }

@@ -1,4 +1,5 @@
 /** Control messages between a program and its member's thread. */
+import type { Intent } from "../../server/index.ts";
 import type { EtcdStatus } from "../etcd-server.ts";
 import type { WorkerAccess } from "../worker-port.ts";
 import type { ErrorFacts } from "./errors.ts";
@@ -7,7 +8,11 @@ import type { LogLine } from "./remote-logger.ts";
 /** Wakes the other side of the link that the two share. */
 export const BELL = 0;
 
-export type ToThread = typeof BELL | { readonly to: "close" | "abort" } | { readonly to: "metrics"; readonly call: number };
+export type ToThread =
+  | typeof BELL
+  | { readonly to: "close" | "abort" }
+  | { readonly to: "metrics"; readonly call: number }
+  | { readonly to: "hand-over"; readonly intent: Intent; readonly withinMs: number };
 
 export type FromThread =
   | typeof BELL
@@ -18,6 +23,8 @@ export type FromThread =
   | { readonly is: "failed"; readonly error: ErrorFacts }
   | { readonly is: "status"; readonly status: EtcdStatus; readonly id: string }
   | { readonly is: "leader"; readonly leader: string | undefined; readonly isLeader: boolean; readonly changed: boolean }
+  | { readonly is: "waiting"; readonly reason: string | undefined }
+  | { readonly is: "handed-over"; readonly hasLeft: boolean }
   | LogLine
   | { readonly is: "warning"; readonly code: string; readonly text: string }
   | { readonly is: "metrics"; readonly call: number; readonly text: string };

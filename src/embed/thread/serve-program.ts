@@ -1,8 +1,10 @@
 /** What runs in a member's own thread. */
+
 import { parentPort, workerData } from "node:worker_threads";
 import { settlesWithin } from "../../base/async/waiting.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import type { EtcdConfig } from "../../config/config.ts";
+import type { InternalStartOptions } from "../etcd-server.ts";
 import { type EtcdServer, startEtcd } from "../start-etcd.ts";
 import { factsOf } from "./errors.ts";
 import { Link, type LinkMemory } from "./link.ts";
@@ -18,6 +20,7 @@ export interface ThreadStart {
   readonly lockTimeoutMs: number | undefined;
   readonly readyTimeoutMs: number | undefined;
   readonly servesWorkers: boolean | undefined;
+  readonly join: InternalStartOptions["join"];
 }
 
 /** How often the member's status is sent to the program. */
@@ -51,6 +54,8 @@ export function serveProgram(): void {
     else if (message.to === "metrics") {
       const { call } = message;
       void member?.metrics.text().then((text) => post({ is: "metrics", call, text }));
+    } else if (message.to === "hand-over") {
+      void member?.handOver?.(message.intent, message.withinMs).then((hasLeft) => post({ is: "handed-over", hasLeft }));
     } else void close();
   });
 
@@ -59,6 +64,7 @@ export function serveProgram(): void {
       signal: aborted.signal,
       ownsHeap: true,
       onWarning: (code, text) => post({ is: "warning", code, text }),
+      onWaiting: (reason) => post({ is: "waiting", reason }),
       ...options,
     });
     member = running;
@@ -73,7 +79,10 @@ export function serveProgram(): void {
     const { name, id, clusterId, clientUrls, peerUrls, workerAccess } = running;
     post({ is: "started", facts: { name, id, clusterId, clientUrls, peerUrls, workerAccess } });
     running.ready.then(
-      () => post({ is: "ready" }),
+      () => {
+        postStatus(false);
+        post({ is: "ready" });
+      },
       (error: unknown) => post({ is: "not-ready", error: factsOf(error) }),
     );
     void running.failed.then((error) => post({ is: "failed", error: factsOf(error) }));

@@ -11,7 +11,7 @@ import { systemClock } from "../../base/system/clock.ts";
 import { largerHeapMiB } from "../../base/system/heap-size.ts";
 import { type Channel, createClient, type EtcdClient } from "../../client/index.ts";
 import { ConfigError, type EtcdConfig, resolveConfig } from "../../config/config.ts";
-import { ServerFailedError, type Services } from "../../server/index.ts";
+import { type Intent, ServerFailedError, type Services } from "../../server/index.ts";
 import { embeddingOf } from "../embedding.ts";
 import type { EtcdServer, EtcdStatus, InternalStartOptions } from "../etcd-server.ts";
 import { LeaderChanges } from "../leader-changes.ts";
@@ -44,9 +44,11 @@ export async function startInThread({ thread: _, ...config }: EtcdConfig, option
     lockTimeoutMs: options.lockTimeoutMs,
     readyTimeoutMs: options.readyTimeoutMs,
     servesWorkers: options.servesWorkers,
+    join: options.join,
   };
   const member = new ThreadMember(startThread(start, largerHeapMiB(server.quotaBackendBytes)), memory, logger, limitExplainer(server));
   member.onWarning = options.onWarning ?? warn;
+  member.onWaiting = options.onWaiting;
   const onAbort = (): void => void member.close();
   addAbortListener(options.signal, onAbort);
   try {
@@ -76,6 +78,7 @@ function explaining(channel: Channel, explain: (error: unknown) => never): Chann
 
 class ThreadMember implements EtcdServer {
   onWarning = warn;
+  onWaiting: InternalStartOptions["onWaiting"];
   readonly started: Promise<void>;
   readonly ready: Promise<void>;
   readonly failed: Promise<ServerFailedError>;
@@ -87,6 +90,7 @@ class ThreadMember implements EtcdServer {
   readonly #exited: Promise<void>;
   readonly #changes = new LeaderChanges(() => this.leader);
   readonly #metricsRequests = new Map<number, PromiseWithResolvers<string>>();
+  readonly #handedOver = withResolvers<boolean>();
   #lastMetrics = 0;
   readonly #link: Link;
   readonly #channel: ThreadChannel;
@@ -187,6 +191,11 @@ class ThreadMember implements EtcdServer {
     return this.#changes.listen(listener);
   }
 
+  handOver(intent: Intent, withinMs: number): Promise<boolean> {
+    this.#post({ to: "hand-over", intent, withinMs });
+    return Promise.race([this.#handedOver.promise, this.#exited.then(() => false)]);
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -221,6 +230,12 @@ class ThreadMember implements EtcdServer {
     switch (message.is) {
       case "warning":
         this.onWarning(message.code, message.text);
+        return;
+      case "waiting":
+        this.onWaiting?.(message.reason);
+        return;
+      case "handed-over":
+        this.#handedOver.resolve(message.hasLeft);
         return;
       case "log":
         this.#logger?.[message.level](message.fields, message.message);

@@ -139,6 +139,7 @@ export function forEtcd({ steps, joint, context }: ConfChange): {
   const member = decodeMemberChange(context);
   if (member === undefined || member.member.id !== step.memberId)
     throw new EntryUntranslatableError("a configuration change does not say whom it is about");
+  if (member.action === "update" && step.kind !== "update") throw new EntryUntranslatableError("etcd members cannot move a vote");
   return { step, member };
 }
 

@@ -42,7 +42,11 @@ export async function* bodyOf(
 }
 
 /** @throws HttpRefusal when it is longer than `bytesMax` */
-export async function readBody(context: TransportContext, request: IncomingMessage, bytesMax: number): Promise<Uint8Array> {
+export async function readBody(
+  context: Pick<TransportContext, "clock" | "limits">,
+  request: IncomingMessage,
+  bytesMax: number,
+): Promise<Uint8Array> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;
   for await (const piece of bodyOf(context, request, context.limits.readDeadlineMs)) {

@@ -7,7 +7,6 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { hexId } from "../../base/ids.ts";
 import { parseMemberId, parsePeerUrls, RAFT_PROTOCOL } from "../handshake.ts";
 import type { MemberLinks } from "../member-links.ts";
-import { STANDBY_PATH, serveStandby } from "../standby.ts";
 import type { PeerHandlers } from "../transport.ts";
 import type { TransportContext } from "../transport-context.ts";
 import { HttpRefusal, readBody, requireMethod } from "./bodies.ts";
@@ -52,7 +51,6 @@ export class EtcdEndpoints {
     if (path.startsWith("/raft/stream/")) return async () => this.#stream(path, request, response);
     if (path === "/raft") return () => this.#post(request, response);
     if (path === "/raft/snapshot") return () => this.#snapshot(request, response);
-    if (path === STANDBY_PATH) return () => serveStandby(context, handlers, request, response);
     if (path === "/raft/probing") {
       return async () => {
         response.setHeader("Content-Type", "application/json");

@@ -1,39 +1,56 @@
 /**
- * Responds to standby requests. The leader queues an applicant, a later round adds it as a learner,
- * and its next request is admitted.
+ * Responds to join requests. The leader queues an applicant, a step adds it as a learner, and its
+ * next request is admitted.
  *
  * Invariant: a process with data is admitted only if the cluster has the same history and has
- * committed at least as much. It moves its data aside only after it was admitted.
+ * committed at least as much.
  */
 import type { MemberChange } from "../../api/member-change.ts";
-import { EtcdError } from "../../base/errors.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
-import { compareHistories } from "../history/compare.ts";
+import { compareHistories, hasCommitted } from "../history/compare.ts";
 import { parseStamp } from "../history/history.ts";
+import {
+  type Decision,
+  type JoinRequest,
+  type JoinResponse,
+  MEMBERS_MAX,
+  type MemberResponse,
+  type RequestingMember,
+} from "../joining/protocol.ts";
+import { serviceMismatch } from "../joining/service.ts";
 import type { Member } from "../member.ts";
-import { checkMemberUrls } from "../services/member-urls.ts";
 import { settledHistory } from "../start/heal.ts";
-import { identityToJson } from "../start/identity-file.ts";
-import { type Applicant, describe, sharesUrl } from "./decide.ts";
-import type { StandbyRequest, StandbyResponse } from "./standby-request.ts";
+import { memberIdOf } from "../start/identity.ts";
+import { identityToJson, idFromHex } from "../start/identity-file.ts";
+import { type Applicant, describe, sharesUrl } from "./observation.ts";
 
 /** The member name in a removal that autopilot proposed. Applying a removal ignores the name. */
 export const REMOVED_BY_AUTOPILOT = "autopilot";
 
-const APPLICANTS_MAX = 16;
 const DISMISSED_MAX = 256;
-const NAME_LENGTH_MAX = 256;
+const FORK_ADVICE =
+  "This member's data is unchanged. If it is the right data, stop the other members and empty their data directories. " +
+  "If not, empty this member's data directory";
+
+/** The parts of the leader that decide on current members. */
+export interface Steering {
+  /** Takes the next step without waiting for the round. */
+  hurry(): void;
+  decideOnMember(id: MemberId, request: JoinRequest): Decision;
+}
 
 export class Admissions {
   readonly #member: Member;
+  readonly #steering: Steering;
   /** An applicant that has not repeated its request for this long is gone. */
   readonly #goneAfterMs: number;
-  #applicants: (Applicant & { seenMs: number })[] = [];
+  #applicants: (Applicant & { readonly seenMs: number })[] = [];
   /** Members that an operator removed, as far as this instance has applied the removals. */
   #dismissed: readonly MemberId[] = [];
 
-  constructor(member: Member) {
+  constructor(member: Member, steering: Steering) {
     this.#member = member;
+    this.#steering = steering;
     this.#goneAfterMs = 3 * member.config.electionMs + 2000;
   }
 
@@ -54,74 +71,112 @@ export class Admissions {
     return this.#dismissed.includes(id);
   }
 
-  respond(json: string): StandbyResponse {
-    const request = parseRequest(json);
-    if (typeof request === "string") return { outcome: "rejected", reason: `invalid standby request: ${request}` };
-    const { state, consensus, clusterId, config } = this.#member;
-    const { previous } = request;
-    if (previous !== undefined && previous.clusterId !== hexId(clusterId)) return { outcome: "rejected", reason: "cluster ID mismatch" };
-    if (previous !== undefined && this.isDismissed(idOf(previous)))
-      return { outcome: "rejected", reason: "an operator removed this member" };
+  respond(request: JoinRequest): JoinResponse {
+    const { config, peers, state, memberId, clusterId } = this.#member;
+    const { service, member } = request;
+    const isOwnCluster = request.clusterId === hexId(clusterId);
+    const isForked = member !== undefined && this.#isForked(member);
+    // Data proves more than a name, so a service with volumes can be renamed. A member that an
+    // operator has configured has no service, and relies on the replica that has named its cluster.
+    const isProven = isOwnCluster && ((member !== undefined && !isForked) || config.replica === undefined);
+    const mismatch = isProven || service === undefined ? undefined : serviceMismatch(service, config.replica?.service, peers.runningUrls());
+    if (mismatch !== undefined) return { outcome: "other-service", reason: mismatch };
+    if (request.clusterId !== undefined && !isOwnCluster)
+      return { outcome: "other-cluster", reason: `it is in cluster ${hexId(clusterId)}` };
+    if (member === undefined) return this.decide(request);
+    const id = idFromHex(member.id);
+    if (id === memberId) return { outcome: "other-cluster", reason: "it runs on a copy of this member's data" };
+    if (isForked && !state.membership.isRemoved(id)) return { outcome: "other-cluster", reason: "it has another history" };
+    if (service !== undefined) peers.onAnnounced(id, request.peerUrls);
+    return this.decide(request);
+  }
+
+  /** For a request that belongs to this cluster. */
+  decide(request: JoinRequest): MemberResponse {
+    const { state, consensus, clusterId, memberId, config, peers } = this.#member;
     // A new leader may not have applied all that is committed.
-    if (!consensus.driver.isLeader || state.appliedTerm !== consensus.driver.term) return this.#wait("the leader has not responded", false);
-    const obstacle = previous === undefined ? undefined : this.#checkData(previous);
-    if (obstacle !== undefined) return obstacle;
+    const fromLeader = consensus.driver.isLeader && state.appliedTerm === consensus.driver.term;
+    const cluster = {
+      id: hexId(clusterId),
+      origin: settledHistory(consensus.guard)?.origin,
+      peerUrls: [...config.initialAdvertisePeerUrls, ...state.confState.voters.flatMap((id) => (id === memberId ? [] : peers.urlsOf(id)))],
+      fromLeader,
+      responder: { id: hexId(memberId), peerUrls: config.replica === undefined ? [] : config.initialAdvertisePeerUrls },
+    };
+    return { ...this.#decide(request, fromLeader), cluster };
+  }
 
+  #decide(request: JoinRequest, fromLeader: boolean): Decision {
+    const { state, consensus, startup } = this.#member;
+    const { member, restored } = request;
+    const isRemoved = member !== undefined && state.membership.isRemoved(idFromHex(member.id));
+    if (isRemoved) {
+      if (this.#isForked(member)) return fork("the cluster has another history, so this member may have the only copy of its data");
+      if (member.intent !== undefined) return { outcome: "stop", term: consensus.driver.term, hasLeft: true };
+      if (member.returns !== true && this.isDismissed(idFromHex(member.id)))
+        return { outcome: "reject", reason: "an operator removed this member" };
+    }
+    if (!fromLeader) return wait(consensus.driver.leader === 0n ? `a member reports: ${startup.obstacle}` : "the leader has not responded");
+    if (request.clusterId === undefined) return wait("the leader is adding this member");
+    if (member !== undefined && !isRemoved) return this.#steering.decideOnMember(idFromHex(member.id), request);
+    if (member !== undefined && member.commitIndex > consensus.driver.commit) {
+      return fork(`this member has committed index ${member.commitIndex}, but the cluster only ${consensus.driver.commit}`);
+    }
+    if (restored !== undefined && restored !== consensus.guard.history?.origin) {
+      return fork("this member was restored from a backup, but a cluster of its service runs with other data");
+    }
+    return this.#admit(request);
+  }
+
+  #admit({ name, peerUrls, instance, isStandby }: JoinRequest): Decision {
+    const { state, consensus, clusterId, config, peers, deps } = this.#member;
+    if (config.autopilot !== true && isStandby === true) return { outcome: "wait", reason: "the leader does not run with --autopilot" };
+    // Only with autopilot has the operator chosen to admit whichever process reaches the peer port.
+    if (config.autopilot !== true && state.auth.enabled) return { outcome: "wait", reason: "authentication is enabled", needsRoot: true };
+    const id = this.#idFor(peerUrls, instance);
     const members = state.membership.list();
-    const holder = members.find((member) => sharesUrl(member, request));
-    // A member publishes its name when it has started.
-    if (holder?.isLearner === true && holder.name === "" && holder.peerUrls.join() === request.peerUrls.join()) {
-      const history = settledHistory(consensus.guard);
-      return { outcome: "admitted", identity: identityToJson({ memberId: holder.id, clusterId, members, history }) };
+    if (state.membership.get(id) !== undefined) {
+      return { outcome: "join", identity: identityToJson({ memberId: id, clusterId, members, history: settledHistory(consensus.guard) }) };
     }
-    this.#enqueue(request);
+    const applicant = { id, name, peerUrls, isReplica: isStandby !== true, seenMs: deps.clock.monotonicMs() };
+    const at = this.applicants().findIndex((other) => sharesUrl(other, applicant));
+    if (at >= 0) this.#applicants[at] = applicant;
+    else if (this.#applicants.length < MEMBERS_MAX) this.#applicants.push(applicant);
+    if (applicant.isReplica) this.#steering.hurry();
+
+    const holder = members.find((member) => sharesUrl(member, applicant));
     if (holder !== undefined) {
-      return this.#wait(`member ${describe(holder)} has this peer URL; it is removed once it has been dead for --autopilot-dead-after`);
+      const has = `member ${describe(holder)} has this peer URL`;
+      if (peers.isConnected(holder.id)) return wait(`${has} and is running; give each member its own address`);
+      return wait(
+        applicant.isReplica ? `${has} and was running just now` : `${has}; it is removed once it has been dead for --autopilot-dead-after`,
+      );
     }
-    const isFull = members.filter(({ isLearner }) => isLearner).length >= config.maxLearners;
-    return this.#wait(isFull ? `the cluster has reached --max-learners (${config.maxLearners})` : "the leader is adding this member");
+    if (members.length >= MEMBERS_MAX) return wait(`the cluster has reached ${MEMBERS_MAX} members`);
+    const isFull = !applicant.isReplica && members.filter(({ isLearner }) => isLearner).length >= config.maxLearners;
+    return wait(isFull ? `the cluster has reached --max-learners (${config.maxLearners})` : "the leader is adding this member");
   }
 
-  #checkData(previous: NonNullable<StandbyRequest["previous"]>): StandbyResponse | undefined {
-    const { state, consensus } = this.#member;
-    if (!state.membership.isRemoved(idOf(previous))) return this.#wait("this member has not been removed");
-    const { history } = parseStamp(previous.stamp) ?? {};
-    if (compareHistories(consensus.guard.history, history) === "other") {
-      return { outcome: "rejected", reason: "the cluster has another history, so this member may have the only copy of its data" };
+  /** Every leader computes the same id for one process, until a member has started under it. */
+  #idFor(peerUrls: readonly string[], instance: string): MemberId {
+    const { membership } = this.#member.state;
+    for (let attempt = 0; ; attempt += 1) {
+      const id = memberIdOf(peerUrls, `${instance}/${attempt}`);
+      if (!membership.isRemoved(id) && !membership.get(id)?.name) return id;
     }
-    if (previous.commitIndex <= consensus.driver.commit) return undefined;
-    const reason = `this member has committed index ${previous.commitIndex}, but the cluster only ${consensus.driver.commit}`;
-    return { outcome: "rejected", reason };
   }
 
-  #enqueue({ name, peerUrls }: Applicant): void {
-    const seenMs = this.#member.deps.clock.monotonicMs();
-    const known = this.#applicants.find((applicant) => applicant.peerUrls.join() === peerUrls.join());
-    if (known !== undefined) known.seenMs = seenMs;
-    else if (this.applicants().length < APPLICANTS_MAX) this.#applicants.push({ name, peerUrls, seenMs });
-  }
-
-  #wait(reason: string, fromLeader = true): StandbyResponse {
-    return { outcome: "wait", reason, fromLeader, peerUrls: this.#member.state.membership.list().flatMap(({ peerUrls }) => peerUrls) };
+  #isForked({ stamp }: RequestingMember): boolean {
+    const { guard, log } = this.#member.consensus;
+    const { history, recent } = parseStamp(stamp) ?? {};
+    return compareHistories(guard.history, history) === "other" || hasCommitted(log, recent) === false;
   }
 }
 
-function idOf({ memberId }: { readonly memberId: string }): MemberId {
-  return BigInt(`0x${memberId}`) as MemberId;
+function wait(reason: string): Decision {
+  return { outcome: "wait", reason };
 }
 
-/** Returns the problem as a string. */
-function parseRequest(json: string): StandbyRequest | string {
-  try {
-    const { name, peerUrls, previous } = JSON.parse(json) as Partial<StandbyRequest>;
-    if (typeof name !== "string" || name.length > NAME_LENGTH_MAX) return `name must be a string of up to ${NAME_LENGTH_MAX} characters`;
-    if (!Array.isArray(peerUrls) || !peerUrls.every((url) => typeof url === "string")) return "peerUrls must be an array of strings";
-    const applicant = { name, peerUrls: checkMemberUrls(peerUrls) };
-    if (previous === undefined) return applicant;
-    const isValid =
-      /^[0-9a-f]{1,16}$/.test(previous.memberId) && Number.isSafeInteger(previous.commitIndex) && typeof previous.stamp === "string";
-    return isValid ? { ...applicant, previous } : "previous must have a memberId, a commitIndex and a stamp";
-  } catch (error) {
-    return EtcdError.is(error) ? error.message : "it is not a JSON object of the expected form";
-  }
+function fork(finding: string): Decision {
+  return { outcome: "reject", reason: `${finding}. ${FORK_ADVICE}`, isForked: true };
 }

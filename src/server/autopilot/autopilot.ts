@@ -1,49 +1,53 @@
 /**
- * Runs autopilot's rounds, one per election timeout. In each round the leader judges the members,
- * takes at most one step (decide.ts) and probes them again. See docs/operations/autopilot.md.
+ * Runs the leader's rounds, one per election timeout. In each round the leader judges the members,
+ * takes at most one step (decide.ts) and probes them again. A deploy waits for the steps for
+ * replicas, so those follow each other without a pause. See docs/operations/autopilot.md.
  */
 import type { MemberChange } from "../../api/member-change.ts";
-import { hexId, type MemberId, NO_MEMBER, type Term } from "../../base/ids.ts";
+import { hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import { type Decision, type JoinRequest, MAX_VOTERS_DEFAULT, MEMBERS_MAX } from "../joining/protocol.ts";
 import type { Member } from "../member.ts";
-import { memberIdOf } from "../start/identity.ts";
-import { Admissions, REMOVED_BY_AUTOPILOT } from "./admissions.ts";
+import { Admissions, REMOVED_BY_AUTOPILOT, type Steering } from "./admissions.ts";
 import { Cooldowns } from "./cooldowns.ts";
-import { decide, describe, type Observation, type Policy, type Step } from "./decide.ts";
-import { type Health, HealthTracker } from "./health.ts";
-import { probe } from "./probe.ts";
-import { Rejoin } from "./rejoin.ts";
-import type { PostStandby } from "./standby-request.ts";
+import { decide, hasReplicas } from "./decide.ts";
+import { LeaderView } from "./leader-view.ts";
+import { describe, type Observation, type Policy, type Step } from "./observation.ts";
+import { whyNeeded, whyUnsettled } from "./votes.ts";
 
 const DEAD_AFTER_MS_DEFAULT = 300_000;
 // In rounds.
 const STABLE_AFTER = 10;
 const FIRST_COOLDOWN = 60;
-const PROBE_TIMEOUT = 2;
+/** The shortest time between the probes that requests cause. */
+const HURRY_MS = 40;
 
-export class Autopilot {
+export class Autopilot implements Steering {
   readonly admissions: Admissions;
   readonly #member: Member;
   readonly #policy: Policy;
   readonly #cooldowns: Cooldowns;
-  readonly #rejoin: Rejoin | undefined;
-  /** What this member has observed in the term that it leads. */
-  #leading: { readonly term: Term; readonly health: HealthTracker } | undefined;
+  #view: LeaderView | undefined;
   #lastLeader: MemberId = NO_MEMBER;
   #acting = false;
+  /** After a failed step, the next one waits for the round. */
+  #hasFailed = false;
+  /** A change that has timed out may still be in the log up to this index. */
+  #unconfirmedIndex: LogIndex = 0;
+  #hurriedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(member: Member, post: PostStandby | undefined) {
+  constructor(member: Member) {
     const { config } = member;
     this.#member = member;
     this.#policy = {
+      autopilot: config.autopilot === true,
       deadAfterMs: config.autopilotDeadAfterMs ?? DEAD_AFTER_MS_DEFAULT,
       stableAfterMs: STABLE_AFTER * config.electionMs,
       minVoters: config.autopilotMinVoters ?? 0,
+      maxVoters: config.replica?.maxVoters ?? MAX_VOTERS_DEFAULT,
       maxLearners: config.maxLearners,
     };
     this.#cooldowns = new Cooldowns(FIRST_COOLDOWN * config.electionMs);
-    this.admissions = new Admissions(member);
-    // A member in memory has no place to keep its new id across the restart.
-    this.#rejoin = post === undefined || config.inMemory ? undefined : new Rejoin(member, post);
+    this.admissions = new Admissions(member, this);
     member.consensus.leadership.onChanged((leader) => this.#onLeader(leader));
   }
 
@@ -52,95 +56,129 @@ export class Autopilot {
     if (shutdown.stopped !== undefined) return;
     timers.after(config.electionMs, () => {
       this.start();
-      this.#rejoin?.round();
-      this.#round();
+      this.#hasFailed = false;
+      const view = this.#leading();
+      view?.endRound();
+      this.#act("round");
+      view?.probeAll(() => this.#act("news"));
     });
   }
 
-  /** This member was removed. It rejoins as a standby, or `stop` is called. */
-  onRemoved(stop: () => void): void {
-    if (this.#rejoin === undefined || this.admissions.isDismissed(this.#member.memberId)) stop();
-    else this.#rejoin.onRemoved(stop);
+  hurry(): void {
+    const nowMs = this.#member.deps.clock.monotonicMs();
+    this.#act("news");
+    if (nowMs - this.#hurriedMs < HURRY_MS) return;
+    this.#hurriedMs = nowMs;
+    this.#leading()?.probeAll(() => this.#act("news"));
+  }
+
+  decideOnMember(id: MemberId, { instance, peerUrls, member: request }: JoinRequest): Decision {
+    const { peers, state } = this.#member;
+    if (!peers.isConnected(id)) return { outcome: "wait", reason: `the leader has no connection to this member at ${peerUrls}` };
+    const view = this.#leading();
+    if (view === undefined || (request?.intent === undefined && request?.awaitsVote !== true)) return { outcome: "resume" };
+    const closing = view.closing(id, instance);
+    this.hurry();
+    const observation = this.#observe(view);
+    const member = observation.members.find((one) => one.id === id);
+    if (member === undefined || this.#acting || state.appliedIndex < this.#unconfirmedIndex) {
+      return { outcome: "wait", reason: "the leader is changing the members" };
+    }
+    if (request.intent === undefined) {
+      const reason = whyUnsettled(member, observation, this.#policy);
+      return reason === undefined ? { outcome: "resume" } : { outcome: "wait", reason };
+    }
+    if (closing === undefined) return { outcome: "wait", reason: "this member has not responded to the leader" };
+    const reason = closing.mayStop ? undefined : whyNeeded(member, observation, this.#policy);
+    if (reason !== undefined) return { outcome: "wait", reason };
+    closing.mayStop = true;
+    return { outcome: "stop", term: view.term, hasLeft: false };
   }
 
   #onLeader(leader: MemberId): void {
     const last = this.#lastLeader;
     this.#lastLeader = leader;
+    this.#hasFailed = false;
     if (last !== NO_MEMBER && last !== leader) this.#cooldowns.start(last, this.#member.deps.clock.monotonicMs());
   }
 
-  #round(): void {
-    const member = this.#member;
-    const { driver } = member.consensus;
-    const { electionMs } = member.config;
-    if (!driver.isLeader) return;
-    if (this.#leading?.term !== driver.term)
-      this.#leading = { term: driver.term, health: new HealthTracker(electionMs, driver.appendedIndex) };
-    const { health } = this.#leading;
-    const peers = driver.status().progress.filter(({ id }) => id !== member.memberId);
-    health.endRound(peers, driver.appendedIndex);
-    const step = this.#acting ? undefined : this.#nextStep();
-    if (step !== undefined) void this.#take(step);
-    for (const { id } of peers) {
-      void probe(member, id, PROBE_TIMEOUT * electionMs).then((result) => {
-        if (result !== undefined) health.onProbed(id, result);
-      });
+  #leading(): LeaderView | undefined {
+    const { consensus, shutdown } = this.#member;
+    if (!consensus.driver.isLeader || shutdown.stopped !== undefined) return undefined;
+    if (this.#view?.term !== consensus.driver.term) {
+      this.#view = new LeaderView(this.#member);
+      this.#unconfirmedIndex = 0;
     }
+    return this.#view;
   }
 
-  #nextStep(): Step | undefined {
-    const { driver } = this.#member.consensus;
-    if (!driver.isLeader || this.#leading?.term !== driver.term) return undefined;
-    return decide(this.#observe(this.#leading.health), this.#policy);
+  #act(cause: "round" | "news"): void {
+    const view = this.#acting || this.#hasFailed ? undefined : this.#leading();
+    if (view === undefined) return;
+    const observation = this.#observe(view);
+    const step = cause === "round" || hasReplicas(observation) ? decide(observation, this.#policy) : undefined;
+    if (step !== undefined) void this.#take(step);
   }
 
-  #observe(health: HealthTracker): Observation {
-    const { state, memberId, config, deps } = this.#member;
+  #observe(view: LeaderView): Observation {
+    const { memberId, deps, peers, transport } = this.#member;
     const nowMs = deps.clock.monotonicMs();
-    const own: Health = { deadMs: 0, workingMs: Infinity, readyMs: Infinity, runsAutopilot: true, priority: config.leaderPriority ?? 0 };
-    const members = state.membership.list().map((member) => ({
-      ...member,
-      ...(member.id === memberId ? own : health.of(member.id)),
-      isCoolingDown: this.#cooldowns.has(member.id, nowMs),
-    }));
-    return { leader: memberId, members, applicants: this.admissions.applicants() };
+    return {
+      leader: memberId,
+      members: view.members().map((member) => ({ ...member, isCoolingDown: this.#cooldowns.has(member.id, nowMs) })),
+      applicants: this.admissions.applicants(),
+      canDemote: !peers.amongEtcd || peers.ids().every((id) => transport.kindOf?.(id) === "holdfast"),
+    };
   }
 
   async #take(step: Step): Promise<void> {
-    const { autopilotActions, deps, shutdown } = this.#member;
+    const { autopilotActions, deps, shutdown, consensus } = this.#member;
+    const outdated = new AbortController();
     this.#acting = true;
     try {
-      const { id, summary } = await this.#execute(step);
-      autopilotActions.record(step.kind, summary, step.reason, { "member-id": hexId(id) });
+      autopilotActions.record(step.kind, await this.#execute(step, outdated), step.reason, { "member-id": hexId(step.member.id) });
     } catch (error) {
+      if (outdated.signal.aborted || shutdown.stopped !== undefined) return;
+      this.#hasFailed = true;
+      this.#unconfirmedIndex = consensus.log.last;
       const fields = { action: step.kind, member: step.member.name, reason: step.reason, error: String(error) };
-      if (shutdown.stopped === undefined) deps.logger.warn(fields, "autopilot action was not confirmed; it is retried if still needed");
+      deps.logger.warn(fields, "autopilot action was not confirmed; it is retried if still needed");
     } finally {
       this.#acting = false;
     }
+    this.#act("news");
   }
 
-  async #execute(step: Step): Promise<{ id: MemberId; summary: string }> {
-    const { config, deps } = this.#member;
-    const bare = { name: "", peerUrls: [], clientUrls: [], isLearner: false };
-    if (step.kind === "add-standby") {
-      const { name, peerUrls } = step.member;
-      const id = memberIdOf(peerUrls, deps.random.bits64().toString(16));
-      await this.#propose(step, { action: "add", member: { ...bare, id, peerUrls, isLearner: true }, learnersMax: config.maxLearners });
-      return { id, summary: `added ${describe({ id, name })} as a standby` };
-    }
-    const { id } = step.member;
+  /** Returns a summary. */
+  async #execute(step: Step, outdated: AbortController): Promise<string> {
+    const { id, peerUrls } = step.member;
     const who = describe(step.member);
+    const role = step.member.isReplica ? "replica" : "standby";
+    const bare = { id, name: "", peerUrls: [], clientUrls: [], isLearner: false };
+    const propose = (change: Omit<MemberChange, "requestId">): Promise<unknown> => this.#propose(step, change, outdated);
     switch (step.kind) {
+      case "add-standby":
+        await propose({
+          action: "add",
+          member: { ...bare, peerUrls, isLearner: true },
+          learnersMax: MEMBERS_MAX + this.#policy.maxLearners,
+        });
+        return `added ${who} as a ${role}`;
       case "promote":
-        await this.#propose(step, { action: "promote", member: { ...bare, id } });
-        return { id, summary: `promoted the standby ${who}` };
+        await propose({ action: "promote", member: bare });
+        return `promoted the ${role} ${who}`;
+      case "demote":
+        await propose({ action: "update", member: { ...bare, peerUrls }, vote: false });
+        return `took the vote of ${who}`;
+      case "update":
+        await propose({ action: "update", member: { ...bare, peerUrls: step.peerUrls } });
+        return `changed the peer URLs of ${who} to ${step.peerUrls}`;
       case "remove":
-        await this.#propose(step, { action: "remove", member: { ...bare, id, name: REMOVED_BY_AUTOPILOT } });
-        return { id, summary: `removed member ${who}` };
+        await propose({ action: "remove", member: { ...bare, name: REMOVED_BY_AUTOPILOT } });
+        return `removed member ${who}`;
       case "transfer-leadership":
         await this.#transfer(id);
-        return { id, summary: `transferred leadership to ${who}` };
+        return `transferred leadership to ${who}`;
       default:
         return step satisfies never;
     }
@@ -151,10 +189,12 @@ export class Autopilot {
    * will be applied to. Raft holds a change back while another one is pending, so the decision is
    * made again at every attempt. A former leader never forwards it.
    */
-  #propose(step: Step, change: Omit<MemberChange, "requestId">): Promise<unknown> {
-    return this.#member.requests.writes.proposeMemberChange(change, {}, () => {
-      const now = this.#nextStep();
-      return now?.kind === step.kind && subjectOf(now) === subjectOf(step);
+  #propose(step: Step, change: Omit<MemberChange, "requestId">, outdated: AbortController): Promise<unknown> {
+    return this.#member.requests.writes.proposeMemberChange(change, { signal: outdated.signal }, () => {
+      const view = this.#leading();
+      const now = view && decide(this.#observe(view), this.#policy);
+      if (now?.kind !== step.kind || now.member.id !== step.member.id) outdated.abort();
+      return !outdated.signal.aborted;
     });
   }
 
@@ -167,8 +207,4 @@ export class Autopilot {
       throw error;
     }
   }
-}
-
-function subjectOf(step: Step): MemberId | string {
-  return step.kind === "add-standby" ? step.member.peerUrls.join() : step.member.id;
 }

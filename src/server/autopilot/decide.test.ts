@@ -1,9 +1,11 @@
 import { describe, expect, it } from "vitest";
 import type { MemberId } from "../../base/ids.ts";
-import { type Applicant, decide, type ObservedMember, type Policy } from "./decide.ts";
+import { decide } from "./decide.ts";
+import type { Applicant, ObservedMember, Policy } from "./observation.ts";
 
-const POLICY: Policy = { deadAfterMs: 300, stableAfterMs: 10, minVoters: 0, maxLearners: 1 };
+const POLICY: Policy = { autopilot: true, maxVoters: 7, deadAfterMs: 300, stableAfterMs: 10, minVoters: 0, maxLearners: 1 };
 const FINE = { deadMs: 0, workingMs: 10, readyMs: 10, runsAutopilot: true, priority: 0, isCoolingDown: false, isLearner: false };
+const NO_REPLICA = { presence: "up", isReady: true, isHealing: false, isDemoted: false, isOverdue: false } as const;
 const DOWN = { deadMs: 299, workingMs: 0, readyMs: 0 };
 const DEAD = { ...DOWN, deadMs: 300 };
 
@@ -29,10 +31,15 @@ const KINDS: Readonly<Record<string, Partial<ObservedMember>>> = {
 
 /** The first member leads. `applicantAt` is the position whose peer URL an applicant has. */
 function stepFor(letters: string, policy: Partial<Policy> = {}, applicantAt?: number): string | undefined {
-  const at = (position: number): Applicant => ({ name: String(position), peerUrls: [`http://m${position}:2380`] });
-  const members = [...letters].map((letter, i) => ({ ...FINE, ...KINDS[letter], ...at(i), id: BigInt(i + 1) as MemberId }));
+  const at = (position: number): Applicant => ({
+    id: BigInt(position + 1) as MemberId,
+    isReplica: false,
+    name: String(position),
+    peerUrls: [`http://m${position}:2380`],
+  });
+  const members = [...letters].map((letter, i) => ({ ...FINE, ...NO_REPLICA, ...KINDS[letter], ...at(i) }));
   const applicants = applicantAt === undefined ? [] : [at(applicantAt)];
-  const step = decide({ leader: 1n as MemberId, members, applicants }, { ...POLICY, ...policy });
+  const step = decide({ leader: 1n as MemberId, members, applicants, canDemote: true }, { ...POLICY, ...policy });
   return step === undefined ? undefined : `${step.kind} ${step.member.name}`;
 }
 

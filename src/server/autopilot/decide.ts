@@ -3,51 +3,40 @@
  * leader continues a replacement that an earlier one began. The reasons are in
  * docs/internals/adr/0015-autopilot.md.
  *
- * Invariants:
+ * The steps for replicas come first (votes.ts, roster.ts). Invariants of the others:
  * - No step raises the quorum size. A standby is promoted only while the number of voters is even,
  *   so a replacement removes the dead voter first.
  * - A member is removed only after it has been dead for the whole threshold.
  * - Without a quorum of working voters there is no step.
  */
-import type { MemberRecord } from "../../api/member-change.ts";
-import { hexId, type MemberId } from "../../base/ids.ts";
+import type { MemberId } from "../../base/ids.ts";
 import { formatDurationMs } from "../../base/text/go-duration.ts";
-import type { Health } from "./health.ts";
-
-export interface ObservedMember extends Pick<MemberRecord, "id" | "name" | "peerUrls" | "isLearner">, Health {
-  /** It lost leadership recently, or a transfer to it failed. */
-  readonly isCoolingDown: boolean;
-}
-
-/** A process that is waiting to be added as a standby. */
-export type Applicant = Pick<MemberRecord, "name" | "peerUrls">;
-
-export interface Observation {
-  readonly leader: MemberId;
-  /** Including the leader. */
-  readonly members: readonly ObservedMember[];
-  readonly applicants: readonly Applicant[];
-}
-
-export interface Policy {
-  readonly deadAfterMs: number;
-  /** How long a member must have worked before a step relies on it. */
-  readonly stableAfterMs: number;
-  /** Dead members are removed without a replacement down to this many voters. 0 means never. */
-  readonly minVoters: number;
-  readonly maxLearners: number;
-}
-
-export type Step = { readonly reason: string } & (
-  | { readonly kind: "promote" | "remove" | "transfer-leadership"; readonly member: ObservedMember }
-  | { readonly kind: "add-standby"; readonly member: Applicant }
-);
+import { describe, type Observation, type ObservedMember, type Policy, type Step, sharesUrl, takesVotes } from "./observation.ts";
+import { nextRosterStep } from "./roster.ts";
+import { hasQuorum, nextVote } from "./votes.ts";
 
 export function decide(observation: Observation, policy: Policy): Step | undefined {
+  const { leader, members, applicants } = observation;
+  if (!members.some(({ id, isLearner }) => id === leader && !isLearner)) return undefined;
+  const standbys = applicants.filter(({ isReplica }) => !isReplica);
+  if (hasReplicas(observation)) {
+    if (!hasQuorum(members)) return undefined;
+    const step = nextVote(observation, policy) ?? nextRosterStep(observation, policy);
+    // The other rules do not know that a member is closing.
+    if (step !== undefined || members.some(({ intent, workingMs }) => intent !== undefined && workingMs > 0)) return step;
+  }
+  return policy.autopilot ? maintain({ ...observation, applicants: standbys }, policy) : undefined;
+}
+
+export function hasReplicas({ members, applicants }: Observation): boolean {
+  return members.some(takesVotes) || applicants.some(({ isReplica }) => isReplica);
+}
+
+function maintain(observation: Observation, policy: Policy): Step | undefined {
   const voters = observation.members.filter((member) => !member.isLearner);
   const quorum = Math.floor(voters.length / 2) + 1;
   const workingFor = (ms: number): number => voters.filter(({ workingMs }) => workingMs >= ms).length;
-  if (workingFor(1) < quorum || !voters.some(({ id }) => id === observation.leader)) return undefined;
+  if (workingFor(1) < quorum) return undefined;
 
   const standby = best(observation.members.filter((member) => isReadyStandby(member, policy)));
   if (standby !== undefined && voters.length % 2 === 0) {
@@ -81,8 +70,8 @@ function removeDeadVoter(
 }
 
 function manageLearners({ members, applicants }: Observation, policy: Policy): Step | undefined {
-  const learners = members.filter((member) => member.isLearner);
-  const dead = learners.filter((member) => isDead(member, policy));
+  const learners = members.filter((member) => member.isLearner && !takesVotes(member));
+  const dead = members.filter((member) => member.isLearner && isDead(member, policy));
   for (const applicant of applicants) {
     const holder = members.find((member) => sharesUrl(applicant, member));
     if (holder === undefined && learners.length < policy.maxLearners) {
@@ -108,7 +97,7 @@ function isDead({ deadMs }: ObservedMember, policy: Policy): boolean {
 }
 
 function isReadyStandby(member: ObservedMember, policy: Policy): boolean {
-  return member.isLearner && member.runsAutopilot && member.workingMs >= policy.stableAfterMs && member.readyMs > 0;
+  return member.isLearner && !takesVotes(member) && member.runsAutopilot && member.workingMs >= policy.stableAfterMs && member.readyMs > 0;
 }
 
 function removal(member: ObservedMember, why: string): Step {
@@ -118,12 +107,4 @@ function removal(member: ObservedMember, why: string): Step {
 /** The first member with the highest priority. */
 function best(members: readonly ObservedMember[]): ObservedMember | undefined {
   return [...members].sort((a, b) => (b.priority ?? 0) - (a.priority ?? 0))[0];
-}
-
-export function sharesUrl(a: Pick<MemberRecord, "peerUrls">, b: Pick<MemberRecord, "peerUrls">): boolean {
-  return a.peerUrls.some((url) => b.peerUrls.includes(url));
-}
-
-export function describe({ id, name }: Pick<MemberRecord, "id" | "name">): string {
-  return name === "" ? hexId(id) : `${name} (${hexId(id)})`;
 }

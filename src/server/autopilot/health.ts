@@ -25,6 +25,8 @@ interface Tracked {
   workingMs: number;
   readyMs: number;
   match: LogIndex;
+  /** In the last round it was new, healing or receiving a snapshot. */
+  isRecovering?: boolean;
   /** The newest result since the last round. */
   result: ProbeResult | undefined;
   report: Report | undefined;
@@ -54,15 +56,26 @@ export class HealthTracker {
   /** `peers` are all members except the leader. */
   endRound(peers: readonly PeerStatus[], lastIndex: LogIndex): void {
     for (const id of this.#members.keys()) if (!peers.some((peer) => peer.id === id)) this.#members.delete(id);
-    const judged = peers.map((peer) => ({ peer, ...this.#judge(peer) }));
+    const judged = peers.map((peer) => ({ peer, member: this.#judge(peer) }));
     const voters = judged.filter(({ peer }) => !peer.learner);
     // Without a quorum the leader may be the one that is cut off.
     const hasQuorum = 2 * (1 + voters.filter(({ member }) => member.workingMs > 0).length) > 1 + voters.length;
-    for (const { member, isRecovering } of judged) {
+    for (const { member } of judged) {
       if (member.workingMs > 0) member.deadMs = 0;
-      else if (hasQuorum && !isRecovering) member.deadMs += this.#roundMs;
+      else if (hasQuorum && member.isRecovering !== true) member.deadMs += this.#roundMs;
     }
     this.#lastIndexes = [lastIndex, this.#lastIndexes[0]];
+  }
+
+  /** A member that has this entry lags by less than two rounds. */
+  get recentIndex(): LogIndex {
+    return this.#lastIndexes[1];
+  }
+
+  /** Whether a member that has been dead has shown since then that it works or recovers. */
+  isBack(id: MemberId, hasLog: boolean): boolean {
+    const member = this.#members.get(id);
+    return member?.isRecovering === true || (member?.result !== undefined && hasLog);
   }
 
   of(id: MemberId): Health {
@@ -70,8 +83,8 @@ export class HealthTracker {
     return { deadMs, workingMs, readyMs, runsAutopilot: report?.autopilot === true, priority: report?.priority };
   }
 
-  #judge({ id, match, state }: PeerStatus): { member: Tracked; isRecovering: boolean } {
-    const member = this.#members.get(id) ?? { deadMs: 0, workingMs: 0, readyMs: 0, match, result: undefined, report: undefined };
+  #judge({ id, match, state }: PeerStatus): Tracked {
+    const member: Tracked = this.#members.get(id) ?? { deadMs: 0, workingMs: 0, readyMs: 0, match, result: undefined, report: undefined };
     const isNew = !this.#members.has(id);
     this.#members.set(id, member);
     const { result } = member;
@@ -85,6 +98,7 @@ export class HealthTracker {
     member.match = match;
     member.result = undefined;
     const receivesSnapshot = state === "snapshot" && result !== undefined && report?.slowDisk !== true;
-    return { member, isRecovering: isNew || result === "healing" || receivesSnapshot };
+    member.isRecovering = isNew || result === "healing" || receivesSnapshot;
+    return member;
   }
 }

@@ -1,9 +1,10 @@
 /** The peer request `autopilot`, with which the leader probes a member. The response is JSON. */
 
 import * as api from "../../api/index.ts";
-import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
 import { EtcdError } from "../../base/errors.ts";
-import type { LogIndex, MemberId } from "../../base/ids.ts";
+import type { LogIndex, MemberId, Term } from "../../base/ids.ts";
+import type { Intent } from "../joining/protocol.ts";
 import type { Member } from "../member.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
 
@@ -14,12 +15,25 @@ export interface Report {
   readonly slowDisk: boolean;
   /** It has published itself, its disk keeps up, and it has no CORRUPT alarm. */
   readonly canServe: boolean;
+  readonly replica?: ReplicaReport | undefined;
+}
+
+interface ReplicaReport {
+  /** See `JoinRequest.instance`. */
+  readonly instance: string;
+  readonly term: Term;
+  readonly isStandby: boolean;
+  /** Where it runs. Absent if the membership should not follow its address. */
+  readonly peerUrls: readonly string[] | undefined;
+  readonly intent: Intent | undefined;
+  /** It no longer waits for a leader's consent. */
+  readonly isStopping: boolean;
 }
 
 /** "no-report": it is connected, but runs etcd or an earlier release. */
 export type ProbeResult = Report | "no-report" | "healing";
 
-export function encodeReport({ config, state, consensus, joining, memberId }: Member): Uint8Array {
+export function reportOf({ config, state, consensus, joining, memberId, joinLoop }: Member): Report {
   const slowDisk = consensus.watchdog.problem !== undefined;
   const isCorrupt = state.alarms.list(api.AlarmType.CORRUPT).some((alarm) => alarm.memberId === memberId);
   const report: Report = {
@@ -29,7 +43,11 @@ export function encodeReport({ config, state, consensus, joining, memberId }: Me
     slowDisk,
     canServe: joining.published && !slowDisk && !isCorrupt,
   };
-  return utf8Bytes(JSON.stringify(report));
+  if (config.replica === undefined || joinLoop === undefined) return report;
+  const { client, intent, isStopping, followsAddress } = joinLoop;
+  const peerUrls = followsAddress ? config.initialAdvertisePeerUrls : undefined;
+  const { term } = consensus.driver;
+  return { ...report, replica: { instance: client.instance, term, isStandby: config.standby === true, peerUrls, intent, isStopping } };
 }
 
 /** Resolves to undefined if the member does not respond in time. Never rejects. */

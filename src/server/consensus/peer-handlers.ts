@@ -31,14 +31,13 @@ export interface PeerHandlerOptions {
   membership(): Membership;
   onRemoved(by: MemberId): void;
   onDuplicate(finding: string): void;
-  /** False during the initial corruption check, when the member neither votes nor follows. */
+  /** False during the checks at the start, when the member neither votes nor follows. */
   takesPart(): boolean;
   /** True if new log entries may be replicated to etcd members. */
   byEtcdRules(): boolean;
   /** Present while this member itself is being healed. */
   healer(): Healer | undefined;
   autopilotReport(): Uint8Array;
-  readonly onStandbyRequest: PeerHandlers["onStandbyRequest"];
 }
 
 export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
@@ -100,6 +99,8 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     const outcome = driver.resetProgress(from, encodeRaftRequest(request));
     if (outcome === "not-leader") throw rpcError("not-leader");
     if (typeof outcome === "string") throw new HealRejectedError(outcome);
+    // A new member has lost nothing.
+    if (options.membership().get(from)?.name === "") return encodeAdmission(outcome);
     core.logger.warn(
       { "member-id": hexId(from), "healed-at-index": outcome.fence },
       "a member has lost its data; it does not count toward a quorum until it is healed",
@@ -135,7 +136,6 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
     },
     snapshotBytesHeld: (info) => snapshots.bytesHeld(info),
     onRequest,
-    onStandbyRequest: options.onStandbyRequest,
     onUnreachable: (peer) => driver.reportUnreachable(peer),
     onEnded: (peer) => driver.reportEnded(peer),
     onUnsendable: (peer, index) => driver.reportUnsendable(peer, index),

@@ -2,16 +2,23 @@
 
 import type { MemberChange } from "../../api/member-change.ts";
 import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
+import type { PeerAddress } from "../../peer/index.ts";
+import { isPlaceholder } from "../autopilot/roster.ts";
 import type { Member } from "../member.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
+import { peersOf } from "../start/initial-cluster.ts";
 
 export class Peers {
   readonly #member: Member;
   /** Whether any peer runs etcd, as of the last tick. */
   #anyEtcd = false;
+  #recorded: readonly PeerAddress[];
+  /** Where members have stated that they run. */
+  readonly #announced = new Map<MemberId, readonly string[]>();
 
   constructor(member: Member) {
     this.#member = member;
+    this.#recorded = member.booted.peers;
   }
 
   /** True if new proposals may be replicated to etcd members. */
@@ -31,17 +38,53 @@ export class Peers {
     return (members.length > 0 ? members : booted.peers).map(({ id }) => id).filter((id) => id !== memberId);
   }
 
+  isConnected(id: MemberId): boolean {
+    return id === this.#member.memberId || this.#member.transport.activeSince(id) !== undefined;
+  }
+
+  /** The recorded URLs come first, so a copy of a running member cannot take its place. */
+  urlsOf(id: MemberId): readonly string[] {
+    const recorded = this.#recorded.find((peer) => peer.id === id)?.urls ?? [];
+    return [...new Set([...recorded, ...(this.#announced.get(id) ?? [])])].filter((url) => !isPlaceholder(url));
+  }
+
+  /** Where this member and its connected peers run. */
+  runningUrls(): readonly string[] {
+    const connected = this.#recorded.filter(({ id }) => this.isConnected(id));
+    return [...this.#member.config.initialAdvertisePeerUrls, ...connected.flatMap(({ id, urls }) => this.#announced.get(id) ?? urls)];
+  }
+
+  /**
+   * Dials that member at these URLs too. Members that all restart at new addresses have no other way
+   * to reach the quorum that they need to update the membership.
+   */
+  onAnnounced(id: MemberId, urls: readonly string[]): void {
+    if (urls.length === 0 || this.#announced.get(id)?.join() === urls.join() || !this.#recorded.some((peer) => peer.id === id)) return;
+    this.#announced.set(id, urls);
+    this.connect();
+  }
+
+  connect(): void {
+    this.#member.transport.setPeers(this.#recorded.map(({ id }) => ({ id, urls: this.urlsOf(id) })));
+  }
+
   /** Updates the peer connections, the metrics and the identity file to the current membership. */
   followMembers(): void {
-    const { state, booted, observer, transport, memberId } = this.#member;
+    const { state, booted, observer, memberId } = this.#member;
     const members = state.membership.list();
     booted.identity?.update(members);
     observer.onMembers?.(members.map(({ id }) => id));
-    transport.setPeers(members.filter(({ id }) => id !== memberId).map(({ id, peerUrls }) => ({ id, urls: peerUrls })));
+    this.#recorded = peersOf(members, memberId);
+    for (const id of this.#announced.keys()) if (state.membership.isRemoved(id)) this.#announced.delete(id);
+    this.connect();
   }
 
   onMembersChanged(change: MemberChange): void {
     const member = this.#member;
+    const { id, peerUrls } = change.member;
+    // The new record is more recent than the last announcement that this member has received.
+    const hasMoved = change.action === "update" && !peerUrls.some((url) => isPlaceholder(url) || this.urlsOf(id).includes(url));
+    if (hasMoved && member.joining.published) this.#announced.delete(id);
     this.followMembers();
     member.autopilot?.admissions.onMembersChanged(change);
     member.deps.logger.info({ action: change.action, "member-id": hexId(change.member.id) }, "applied a configuration change through raft");

@@ -66,6 +66,8 @@ export interface ServiceCore {
   readonly tenure: Ending;
   readonly isLeader: boolean;
   readonly isLearner: boolean;
+  /** False for a learner that serves every request, as a replica does. */
+  readonly rejectsAsLearner: boolean;
   readonly commitIndex: LogIndex;
   raftStatus(): RaftStatus;
   /**

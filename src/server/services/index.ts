@@ -64,7 +64,7 @@ export function createServices(core: ServiceCore, deps: ServicesDependencies): S
           return { memberId, alarm: name === "NOSPACE" || name === "CORRUPT" ? name : "UNKNOWN" };
         }),
       leader: () => core.leader,
-      isLearner: () => core.isLearner,
+      isLearner: () => core.rejectsAsLearner,
       outage: () => core.outage,
       defragmenting: () => defragmenting && core.config.unhealthyWhileDefragmenting === true,
       probeRead: (options) => deps.linearizableProbe(options),

@@ -7,7 +7,7 @@ import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
 import { Reporter } from "../diagnostics/reporter.ts";
 import { vitalsHere } from "../diagnostics/vitals.ts";
-import { isLearner, type Member } from "../member.ts";
+import { isLearner, type Member, rejectsAsLearner } from "../member.ts";
 import { HealingError } from "../start/healer.ts";
 import type { State } from "../state/state.ts";
 import { damageIn } from "../store-damage.ts";
@@ -48,6 +48,9 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     }
     get isLearner() {
       return isLearner(member);
+    }
+    get rejectsAsLearner() {
+      return rejectsAsLearner(member);
     }
     get outage() {
       return member.quarantine.outage;
@@ -124,6 +127,6 @@ export async function probeRead(member: Member, options: { serializable: boolean
 function admit(member: Member, context: CallContext, learnerMay: boolean, healingMay: boolean): void {
   if (member.shutdown.stopped !== undefined) throw member.shutdown.stopped;
   if (member.quarantine.healer !== undefined && !healingMay) throw new HealingError();
-  if (!learnerMay && isLearner(member)) throw rpcError("not-supported-for-learner");
+  if (!learnerMay && rejectsAsLearner(member)) throw rpcError("not-supported-for-learner");
   if (context.requireLeader === true && member.consensus.leadership.leader === NO_MEMBER) throw rpcError("no-leader");
 }

@@ -142,6 +142,7 @@ export interface HealthService {
   alarms(): readonly { readonly memberId: bigint; readonly alarm: "NOSPACE" | "CORRUPT" | "UNKNOWN" }[];
   /** 0n when there is none. */
   leader(): bigint;
+  /** False for a replica without a vote, because it serves every request. */
   isLearner(): boolean;
   /**
    * Why this member cannot serve clients although it listens (disk full, being healed). Undefined

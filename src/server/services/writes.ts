@@ -40,10 +40,12 @@ export class Writes {
 
   /** `mayPropose` is checked before every attempt to append the change. */
   async proposeMemberChange(
-    change: Omit<MemberChange, "requestId">,
+    wanted: Omit<MemberChange, "requestId">,
     context: CallContext,
     mayPropose: () => boolean = () => true,
   ): Promise<readonly MemberRecord[]> {
+    const { membership } = this.#options.state();
+    const change = wanted.action === "promote" ? membership.promotionOf(wanted.member) : wanted;
     const result = await this.#options.proposals.submitWith<MembersResult>(context, (id) => {
       const steps: ConfChange["steps"] = [{ kind: confChangeKind(change), memberId: change.member.id }];
       const confChange: ConfChange = { steps, context: encodeMemberChange({ ...change, requestId: id }) };
@@ -98,7 +100,7 @@ function confChangeKind(change: Omit<MemberChange, "requestId">): ConfChange["st
     case "promote":
       return "add-voter";
     case "update":
-      return "update";
+      return change.vote === undefined ? "update" : change.vote ? "add-voter" : "add-learner";
     case "remove":
       return "remove";
     default:

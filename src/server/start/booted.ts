@@ -2,12 +2,13 @@
 
 import type { Backend, DirectoryLock } from "../../backend/index.ts";
 import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
-import type { PeerAddress } from "../../peer/index.ts";
+import type { PeerAddress, PeerTransport } from "../../peer/index.ts";
 import type { WalOptions, WriteAheadLog } from "../../wal/index.ts";
-import type { PostStandby } from "../autopilot/standby-request.ts";
 import type { ServerConfig, ServerDependencies } from "../config.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
 import type { History } from "../history/history.ts";
+import type { JoinClient } from "../joining/join-client.ts";
+import type { ReplicaRecord } from "../joining/replica-record.ts";
 import type { State, StateOptions } from "../state/state.ts";
 import type { IdentityFile } from "./identity-file.ts";
 import type { FetchMembers } from "./running-members.ts";
@@ -17,7 +18,10 @@ export interface BootstrapOptions {
   readonly deps: ServerDependencies;
   readonly stateOptions: Omit<StateOptions, "backend">;
   readonly fetchMembers: FetchMembers;
-  readonly postStandby?: PostStandby | undefined;
+  readonly joinClient: JoinClient;
+  readonly transport: Pick<PeerTransport, "serveApplicant">;
+  /** Present for a replica, once its directory is locked. */
+  readonly record?: ReplicaRecord | undefined;
   /** Finds the members of a new cluster that the configuration does not name. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
   readonly walHooks: Partial<Pick<WalOptions, "onSyncMs" | "onWriteMs" | "mayBlock">>;

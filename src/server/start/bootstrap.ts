@@ -7,6 +7,7 @@
 import type { DirectoryLock } from "../../backend/index.ts";
 import { makeDurableDirectories } from "../../base/durable-directory.ts";
 import { Wal } from "../../wal/index.ts";
+import { readRecord } from "../joining/replica-record.ts";
 import type { Booted, BootstrapOptions, MemberData } from "./booted.ts";
 import { BootstrapError, DataDamagedError, isDamage } from "./bootstrap-error.ts";
 import { resumeHealing, startDamaged } from "./damaged-start.ts";
@@ -14,6 +15,7 @@ import { indexPlace, memberDirectory, snapshotDirectory } from "./directories.ts
 import { firstStart } from "./first-start.ts";
 import { readHealMarker } from "./heal-marker.ts";
 import { readIdentity } from "./identity-file.ts";
+import { replicaFlags } from "./initial-cluster.ts";
 import { lockGuarded } from "./lock-guarded-io.ts";
 import { restart } from "./restart.ts";
 import { otherHistoryText } from "./start-checks.ts";
@@ -28,7 +30,9 @@ export async function bootstrap(options: BootstrapOptions): Promise<Booted> {
     // A log is made only in directories that are durable by then.
     await makeDurableDirectories(held.disk, [snapshotDirectory(config), config.walDirectory]);
     const stateOptions = { ...options.stateOptions, indexPlace: indexPlace(config, held) };
-    return { ...(await bootFromDirectory({ ...options, deps: held, stateOptions })), lock, deps: held };
+    const record = config.replica === undefined ? undefined : await readRecord({ config, deps: held });
+    const own = record === undefined ? config : replicaFlags(config, record.founding);
+    return { ...(await bootFromDirectory({ ...options, config: own, deps: held, stateOptions, record })), lock, deps: held };
   } catch (error) {
     await lock.close();
     throw error;

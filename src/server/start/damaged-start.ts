@@ -67,6 +67,7 @@ async function startEmpty(options: BootstrapOptions, marker: HealMarker): Promis
   if (isReplaced) await removeEarlierReplaced(deps.disk, paths, marker.attempt);
   const places = await setAside(deps.disk, paths, marker.attempt, marker.aside);
   if (isReplaced) deps.logger.info({ places }, "moved the data of the replaced member aside; it is kept until the next replacement");
+  else if (marker.aside === "kept") deps.logger.info({ places }, "moved the previous data aside; it is never deleted automatically");
   else deps.logger.warn({ places }, "moved the damaged data aside; it is never deleted automatically");
   const { backend, state } = await openFresh(options);
   let wal: WriteAheadLog | undefined;

@@ -8,17 +8,19 @@ import { type Entry, encodeConfChange, type HardState } from "../../raft/index.t
 import type { WalContents, WriteAheadLog } from "../../wal/index.ts";
 import { ServerStorage } from "../consensus/raft-storage.ts";
 import { FOUNDED_EMPTY } from "../history/new-history.ts";
+import { markAdmitted } from "../joining/admitted-start.ts";
+import { untilPlaced } from "../joining/applicant.ts";
 import type { State } from "../state/state.ts";
 import { advertisedUrlsMismatch } from "./advertised-urls.ts";
 import type { BootstrapOptions, MemberData } from "./booted.ts";
 import { BootstrapError } from "./bootstrap-error.ts";
+import { bootedToHeal } from "./damaged-start.ts";
 import { isHealable } from "./heal.ts";
 import { clusterIdOf } from "./identity.ts";
-import type { Identity } from "./identity-file.ts";
-import { configuredMembers, matchMembers, ownEntry, peersOf } from "./initial-cluster.ts";
+import { type Identity, identityFromJson } from "./identity-file.ts";
+import { configuredMembers, matchMembers, ownEntry, peersOf, replicaFlags } from "./initial-cluster.ts";
 import { appendToWal, createWal, openFresh, writeIdentity } from "./open-data.ts";
 import { type FetchMembers, hasFormed, hasStarted, newestMembers, type RemoteMembers } from "./running-members.ts";
-import { startAsStandby } from "./standby-start.ts";
 import { alreadyBootstrapped } from "./start-checks.ts";
 
 /** Timeouts for querying running members when creating and when joining a cluster, as in etcd. */
@@ -28,10 +30,28 @@ const JOIN_MS = 10_000;
 /** Creates a new cluster or joins a running one, when there is no WAL yet. */
 export async function firstStart(options: BootstrapOptions): Promise<MemberData> {
   const { config, discoverCluster } = options;
-  if (config.standby === true) return startAsStandby(options);
+  if (config.standby === true || config.replica !== undefined) return startAsApplicant(options);
   const initialCluster = discoverCluster === undefined ? config.initialCluster : await discoverCluster();
   const complete = { ...options, config: { ...config, initialCluster } };
   return config.initialClusterState === "existing" ? joinExisting(complete) : createNew(complete);
+}
+
+/** A replica or a standby finds its place by the join protocol. */
+async function startAsApplicant(options: BootstrapOptions): Promise<MemberData> {
+  // This rejects a store without a log, before the cluster is changed.
+  await (await openFresh(options)).state.close();
+  const placement = await untilPlaced(options);
+  if (placement.outcome === "found") return createNew({ ...options, config: replicaFlags(options.config, placement.token) });
+  const identity = identityFromJson(placement.identity);
+  if (placement.byLog === true) return startAdded(options, identity);
+  const { backend, state } = await openFresh(options);
+  try {
+    const marker = await markAdmitted(options, identity);
+    return await bootedToHeal(options, { wal: await createWal(options, identity), storage: new ServerStorage(), backend, state }, marker);
+  } catch (error) {
+    await state.close();
+    throw error;
+  }
 }
 
 async function createNew(options: BootstrapOptions): Promise<MemberData> {
@@ -46,7 +66,7 @@ async function createNew(options: BootstrapOptions): Promise<MemberData> {
   if (remote?.members.some((member) => member.id === own.id && hasStarted(member, remote))) return rejoinEmpty(options, own.id, remote);
   // Replaced founders that lose their disks must not found the cluster a second time.
   const isReplaced = remote?.clusterId === clusterId && !remote.members.some((member) => member.id === own.id);
-  if (isReplaced && config.autopilot === true && options.postStandby !== undefined) return startAsStandby(options);
+  if (isReplaced && config.autopilot === true && options.joinClient.hasNetwork) return startAsApplicant(options);
   if (remote !== undefined && remote.clusterId !== clusterId) {
     throw new BootstrapError(
       `cluster ID mismatch: the members at ${others.join(",")} belong to cluster ${hexId(remote.clusterId)}, but this configuration creates ` +
@@ -141,13 +161,18 @@ async function joinExisting(options: BootstrapOptions): Promise<MemberData> {
   const self = known.find((member) => member.name === config.name);
   assert(self !== undefined, "the local member is missing from the matched members");
   if (remote.members.some((member) => member.id === self.id && hasStarted(member, remote))) return rejoinEmpty(options, self.id, remote);
-  const metadata = { memberId: self.id, clusterId: remote.clusterId };
+  return startAdded(options, { memberId: self.id, clusterId: remote.clusterId, members: known });
+}
+
+/** Starts a member that `member add` has registered. */
+async function startAdded(options: BootstrapOptions, { memberId, clusterId, members }: Identity): Promise<MemberData> {
+  const metadata = { memberId, clusterId };
   const { backend, state } = await openFresh(options);
   try {
     const wal = await createWal(options, metadata);
-    deps.logger.info({ "cluster-id": hexId(remote.clusterId), "local-member-id": hexId(self.id) }, "starting local member");
-    const identity = await writeIdentity(options, { ...metadata, members: known }, undefined);
-    const peers = peersOf(known, self.id);
+    options.deps.logger.info({ "cluster-id": hexId(clusterId), "local-member-id": hexId(memberId) }, "starting local member");
+    const identity = await writeIdentity(options, { ...metadata, members }, undefined);
+    const peers = peersOf(members, memberId);
     const storage = new ServerStorage();
     return {
       ...metadata,
@@ -192,7 +217,7 @@ export function runningCluster(
 async function rejoinEmpty(options: BootstrapOptions, memberId: MemberId, { clusterId, members }: RemoteMembers): Promise<MemberData> {
   const identity: Identity = { memberId, clusterId, members };
   const { inMemory, autopilot } = options.config;
-  if (!inMemory && autopilot === true && options.postStandby !== undefined && isHealable(identity)) return startAsStandby(options);
+  if (!inMemory && autopilot === true && options.joinClient.hasNetwork && isHealable(identity)) return startAsApplicant(options);
   if (!inMemory || !isHealable(identity)) throw alreadyBootstrapped(memberId);
   return {
     memberId,

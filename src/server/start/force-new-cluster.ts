@@ -77,7 +77,7 @@ export function soleMemberLog(input: SoleMemberInput): SoleMemberLog | undefined
       throw new BootstrapError("this member was removed from the cluster: --force-new-cluster needs a current member");
     add(changeOf("add-voter", "add", { id: memberId, name: "", peerUrls: input.peerUrls, clientUrls: [], isLearner: false }));
   } else if (self.isLearner) {
-    add(changeOf("add-voter", "promote", self));
+    add(changeOf("add-voter", scratch.promotionOf(self), self));
   }
   const removed = scratch.members.map((member) => member.id).filter((id) => id !== memberId);
   for (const id of removed.sort(compareIds))
@@ -107,6 +107,10 @@ class Scratch {
     return this.#membership.list();
   }
 
+  promotionOf(member: MemberRecord): MemberChange["action"] {
+    return this.#membership.promotionOf(member).action;
+  }
+
   wasRemoved(id: MemberId): boolean {
     return this.#membership.isRemoved(id);
   }
@@ -128,6 +132,7 @@ class Scratch {
       this.#membership.apply(memberChange, NOWHERE);
     }
     if (!isProblem(after)) this.confState = after;
+    this.#membership.follow(this.confState);
   }
 }
 

@@ -8,8 +8,11 @@ import type { Disk } from "../../base/disk.ts";
 import { readSnapshotFile, WalCorruptError, writeSnapshotFile } from "../../wal/index.ts";
 import { type Identity, type IdentityJson, identityFromJson, identityToJson } from "./identity-file.ts";
 
-/** Why data is moved aside. It is also the prefix of the directory. */
-export type AsideKind = "damaged" | "replaced";
+/**
+ * Why data is moved aside. It is also the prefix of the directory. Only "replaced" data is ever
+ * deleted, because the leader has shown that the cluster has all of it.
+ */
+export type AsideKind = "damaged" | "replaced" | "kept";
 
 export interface HealMarker {
   readonly identity: Identity;

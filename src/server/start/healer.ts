@@ -6,12 +6,14 @@
  *
  * Until then the member neither votes nor serves.
  */
+
 import type { Clock, Timer } from "../../base/clock.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { hexId, type LogIndex, type MemberId, type Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Message } from "../../raft/index.ts";
 import type { RaftDriver } from "../consensus/raft-driver.ts";
+import { NEW_MEMBER } from "../joining/admitted-start.ts";
 
 /** The error that clients of a quarantined member receive. */
 export class HealingError extends EtcdError {
@@ -62,6 +64,8 @@ export class Healer {
   }
 
   start(): void {
+    // Joining is routine, and worth a warning only if it takes long.
+    if (this.#options.reason === NEW_MEMBER) this.#reportedMs = this.#options.clock.monotonicMs();
     this.#step();
   }
 

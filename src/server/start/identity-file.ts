@@ -63,7 +63,7 @@ export function identityFromJson({ memberId, clusterId, members, history, fork, 
   };
 }
 
-function idFromHex(text: string): MemberId {
+export function idFromHex(text: string): MemberId {
   return BigInt(`0x${text}`) as MemberId;
 }
 

@@ -65,3 +65,10 @@ export function matchMembers(configured: readonly MemberRecord[], remote: Remote
 export function peersOf(members: readonly MemberRecord[], own: MemberId): PeerAddress[] {
   return members.filter((member) => member.id !== own).map((member) => ({ id: member.id, urls: member.peerUrls }));
 }
+
+/** A replica ignores the cluster flags. With a token, it founds a cluster as its only member. */
+export function replicaFlags(config: ServerConfig, token: string | undefined): ServerConfig {
+  const initialCluster = [{ name: config.name, urls: config.initialAdvertisePeerUrls }];
+  if (token === undefined) return { ...config, initialCluster, initialClusterState: "existing" };
+  return { ...config, initialCluster, initialClusterState: "new", initialClusterToken: token };
+}

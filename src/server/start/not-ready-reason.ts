@@ -1,12 +1,15 @@
 import type { MemberRecord } from "../../api/member-change.ts";
 import { hexId, type MemberId, NO_MEMBER } from "../../base/ids.ts";
 import type { PeerAddress, PeerTransport } from "../../peer/index.ts";
+import { NEW_MEMBER } from "../joining/admitted-start.ts";
 
 export interface ReadinessFacts {
   readonly memberId: MemberId;
   readonly leader: MemberId;
   /** This member lost data, and is not healed yet. */
   readonly healing: boolean;
+  /** It heals only because it has just been admitted. */
+  readonly isNew: boolean;
   /** Empty until the membership is known. */
   readonly members: readonly MemberRecord[];
   /** The peers known at startup. */
@@ -17,7 +20,7 @@ export interface ReadinessFacts {
 }
 
 /** Describes, for the operator, why a member is not ready yet. */
-export function notReadyReason({ memberId, leader, healing, members, peers, initialCluster, transport }: ReadinessFacts): string {
+export function notReadyReason({ memberId, leader, healing, isNew, members, peers, initialCluster, transport }: ReadinessFacts): string {
   const known: Pick<MemberRecord, "id" | "name" | "peerUrls" | "isLearner">[] =
     members.length > 0
       ? [...members]
@@ -29,6 +32,7 @@ export function notReadyReason({ memberId, leader, healing, members, peers, init
     return `${name || initial?.name || hexId(id)} (${peerUrls.join(", ")})`;
   });
   const missing = names.length === 0 ? "" : `; no connection to ${names.join(", ")}`;
+  if (healing && isNew) return `${NEW_MEMBER}${missing}`;
   if (healing) return `this member lost part of its data and is being healed by the others${missing}`;
   if (leader !== NO_MEMBER) return `the leader, ${hexId(leader)}, has not published this member's name and client URLs yet${missing}`;
   const voters = known.filter(({ isLearner }) => !isLearner);

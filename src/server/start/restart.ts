@@ -8,14 +8,17 @@ import type { ServerStorage } from "../consensus/raft-storage.ts";
 import { FOUNDING_TERM } from "../history/history.ts";
 import { mixedDataText } from "../history/mixed-data.ts";
 import { foundedOn, randomHistory } from "../history/new-history.ts";
+import { markAdmitted } from "../joining/admitted-start.ts";
+import { untilPlaced } from "../joining/applicant.ts";
 import type { State } from "../state/state.ts";
 import type { BootstrapOptions, MemberData } from "./booted.ts";
 import { BootstrapError } from "./bootstrap-error.ts";
+import { resumeHealing } from "./damaged-start.ts";
 import { finishFounding, runningCluster } from "./first-start.ts";
 import { rejectForceBesideQuorum } from "./force-guard.ts";
 import { soleMemberLog } from "./force-new-cluster.ts";
 import { othersOf } from "./heal.ts";
-import type { Identity } from "./identity-file.ts";
+import { type Identity, identityFromJson } from "./identity-file.ts";
 import { initialMembers, peersOf } from "./initial-cluster.ts";
 import { appendToWal, openExisting, writeIdentity } from "./open-data.ts";
 import { restoreLog } from "./restore-log.ts";
@@ -74,6 +77,16 @@ export async function restart(options: BootstrapOptions, known: Identity | undef
     let history = known?.history;
     if (config.forceNewCluster) history = randomHistory(deps.random);
     else if (isFounder) history = await foundedOn(state);
+    // Each replica may have been restored as the only member, and only one of them may found.
+    if (config.replica !== undefined && isFounder && members.length === 1 && history?.settled === false) {
+      const placement = await untilPlaced(options, history.origin);
+      if (placement.outcome === "join") {
+        const admitted = await markAdmitted(options, identityFromJson(placement.identity), "kept");
+        await wal.close();
+        await state.close();
+        return resumeHealing(options, admitted, undefined);
+      }
+    }
     const identity = await writeIdentity(options, { memberId, clusterId, members, history }, known);
     const peers = config.forceNewCluster ? [] : peersOf(members, memberId);
     return {

@@ -1,7 +1,11 @@
 /** Starts the components of a booted member in order, and reports when it is ready. */
 
 import { rpcError } from "../../api/rpc-errors.ts";
+import { settlesWithin } from "../../base/async/waiting.ts";
 import { EtcdError } from "../../base/errors.ts";
+import { isPristine } from "../history/history.ts";
+import { NEW_MEMBER } from "../joining/admitted-start.ts";
+import { LISTEN_MS } from "../joining/applicant.ts";
 import type { Member } from "../member.ts";
 import { peerHandlersOf } from "../wiring/peer-port.ts";
 import { REPLAY_MS } from "./joining.ts";
@@ -13,6 +17,7 @@ export class Startup {
   readonly ready: Promise<void>;
   #settle: { resolve: () => void; reject: (error: EtcdError) => void } = { resolve: () => undefined, reject: () => undefined };
   #checking = false;
+  #resumed: Promise<void> | undefined;
 
   constructor(member: Member) {
     this.#member = member;
@@ -23,19 +28,24 @@ export class Startup {
     this.ready.catch(() => undefined);
   }
 
-  /** True during the initial corruption check. */
-  get checkingCorruption(): boolean {
-    return this.#checking;
+  /** False during the checks at the start. */
+  get takesPart(): boolean {
+    return !this.#checking;
   }
 
   /** See `Server.notReadyReason`. */
   get notReadyReason(): string | undefined {
+    return this.#member.joining.published ? undefined : this.obstacle;
+  }
+
+  /** What keeps a member from serving, given that it cannot. */
+  get obstacle(): string {
     const member = this.#member;
-    if (member.joining.published) return undefined;
     return notReadyReason({
       memberId: member.memberId,
       leader: member.consensus.leadership.leader,
       healing: member.quarantine.healer !== undefined,
+      isNew: member.booted.healing === NEW_MEMBER,
       members: member.state.membership.list(),
       peers: member.booted.peers,
       initialCluster: member.config.initialCluster,
@@ -56,9 +66,10 @@ export class Startup {
     const { healing } = member.booted;
     const healer = healing === undefined ? undefined : member.quarantine.resume(healing);
     member.observer.onMembers?.([member.memberId, ...member.booted.peers.map((peer) => peer.id)]);
-    member.transport.setPeers(member.booted.peers);
+    member.peers.connect();
     await member.transport.start(peerHandlersOf(member));
     await this.#checkBeforeServing();
+    if (!(await this.#listenBeforeFounding())) return;
     if (soleMemberFrom === 0) member.consensus.driver.start();
     member.background.corruption.start();
     member.background.leases.start();
@@ -70,6 +81,7 @@ export class Startup {
     member.background.compaction.kick();
     member.background.index.resume();
     member.autopilot?.start();
+    member.joinLoop?.start();
     if (healer === undefined) this.join();
     else healer.start();
   }
@@ -80,6 +92,21 @@ export class Startup {
     await ages.start();
     autoCompactor.start();
     space.check();
+  }
+
+  /**
+   * The only founder of a cluster that has grown since may have been wiped or restored. The other
+   * members keep dialling it, and the history guard then stops it before it has served. Returns false
+   * in that case.
+   */
+  async #listenBeforeFounding(): Promise<boolean> {
+    const { config, booted, consensus, deps, shutdown } = this.#member;
+    if (config.listensBeforeFounding !== true || config.replica !== undefined || booted.peers.length > 0 || !isPristine(consensus.log))
+      return true;
+    this.#checking = true;
+    await settlesWithin(deps.clock, LISTEN_MS, shutdown.failed);
+    this.#checking = false;
+    return shutdown.stopped === undefined;
   }
 
   /** @throws InconsistentDataError */
@@ -96,7 +123,9 @@ export class Startup {
   /** Publishes the member through the log, and then resolves `ready`. */
   join(): void {
     const member = this.#member;
-    member.joining.join().then(
+    const published = member.joining.join();
+    this.#resumed ??= member.config.replica === undefined ? published : published.then(() => member.joinLoop?.untilResumed());
+    this.#resumed.then(
       async () => {
         // Decide the cluster version before the first client is served, unless that requires
         // querying the peers.

@@ -3,6 +3,7 @@
  * BM5, BM6), changed only by applied entries and written in the same batch as everything else.
  * Removed ids are kept for good, so that they can never come back.
  */
+
 import { decodeMember, encodeMember, type MemberChange, type MemberRecord } from "../../api/member-change.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
 import { type BackendBatch, RowSpace } from "../../backend/index.ts";
@@ -10,6 +11,7 @@ import { assert } from "../../base/assert.ts";
 import { EMPTY_BYTES } from "../../base/bytes/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
+import type { ConfState } from "../../raft/index.ts";
 import { openRow, sealRow } from "./checked-row.ts";
 
 const ACTIVE = 0x61; // "a"
@@ -29,6 +31,7 @@ export class Membership {
   readonly #members = new Map<MemberId, MemberRecord>();
   readonly #removed = new Set<MemberId>();
   readonly #learnersMax: number;
+  #confState: Pick<ConfState, "voters" | "learners"> = { voters: [], learners: [] };
 
   constructor(options: { learnersMax: number }) {
     this.#learnersMax = options.learnersMax;
@@ -55,11 +58,31 @@ export class Membership {
     const copy = new Membership({ learnersMax: this.#learnersMax });
     for (const [id, member] of this.#members) copy.#members.set(id, member);
     for (const id of this.#removed) copy.#removed.add(id);
+    copy.#confState = this.#confState;
     return copy;
   }
 
+  /** Raft's configuration decides who votes. A stored record does not show a demotion. */
+  follow(confState: ConfState): void {
+    this.#confState = confState;
+  }
+
   get(id: MemberId): MemberRecord | undefined {
-    return this.#members.get(id);
+    const stored = this.#members.get(id);
+    return stored && this.#withVote(stored);
+  }
+
+  /** Whether the member has been a voter and is a learner now. */
+  isDemoted(id: MemberId): boolean {
+    return this.#members.get(id)?.isLearner === false && this.#confState.learners.includes(id);
+  }
+
+  /** The change that makes a learner a voter. */
+  promotionOf(member: MemberRecord): Omit<MemberChange, "requestId"> {
+    const stored = this.#members.get(member.id);
+    return stored !== undefined && this.isDemoted(member.id)
+      ? { action: "update", member: stored, vote: true }
+      : { action: "promote", member };
   }
 
   isRemoved(id: MemberId): boolean {
@@ -68,7 +91,7 @@ export class Membership {
 
   /** Ascending by id. */
   list(): MemberRecord[] {
-    return [...this.#members.values()].sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
+    return [...this.#members.values()].map((stored) => this.#withVote(stored)).sort((a, b) => (a.id < b.id ? -1 : a.id > b.id ? 1 : 0));
   }
 
   removedIds(): MemberId[] {
@@ -79,8 +102,9 @@ export class Membership {
     return this.#members.size;
   }
 
+  /** By the stored records, because earlier releases must reach the same decision. */
   get #learners(): number {
-    return this.list().filter((member) => member.isLearner).length;
+    return [...this.#members.values()].filter((member) => member.isLearner).length;
   }
 
   voters(): MemberRecord[] {
@@ -147,6 +171,11 @@ export class Membership {
     const known = this.#members.get(id);
     if (known === undefined) return;
     this.#put({ ...known, name: attributes.name, clientUrls: attributes.clientUrls }, batch);
+  }
+
+  #withVote(stored: MemberRecord): MemberRecord {
+    const { voters, learners } = this.#confState;
+    return (stored.isLearner ? voters : learners).includes(stored.id) ? { ...stored, isLearner: !stored.isLearner } : stored;
   }
 
   #put(record: MemberRecord, batch: BackendBatch): void {

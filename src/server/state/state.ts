@@ -121,6 +121,7 @@ export class State {
     this.appliedIndex = position.index;
     this.appliedTerm = position.term;
     this.confState = more.confState;
+    membership.follow(more.confState);
     this.clusterVersion = more.clusterVersion;
     this.downgrade = more.downgrade;
     this.etcdRules = more.etcdRules;
@@ -198,6 +199,7 @@ export class State {
 
   setConfState(confState: ConfState): void {
     this.confState = confState;
+    this.membership.follow(confState);
     this.writer.batch.put(CONF_STATE_KEY, encodeConfState(confState));
   }
 

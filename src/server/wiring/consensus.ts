@@ -116,13 +116,13 @@ export function createConsensus(member: Member): Consensus {
   return { driver, log: raft.log, guard, leadership, watchdog, ownRemoval, proposals, barrier };
 }
 
-function leaveCluster({ deps, shutdown, autopilot }: Member): void {
+function leaveCluster({ deps, shutdown, joinLoop }: Member): void {
   const stop = (): void => {
     deps.logger.warn({}, "data-dir used by this member must be removed");
     shutdown.fail(new ServerFailedError("removed", "the member has been permanently removed from the cluster"));
   };
-  if (autopilot === undefined) stop();
-  else autopilot.onRemoved(stop);
+  if (joinLoop === undefined) stop();
+  else joinLoop.onRemoved(stop);
 }
 
 function createRaft({ config, deps, booted, electionTicks }: Member): RawNode {

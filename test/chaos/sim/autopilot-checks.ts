@@ -10,7 +10,6 @@
  */
 import type { MemberId } from "../../../src/base/ids.ts";
 import { decodeConfChange, type Message } from "../../../src/raft/index.ts";
-import type { PostStandby, StandbyResponse } from "../../../src/server/autopilot/standby-request.ts";
 import type { AutopilotPlan } from "./autopilot-plan.ts";
 import type { Life, Machine } from "./machine.ts";
 import type { World } from "./world.ts";
@@ -46,40 +45,6 @@ export class AutopilotChecks {
       const change = decodeConfChange(data);
       if (!(change instanceof Error)) for (const step of change.steps) this.#judge(step.kind, step.memberId, from);
     }
-  }
-
-  /** Does what the embedded member's supervisor does when the member reports that it was replaced. */
-  async restartAsStandby(machine: Machine, life: Life): Promise<void> {
-    const world = this.#world;
-    world.count("rejoin as standby");
-    life.isStopping = true;
-    this.replaced.add(machine);
-    await life.server?.close({ transfer: false }).catch(() => undefined);
-    if (life.dead) return;
-    machine.kill("kill");
-    world.startIn(machine, 1000);
-  }
-
-  /** Carries standby requests between machines. */
-  poster(from: Machine): PostStandby {
-    const world = this.#world;
-    return async (url, json, timeoutMs) => {
-      const life = from.life as Life;
-      const wait = (ms: number): Promise<void> => new Promise((resolve) => void world.scheduler.after(ms, resolve, life));
-      const to = world.machines.find((machine) => machine.answersAt(url));
-      await wait(1);
-      const id = to?.server?.memberId;
-      const isReached = to?.life !== undefined && to.life.blockedUntil <= world.now && !world.links.isBlocked(from.index, to.index);
-      const response = isReached && id !== undefined ? world.network.reach(id, id)?.handlers?.onStandbyRequest?.(json) : undefined;
-      if (to === undefined || response === undefined || world.links.isBlocked(to.index, from.index))
-        return wait(timeoutMs).then(() => undefined);
-      await wait(1);
-      if ((JSON.parse(response) as StandbyResponse).outcome !== "admitted") return response;
-      if (world.recovery.hasOwnHistory(from)) world.violate("P5", `${from.name} is admitted, although its data has another history`);
-      // It will be healed like a member that has lost its log.
-      world.recovery.lost(from, "lose-log");
-      return response;
-    };
   }
 
   #judge(kind: string, id: MemberId, leader: Machine): void {

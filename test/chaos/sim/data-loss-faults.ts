@@ -118,9 +118,11 @@ async function wipe(world: World, machine: Machine): Promise<boolean> {
   return true;
 }
 
-/** It elects itself, and leads until the cluster's leader reaches it and it stops. */
+/** If no member reaches it while it listens, it leads until the cluster's leader does. */
 function markIfOnlyFounder(world: World, machine: Machine): void {
-  if (world.founders === 1) machine.isOutsider = true;
+  if (world.founders > 1) return;
+  machine.isOutsider = true;
+  machine.listensBeforeFounding = true;
 }
 
 async function rollBack(world: World, machine: Machine, { forMs }: DataLossFault): Promise<boolean> {

@@ -63,7 +63,6 @@ async function runClone(world: World, original: Machine): Promise<void> {
     fetchMembers: async () => undefined,
     observer: {},
     logger: silentLogger,
-    place: undefined,
     onIdentity: () => undefined,
   });
   starting

@@ -1,177 +1,135 @@
 /**
- * Starts members as `holdfast join` does. The decision between founding and joining is the real
- * `findOrCreateCluster`. This file replaces its sockets, and mirrors the few steps that
- * `startInCluster` takes around it with Node's file functions: resuming a founding, and asking for
- * the promotion.
+ * Carries the join protocol between machines, for standbys and for members that start as `holdfast
+ * join` does. It checks what a founder without its data does:
+ *
+ * - H2: a cluster that is founded a second time does not pass for the first.
+ * - H3: a founder that a running member has reached while it listened does not serve alone.
  */
-import * as api from "../../../src/api/index.ts";
-import type { Clock } from "../../../src/base/clock.ts";
-import type { Disk } from "../../../src/base/disk.ts";
 import type { ClusterId } from "../../../src/base/ids.ts";
-import type { Logger } from "../../../src/base/logger.ts";
-import type { ClusterClient } from "../../../src/client/index.ts";
-import { type FindClusterOptions, findOrCreateCluster } from "../../../src/embed/joining/find-cluster.ts";
-import type { PeerHandlers } from "../../../src/peer/index.ts";
-import type { CallContext, Services } from "../../../src/server/services/services.contract.ts";
-import { holdsMember } from "../../../src/server/start/holds-member.ts";
-import type { Dice } from "./dice.ts";
-import { CLUSTER_TOKEN, DATA, type Life, LOG, type Machine } from "./machine.ts";
+import type { JoinHandlers, PeerTransport } from "../../../src/peer/index.ts";
+import { LISTEN_MS } from "../../../src/server/joining/applicant.ts";
+import {
+  type JoinNetwork,
+  type JoinRequest,
+  type JoinResponse,
+  parseResponse,
+  type ReplicaConfig,
+} from "../../../src/server/joining/protocol.ts";
+import { CLUSTER_TOKEN, type Life, type Machine } from "./machine.ts";
 import type { World } from "./world.ts";
 
-const ASK_MS = 2000;
-const CALL_MS = 5000;
-const REDIAL_MS = 1000;
-const PROMOTE_PAUSE_MS = 500;
+/** The founder's clock may be fast. */
+const LISTENS_MS = 0.8 * LISTEN_MS;
 
 export class Joiner {
   readonly #world: World;
-  readonly #founders: number;
-  readonly #dice: Dice;
-  /** What answers on the peer port of a process that has no place yet. */
-  readonly #waiting = new WeakMap<Life, PeerHandlers>();
-  /** From the decision to found until the cluster serves. */
-  readonly #founding = new Set<Machine>();
+  /** What responds on the peer port of each process, and since when. */
+  readonly #ports = new WeakMap<Life, { readonly handlers: JoinHandlers; readonly since: number }>();
+  readonly #applicants = new WeakSet<Life>();
+  readonly #reached = new WeakSet<Life>();
+  readonly #admitted = new Set<Machine>();
   #clusterId: ClusterId | undefined;
 
-  /** The first `founders` machines are named on every command line. */
-  constructor(world: World, founders: number) {
+  constructor(world: World) {
     this.#world = world;
-    this.#founders = founders;
-    this.#dice = world.random(81, 0);
   }
 
-  /** Sets the machine's cluster flags for this start. */
-  async place(machine: Machine, life: Life, ports: { disk: Disk; clock: Clock; logger: Logger }): Promise<void> {
+  /** The first machines are named on every command line. */
+  get replica(): ReplicaConfig | undefined {
+    const { plan, machines } = this.#world;
+    if (plan.joinFounders === undefined) return undefined;
+    const peers = machines.slice(0, plan.joinFounders).map(({ url }) => url);
+    return { service: { token: CLUSTER_TOKEN, names: [], peers }, bootstrap: true, maxVoters: 7, isStandalone: false };
+  }
+
+  listening(machine: Machine, transport: PeerTransport): PeerTransport {
+    const life = machine.life as Life;
+    const start = transport.start.bind(transport);
+    transport.serveApplicant = (handlers) => {
+      if (this.replica !== undefined) machine.memberId = undefined;
+      this.#admitted.delete(machine);
+      this.#applicants.add(life);
+      this.#ports.set(life, { handlers, since: this.#world.now });
+    };
+    transport.start = (handlers) => {
+      this.#ports.set(life, { handlers, since: this.#applicants.has(life) ? Number.NEGATIVE_INFINITY : this.#world.now });
+      if (!machine.listensBeforeFounding) return start(handlers);
+      const onStamp: typeof handlers.onStamp = (from, stamp) => {
+        if (stamp?.includes('"published":"urls"') === true && machine.server === undefined) this.#noteReached(life);
+        handlers.onStamp?.(from, stamp);
+      };
+      return start({ ...handlers, onStamp });
+    };
+    return transport;
+  }
+
+  network(from: Machine): JoinNetwork {
+    return { request: (url, request, timeoutMs) => this.#request(from, url, request, timeoutMs), resolve: async () => [] };
+  }
+
+  identified(machine: Machine, life: Life, clusterId: ClusterId): void {
     const world = this.#world;
-    const { name, url } = machine;
-    if (await holdsMember({ dataDirectory: DATA, walDirectory: LOG }, ports)) {
-      machine.initialCluster = [{ name, urls: [url] }];
-      machine.initialState = this.#founding.has(machine) ? "new" : "existing";
-      return;
-    }
-    machine.memberId = undefined;
-    const place = await findOrCreateCluster(
-      {
-        ...ports,
-        config: { name, initialAdvertisePeerUrls: [url], initialClusterToken: CLUSTER_TOKEN },
-        founders: world.machines.slice(0, this.#founders).map((founder) => founder.url),
-        others: this.#others(machine, life),
-        transport: { start: async (handlers) => this.#listen(machine, life, handlers), close: async () => void this.#waiting.delete(life) },
-        random: life.random,
-      },
-      new AbortController().signal,
-    );
-    machine.initialCluster = place.initialCluster.split(",").map((member) => {
-      const [memberName = "", ...urls] = member.split("=");
-      return { name: memberName, urls };
-    });
-    machine.initialState = place.initialClusterState;
-    machine.token = place.initialClusterToken ?? CLUSTER_TOKEN;
-    if (place.initialClusterState === "existing") {
-      this.#founding.delete(machine);
-      if (!machine.isOutsider) world.recovery.forget(machine);
-      return;
-    }
-    this.#founding.add(machine);
-    // A founder that lost its disk and hears from no member cannot know that the cluster exists.
-    if (world.log.length > 0) machine.isOutsider = true;
-  }
-
-  /** H2: a cluster that is founded a second time must not pass for the first. */
-  identified(machine: Machine, clusterId: ClusterId): void {
-    if (!machine.isOutsider) this.#clusterId = clusterId;
-    else if (this.#founding.has(machine) && clusterId === this.#clusterId) {
-      this.#world.violate("H2", `${machine.name} founds a second cluster with the id of the first`);
+    if (this.replica === undefined) return;
+    const founds = this.#applicants.has(life) && !this.#admitted.has(machine);
+    if (world.log.length === 0) this.#clusterId = clusterId;
+    else if (clusterId !== this.#clusterId) machine.isOutsider = true;
+    else if (founds) world.violate("H2", `${machine.name} founds a second cluster with the id of the first`);
+    const founders = world.machines.slice(0, world.plan.joinFounders);
+    if (founds && machine.isOutsider && founders.some(({ damaged }) => !damaged)) {
+      world.violate("H3", `${machine.name} founds a second cluster, although another founder has its data`);
     }
   }
 
-  /** Called when the member serves. */
-  async becomeVoter(machine: Machine, life: Life): Promise<void> {
-    this.#founding.delete(machine);
-    while (life.server?.isLearner === true) {
-      const request = api.MemberPromoteRequest.create({ id: life.server.memberId });
-      const endpoints = life.server.state.membership.list().flatMap(({ id, clientUrls }) => (id === request.id ? [] : clientUrls));
-      const promoting = this.#call(machine, life, endpoints, (services, context) => services.cluster.memberPromote(request, context));
-      await Promise.allSettled([promoting]);
-      await this.#sleep(life, PROMOTE_PAUSE_MS);
-    }
+  serves(machine: Machine, life: Life): void {
+    if (machine.isOutsider && this.#reached.has(life))
+      this.#world.violate("H3", `${machine.name} serves alone, although a member has reached it`);
   }
 
-  /** Members dial every URL in their member list, again and again. */
-  #listen(machine: Machine, life: Life, handlers: PeerHandlers): void {
-    this.#waiting.set(life, handlers);
-    const redial = (): void => {
-      if (!this.#waiting.has(life)) return;
-      for (const other of this.#world.machines) {
-        const listsIt = other.server?.state.membership.list().some(({ peerUrls }) => peerUrls.includes(machine.url)) === true;
-        if (listsIt && this.#connects(other, machine)) handlers.onOtherCluster?.([other.url]);
-      }
-      this.#world.scheduler.after(REDIAL_MS, redial, life);
-    };
-    this.#world.scheduler.after(this.#dice.below(REDIAL_MS), redial, life);
+  #noteReached(life: Life): void {
+    if (this.#world.now - (this.#ports.get(life)?.since ?? 0) < LISTENS_MS) this.#reached.add(life);
   }
 
-  #others(machine: Machine, life: Life): FindClusterOptions["others"] {
+  async #request(from: Machine, url: string, request: JoinRequest, timeoutMs: number): Promise<JoinResponse> {
     const world = this.#world;
-    return {
-      find: async (urls) => {
-        const answers = await Promise.all(urls.map((url) => world.fetchMembers(machine, url, ASK_MS)));
-        return answers.filter((answer) => answer !== undefined).sort((a, b) => b.appliedIndex - a.appliedIndex)[0];
-      },
-      version: async (url) => {
-        const other = world.machines.find((one) => one.answersAt(url));
-        const isReached = other !== undefined && this.#connects(machine, other);
-        await this.#sleep(life, isReached ? 1 : ASK_MS);
-        const handlers = isReached && other.life !== undefined ? this.#waiting.get(other.life) : undefined;
-        return handlers === undefined ? undefined : JSON.parse(handlers.versionJson());
-      },
-      call: (endpoints, act, signal) => act(this.#clusterClient(machine, life, endpoints), { signal }),
-    };
+    const life = from.life;
+    const wait = (ms: number): Promise<void> => new Promise((resolve) => void (life && world.scheduler.after(ms, resolve, life)));
+    const to = world.machines.find((machine) => machine.answersAt(url));
+    await wait(1);
+    const receiver =
+      to?.life !== undefined && to.life.blockedUntil <= world.now && !world.links.isBlocked(from.index, to.index) ? to.life : undefined;
+    const json = receiver && this.#ports.get(receiver)?.handlers.onJoinRequest?.(JSON.stringify(request));
+    if (
+      receiver !== undefined &&
+      json !== undefined &&
+      request.member !== undefined &&
+      !from.isOutsider &&
+      this.#applicants.has(receiver)
+    ) {
+      this.#noteReached(receiver);
+    }
+    if (to === undefined || json === undefined || world.links.isBlocked(to.index, from.index)) {
+      await wait(timeoutMs);
+      return { outcome: "silent", reason: "no response" };
+    }
+    await wait(1);
+    const response = parseResponse(json);
+    if (response.outcome !== "join") return response;
+    if (world.recovery.hasOwnHistory(from)) world.violate("P5", `${from.name} is admitted, although its data has another history`);
+    this.#admitted.add(from);
+    // It will be healed like a member that has lost its log.
+    world.recovery.lost(from, "lose-log");
+    return response;
   }
 
-  /**
-   * The calls that `findOrCreateCluster` makes. The client's results have the fields of the
-   * responses.
-   */
-  #clusterClient(machine: Machine, life: Life, endpoints: readonly string[]): ClusterClient {
-    const call = <T>(work: (services: Services, context: CallContext) => Promise<T>): Promise<T> =>
-      this.#call(machine, life, endpoints, work);
-    const client: Pick<ClusterClient, "members" | "addMember" | "removeMember"> = {
-      members: () =>
-        call(
-          async ({ cluster }, context) => (await cluster.memberList(api.MemberListRequest.create({ linearizable: true }), context)).members,
-        ),
-      addMember: ({ peerUrls, isLearner }) =>
-        call(({ cluster }, context) =>
-          cluster.memberAdd(api.MemberAddRequest.create({ peerUrls: [...peerUrls], isLearner: isLearner === true }), context),
-        ),
-      removeMember: (id) =>
-        call(({ cluster }, context) => cluster.memberRemove(api.MemberRemoveRequest.create({ id: id as bigint }), context)),
-    };
-    return client as ClusterClient;
-  }
-
-  /** Never settles if the process dies meanwhile. */
-  async #call<T>(
-    machine: Machine,
-    life: Life,
-    endpoints: readonly string[],
-    work: (services: Services, context: CallContext) => Promise<T>,
-  ): Promise<T> {
-    const reachable = this.#world.machines.filter((one) => endpoints.some((url) => one.answersAt(url)) && this.#connects(machine, one));
-    const result = reachable.length === 0 ? undefined : await this.#world.call(this.#dice, this.#dice.pick(reachable), CALL_MS, work);
-    await this.#sleep(life, 1);
-    if (result?.ok !== true) throw new Error(result?.reason ?? "no endpoint can be reached");
-    return result.value;
-  }
-
-  #connects(from: Machine, to: Machine): boolean {
-    const { links, now } = this.#world;
-    const runs = ({ life }: Machine): boolean => life !== undefined && life.blockedUntil <= now;
-    return runs(from) && runs(to) && !links.isBlocked(from.index, to.index) && !links.isBlocked(to.index, from.index);
-  }
-
-  #sleep(life: Life, ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#world.scheduler.after(ms, resolve, life));
+  /** Does what the embedded member's supervisor does when the member reports that it was replaced. */
+  async restart(machine: Machine, life: Life): Promise<void> {
+    const world = this.#world;
+    world.count("rejoin as standby");
+    life.isStopping = true;
+    world.autopilot?.replaced.add(machine);
+    await life.server?.close({ transfer: false }).catch(() => undefined);
+    if (life.dead) return;
+    machine.kill("kill");
+    world.startIn(machine, 1000);
   }
 }

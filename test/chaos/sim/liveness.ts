@@ -27,6 +27,9 @@ const RECOVERY_WITHIN = 40;
 /** The longest fsync or write to the store that any fault causes. */
 const SLOW_OPERATION_MS_MAX = 9000;
 
+/** At the smallest limits, a follower receives one entry per round trip. */
+const LONG_LOG_ENTRIES = 200;
+
 /** The number of the client that writes at the end. */
 const WRITER = 900;
 /** A member that has just joined catches up first. */
@@ -41,6 +44,8 @@ export class Liveness {
   readonly #frozen = new Set<Machine>();
   finished = false;
   #writes = 0;
+  /** The lowest applied index in the core when the faults ended. */
+  #logAtCalm = 0;
   #isFrozen = false;
   #isEverybodyHealed = false;
 
@@ -74,6 +79,7 @@ export class Liveness {
     }
     this.#growCore();
     this.#freezeRest();
+    this.#logAtCalm = Math.min(...[...this.#core].map(({ server }) => server?.appliedIndex ?? 0));
     world.trace("world", `core: ${[...this.#core].map((machine) => machine.name).join(" ")}; the rest: ${plan.liveness.rest}`);
 
     // A change of the members that was under way may need more of them.
@@ -130,12 +136,16 @@ export class Liveness {
     return this.#converged("everybody", () => this.#members());
   }
 
-  /** A member that is lost for good may keep others out: the cluster then rejects additions. */
+  /** All serve, and all vote except for one that would make the number even. */
   #haveAllJoined(): boolean {
-    const { plan, machines } = this.#world;
-    if (plan.joinFounders === undefined || machines.some(({ isOutsider, retired }) => isOutsider || retired !== undefined)) return true;
-    const { voters } = this.#world.oracle.conf;
-    return machines.every(({ memberId }) => memberId !== undefined && voters.includes(memberId));
+    const { plan, machines, oracle, recovery } = this.#world;
+    if (plan.joinFounders === undefined) return true;
+    // The simulator kills a member that finds a flipped bit before it can mark its store for healing.
+    const joining = machines.filter((one) => one.retired === undefined && (!one.damaged || recovery.hasLostData(one)));
+    const voters = joining.filter(({ memberId }) => memberId !== undefined && oracle.conf.voters.includes(memberId));
+    // Beside a second cluster, a member without data joins neither.
+    if (machines.some(({ isOutsider }) => isOutsider)) return true;
+    return joining.every(({ life }) => life?.ready === true) && voters.length >= joining.length - ((joining.length + 1) % 2);
   }
 
   /** A trial's fault must be the only one. False if a voter is missing for good. */
@@ -321,8 +331,24 @@ export class Liveness {
     const { leader } = world;
     const isElected =
       leader !== undefined && this.#core.has(leader) && this.#coreVoters().every(({ server }) => server?.leader === leader.memberId);
-    if (isElected && (await world.until(() => this.#followed(leader), this.#catchUpMs, 100))) return true;
+    if (isElected && (await this.#replicatesLongLog(leader))) return true;
     world.violate("J11", `a healed majority has no leader after ${bound} ms: ${this.#describe()}`);
+    return false;
+  }
+
+  /** Waits for the leader to be ready, as long as its followers keep gaining on a long log. */
+  async #replicatesLongLog(leader: Machine): Promise<boolean> {
+    const world = this.#world;
+    const matches = (): number[] => leader.server?.raftStatus().progress.map(({ match }) => match) ?? [];
+    const position = (): number => matches().reduce((sum, match) => sum + match, leader.server?.appliedIndex ?? 0);
+    if (Math.max(...matches()) - this.#logAtCalm < LONG_LOG_ENTRIES) return false;
+    const end = world.now + this.#catchUpMs;
+    // The leader's own log grows by its retries, which is no progress.
+    const progress = (): number => position() - Math.max(...matches());
+    for (let before = Number.NEGATIVE_INFINITY; progress() > before && world.now < end; ) {
+      before = progress();
+      if (await world.until(() => this.#followed(leader), 10 * this.#electionMs, 100)) return true;
+    }
     return false;
   }
 

@@ -87,12 +87,11 @@ export interface MachineOptions {
 export interface LifePorts {
   readonly transport: (clock: ProcessClock) => PeerTransport;
   fetchMembers(machine: Machine, url: string, timeoutMs: number): Promise<RemoteMembers | undefined>;
-  readonly postStandby?: ServerOptions["postStandby"];
+  readonly joinNetwork?: ServerOptions["joinNetwork"];
+  readonly replica?: ServerConfig["replica"];
   readonly observer: ServerObserver;
   readonly createBackup?: ServerOptions["createBackup"];
   readonly logger: Logger;
-  /** Runs in the process before the member starts, and may set the machine's cluster flags. */
-  readonly place: ((life: Life, ports: Pick<ServerDependencies, "disk" | "clock" | "logger">) => Promise<void>) | undefined;
   onIdentity(life: Life, identity: { memberId: MemberId; clusterId: ClusterId }): void;
 }
 
@@ -118,7 +117,6 @@ export class Machine {
   /** How it joins when it has no data yet. */
   initialCluster: readonly { readonly name: string; readonly urls: readonly string[] }[] = [];
   initialState: "new" | "existing" = "new";
-  token = CLUSTER_TOKEN;
   /**
    * Its data was damaged or lost, and it has not been healed: it may refuse to start, or stop at
    * any time.
@@ -128,6 +126,8 @@ export class Machine {
   damagedAgain = false;
   /** It may belong to a second cluster, so the oracle and the watchers ignore it. */
   isOutsider = false;
+  /** Set once it has lost its data, because before that no member could reach it. */
+  listensBeforeFounding = false;
   /** How often it has lost its identity file. */
   identitiesLost = 0;
   /** It refused to start, or was told that it is removed: only wiping helps. */
@@ -226,15 +226,14 @@ export class Machine {
         scheduler.after(0, fn, life, Phase.deferred);
       },
     };
-    if (ports.place !== undefined) await ports.place(life, serverPorts);
     const transport = ports.transport(clock);
     life.transport = transport;
     const server = await Server.start({
-      config: this.#config(settings),
+      config: { ...this.#config(settings), replica: ports.replica, listensBeforeFounding: this.listensBeforeFounding },
       deps: serverPorts,
       transport,
       fetchMembers: (url, { timeoutMs }) => ports.fetchMembers(this, url, timeoutMs),
-      postStandby: ports.postStandby,
+      joinNetwork: ports.joinNetwork,
       observer: ports.observer,
       createBackup: ports.createBackup,
       onIdentity: (identity) => {
@@ -337,7 +336,6 @@ export class Machine {
     clone.url = this.url;
     clone.initialCluster = this.initialCluster;
     clone.initialState = this.initialState;
-    clone.token = this.token;
     clone.revertTo(this.takeImage());
     return clone;
   }
@@ -372,7 +370,7 @@ export class Machine {
       inMemory: false,
       initialCluster: this.initialCluster,
       initialClusterState: this.initialState,
-      initialClusterToken: this.token,
+      initialClusterToken: CLUSTER_TOKEN,
       initialAdvertisePeerUrls: [this.url],
       advertiseClientUrls: this.#options.hasClientUrls ? [`http://${this.name}.sim:2379`] : [],
       heartbeatMs: settings.heartbeatMs,

@@ -85,7 +85,7 @@ export class World implements History {
   calm = false;
   readonly #trace: TraceLine | undefined;
   readonly #dice: Dice;
-  readonly #joiner: Joiner | undefined;
+  readonly #joiner: Joiner;
   /** Of calls that were answered: making one takes longer than anything else that a client does. */
   readonly #controllers: AbortController[] = [];
 
@@ -93,7 +93,7 @@ export class World implements History {
     this.plan = plan;
     this.#trace = options.trace;
     this.#dice = new Dice(seedFor(plan.seed, 5));
-    this.#joiner = plan.joinFounders === undefined ? undefined : new Joiner(this, plan.joinFounders);
+    this.#joiner = new Joiner(this);
     this.backup = plan.backup === undefined ? undefined : new BackupTrial(this, plan.backup);
     this.links = new Links(plan, this.scheduler);
     this.oracle = new Oracle({
@@ -121,7 +121,7 @@ export class World implements History {
 
   /** How many members the first log entries name. */
   get founders(): number {
-    return this.#joiner === undefined ? this.plan.members : 1;
+    return this.plan.joinFounders === undefined ? this.plan.members : 1;
   }
 
   /** The outages of the autopilot trial are long, and a start takes much real time. */
@@ -262,10 +262,10 @@ export class World implements History {
     const joiner = this.#joiner;
     this.trace(machine.name, `starts (life ${machine.lives + 1})`);
     const ports: LifePorts = {
-      transport: (clock) => this.network.transport({ clock }),
+      transport: (clock) => joiner.listening(machine, this.network.transport({ clock })),
       fetchMembers: (from, url, timeoutMs) => this.fetchMembers(from, url, timeoutMs),
-      postStandby: this.autopilot?.poster(machine),
-      place: joiner === undefined ? undefined : (life, own) => joiner.place(machine, life, own),
+      joinNetwork: this.autopilot === undefined && joiner.replica === undefined ? undefined : joiner.network(machine),
+      replica: joiner.replica,
       observer: {
         onAutopilotAction: (kind) => {
           if (kind === "compact" || kind === "clear-alarm") this.count(`autopilot ${kind}`);
@@ -281,8 +281,8 @@ export class World implements History {
       },
       createBackup: this.backup?.creator(machine),
       logger: machineLogger(this.#trace === undefined ? undefined : (what) => this.trace(machine.name, what)),
-      onIdentity: (_life, { memberId, clusterId }) => {
-        joiner?.identified(machine, clusterId);
+      onIdentity: (life, { memberId, clusterId }) => {
+        joiner.identified(machine, life, clusterId);
         machine.memberId = memberId;
         this.byMember.set(memberId, machine);
       },
@@ -299,7 +299,7 @@ export class World implements History {
         server.failed.then((error) => this.#failed(machine, life, error.failure, error.message), ignore);
         server.ready.then(() => {
           life.ready = true;
-          void joiner?.becomeVoter(machine, life);
+          joiner.serves(machine, life);
         }, ignore);
       },
       (error: unknown) => this.#startFailed(machine, life, error),
@@ -316,8 +316,6 @@ export class World implements History {
     // It may have given the lock back, or have lost it and not noticed yet: whoever comes then is
     // let in.
     if (life === undefined || life.isStopping || life.lockLostAt < this.now) return;
-    // A member that is looking for its place has not taken the lock yet.
-    if (this.#joiner !== undefined && life.transport === undefined) return;
     const ports = { transport: (clock: Clock) => this.network.transport({ clock }), logger: silentLogger };
     const refusal: unknown = await machine.startAnother(ports).catch((error: unknown) => error);
     if (!(refusal instanceof DataDirectoryLockedError)) {
@@ -440,7 +438,7 @@ export class World implements History {
     if (life.dead) return;
     this.trace(machine.name, `ended by itself: ${failure}: ${message}`);
     if (failure === "replaced") {
-      void this.autopilot?.restartAsStandby(machine, life);
+      void this.#joiner.restart(machine, life);
       return;
     }
     const id = life.server?.memberId;

@@ -9,7 +9,8 @@ import type { Released } from "./released.ts";
 export async function makeInterruptedFounder(released: Released, dataDir: string): Promise<void> {
   const running = `${dataDir}-running`;
   const { config, cluster } = joiningConfig("founder", running);
-  const server = await released.startInCluster({ ...config, transport: () => released.network().transport() }, {}, cluster);
+  const asReleased = { ...cluster, endsForGood: async () => false };
+  const server = await released.startInCluster({ ...config, transport: () => released.network().transport() }, {}, asReleased);
   // Synchronous, so the member does nothing meanwhile.
   cpSync(running, dataDir, { recursive: true });
   await server.ready;

@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 
-const URLS_MAX = 64;
+const URLS_MAX = 256;
 
 /** A bounded set of URLs, each of which expires `keepMs` after it was last added. */
 export class RecentUrls {

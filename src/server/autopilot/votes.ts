@@ -1,0 +1,122 @@
+/**
+ * Decides which replicas vote, and when a closing one may stop. Like decide.ts, it keeps no state.
+ * The reasons are in docs/internals/adr/0017-joining.md.
+ *
+ * Invariant: the voters that are up are a quorum after every step and every consent, unless all
+ * replicas are closing.
+ */
+import { describe, type Observation, type ObservedMember, type Policy, type Step, takesVotes } from "./observation.ts";
+
+/** Fewer voters tolerate no failure, so a cluster shrinks further only to keep its quorum. */
+const VOTERS_MIN = 3;
+
+const isUp = ({ presence }: ObservedMember): boolean => presence === "up";
+const stays = (member: ObservedMember): boolean => isUp(member) && member.intent === undefined;
+
+export function hasQuorum(members: readonly ObservedMember[]): boolean {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  return 2 * voters.filter(isUp).length > voters.length;
+}
+
+export function nextVote({ leader, members, canDemote }: Observation, policy: Policy): Step | undefined {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  const spares = members.filter((one) => one.isLearner && takesVotes(one) && one.isReady && stays(one)).sort(byPreference);
+  const [spare] = spares;
+  if (!hasQuorum(members) || (spare === undefined && !voters.some(stays))) return undefined;
+  const up = voters.filter(isUp).length;
+  const isEven = voters.length % 2 === 0;
+  const hasSurplus = voters.length > Math.max(VOTERS_MIN, policy.minVoters);
+  const closing = voters.filter((one) => isUp(one) && !stays(one));
+  const mustShrink = 2 * (up - 1) <= voters.length && closing.some(({ isOverdue }) => isOverdue);
+  const demotion = (member: ObservedMember | undefined, reason: string): Step | undefined => {
+    if (member === undefined || !hasQuorum(voters.filter((one) => one !== member))) return undefined;
+    if (canDemote) return { kind: "demote", member, reason };
+    return member.intent === "leave" ? { kind: "remove", member, reason } : undefined;
+  };
+
+  function releaseAbsent(): Step | undefined {
+    const absent = voters.find(({ presence, isHealing }) => presence === "absent" || isHealing);
+    if (mustShrink) return demotion(absent ?? voters.find((one) => !isUp(one)), "it is unavailable, and another voter is closing");
+    if (spare !== undefined) return demotion(absent, `it is unavailable, and ${describe(spare)} can take its vote`);
+    return hasSurplus ? demotion(absent, `it is unavailable, and ${voters.length - 1} voters remain`) : undefined;
+  }
+
+  function promote(): Step | undefined {
+    // From an odd number the quorum grows, so it must hold even if the spare has just died.
+    if (spare === undefined || voters.length > policy.maxVoters || (!isEven && up < voters.length)) return undefined;
+    if (isEven && hasSurplus && canDemote && closing.length > 0) return undefined;
+    const grows = isEven || voters.length === 1 || (spares.length > 1 && voters.length < policy.maxVoters);
+    if (grows) return { kind: "promote", member: spare, reason: `the cluster has ${voters.length} of up to ${policy.maxVoters} voters` };
+    // Any other member stops without notice.
+    const giver = closing[0] ?? (spare.isReplica ? voters.find(({ isReplica }) => !isReplica) : undefined);
+    return giver === undefined || !canDemote
+      ? undefined
+      : { kind: "promote", member: spare, reason: `it takes the vote of ${describe(giver)}` };
+  }
+
+  function releaseClosing(): Step | undefined {
+    const [successor] = voters.filter((one) => one.isReplica && stays(one)).sort(byPreference);
+    if (successor !== undefined && closing.some(({ id }) => id === leader)) {
+      return { kind: "transfer-leadership", member: successor, reason: "this member is closing" };
+    }
+    // An earlier release would not return the vote, so the last replica keeps one that counts.
+    const givesUp = mustShrink || (hasSurplus && (isEven || successor !== undefined));
+    const leaderLast = [...closing].sort((a, b) => Number(a.id === leader) - Number(b.id === leader));
+    return demotion(
+      leaderLast.find(({ intent }) => givesUp || intent === "leave"),
+      "it is closing",
+    );
+  }
+
+  function trim(): Step | undefined {
+    const last = voters
+      .filter(({ id }) => id !== leader)
+      .sort(byPreference)
+      .pop();
+    if (up < voters.length || last === undefined) return undefined;
+    if (voters.length > policy.maxVoters) return demotion(last, `the cluster has more than ${policy.maxVoters} voters`);
+    return isEven && hasSurplus && !last.isReplica ? demotion(last, "it cannot hand its vote over, and a replica has taken it") : undefined;
+  }
+
+  return releaseAbsent() ?? promote() ?? releaseClosing() ?? trim();
+}
+
+/**
+ * Why a closing member must keep running, or undefined if it may stop. No change of the voters may
+ * be under way.
+ */
+export function whyNeeded(member: ObservedMember, observation: Observation, policy: Policy): string | undefined {
+  const { leader, members, applicants, canDemote } = observation;
+  const others = members.filter((one) => one !== member);
+  const mayVote = (one: ObservedMember): boolean => one.presence === "pending" || (isUp(one) && (!one.isLearner || takesVotes(one)));
+  if (!others.some((one) => one.intent === undefined && mayVote(one)) && !applicants.some(({ isReplica }) => isReplica)) {
+    // The whole cluster stops, and its voters stay as they are.
+    const isLast = member.id !== leader || !others.some((one) => isUp(one) && !stays(one));
+    return isLast ? undefined : "the other replicas are closing too";
+  }
+  if (member.intent === "leave") return "the leader has not removed this member yet";
+  if (member.isLearner || !canDemote) return undefined;
+  if (nextVote(observation, policy) !== undefined) return "the leader is moving the votes";
+  // A replica that has only just reported to a new leader, or is about to, may take the vote.
+  if (!member.isOverdue && others.some(({ presence }) => presence === "pending")) return "the leader is checking the other members";
+  return hasQuorum([...others, { ...member, presence: "absent" }]) ? undefined : "no other replica is ready to take this member's vote";
+}
+
+/** Why a learner should not serve yet, or undefined if the leader has no vote for it. */
+export function whyUnsettled(member: ObservedMember, observation: Observation, policy: Policy): string | undefined {
+  if (!member.isReady) return "this member has not caught up with the leader yet";
+  const lost = observation.members.find(({ isLearner, presence }) => !isLearner && presence === "lost");
+  if (lost !== undefined) return `this member may have to take the vote of ${describe(lost)}, which is not connected`;
+  return nextVote(observation, policy) === undefined ? undefined : "the leader is moving the votes";
+}
+
+/** Replicas first. Among equals the newest, because a deploy stops it last. */
+function byPreference(a: ObservedMember, b: ObservedMember): number {
+  return (
+    Number(b.isReplica) - Number(a.isReplica) ||
+    Number(b.isReady) - Number(a.isReady) ||
+    (b.priority ?? 0) - (a.priority ?? 0) ||
+    Number(a.isCoolingDown) - Number(b.isCoolingDown) ||
+    a.workingMs - b.workingMs
+  );
+}

@@ -1,0 +1,39 @@
+/** Decides whether two replicas belong to one service. An address alone never shows that. */
+
+export interface Service {
+  /** A digest of `--initial-cluster-token`. */
+  readonly token: string;
+  /** The `service` option, or else the DNS name. */
+  readonly names: readonly string[];
+  /** The configured peer URLs. Empty with a DNS name. */
+  readonly peers: readonly string[];
+  /** In Kubernetes, a short name means another service in each namespace. */
+  readonly namespace?: string | undefined;
+}
+
+/**
+ * Why `applicant` does not belong to `own`, or undefined if it does. `own` is undefined for a member
+ * that an operator has configured. `runningUrls` are those of the members of `own` that run now.
+ */
+export function serviceMismatch(applicant: Service, own: Service | undefined, runningUrls: readonly string[]): string | undefined {
+  if (own !== undefined) {
+    if (applicant.token !== own.token) return "its cluster token differs";
+    if (applicant.names.length > 0 && own.names.length > 0) {
+      if (!applicant.names.some((name) => own.names.includes(name))) return `its service is ${own.names}, not ${applicant.names}`;
+      return namespaceMismatch(applicant, own);
+    }
+    // A list grows and shrinks with the service. Two lists that only overlap share a reused address.
+    if (contains(applicant.peers, own.peers) || contains(own.peers, applicant.peers)) return namespaceMismatch(applicant, own);
+  }
+  if (runningUrls.some((url) => applicant.peers.includes(url))) return undefined;
+  return own === undefined ? "it is not a replica" : `it is configured for ${[...own.names, ...own.peers]}`;
+}
+
+function namespaceMismatch({ namespace }: Service, own: Service): string | undefined {
+  const differs = namespace !== undefined && own.namespace !== undefined && namespace !== own.namespace;
+  return differs ? `it runs in the namespace ${own.namespace}` : undefined;
+}
+
+function contains(all: readonly string[], part: readonly string[]): boolean {
+  return part.length > 0 && part.every((url) => all.includes(url));
+}
