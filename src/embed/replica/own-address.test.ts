@@ -9,6 +9,7 @@ const NAMES: Readonly<Record<string, readonly string[]>> = {
   c: ["10.0.0.3"],
   debian: ["127.0.1.1"],
   "pod-1.app": ["10.0.0.99"],
+  "pod-0.app": ["10.0.0.2"],
   all: ["10.0.0.1", "10.0.0.2", "10.0.0.3"],
   others: ["10.0.0.1", "10.0.0.3"],
 };
@@ -28,6 +29,8 @@ async function ownOf(config: JoinConfig, hasData = false): Promise<string> {
 it.each<[string, JoinConfig, string]>([
   ["the name that resolves to it", { peers: "a, B:7000, down" }, "http://b:7000 on 10.0.0.2"],
   ["its host name, while DNS is stale", { peers: ["pod-10.app", "pod-1.app"] }, "http://pod-1.app:2380 on 0.0.0.0"],
+  ["its host name, while a stale name has its address", { peers: "b,pod-1.app" }, "http://pod-1.app:2380 on 0.0.0.0"],
+  ["its IP address, while a sibling's name still has it", { peers: "pod-0.app" }, "http://10.0.0.2:2380 on 10.0.0.2"],
   ["a name that only it maps to loopback", { peers: "a,debian" }, "http://debian:2380 on 0.0.0.0"],
   ["its IP address, if it is not listed", { peers: "a:7000,c:7000" }, "http://10.0.0.2:7000 on 10.0.0.2"],
   ["the given address", { peers: "a:7000", address: "nat" }, "http://nat:7000 on 0.0.0.0"],

@@ -92,10 +92,14 @@ async function inList(urls: readonly ParsedUrl[], { first, own }: Peers, machine
     throw new ConfigError([{ setting: "peers", message }]);
   }
   if (own !== undefined) return listeningAt(own, machine);
-  const local = urls.filter((_, at) => addresses[at]?.some((address) => machine.isLocal(address)));
+  // DNS may still have this address under the name of a numbered sibling, which had it before.
+  const stem = (host: string): string | undefined => /^([^.]*[-a-z])\d+(\.|$)/.exec(host)?.[1];
+  const isSibling = (host: string): boolean =>
+    stem(host) !== undefined && stem(host) === stem(machine.hostname) && host.split(".")[0] !== machine.hostname.split(".")[0];
+  const local = urls.filter(({ host }, at) => !isSibling(host) && addresses[at]?.some((address) => machine.isLocal(address)));
   // After a pod's restart, DNS may lack its name or still have its previous address.
   const named = urls.filter(({ host }) => isIP(host) === 0 && (host === machine.hostname || host.startsWith(`${machine.hostname}.`)));
-  const url = onlyOne(local.length > 0 ? local : named);
+  const url = onlyOne(named.length === 1 || local.length === 0 ? named : local);
   if (url !== undefined) return listeningAt(url, machine);
   // A name that does not resolve yet may be this machine's. A member with data does not wait for
   // it, because the membership follows its address.

@@ -60,7 +60,7 @@ export class Autopilot implements Steering {
       const view = this.#leading();
       view?.endRound();
       this.#act("round");
-      view?.probeAll(() => this.#act("news"));
+      view?.probeAll();
     });
   }
 
@@ -106,7 +106,7 @@ export class Autopilot implements Steering {
     const { consensus, shutdown } = this.#member;
     if (!consensus.driver.isLeader || shutdown.stopped !== undefined) return undefined;
     if (this.#view?.term !== consensus.driver.term) {
-      this.#view = new LeaderView(this.#member);
+      this.#view = new LeaderView(this.#member, this.#cooldowns);
       this.#unconfirmedIndex = 0;
     }
     return this.#view;
@@ -121,11 +121,10 @@ export class Autopilot implements Steering {
   }
 
   #observe(view: LeaderView): Observation {
-    const { memberId, deps, peers, transport } = this.#member;
-    const nowMs = deps.clock.monotonicMs();
+    const { memberId, peers, transport } = this.#member;
     return {
       leader: memberId,
-      members: view.members().map((member) => ({ ...member, isCoolingDown: this.#cooldowns.has(member.id, nowMs) })),
+      members: view.members(),
       applicants: this.admissions.applicants(),
       canDemote: !peers.amongEtcd || peers.ids().every((id) => transport.kindOf?.(id) === "holdfast"),
     };

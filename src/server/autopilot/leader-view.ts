@@ -1,7 +1,9 @@
 /** What one member has observed of the others in the term that it leads. */
+
 import type { MemberRecord } from "../../api/member-change.ts";
 import type { MemberId, Term } from "../../base/ids.ts";
 import type { Member } from "../member.ts";
+import type { Cooldowns } from "./cooldowns.ts";
 import { type Health, HealthTracker } from "./health.ts";
 import type { ObservedMember, Presence } from "./observation.ts";
 import { type ProbeResult, probe, reportOf } from "./probe.ts";
@@ -15,15 +17,17 @@ const TOGETHER_MS = 400;
 export class LeaderView {
   readonly term: Term;
   readonly #member: Member;
+  readonly #cooldowns: Cooldowns;
   readonly #health: HealthTracker;
   readonly #results = new Map<MemberId, ProbeResult>();
   readonly #probing = new Set<MemberId>();
   /** The process of each member that has requested to stop. */
   readonly #closing = new Map<MemberId, { readonly instance: string; readonly sinceMs: number; mayStop: boolean }>();
 
-  constructor(member: Member) {
+  constructor(member: Member, cooldowns: Cooldowns) {
     const { driver } = member.consensus;
     this.#member = member;
+    this.#cooldowns = cooldowns;
     this.term = driver.term;
     this.#health = new HealthTracker(member.config.electionMs, driver.appendedIndex);
   }
@@ -38,7 +42,7 @@ export class LeaderView {
   }
 
   /** Skips the members that have not responded to a probe of this round. */
-  probeAll(onResult: () => void): void {
+  probeAll(onResult?: () => void): void {
     for (const id of this.#member.peers.ids().filter((one) => !this.#probing.has(one))) {
       this.#probing.add(id);
       void probe(this.#member, id, PROBE_TIMEOUT * this.#member.config.electionMs).then((result) => {
@@ -46,7 +50,7 @@ export class LeaderView {
         if (result === undefined) return;
         this.#results.set(id, result);
         this.#health.onProbed(id, result);
-        onResult();
+        onResult?.();
       });
     }
   }
@@ -63,7 +67,7 @@ export class LeaderView {
     return this.#closing.get(id);
   }
 
-  members(): Omit<ObservedMember, "isCoolingDown">[] {
+  members(): ObservedMember[] {
     const { state, consensus } = this.#member;
     const matches = new Map(consensus.driver.status().progress.map(({ id, match }) => [id, match]));
     return state.membership.list().map((record) => this.#observe(record, (matches.get(record.id) ?? 0) >= this.#health.recentIndex));
@@ -73,7 +77,7 @@ export class LeaderView {
     return id === this.#member.memberId ? reportOf(this.#member) : this.#results.get(id);
   }
 
-  #observe(record: MemberRecord, hasLog: boolean): Omit<ObservedMember, "isCoolingDown"> {
+  #observe(record: MemberRecord, hasLog: boolean): ObservedMember {
     const { memberId, config, peers, state, deps } = this.#member;
     const { id } = record;
     const own: Health = { deadMs: 0, workingMs: Infinity, readyMs: Infinity, runsAutopilot: true, priority: config.leaderPriority ?? 0 };
@@ -94,7 +98,18 @@ export class LeaderView {
 
     const hasMoved = presence === "up" && replica?.peerUrls?.join() !== record.peerUrls.join();
     return {
-      ...{ ...record, ...health, presence, isHealing },
+      id,
+      name: record.name,
+      peerUrls: record.peerUrls,
+      isLearner: record.isLearner,
+      deadMs: health.deadMs,
+      workingMs: health.workingMs,
+      readyMs: health.readyMs,
+      runsAutopilot: health.runsAutopilot,
+      priority: health.priority,
+      presence,
+      isHealing,
+      isCoolingDown: this.#cooldowns.has(id, deps.clock.monotonicMs()),
       isReady: presence === "up" && (report === undefined || (report.canServe && report.appliedIndex >= this.#health.recentIndex)),
       isReplica: replica !== undefined && !(replica.isStandby && record.isLearner),
       isDemoted: state.membership.isDemoted(id),

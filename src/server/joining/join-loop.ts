@@ -41,6 +41,8 @@ export class JoinLoop {
   /** From the latest responses, because the known members may all have been replaced. */
   #learnedUrls: readonly string[] = [];
   #reason: string | undefined;
+  /** Why the leader has not let this learner serve yet. */
+  #unsettled: string | undefined;
   #rivals: string | undefined;
   /** The leader of this term speaks the join protocol. */
   #managedTerm: Term = 0;
@@ -84,7 +86,7 @@ export class JoinLoop {
     const { config, startup } = this.#member;
     if (this.#hasLeader) this.#roundsAlone = 0;
     const waits = this.#giveUp !== undefined || (config.replica !== undefined && (!this.#hasResumed || this.#roundsAlone > 1));
-    this.client.report(waits ? (this.#reason ?? this.#rivals ?? startup.obstacle) : undefined);
+    this.client.report(waits ? (this.#reason ?? this.#unsettled ?? this.#rivals ?? startup.obstacle) : undefined);
   }
 
   /**
@@ -113,7 +115,7 @@ export class JoinLoop {
       await writing;
     }
     this.#hasResumed = true;
-    this.#reason = undefined;
+    this.#unsettled = undefined;
     this.#report();
   }
 
@@ -173,7 +175,7 @@ export class JoinLoop {
     if (!isConfirmed && member.state.membership.size === 1) return rivalsIn(await this.#round()) === undefined;
     if (!isLearner(member) || member.config.standby === true) return true;
     const response = await this.#requestFromLeader();
-    this.#reason = response?.outcome === "wait" ? response.reason : undefined;
+    this.#unsettled = response?.outcome === "wait" ? response.reason : undefined;
     return response?.outcome === "resume";
   }
 

@@ -22,10 +22,11 @@ export function serviceMismatch(applicant: Service, own: Service | undefined, ru
       if (!applicant.names.some((name) => own.names.includes(name))) return `its service is ${own.names}, not ${applicant.names}`;
       return namespaceMismatch(applicant, own);
     }
-    // A list grows and shrinks with the service. Two lists that only overlap share a reused address.
+    // A list grows and shrinks with the service. A small overlap may be a reused address.
     if (contains(applicant.peers, own.peers) || contains(own.peers, applicant.peers)) return namespaceMismatch(applicant, own);
   }
-  if (runningUrls.some((url) => applicant.peers.includes(url))) return undefined;
+  const named = applicant.peers.filter((url) => runningUrls.includes(url)).length;
+  if (named > 0 && (own === undefined || 2 * named >= applicant.peers.length)) return undefined;
   return own === undefined ? "it is not a replica" : `it is configured for ${[...own.names, ...own.peers]}`;
 }
 

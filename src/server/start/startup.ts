@@ -3,6 +3,7 @@
 import { rpcError } from "../../api/rpc-errors.ts";
 import { settlesWithin } from "../../base/async/waiting.ts";
 import { EtcdError } from "../../base/errors.ts";
+import { NO_MEMBER } from "../../base/ids.ts";
 import { isPristine } from "../history/history.ts";
 import { NEW_MEMBER } from "../joining/admitted-start.ts";
 import { LISTEN_MS } from "../joining/applicant.ts";
@@ -43,7 +44,7 @@ export class Startup {
     const member = this.#member;
     return notReadyReason({
       memberId: member.memberId,
-      leader: member.consensus.leadership.leader,
+      leader: member.joining.published ? NO_MEMBER : member.consensus.leadership.leader,
       healing: member.quarantine.healer !== undefined,
       isNew: member.booted.healing === NEW_MEMBER,
       members: member.state.membership.list(),
