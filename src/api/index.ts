@@ -1,6 +1,7 @@
 /**
  * The v3 API: messages with their wire form, services, errors and the JSON mapping. No behaviour.
  */
+export * from "./deadline-lease-id.ts";
 export { EncodedRange } from "./encoded-range.ts";
 export * from "./gen/index.ts";
 export * from "./json.ts";

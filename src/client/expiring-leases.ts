@@ -1,68 +1,128 @@
-/** Leases that are never kept alive. They give keys a time to live. */
-import { isRpcError } from "../api/index.ts";
+/**
+ * Leases that are never kept alive. They give keys a time to live.
+ *
+ * Writes share a lease if their keys expire at about the same time. A lease is granted for a little
+ * longer than needed, so that later writes can use it too. This slack grows with the number of
+ * leases that are still running: rare writes expire exactly, and frequent ones leave few leases.
+ */
+import { DEADLINE_REQUEST_IDS, deadlineRequestId, isRpcError } from "../api/index.ts";
+import { unlessAborted } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import type { CallOptions } from "./deadline.ts";
 import type { LeaseClient } from "./lease.ts";
 
 /** Limits the work of one expiry, and of the permission check that reads all keys of a lease. */
 const USES_MAX = 1000;
-/** The number of different TTLs for which a lease is remembered. */
-const REMEMBERED_MAX = 64;
+const REMEMBERED_MAX = 2048;
+/** With this many running leases, the slack is one second. It grows with their square. */
+const SLACK_FROM_LEASES = 4;
+const GRANT_ATTEMPTS = 5;
 
 interface SharedLease {
-  readonly id: bigint;
-  readonly usableUntilMs: number;
+  readonly id: Promise<bigint>;
+  /** The earliest end, in monotonic time. */
+  readonly endMs: number;
+  /** The same in wall-clock time, which also passes while the machine is suspended. */
+  readonly wallEndMs: number;
+  isGranted: boolean;
   uses: number;
 }
 
 export interface Lifetime {
-  /** The minimum time for which the lease lives after it is handed out. */
+  /** The minimum time for which the lease lives after it is requested. */
   readonly ttlSeconds: number;
-  /** How much longer it may live. Writes within this period share one lease. */
+  /** How much longer it may live. */
   readonly slackSeconds: number;
 }
 
 export class ExpiringLeases {
   readonly #leases: Pick<LeaseClient<unknown>, "grant">;
   readonly #clock: Clock;
-  readonly #shared = new Map<string, SharedLease>();
+  readonly #countsDowntime: boolean;
+  /** Oldest first. */
+  #running: SharedLease[] = [];
 
-  constructor(leases: Pick<LeaseClient<unknown>, "grant">, clock: Clock) {
+  /** With `countsDowntime`, it requests deadline leases, which end by the servers' wall clocks. */
+  constructor(leases: Pick<LeaseClient<unknown>, "grant">, clock: Clock, { countsDowntime = false }: { countsDowntime?: boolean } = {}) {
     this.#leases = leases;
     this.#clock = clock;
+    this.#countsDowntime = countsDowntime;
   }
 
   /**
-   * Calls `write` with one lease for each lifetime. If a shared lease turns out to be revoked,
-   * `write` is called once more with new leases.
+   * Calls `write` with one lease for each lifetime. It is called once more with new leases if one
+   * was revoked, or may hold another key that the user is no longer permitted to write.
    */
   async use<T>(lifetimes: readonly Lifetime[], options: CallOptions, write: (leases: readonly bigint[]) => Promise<T>): Promise<T> {
-    const attempt = async (): Promise<T> => write(await Promise.all(lifetimes.map((lifetime) => this.#take(lifetime, options))));
+    const take = (): Promise<SharedLease[]> => Promise.all(lifetimes.map((lifetime) => this.#take(lifetime, options)));
+    const attempt = async (leases: readonly SharedLease[]): Promise<T> => write(await Promise.all(leases.map(({ id }) => id)));
+    const taken = await take();
     try {
-      return await attempt();
+      return await attempt(taken);
     } catch (error) {
-      if (!isRpcError(error, "lease-not-found")) throw error;
-      this.#shared.clear();
-      return attempt();
+      const isShared = taken.some(({ uses }) => uses > 1);
+      if (!isRpcError(error, "lease-not-found") && !(isShared && isRpcError(error, "permission-denied"))) throw error;
+      for (const lease of this.#running) if (lease.isGranted) lease.uses = USES_MAX;
+      return attempt(await take());
     }
   }
 
-  async #take({ ttlSeconds, slackSeconds }: Lifetime, options: CallOptions): Promise<bigint> {
-    const name = `${ttlSeconds}+${slackSeconds}`;
-    const nowMs = this.#clock.monotonicMs();
-    const shared = this.#shared.get(name);
-    if (shared !== undefined && nowMs < shared.usableUntilMs && shared.uses < USES_MAX) {
+  async #take(lifetime: Lifetime, options: CallOptions): Promise<SharedLease> {
+    const slackSeconds = Math.min(lifetime.slackSeconds, Math.floor((this.#countRunning() / SLACK_FROM_LEASES) ** 2));
+    const endMs = this.#clock.monotonicMs() + lifetime.ttlSeconds * 1000;
+    const wallEndMs = this.#clock.wallMs() + lifetime.ttlSeconds * 1000;
+    // A call that should fail fast must not wait for the retries of another one.
+    const mayWait = options.retry !== "never" && options.requireLeader !== true;
+    const shared = this.#running.findLast(
+      (lease) =>
+        lease.endMs >= endMs &&
+        lease.endMs <= endMs + slackSeconds * 1000 &&
+        lease.wallEndMs >= wallEndMs &&
+        lease.uses < USES_MAX &&
+        (lease.isGranted || mayWait),
+    );
+    if (shared !== undefined) {
       shared.uses += 1;
-      return shared.id;
+      // The grant belongs to another call, whose failure says nothing about this one.
+      if (!shared.isGranted) await unlessAborted(shared.id, options.signal).catch(() => undefined);
+      if (shared.isGranted) return shared;
     }
+    const id = this.#grant(lifetime.ttlSeconds + slackSeconds, options);
+    const lease: SharedLease = {
+      id,
+      endMs: endMs + slackSeconds * 1000,
+      wallEndMs: wallEndMs + slackSeconds * 1000,
+      isGranted: false,
+      uses: 1,
+    };
+    if (this.#running.push(lease) > REMEMBERED_MAX) this.#running.shift();
+    try {
+      await id;
+    } catch (error) {
+      this.#running = this.#running.filter((other) => other !== lease);
+      throw error;
+    }
+    lease.isGranted = true;
+    return lease;
+  }
+
+  #countRunning(): number {
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#running.some(({ endMs }) => endMs <= nowMs)) this.#running = this.#running.filter(({ endMs }) => endMs > nowMs);
+    return this.#running.length;
+  }
+
+  async #grant(ttlSeconds: number, options: CallOptions): Promise<bigint> {
     // A lease that is granted twice is unused and expires, so retrying is harmless.
-    const { id } = await this.#leases.grant({
-      ...options,
-      retry: options.retry === "never" ? "never" : "always",
-      ttlSeconds: ttlSeconds + slackSeconds,
-    });
-    if (this.#shared.size >= REMEMBERED_MAX) this.#shared.clear();
-    if (slackSeconds > 0) this.#shared.set(name, { id, usableUntilMs: nowMs + slackSeconds * 1000, uses: 1 });
-    return id;
+    const retry = options.retry === "never" ? "never" : "always";
+    for (let attempt = 1; ; attempt++) {
+      const id = this.#countsDowntime ? deadlineRequestId(Math.floor(Math.random() * DEADLINE_REQUEST_IDS)) : 0n;
+      try {
+        return (await this.#leases.grant({ ...options, retry, id, ttlSeconds })).id;
+      } catch (error) {
+        // etcd takes the ID literally.
+        if (!isRpcError(error, "lease-exists") || attempt === GRANT_ATTEMPTS) throw error;
+      }
+    }
   }
 }

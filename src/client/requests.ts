@@ -38,8 +38,8 @@ export interface PutOptions extends CallOptions {
   /** The lease to attach. If absent, any current lease is detached. */
   readonly lease?: LeaseInput | undefined;
   /**
-   * Deletes the key after this time, unless it is written again. The client attaches a lease, so
-   * the cluster's minimum TTL applies (2 s by default).
+   * Deletes the key after this time, unless it is written again. Downtime counts, except on etcd.
+   * The client attaches a lease, so the cluster's minimum TTL applies (2 s by default).
    */
   readonly ttlSeconds?: number | undefined;
   /** Returns the previous key-value. */

@@ -10,7 +10,7 @@ import type { PutOptions } from "./requests.ts";
 import type { Op } from "./txn.ts";
 import { warnOnce } from "./warning.ts";
 
-/** A key may outlive its TTL by a hundredth, so that frequent puts do not pile up long leases. */
+/** A key may outlive its TTL by a hundredth, or by a second, so that puts can share leases. */
 const SLACK_PARTS = 100;
 
 /** Whether a put needs a lease for its `ttlSeconds`. */
@@ -44,7 +44,7 @@ export class TtlWriter {
   readonly #clock: Clock;
 
   constructor(leases: Pick<LeaseClient<unknown>, "grant">, clock: Clock) {
-    this.#leases = new ExpiringLeases(leases, clock);
+    this.#leases = new ExpiringLeases(leases, clock, { countsDowntime: true });
     this.#clock = clock;
   }
 
@@ -71,5 +71,5 @@ export class TtlWriter {
 function lifetimeOf(seconds: number): Lifetime {
   if (!Number.isFinite(seconds) || seconds <= 0) throw new InvalidUseError(`ttlSeconds must be a number greater than 0, not ${seconds}`);
   const ttlSeconds = Math.ceil(seconds);
-  return { ttlSeconds, slackSeconds: Math.floor(ttlSeconds / SLACK_PARTS) };
+  return { ttlSeconds, slackSeconds: Math.max(1, Math.floor(ttlSeconds / SLACK_PARTS)) };
 }

@@ -1,75 +1,48 @@
-import { assert } from "../base/assert.ts";
+/** Decides when the leader replicates the remaining TTL of a lease. */
+import { deadlineOf } from "../api/index.ts";
+import type { Lease } from "./lease-clocks.ts";
 
-const CAPACITY_START = 64;
-const NONE = -1;
-/** In #previous: the slot is not scheduled. */
-const OUTSIDE = -2;
+/** The leader's view of one lease. */
+export interface Countdown {
+  /** At least the time that the last keep-alive still guarantees. Negative when that is over. */
+  readonly leftMs: number;
+  /** This leader has neither granted nor renewed the lease. */
+  readonly isInherited: boolean;
+  /** How long this member has been the leader. */
+  readonly ledMs: number;
+}
+
+/** Returns the remaining seconds to replicate, 0 to clear the checkpoint, or undefined. */
+export type CheckpointPolicy = (lease: Lease, countdown: Countdown) => number | undefined;
+
+const INTERVAL_MS = 5 * 60_000;
+/** A restart loses the time since the last checkpoint: at most this part of the leader's run. */
+const LOST_SHARE = 1 / 20;
+
+/** etcd's `LeaseCheckpoint` feature gate: every five minutes, while more than that is left. */
+export const periodicCheckpoints: CheckpointPolicy = (lease, { leftMs }) =>
+  leftMs > INTERVAL_MS && lease.storedMs - leftMs >= INTERVAL_MS ? secondsOf(leftMs) : undefined;
 
 /**
- * Schedules lease checkpoints by slot. All leases share one interval and time is monotonic, so a
- * (re)scheduled slot is always due last. A doubly linked list ordered by due time therefore makes
- * every operation O(1), including a keep-alive.
+ * Autopilot: checkpoints the leases that may be abandoned. Clients renew after a third of the TTL,
+ * so under a stable leader their keep-alives do not touch the log. An inherited lease cannot wait
+ * for half of its TTL, because no leader may last that long.
  */
-export class CheckpointSchedule {
-  readonly intervalMs: number;
-  #dueMs = new Float64Array(CAPACITY_START);
-  #next = new Int32Array(CAPACITY_START);
-  #previous = new Int32Array(CAPACITY_START).fill(OUTSIDE);
-  #first = NONE;
-  #last = NONE;
+export const idleCheckpoints: CheckpointPolicy = (lease, { leftMs, isInherited, ledMs }) => {
+  if (deadlineOf(lease.id) !== undefined) return undefined;
+  const seconds = Math.min(secondsOf(leftMs), lease.ttlSeconds);
+  const unstoredMs = lease.storedMs - seconds * 1000;
+  const isDue =
+    lease.remainingTtlSeconds === 0
+      ? isInherited || lease.storedMs - leftMs >= Math.min(lease.storedMs / 2, INTERVAL_MS)
+      : unstoredMs > Math.min(ledMs * LOST_SHARE, INTERVAL_MS);
+  return isDue ? seconds : undefined;
+};
 
-  constructor(intervalMs: number) {
-    assert(intervalMs > 0, "checkpoint interval is not positive", { intervalMs });
-    this.intervalMs = intervalMs;
-  }
+/** An etcd leader without the feature gate obeys a checkpoint, but never clears it. */
+export const clearedCheckpoints: CheckpointPolicy = (lease) => (lease.remainingTtlSeconds > 0 ? 0 : undefined);
 
-  /** The slot that is due first; -1 when none is scheduled. */
-  get first(): number {
-    return this.#first;
-  }
-
-  /** When `first` is due; Infinity when none is scheduled. */
-  get firstDueMs(): number {
-    return this.#first === NONE ? Number.POSITIVE_INFINITY : (this.#dueMs[this.#first] as number);
-  }
-
-  /** Due one interval from `nowMs`, which is not before the time of any earlier call. */
-  schedule(slot: number, nowMs: number): void {
-    if (slot >= this.#dueMs.length) this.#grow(Math.max(slot + 1, 2 * this.#dueMs.length));
-    this.remove(slot);
-    const dueMs = nowMs + this.intervalMs;
-    const last = this.#last;
-    assert(last === NONE || (this.#dueMs[last] as number) <= dueMs, "checkpoint was scheduled out of order");
-    this.#dueMs[slot] = dueMs;
-    this.#previous[slot] = last;
-    this.#next[slot] = NONE;
-    if (last === NONE) this.#first = slot;
-    else this.#next[last] = slot;
-    this.#last = slot;
-  }
-
-  /** A no-op for a slot that is not scheduled. */
-  remove(slot: number): void {
-    if (slot >= this.#dueMs.length) return;
-    const previous = this.#previous[slot] as number;
-    if (previous === OUTSIDE) return;
-    const next = this.#next[slot] as number;
-    if (previous === NONE) this.#first = next;
-    else this.#next[previous] = next;
-    if (next === NONE) this.#last = previous;
-    else this.#previous[next] = previous;
-    this.#previous[slot] = OUTSIDE;
-  }
-
-  #grow(capacity: number): void {
-    const dueMs = new Float64Array(capacity);
-    dueMs.set(this.#dueMs);
-    this.#dueMs = dueMs;
-    const next = new Int32Array(capacity);
-    next.set(this.#next);
-    this.#next = next;
-    const previous = new Int32Array(capacity).fill(OUTSIDE);
-    previous.set(this.#previous);
-    this.#previous = previous;
-  }
+/** Rounded up, so that a successor does not count less than is left. 0 means "no checkpoint". */
+function secondsOf(leftMs: number): number {
+  return Math.max(Math.ceil(leftMs / 1000), 1);
 }

@@ -1,5 +1,6 @@
 /** Leases, their attached keys and, on the leader, their expiry. */
 export type { Approvals, KeyGuard } from "./approvals.ts";
+export { type CheckpointPolicy, clearedCheckpoints, idleCheckpoints, periodicCheckpoints } from "./checkpoint.ts";
 export {
   CorruptLeaseRowError,
   decodeLeaseRow,

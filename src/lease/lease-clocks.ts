@@ -1,9 +1,10 @@
+import { deadlineOf } from "../api/index.ts";
 import { assert } from "../base/assert.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import type { LargeMap } from "../base/collections/large-map.ts";
 import type { LeaseId } from "../base/ids.ts";
 import type { Approvals } from "./approvals.ts";
-import { CheckpointSchedule } from "./checkpoint.ts";
+import type { Countdown } from "./checkpoint.ts";
 import { ExpiryHeap } from "./expiry-heap.ts";
 
 export class Lease {
@@ -11,6 +12,13 @@ export class Lease {
   readonly ttlSeconds: number;
   /** The last checkpoint; 0 when there is none. Invariant: at most ttlSeconds. */
   remainingTtlSeconds: number;
+  /**
+   * When the checkpointed time is over, by this member's clock. A checkpoint is applied after it
+   * was computed, so this is never too early. Undefined without a checkpoint, and after a restart.
+   */
+  checkpointEndMs: number | undefined = undefined;
+  /** This member has already postponed `checkpointEndMs` once. */
+  wasPostponed = false;
   /** Attached keys. Most leases hold one key, and a set costs more than the whole lease. */
   keys: KeyString | LargeMap<KeyString, undefined> | undefined = undefined;
   /** Created on first use. */
@@ -23,9 +31,43 @@ export class Lease {
     this.ttlSeconds = ttlSeconds;
     this.remainingTtlSeconds = remainingTtlSeconds;
   }
+
+  /** The remaining time according to the replicated state. */
+  get storedMs(): number {
+    return (this.remainingTtlSeconds > 0 ? this.remainingTtlSeconds : this.ttlSeconds) * 1000;
+  }
+
+  /**
+   * Returns where a new leader's countdown ends. An end in the past is postponed to now, because
+   * keep-alives may be waiting for this leader. Each member does that only once.
+   */
+  resume(nowMs: number): number {
+    if (this.remainingTtlSeconds === 0) return nowMs + this.storedMs;
+    this.checkpointEndMs ??= Math.ceil(nowMs + this.storedMs);
+    if (this.checkpointEndMs < nowMs && !this.wasPostponed) {
+      this.checkpointEndMs = Math.ceil(nowMs);
+      this.wasPostponed = true;
+    }
+    return this.checkpointEndMs;
+  }
 }
 
-/** The leader's clocks of all leases: columns indexed by slot. */
+/** The length of the grace period after a stall, in election timeouts. */
+const GRACE = 5;
+
+// The fields of a slot.
+/** When the TTL is over. */
+const END = 0;
+/** The earliest expiry: `END`, or later for an inherited lease. */
+const EXPIRY = 1;
+/** `stalledMs` when the countdown began. Infinite if stalls do not extend the lease. */
+const STALLED_AT_START = 2;
+/** When the grace period began; NaN before that. */
+const GRACE_START = 3;
+const STALLED_AT_GRACE_START = 4;
+const FIELDS = 5;
+
+/** The leader's clocks of all leases, indexed by slot. They last for one term. */
 export class LeaseClocks {
   /**
    * All used slots, keyed by a time at or before their expiry. Once a lease has been offered for
@@ -33,43 +75,73 @@ export class LeaseClocks {
    */
   readonly heap = new ExpiryHeap();
   readonly leases: (Lease | undefined)[] = [];
-  /** The expiry time. A lease is never offered for revocation before it or renewed after it. */
-  #expiryMs = new Float64Array(64);
-  /** Set if a checkpoint is applied or proposed. A keep-alive must then clear the checkpoint. */
-  #clearNeeded = new Uint8Array(64);
+  /** For how long this leader was stalled in total. */
+  stalledMs = 0;
+  /** The slot at which the search for due checkpoints continues. */
+  checkpointCursor = 0;
+  readonly #startedMs: number;
+  readonly #electionMs: number;
+  #fields: Float64Array;
   readonly #free: number[] = [];
-  /** Made by the first `checkpointsDue` of this leadership. */
-  checkpoints: CheckpointSchedule | undefined = undefined;
 
-  constructor(capacity: number) {
+  constructor(capacity: number, nowMs: number, electionMs: number) {
     this.heap.reserve(capacity);
-    this.#grow(capacity);
+    this.#fields = new Float64Array(FIELDS * Math.max(capacity, 64));
+    this.#startedMs = nowMs;
+    this.#electionMs = electionMs;
   }
 
   expiryMs(slot: number): number {
-    return this.#expiryMs[slot] as number;
+    return this.#get(slot, EXPIRY);
   }
 
-  setExpiry(slot: number, expiryMs: number): void {
-    this.#expiryMs[slot] = expiryMs;
+  /** Starts the countdown of a slot that is in the heap again. */
+  restart(slot: number, endMs: number): void {
+    this.#start(slot, endMs, endMs);
+    // The heap handles a later expiry lazily.
+    if (this.heap.dueMs(slot) > endMs) this.heap.move(slot, endMs);
   }
 
-  clearNeeded(slot: number): boolean {
-    return this.#clearNeeded[slot] === 1;
+  /**
+   * The earliest time at which the lease can expire. It has expired if that is not after `nowMs`,
+   * and then stays expired.
+   *
+   * The leader's stalls extend a lease, because its keep-alive may be unread. The extension ends
+   * with the grace period, of which one election timeout must be free of stalls.
+   */
+  dueMs(slot: number, nowMs: number): number {
+    const expiryMs = this.expiryMs(slot);
+    const owedMs = this.#owedMs(slot);
+    if (nowMs < expiryMs) return expiryMs;
+    if (Number.isNaN(this.#get(slot, GRACE_START))) {
+      this.#set(slot, GRACE_START, nowMs);
+      this.#set(slot, STALLED_AT_GRACE_START, this.stalledMs);
+    }
+    const graceMs = Math.max(GRACE * this.#electionMs, this.#electionMs + this.stalledMs - this.#get(slot, STALLED_AT_GRACE_START));
+    const dueMs = Math.min(expiryMs + owedMs, this.#get(slot, GRACE_START) + graceMs);
+    if (dueMs <= nowMs) this.#set(slot, STALLED_AT_START, Number.POSITIVE_INFINITY);
+    return dueMs;
   }
 
-  setClearNeeded(slot: number, needed: boolean): void {
-    this.#clearNeeded[slot] = needed ? 1 : 0;
+  countdown(slot: number, nowMs: number): Countdown {
+    const endMs = this.#get(slot, END);
+    const isInherited = this.expiryMs(slot) > endMs;
+    // Only the first leader passes its grace period on, so that they do not add up.
+    const graceMs = isInherited ? 0 : Math.min(this.#owedMs(slot), GRACE * this.#electionMs);
+    return { leftMs: endMs + graceMs - nowMs, isInherited, ledMs: nowMs - this.#startedMs };
   }
 
   /** Takes a slot for the lease. The caller puts it into the heap. */
-  add(lease: Lease, expiryMs: number, clearNeeded: boolean): number {
+  add(lease: Lease, endMs: number, expiryMs: number): number {
     const slot = this.#free.pop() ?? this.leases.length;
-    if (slot === this.#expiryMs.length) this.#grow(2 * slot);
+    if (slot * FIELDS === this.#fields.length) {
+      const fields = new Float64Array(2 * this.#fields.length);
+      fields.set(this.#fields);
+      this.#fields = fields;
+    }
     this.leases[slot] = lease;
     lease.slot = slot;
-    this.#expiryMs[slot] = expiryMs;
-    this.#clearNeeded[slot] = clearNeeded ? 1 : 0;
+    this.#start(slot, endMs, expiryMs);
     return slot;
   }
 
@@ -80,7 +152,6 @@ export class LeaseClocks {
   remove(lease: Lease): void {
     const { slot } = lease;
     this.heap.remove(slot);
-    this.checkpoints?.remove(slot);
     this.leases[slot] = undefined;
     this.#free.push(slot);
   }
@@ -92,29 +163,22 @@ export class LeaseClocks {
     return lease;
   }
 
-  #grow(capacity: number): void {
-    if (capacity <= this.#expiryMs.length) return;
-    const expiryMs = new Float64Array(capacity);
-    expiryMs.set(this.#expiryMs);
-    this.#expiryMs = expiryMs;
-    const clearNeeded = new Uint8Array(capacity);
-    clearNeeded.set(this.#clearNeeded);
-    this.#clearNeeded = clearNeeded;
+  #start(slot: number, endMs: number, expiryMs: number): void {
+    this.#set(slot, END, endMs);
+    this.#set(slot, EXPIRY, expiryMs);
+    this.#set(slot, STALLED_AT_START, deadlineOf(this.at(slot).id) === undefined ? this.stalledMs : Number.POSITIVE_INFINITY);
+    this.#set(slot, GRACE_START, Number.NaN);
   }
-}
 
-/** For a lease that was just granted or renewed, if checkpoints are in use at all. */
-export function scheduleCheckpoint(clocks: LeaseClocks, slot: number, now: number): void {
-  const schedule = clocks.checkpoints;
-  if (schedule !== undefined && clocks.expiryMs(slot) - now > schedule.intervalMs) schedule.schedule(slot, now);
-}
+  #owedMs(slot: number): number {
+    return Math.max(this.stalledMs - this.#get(slot, STALLED_AT_START), 0);
+  }
 
-/** The schedule for that interval; the first call starts it. */
-export function scheduleOf(clocks: LeaseClocks, intervalMs: number, now: number): CheckpointSchedule {
-  const present = clocks.checkpoints;
-  if (present !== undefined && present.intervalMs === intervalMs) return present;
-  const schedule = new CheckpointSchedule(intervalMs);
-  clocks.checkpoints = schedule;
-  for (let slot = 0; slot < clocks.leases.length; slot += 1) if (clocks.leases[slot] !== undefined) scheduleCheckpoint(clocks, slot, now);
-  return schedule;
+  #get(slot: number, field: number): number {
+    return this.#fields[slot * FIELDS + field] as number;
+  }
+
+  #set(slot: number, field: number, value: number): void {
+    this.#fields[slot * FIELDS + field] = value;
+  }
 }

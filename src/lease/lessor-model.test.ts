@@ -4,26 +4,23 @@
  */
 import { describe, expect, it } from "vitest";
 import { seeds } from "../../test/support/amounts.ts";
-import { faultsIn, importFaulty } from "../../test/support/faulty-code.ts";
+import { importFaulty } from "../../test/support/faulty-code.ts";
 import { verifying } from "../../test/support/verifying.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import { type LeaseId, NO_LEASE } from "../base/ids.ts";
 import { type Random, seededRandom } from "../base/random.ts";
+import { idleCheckpoints } from "./checkpoint.ts";
 import { decodeLeaseRow, encodeLeaseRow, leaseRowKey } from "./lease-row.ts";
 import { Lessor } from "./lessor.ts";
 
 const MIN_TTL = 2;
 const RETRY_MS = 7000;
-const INTERVAL_MS = 20_000;
 
 interface TwinLease {
   ttl: number;
   remaining: number;
-  /**
-   * Checkpoints which the leader gave out and which are not applied yet, and the newest was not yet
-   * followed by a clearing one.
-   */
-  clearNeeded: boolean;
+  /** When the TTL is over, without a new leader's extension. */
+  endMs: number;
   expiryMs: number;
   offerMs: number;
 }
@@ -46,7 +43,7 @@ class Twin {
     for (const lease of this.leases.values()) {
       lease.expiryMs = nowMs + (lease.remaining || lease.ttl) * 1000 + extendMs;
       lease.offerMs = lease.expiryMs;
-      lease.clearNeeded = lease.remaining > 0;
+      lease.endMs = lease.expiryMs - extendMs;
     }
   }
 }
@@ -86,7 +83,7 @@ function run(seed: number, operations: number, Tried = Lessor): number {
       const granted = Math.max(ttl, MIN_TTL);
       same(lessor.grant(id, ttl, nowMs), granted, "granted TTL");
       const expiryMs = nowMs + granted * 1000;
-      twin.leases.set(id, { ttl: granted, remaining: 0, clearNeeded: false, expiryMs, offerMs: expiryMs });
+      twin.leases.set(id, { ttl: granted, remaining: 0, endMs: expiryMs, expiryMs, offerMs: expiryMs });
     } else if (dice < 24) {
       const key = someKey();
       const id = random.chance({ of: 1, outOf: 5 }) ? NO_LEASE : someId();
@@ -107,10 +104,11 @@ function run(seed: number, operations: number, Tried = Lessor): number {
       else if (lease === undefined) same(result.outcome, "unknown", "renewal");
       else if (lease.expiryMs <= nowMs) same(result.outcome, "expired", "renewal");
       else {
-        same(result, { outcome: "renewed", ttlSeconds: lease.ttl, checkpointed: lease.remaining > 0 || lease.clearNeeded }, "renewal");
+        same(result, { outcome: "renewed", ttlSeconds: lease.ttl, checkpointed: lease.remaining > 0 }, "renewal");
         lease.expiryMs = nowMs + lease.ttl * 1000;
         lease.offerMs = lease.expiryMs;
-        if (lease.remaining > 0 || lease.clearNeeded) inFlight.push({ id, remainingTtlSeconds: 0 });
+        lease.endMs = lease.expiryMs;
+        if (lease.remaining > 0) inFlight.push({ id, remainingTtlSeconds: 0 });
       }
     } else if (dice < 70) {
       const id = someId();
@@ -135,30 +133,25 @@ function run(seed: number, operations: number, Tried = Lessor): number {
         "offered",
       );
       same(new Set(offered).size, offered.length, "offered once");
-      const next = lessor.nextDeadlineMs();
-      if (next === undefined) same(twin.primary && twin.leases.size > 0, false, "no deadline");
       for (const id of offered) {
         (twin.leases.get(id) as TwinLease).offerMs = nowMs + RETRY_MS;
         if (random.chance({ of: 3, outOf: 4 })) applyRevoke(id);
       }
     } else if (dice < 90) {
-      for (const item of lessor.checkpointsDue(nowMs, INTERVAL_MS, 1 + random.below(5))) {
+      for (const item of lessor.checkpointsDue(nowMs, idleCheckpoints, 1 + random.below(5))) {
         const lease = twin.leases.get(item.id) as TwinLease;
         same(twin.primary, true, "checkpoints come from the primary");
-        same(item.remainingTtlSeconds, Math.ceil((lease.expiryMs - nowMs) / 1000), "checkpointed time");
-        same(lease.expiryMs - nowMs > INTERVAL_MS, true, "worth a checkpoint");
-        lease.clearNeeded = true;
+        same(item.remainingTtlSeconds, Math.max(1, Math.ceil((lease.endMs - nowMs) / 1000)), "checkpointed time");
         if (random.chance({ of: 4, outOf: 5 })) inFlight.push(item);
       }
     } else if (dice < 94) {
       // The log applies what was proposed, in order.
       const count = random.below(3) + 1;
       for (const item of inFlight.slice(0, count)) {
-        lessor.checkpoint(item);
+        lessor.checkpoint(item, nowMs);
         const lease = twin.leases.get(item.id);
         if (lease === undefined) continue;
         lease.remaining = Math.min(item.remainingTtlSeconds, lease.ttl);
-        if (item.remainingTtlSeconds === 0) lease.clearNeeded = false;
       }
       inFlight = inFlight.slice(count);
     } else if (dice < 96) {
@@ -171,11 +164,6 @@ function run(seed: number, operations: number, Tried = Lessor): number {
         "ids",
       );
       same(lessor.size, twin.leases.size, "size");
-      const next = lessor.nextDeadlineMs();
-      if (next !== undefined)
-        for (const lease of twin.leases.values()) same(lease.offerMs >= Math.min(next, lease.offerMs), true, "next deadline");
-      const earliest = Math.min(...[...twin.leases.values()].map((lease) => lease.offerMs));
-      if (twin.primary && next !== undefined) same(next <= earliest, true, "no deadline is overlooked");
     } else if (dice < 97) {
       lessor.demote();
       twin.primary = false;
@@ -212,7 +200,8 @@ describe("the lessor and its twin", () => {
     expect(done).toBe(seeds(20).length * 10_000);
   });
 
-  it.each(faultsIn("src/lease"))("the twin notices %s", async (name) => {
+  // The twin has no stalls and no autopilot. The simulator catches those mutants.
+  it.each(["expire-leases-on-follower", "keep-old-leaders-expiry", "renew-without-recheck"])("the twin notices %s", async (name) => {
     const faulty = await importFaulty<typeof import("./lessor.ts")>([name], "src/lease/lessor.ts");
     expect(() => {
       for (let seed = 1; seed <= 20; seed += 1) run(seed, 10_000, faulty.Lessor);

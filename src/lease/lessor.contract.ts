@@ -8,6 +8,7 @@ import type { Steps } from "../base/async/steps.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import type { LeaseId } from "../base/ids.ts";
 import type { Approvals } from "./approvals.ts";
+import type { CheckpointPolicy } from "./checkpoint.ts";
 
 export interface LeaseCheckpointItem {
   readonly id: LeaseId;
@@ -47,7 +48,7 @@ export interface LessorInterface {
   attach(key: KeyString, id: LeaseId): void;
   leaseOf(key: KeyString): LeaseId;
   /** Records the leader's view of the remaining time; 0 clears it. Unknown ids are ignored. */
-  checkpoint(item: LeaseCheckpointItem): void;
+  checkpoint(item: LeaseCheckpointItem, nowMs: number): void;
   grantedTtl(id: LeaseId): number | undefined;
   /** All ids: on a primary soonest expiry first, else ascending. */
   ids(): readonly LeaseId[];
@@ -62,14 +63,24 @@ export interface LessorInterface {
   // -- the leader's clock --
   readonly primary: boolean;
   /**
-   * Every lease restarts at its full (or checkpointed) TTL + `extendMs`; from 1000 leases on
-   * expiries are spread to at most 750 a second.
+   * Every lease restarts at its full (or checkpointed) TTL + `electionMs`. With `resumes`, the time
+   * since a checkpoint was applied counts too. From 1000 leases on, expiries are spread to at most
+   * 750 a second.
    */
-  promote(nowMs: number, extendMs: number): void;
+  promote(nowMs: number, electionMs: number, options?: { resumes?: boolean }): void;
   demote(): void;
+  /** The leader could not serve keep-alives for this much of the time up to the next `nowMs`. */
+  stalled(milliseconds: number): void;
+  /** The number of deadline leases. */
+  readonly deadlineCount: number;
+  /** The deadline leases that are over at that Unix time. Also works on a follower. */
+  pastDeadline(wallMs: number): LeaseId[];
+  /** Shortens the countdown of deadline leases to what is left at that Unix time. */
+  applyDeadlines(wallMs: number, nowMs: number): void;
   /**
    * `expired`: past its deadline, not yet revoked: the caller waits for the revoke and returns TTL
-   * 0. `checkpointed`: a checkpoint must be cleared through the log first.
+   * 0. `checkpointed`: a checkpoint must be cleared through the log first. A deadline lease is not
+   * extended, and reports its remaining TTL.
    */
   renew(
     id: LeaseId,
@@ -82,11 +93,6 @@ export interface LessorInterface {
    * `retryMs`. Empty unless primary.
    */
   expired(nowMs: number, limit: number, retryMs: number): LeaseId[];
-  /**
-   * Leases whose remaining time should be replicated now (every `intervalMs`, those with more than
-   * that left), at most `limit`.
-   */
-  checkpointsDue(nowMs: number, intervalMs: number, limit: number): LeaseCheckpointItem[];
-  /** When `expired` or `checkpointsDue` may next have something; undefined for never. */
-  nextDeadlineMs(): number | undefined;
+  /** At most `limit` checkpoints to replicate now. Successive calls visit all leases in turn. */
+  checkpointsDue(nowMs: number, policy: CheckpointPolicy, limit: number): LeaseCheckpointItem[];
 }

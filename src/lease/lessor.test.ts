@@ -4,6 +4,7 @@ import { verifying } from "../../test/support/verifying.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
 import { type LeaseId, NO_LEASE } from "../base/ids.ts";
+import { clearedCheckpoints, idleCheckpoints, periodicCheckpoints } from "./checkpoint.ts";
 import { LEASE_TTL_SECONDS_MAX } from "./lease-row.ts";
 import { Lessor, minimumTtlSeconds } from "./lessor.ts";
 
@@ -62,7 +63,7 @@ describe("grant", () => {
     expect(leases.remainingTtl(id(-1n), 1e9)).toBe(9_000_000_000);
     expect(leases.expired(1e9 + 1e12, 10, 1)).toEqual([]);
     expect(leases.remainingTtl(id(-1n), 1e9 + 1e12)).toBe(8_000_000_000);
-    expect(leases.nextDeadlineMs()).toBe(1e9 + 9e12);
+    expect(leases.expired(1e9 + 9e12 - 1, 10, 7000)).toEqual([]);
     expect(leases.expired(1e9 + 9e12, 10, 1).length).toBe(5);
     leases.demote();
     expect(leases.ids()).toEqual([-(2n ** 63n), -1n, 1n, 7587862094236862466n, 2n ** 63n - 1n]);
@@ -120,7 +121,6 @@ describe("expiry", () => {
     leases.revoke(id(2));
     expect(leases.expired(30000, 10, 7000)).toEqual([1n]);
     leases.revoke(id(1));
-    expect(leases.nextDeadlineMs()).toBeUndefined();
   });
 
   it("hands out at most `limit`, the earliest first", () => {
@@ -162,8 +162,7 @@ describe("expiry", () => {
     expect(leases.renew(id(1), 0)).toEqual({ outcome: "not-primary" });
     expect(leases.renew(id(2), 0)).toEqual({ outcome: "not-primary" });
     expect(leases.remainingTtl(id(1), 0)).toBeUndefined();
-    expect(leases.nextDeadlineMs()).toBeUndefined();
-    expect(leases.checkpointsDue(1e9, 1000, 10)).toEqual([]);
+    expect(leases.checkpointsDue(1e9, idleCheckpoints, 10)).toEqual([]);
     leases.promote(1e9, 1000);
     expect(leases.remainingTtl(id(1), 1e9)).toBe(2);
     leases.demote();
@@ -202,7 +201,6 @@ describe("leader change", () => {
     leases.grant(id(1), 30, 0);
     leases.promote(0, 5000);
     leases.renew(id(1), 1000);
-    expect(leases.nextDeadlineMs()).toBe(31_000);
     expect(leases.expired(31_000, 10, 7000)).toEqual([1n]);
   });
 
@@ -236,89 +234,112 @@ describe("leader change", () => {
   });
 });
 
+describe("stalls of the leader", () => {
+  /** When a lease of 10 s expires, if the leader is stalled for the start of each step. */
+  function expiryMs(steps: (nowMs: number) => { stepMs: number; stalledMs: number }): number {
+    const leases = lessor();
+    leases.promote(0, 1000);
+    leases.grant(id(1), 10, 0);
+    let nowMs = 0;
+    while (leases.expired(nowMs, 1, 7000).length === 0) {
+      const { stepMs, stalledMs } = steps(nowMs);
+      leases.stalled(stalledMs);
+      nowMs += stepMs;
+    }
+    leases.stalled(60_000);
+    expect(leases.renew(id(1), nowMs).outcome).toBe("expired");
+    return nowMs;
+  }
+
+  it.each([
+    [2000, 12_000],
+    [9000, 15_000],
+    [60_000, 65_000],
+  ])("one stall of %i ms extends a lease to %i ms", (ms, expected) => {
+    expect(expiryMs((nowMs) => (nowMs === 0 ? { stepMs: ms, stalledMs: ms } : { stepMs: 100, stalledMs: 0 }))).toBe(expected);
+  });
+
+  it.each([500, 2000])("L3: constant stalls of %i ms extend a lease by ten of them", (stepMs) => {
+    expect(expiryMs(() => ({ stepMs, stalledMs: stepMs - 100 }))).toBe(10_000 + 10 * stepMs);
+  });
+});
+
 describe("checkpoints", () => {
   const MINUTE = 60_000;
-  const INTERVAL = 5 * MINUTE;
+  /** Applies the due checkpoints on all members, of which the first leads. */
+  function replicate(members: readonly Lessor[], nowMs: number, policy = idleCheckpoints): number[] {
+    const items = members[0]?.checkpointsDue(nowMs, policy, 10) ?? [];
+    for (const member of members) for (const item of items) member.checkpoint(item, nowMs);
+    return items.map((item) => item.remainingTtlSeconds);
+  }
 
-  it("offers what is left, rounded up, every interval, for leases with more than an interval left", () => {
+  it("the feature gate stores the remaining TTL every five minutes, while more than that is left", () => {
     const leases = primary();
     leases.grant(id(1), 1000, 0);
     leases.grant(id(2), 300, 0);
-    expect(leases.checkpointsDue(500.5, INTERVAL, 10)).toEqual([]);
-    expect(leases.nextDeadlineMs()).toBe(300_000);
-    expect(leases.checkpointsDue(300_500, INTERVAL, 10)).toEqual([]);
-    expect(leases.checkpointsDue(300_501, INTERVAL, 10)).toEqual([{ id: 1n, remainingTtlSeconds: 700 }]);
-    expect(leases.checkpointsDue(300_501, INTERVAL, 10)).toEqual([]);
-    expect(leases.checkpointsDue(600_501, INTERVAL, 10)).toEqual([{ id: 1n, remainingTtlSeconds: 400 }]);
-    // 99.5 s are left: not worth one any more.
-    expect(leases.checkpointsDue(900_501, INTERVAL, 10)).toEqual([]);
-    expect(leases.checkpointsDue(1_200_000, INTERVAL, 10)).toEqual([]);
+    const stored = [299_999, 300_500, 300_501, 600_500, 900_500].map((nowMs) => replicate([leases], nowMs, periodicCheckpoints));
+    expect(stored).toEqual([[], [700], [], [400], []]);
   });
 
-  it("a renewal starts the interval again, a revoke ends it, the limit postpones", () => {
+  it("a keep-alive postpones a checkpoint, a revocation cancels it, and the limit starves no lease", () => {
     const leases = primary();
     for (let n = 1; n <= 5; n += 1) leases.grant(id(n), 1000, 0);
-    leases.checkpointsDue(0, INTERVAL, 10);
     leases.renew(id(1), MINUTE);
     leases.revoke(id(2));
-    leases.grant(id(6), 1000, 2 * MINUTE);
-    expect(leases.checkpointsDue(INTERVAL, INTERVAL, 2).map((item) => item.id)).toEqual([3n, 4n]);
-    expect(leases.checkpointsDue(INTERVAL, INTERVAL, 2).map((item) => item.id)).toEqual([5n]);
-    expect(leases.checkpointsDue(INTERVAL + MINUTE, INTERVAL, 10)).toEqual([{ id: 1n, remainingTtlSeconds: 700 }]);
-    expect(leases.checkpointsDue(INTERVAL + 2 * MINUTE, INTERVAL, 10)).toEqual([{ id: 6n, remainingTtlSeconds: 700 }]);
+    const due = (): bigint[] => leases.checkpointsDue(5 * MINUTE, periodicCheckpoints, 2).map((item) => item.id);
+    expect([...due(), ...due()]).toEqual([3n, 4n, 5n, 3n]);
+  });
+
+  it("autopilot stores nothing until a lease has been idle for half of its TTL", () => {
+    const leases = primary();
+    leases.grant(id(1), 30, 0);
+    expect([14_999, 15_000, 15_500, 16_000].map((nowMs) => replicate([leases], nowMs))).toEqual([[], [15], [], [14]]);
+    expect([16_000, 17_000].map((nowMs) => replicate([leases], nowMs, clearedCheckpoints))).toEqual([[0], []]);
   });
 
   it("BL3: over three leader changes the remaining time goes down", () => {
-    const a = primary();
-    const b = lessor();
-    a.grant(id(1), 1000, 0);
-    b.grant(id(1), 1000, 0);
-    let [leader, other] = [a, b];
-    let now = 0;
-    const remaining: (number | undefined)[] = [];
-    for (let change = 0; change < 3; change += 1) {
-      leader.checkpointsDue(now, MINUTE, 10);
-      now += MINUTE;
-      const items = leader.checkpointsDue(now, MINUTE, 10);
-      expect(items.length).toBe(1);
-      for (const item of items) {
-        a.checkpoint(item);
-        b.checkpoint(item);
-      }
-      expect(a.row(id(1))).toEqual(b.row(id(1)));
-      leader.demote();
-      [leader, other] = [other, leader];
-      leader.promote(now, 1000);
-      remaining.push(leader.remainingTtl(id(1), now));
-    }
-    // Each change adds the extension of one second at most.
-    expect(remaining).toEqual([941, 882, 823]);
-    expect(other.primary).toBe(false);
+    const members = [lessor(), lessor()];
+    for (const member of members) member.grant(id(1), 10, 0);
+    const remaining = [0, 300, 600, 5000].map((nowMs) => {
+      const [leader, former] = members.reverse() as [Lessor, Lessor];
+      former.demote();
+      leader.promote(nowMs, 1000, { resumes: true });
+      replicate(members, nowMs);
+      return leader.remainingMs(id(1), nowMs);
+    });
+    expect(remaining).toEqual([11_000, 10_700, 10_400, 6000]);
   });
 
-  it("L2: a renewal asks for a clearing checkpoint, also while one is still on its way through the log", () => {
+  it("a new leader waits an election timeout for the keep-alive of an overdue lease, but only once", () => {
+    const leases = lessor();
+    leases.grant(id(1), 10, 0);
+    leases.checkpoint({ id: id(1), remainingTtlSeconds: 5 }, 0);
+    const remaining = [20_000, 20_400, 21_000].map((nowMs) => {
+      leases.promote(nowMs, 1000, { resumes: true });
+      return leases.remainingMs(id(1), nowMs);
+    });
+    expect(remaining).toEqual([1000, 600, 0]);
+  });
+
+  it("L2: a keep-alive must clear a checkpoint, which then no longer counts", () => {
     const leases = primary();
-    leases.grant(id(1), 1000, 0);
-    leases.checkpointsDue(0, MINUTE, 10);
-    const [item] = leases.checkpointsDue(MINUTE, MINUTE, 10);
-    if (item === undefined) throw new Error("a checkpoint is due");
-    expect(leases.renew(id(1), MINUTE)).toEqual({ outcome: "renewed", ttlSeconds: 1000, checkpointed: true });
-    leases.checkpoint(item);
-    expect(leases.renew(id(1), MINUTE)).toEqual({ outcome: "renewed", ttlSeconds: 1000, checkpointed: true });
-    leases.checkpoint({ id: id(1), remainingTtlSeconds: 0 });
-    expect(leases.renew(id(1), MINUTE)).toEqual({ outcome: "renewed", ttlSeconds: 1000, checkpointed: false });
-    leases.demote();
-    leases.promote(MINUTE, 0);
-    expect(leases.remainingTtl(id(1), MINUTE)).toBe(1000);
+    leases.grant(id(1), 100, 0);
+    replicate([leases], MINUTE);
+    expect(leases.renew(id(1), MINUTE)).toEqual({ outcome: "renewed", ttlSeconds: 100, checkpointed: true });
+    leases.checkpoint({ id: id(1), remainingTtlSeconds: 0 }, MINUTE);
+    expect(leases.renew(id(1), MINUTE)).toEqual({ outcome: "renewed", ttlSeconds: 100, checkpointed: false });
+    replicate([leases], 2 * MINUTE);
+    leases.promote(2 * MINUTE, 0, { resumes: true });
+    expect(leases.remainingTtl(id(1), 2 * MINUTE)).toBe(40);
   });
 
   it("an unknown id is ignored, a value outside the TTL is cut", () => {
     const leases = lessor();
-    leases.checkpoint({ id: id(9), remainingTtlSeconds: 5 });
+    leases.checkpoint({ id: id(9), remainingTtlSeconds: 5 }, 0);
     leases.grant(id(1), 10, 0);
-    leases.checkpoint({ id: id(1), remainingTtlSeconds: 50 });
+    leases.checkpoint({ id: id(1), remainingTtlSeconds: 50 }, 0);
     expect(leases.row(id(1))?.remainingTtlSeconds).toBe(10);
-    leases.checkpoint({ id: id(1), remainingTtlSeconds: -50 });
+    leases.checkpoint({ id: id(1), remainingTtlSeconds: -50 }, 0);
     expect(leases.row(id(1))?.remainingTtlSeconds).toBe(0);
   });
 });
@@ -328,7 +349,7 @@ describe("restore", () => {
     const from = primary();
     from.grant(id(1), 10, 0);
     from.grant(id(-2), 1000, 0);
-    from.checkpoint({ id: id(-2), remainingTtlSeconds: 400 });
+    from.checkpoint({ id: id(-2), remainingTtlSeconds: 400 }, 0);
     from.attach(key("a"), id(1));
     from.attach(key("b"), id(-2));
     const to = primary();
@@ -396,14 +417,5 @@ describe("planted faults are visible", () => {
     leases.grant(id(1), 2, 0);
     expect(leases.expired(2000, 10, 7000)).toEqual([1n]);
     expect(leases.renew(id(1), 2001).outcome).toBe("renewed");
-  });
-
-  it("checkpoint-race-unseen", async () => {
-    const leases = await faulty("checkpoint-race-unseen");
-    leases.promote(0, 0);
-    leases.grant(id(1), 1000, 0);
-    leases.checkpointsDue(0, 60_000, 10);
-    expect(leases.checkpointsDue(60_000, 60_000, 10).length).toBe(1);
-    expect(leases.renew(id(1), 60_000)).toEqual({ outcome: "renewed", ttlSeconds: 1000, checkpointed: false });
   });
 });

@@ -7,11 +7,10 @@
  * - `remainingTtl` never exceeds the granted TTL, although a new leader waits an election timeout
  *   longer (promise L7).
  * - After a leader change, expiries are spread to an exact bound of 750 in any second.
- * - A keep-alive that races an uncommitted checkpoint also requests a clearing checkpoint (promise
- *   L2).
+ * - Stalls, checkpoints and deadline leases follow ADR 7.
  * - A grant attaches the keys that already name its id (see `#missing`).
  */
-import { LeaseExistsError, LeaseNotFoundError, rpcError } from "../api/index.ts";
+import { deadlineOf, LeaseExistsError, LeaseNotFoundError, rpcError } from "../api/index.ts";
 import { assert, verify } from "../base/assert.ts";
 import type { Slicer } from "../base/async/slicer.ts";
 import { atOnce, mapInSteps, STEP_ITEMS, type Steps, sortedInSteps } from "../base/async/steps.ts";
@@ -19,7 +18,8 @@ import type { KeyString } from "../base/bytes/bytes.ts";
 import { hashOfId, hashOfText, LargeMap } from "../base/collections/large-map.ts";
 import { type LeaseId, NO_LEASE } from "../base/ids.ts";
 import { Approvals } from "./approvals.ts";
-import { Lease, LeaseClocks, scheduleCheckpoint, scheduleOf } from "./lease-clocks.ts";
+import type { CheckpointPolicy } from "./checkpoint.ts";
+import { Lease, LeaseClocks } from "./lease-clocks.ts";
 import { LEASE_TTL_SECONDS_MAX, type LeaseRow } from "./lease-row.ts";
 import type { LeaseCheckpointItem, LessorInterface } from "./lessor.contract.ts";
 
@@ -33,6 +33,9 @@ const APPROVALS_FROM_KEYS = 1000;
 
 /** Keys detached between two clock checks. */
 const DETACH_KEYS = 512;
+
+/** Leases that one search for due checkpoints visits, in about a millisecond. */
+const CHECKPOINT_VISITS = 20_000;
 
 const NO_KEYS: readonly KeyString[] = [];
 
@@ -66,6 +69,8 @@ export class Lessor implements LessorInterface {
    * restarted. etcd has that flaw, and members must copy it while etcd members apply the same log.
    */
   readonly #missing = new LargeMap<LeaseId, Lease>(hashOfId);
+  /** The deadline leases among `#leases`. */
+  readonly #withDeadline = new LargeMap<LeaseId, Lease>(hashOfId);
   /** Set during `detachGone`. Keys for which it is true already count as detached. */
   #isGone: ((key: KeyString) => boolean) | undefined;
   #detaching: Promise<void> | undefined;
@@ -93,17 +98,21 @@ export class Lessor implements LessorInterface {
     const granted = Math.max(ttlSeconds, this.#minTtlSeconds);
     assert(Number.isInteger(granted), "lease TTL is not an integer", { ttlSeconds });
     const lease = new Lease(id, granted, 0);
-    this.#leases.set(id, lease);
+    this.#add(lease);
     if (!etcdRules) this.#attachKeysOfMissing(id);
     const clocks = this.#clocks;
     if (clocks !== undefined) {
       const now = this.#advance(nowMs);
       const expiryMs = now + granted * 1000;
-      const slot = clocks.add(lease, expiryMs, false);
+      const slot = clocks.add(lease, expiryMs, expiryMs);
       clocks.heap.push(slot, expiryMs);
-      scheduleCheckpoint(clocks, slot, now);
     }
     return granted;
+  }
+
+  #add(lease: Lease): void {
+    this.#leases.set(lease.id, lease);
+    if (deadlineOf(lease.id) !== undefined) this.#withDeadline.set(lease.id, lease);
   }
 
   #attachKeysOfMissing(id: LeaseId): void {
@@ -152,6 +161,7 @@ export class Lessor implements LessorInterface {
   drop(id: LeaseId): void {
     const lease = this.#find(id);
     this.#leases.delete(id);
+    this.#withDeadline.delete(id);
     if (this.#clocks?.has(lease)) this.#clocks.remove(lease);
   }
 
@@ -208,11 +218,17 @@ export class Lessor implements LessorInterface {
     return this.#leaseOf.size === 0 || this.#isGone?.(key) === true ? NO_LEASE : (this.#leaseOf.get(key)?.id ?? NO_LEASE);
   }
 
-  checkpoint(item: LeaseCheckpointItem): void {
+  checkpoint(item: LeaseCheckpointItem, nowMs: number): void {
     const lease = this.#leases.get(item.id);
     if (lease === undefined) return;
     lease.remainingTtlSeconds = Math.min(Math.max(item.remainingTtlSeconds, 0), lease.ttlSeconds);
-    if (lease.remainingTtlSeconds === 0 && this.#clocks?.has(lease)) this.#clocks.setClearNeeded(lease.slot, false);
+    if (lease.remainingTtlSeconds === 0) {
+      lease.checkpointEndMs = undefined;
+      lease.wasPostponed = false;
+      return;
+    }
+    // No keep-alive was acknowledged since the previous checkpoint, so that one still holds.
+    lease.checkpointEndMs = Math.min(lease.checkpointEndMs ?? Number.POSITIVE_INFINITY, Math.ceil(nowMs + lease.storedMs));
   }
 
   grantedTtl(id: LeaseId): number | undefined {
@@ -270,11 +286,12 @@ export class Lessor implements LessorInterface {
     const stored = [...rows];
     this.demote();
     this.#leases.clear();
+    this.#withDeadline.clear();
     this.#leaseOf.clear();
     this.#missing.clear();
     for (const row of stored) {
       assert(row.id !== NO_LEASE && !this.#leases.has(row.id), "stored lease id is zero or a duplicate", { id: row.id });
-      this.#leases.set(row.id, new Lease(row.id, row.ttlSeconds, row.remainingTtlSeconds));
+      this.#add(new Lease(row.id, row.ttlSeconds, row.remainingTtlSeconds));
       if (this.#leases.size % STEP_ITEMS === 0) yield;
     }
     let attached = 0;
@@ -299,28 +316,27 @@ export class Lessor implements LessorInterface {
     return this.#clocks !== undefined;
   }
 
-  promote(nowMs: number, extendMs: number): void {
+  promote(nowMs: number, electionMs: number, { resumes = false }: { resumes?: boolean } = {}): void {
     const now = this.#advance(nowMs);
-    // Remaining times are whole seconds and few different ones: sorting those sorts the leases.
-    const byRemaining = new Map<number, Lease[]>();
+    // Many leases share their end, so sorting the ends is cheaper than sorting the leases.
+    const byEnd = new Map<number, Lease[]>();
     for (const lease of this.#leases.values()) {
-      const seconds = lease.remainingTtlSeconds > 0 ? lease.remainingTtlSeconds : lease.ttlSeconds;
-      const same = byRemaining.get(seconds);
-      if (same === undefined) byRemaining.set(seconds, [lease]);
+      const endMs = resumes ? lease.resume(now) : now + lease.storedMs;
+      const same = byEnd.get(endMs);
+      if (same === undefined) byEnd.set(endMs, [lease]);
       else same.push(lease);
     }
-    const clocks = new LeaseClocks(this.#leases.size);
+    const clocks = new LeaseClocks(this.#leases.size, now, electionMs);
     const spread = this.#leases.size >= SPREAD_FROM_LEASES;
-    for (const seconds of [...byRemaining.keys()].sort((a, b) => a - b)) {
-      const unspreadMs = now + seconds * 1000 + extendMs;
-      for (const lease of byRemaining.get(seconds) as Lease[]) {
-        let expiryMs = unspreadMs;
+    for (const endMs of [...byEnd.keys()].sort((a, b) => a - b)) {
+      for (const lease of byEnd.get(endMs) as Lease[]) {
+        let expiryMs = endMs + electionMs;
         if (spread && clocks.leases.length >= EXPIRIES_PER_SECOND_MAX) {
           // Slots are assigned in expiry order. Expire at least a second after the lease 750 slots
           // earlier.
           expiryMs = Math.max(expiryMs, clocks.expiryMs(clocks.leases.length - EXPIRIES_PER_SECOND_MAX) + 1000);
         }
-        const slot = clocks.add(lease, expiryMs, lease.remainingTtlSeconds > 0);
+        const slot = clocks.add(lease, endMs, expiryMs);
         clocks.heap.appendLatest(slot, expiryMs);
       }
     }
@@ -332,8 +348,30 @@ export class Lessor implements LessorInterface {
     this.#clocks = undefined;
   }
 
+  stalled(milliseconds: number): void {
+    if (this.#clocks !== undefined) this.#clocks.stalledMs += milliseconds;
+  }
+
+  get deadlineCount(): number {
+    return this.#withDeadline.size;
+  }
+
+  pastDeadline(wallMs: number): LeaseId[] {
+    return this.#withDeadline.allKeys().filter((id) => (deadlineOf(id) as number) <= wallMs);
+  }
+
+  applyDeadlines(wallMs: number, nowMs: number): void {
+    const clocks = this.#clocks;
+    if (clocks === undefined) return;
+    const now = this.#advance(nowMs);
+    for (const { id, slot } of this.#withDeadline.values()) {
+      const endMs = now + ((deadlineOf(id) as number) - wallMs);
+      if (endMs < clocks.expiryMs(slot)) clocks.restart(slot, endMs);
+    }
+  }
+
   /**
-   * The new deadline takes effect immediately. If `checkpointed` is set, the caller must replicate
+   * The new expiry takes effect immediately. If `checkpointed` is set, the caller must replicate
    * `{ id, remainingTtlSeconds: 0 }` and respond only once that is applied and the lease still
    * exists. Otherwise the next leader would count from the old checkpoint.
    */
@@ -348,15 +386,12 @@ export class Lessor implements LessorInterface {
     assert(clocks.has(lease), "primary lessor has no clock for a lease");
     const { slot } = lease;
     const now = this.#advance(nowMs);
-    if (clocks.expiryMs(slot) <= now) return EXPIRED;
-    const expiryMs = now + lease.ttlSeconds * 1000;
-    clocks.setExpiry(slot, expiryMs);
-    // The deadline usually moves later, which the heap handles lazily. It can move earlier only
-    // after a leader change, which grants more than the TTL.
-    if (clocks.heap.dueMs(slot) > expiryMs) clocks.heap.move(slot, expiryMs);
-    scheduleCheckpoint(clocks, slot, now);
-    const checkpointed = lease.remainingTtlSeconds > 0 || clocks.clearNeeded(slot);
-    return { outcome: "renewed", ttlSeconds: lease.ttlSeconds, checkpointed };
+    if (clocks.dueMs(slot, now) <= now) return EXPIRED;
+    if (deadlineOf(id) !== undefined) {
+      return { outcome: "renewed", ttlSeconds: Math.max(this.remainingTtl(id, now) ?? 0, 1), checkpointed: false };
+    }
+    clocks.restart(slot, now + lease.ttlSeconds * 1000);
+    return { outcome: "renewed", ttlSeconds: lease.ttlSeconds, checkpointed: lease.remainingTtlSeconds > 0 };
   }
 
   remainingTtl(id: LeaseId, nowMs: number): number | undefined {
@@ -374,7 +409,10 @@ export class Lessor implements LessorInterface {
     const lease = this.#leases.get(id);
     if (clocks === undefined || lease === undefined) return undefined;
     assert(clocks.has(lease), "primary lessor has no clock for a lease");
-    return Math.max(clocks.expiryMs(lease.slot) - this.#advance(nowMs), 0);
+    const now = this.#advance(nowMs);
+    if (clocks.dueMs(lease.slot, now) <= now) return 0;
+    // A grace period is not reported, because a client cannot rely on it.
+    return Math.max(clocks.expiryMs(lease.slot) - now, 1);
   }
 
   /** Earliest first by deadline, or by the time of the repeated offer. */
@@ -387,9 +425,9 @@ export class Lessor implements LessorInterface {
     const { heap } = clocks;
     while (due.length < limit && heap.topDueMs <= now) {
       const slot = heap.top;
-      const expiryMs = clocks.expiryMs(slot);
+      const expiryMs = clocks.dueMs(slot, now);
       if (expiryMs > heap.topDueMs) {
-        // Renewed since it was put here.
+        // Renewed or extended since it was put here.
         heap.move(slot, expiryMs);
         continue;
       }
@@ -400,39 +438,19 @@ export class Lessor implements LessorInterface {
     return due;
   }
 
-  checkpointsDue(nowMs: number, intervalMs: number, limit: number): LeaseCheckpointItem[] {
+  checkpointsDue(nowMs: number, policy: CheckpointPolicy, limit: number): LeaseCheckpointItem[] {
     const items: LeaseCheckpointItem[] = [];
     const clocks = this.#clocks;
     if (clocks === undefined) return items;
     const now = this.#advance(nowMs);
-    const schedule = scheduleOf(clocks, intervalMs, now);
-    while (items.length < limit && schedule.firstDueMs <= now) {
-      const slot = schedule.first;
-      const leftMs = clocks.expiryMs(slot) - now;
-      if (leftMs <= intervalMs) {
-        schedule.remove(slot);
-        continue;
-      }
-      schedule.schedule(slot, now);
-      const lease = clocks.at(slot);
-      // Rounded up: a successor must not count less than what is left.
-      const leftSeconds = Math.ceil(leftMs / 1000);
-      if (leftSeconds >= lease.ttlSeconds) continue;
-      clocks.setClearNeeded(slot, true);
-      items.push({ id: lease.id, remainingTtlSeconds: leftSeconds });
+    for (let visits = Math.min(clocks.leases.length, CHECKPOINT_VISITS); visits > 0 && items.length < limit; visits--) {
+      const lease = clocks.leases[clocks.checkpointCursor];
+      clocks.checkpointCursor = (clocks.checkpointCursor + 1) % clocks.leases.length;
+      if (lease === undefined) continue;
+      const remainingTtlSeconds = policy(lease, clocks.countdown(lease.slot, now));
+      if (remainingTtlSeconds !== undefined) items.push({ id: lease.id, remainingTtlSeconds });
     }
     return items;
-  }
-
-  /**
-   * May be too early (a keep-alive does not move it), never too late. Counts checkpoints from the
-   * first `checkpointsDue` after a promotion on.
-   */
-  nextDeadlineMs(): number | undefined {
-    const clocks = this.#clocks;
-    if (clocks === undefined) return undefined;
-    const nextMs = Math.min(clocks.heap.topDueMs, clocks.checkpoints?.firstDueMs ?? Number.POSITIVE_INFINITY);
-    return nextMs === Number.POSITIVE_INFINITY ? undefined : nextMs;
   }
 
   #find(id: LeaseId): Lease {

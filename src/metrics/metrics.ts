@@ -161,7 +161,7 @@ export class ServerMetrics {
   readonly leaseExpired = this.#counter("etcd_debugging_server_lease_expired_total", "Leases that expired on this leader.");
   readonly leasesPausedSeconds = this.#counter(
     "holdfast_lease_paused_seconds_total",
-    "Time for which leases did not count down because this leader was stalled.",
+    "Time for which this leader was stalled, which gives leases a grace period.",
   );
   readonly slowDisk = this.#gauge("holdfast_disk_slow", "1 while this member is not ready because its disk is slow or hung.");
   readonly slowDiskTransfers = this.#counter(

@@ -18,6 +18,7 @@ it("restore-prefix brings deleted keys back after a compaction, and touches othe
     await lease.leaseGrant(api.LeaseGrantRequest.create({ id, ttl: 600 }), {});
     await kv.put(api.PutRequest.create({ key: text(key), value: text("old"), lease: id }), {});
   }
+  await member.client.put("ttl/code", "old", { ttlSeconds: 600 });
   const { revision } = member.server.store;
   for (const key of ["app/deleted", "app/raced", "app/leased", "apple"]) await member.client.delete(key);
   await lease.leaseRevoke(api.LeaseRevokeRequest.create({ id: 2n }), {});
@@ -25,10 +26,14 @@ it("restore-prefix brings deleted keys back after a compaction, and touches othe
   await kv.compact(api.CompactionRequest.create({ revision: member.server.store.revision, physical: true }), {});
   await archived(member);
 
-  const run = async (flags: readonly string[], answer?: () => Promise<string>): Promise<{ status: number; output: string }> => {
+  const run = async (
+    flags: readonly string[],
+    answer?: () => Promise<string>,
+    prefix = "app/",
+  ): Promise<{ status: number; output: string }> => {
     const recorded = recordingIo();
     const io = { ...recorded.io, stdin: { ...recorded.io.stdin, readLine: async () => answer?.() } };
-    const words = ["--endpoints", member.clientUrls[0] as string, "--command-timeout", "60s", "restore-prefix", "app/", "--from", site.url];
+    const words = ["--endpoints", member.clientUrls[0] as string, "--command-timeout", "60s", "restore-prefix", prefix, "--from", site.url];
     const status = await runTool(ctlTool, [...words, "--to-revision", String(revision), ...flags], io, io);
     return { status, output: recorded.stdout().toString() + recorded.stderr() };
   };
@@ -65,4 +70,8 @@ it("restore-prefix brings deleted keys back after a compaction, and touches othe
     expect([grantedTtl, attached.length]).toEqual([600, 1]);
   }
   expect((await run([])).output).toContain("0 to restore, 0 skipped, 6 unchanged");
+
+  await member.client.leases.revoke((await member.client.get("ttl/code"))?.lease ?? 0n);
+  expect(await run(["--yes", "--grant-leases"], undefined, "ttl/")).toMatchObject({ status: 0 });
+  expect(api.deadlineOf((await member.client.get("ttl/code"))?.lease ?? 0n)).toBeDefined();
 });

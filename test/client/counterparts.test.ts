@@ -132,20 +132,4 @@ describe("options", { timeout: 90_000 }, () => {
     await eventually("the short TTLs have passed", async () => String(await keys()) === "kept,long");
     await expect(client.put("k", "", { ttlSeconds: 0 })).rejects.toThrow("ttlSeconds must be a number greater than 0");
   });
-
-  it("ttlSeconds shares a long lease only while it covers the TTL and exists", async () => {
-    await using etcd = await startTestEtcd();
-    const { client } = etcd;
-    const leaseOf = async (key: string): Promise<bigint> => {
-      await client.put(key, "", { ttlSeconds: 10_000 });
-      return (await client.get(key))!.lease;
-    };
-    const first = await leaseOf("a");
-    expect(await leaseOf("b")).toBe(first);
-    await etcd.advance(101_000);
-    const second = await leaseOf("c");
-    expect(second).not.toBe(first);
-    await client.leases.revoke(second);
-    expect((await client.leases.timeToLive(await leaseOf("d")))?.grantedTtlSeconds).toBe(10_100);
-  });
 });

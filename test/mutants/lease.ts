@@ -1,9 +1,10 @@
 import type { Edit, Mutant } from "./mutant.ts";
 
 const LESSOR = "src/lease/lessor.ts";
+const CLOCKS = "src/lease/lease-clocks.ts";
 const KEEPER = "src/server/background/lease-keeper.ts";
 
-const COUNT_DURING_STALLS: Edit = { file: "src/server/background/lease-time.ts", from: "this.#stalledMs += stalledMs;", to: "" };
+const COUNT_DURING_STALLS: Edit = { file: KEEPER, from: "lessor.stalled(ms);", to: "" };
 const NEVER_TRANSFER: Edit = {
   file: "src/server/consensus/disk-watchdog.ts",
   from: "else if (driver.isLeader && (this.#wal.outrun || this.#store.outrun)) this.#transfer();",
@@ -42,7 +43,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
       {
         file: LESSOR,
         from: "clocks.heap.appendLatest(slot, expiryMs);",
-        to: "clocks.setExpiry(slot, lease.formerEndMs ?? expiryMs);\n        clocks.heap.push(slot, clocks.expiryMs(slot));",
+        to: "clocks.heap.push(slot, expiryMs);\n        if (lease.formerEndMs !== undefined) clocks.restart(slot, lease.formerEndMs);",
       },
       {
         file: LESSOR,
@@ -57,7 +58,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "renew-without-recheck",
     breaks: "a lease whose time is over is not renewed any more",
     edits: [
-      { file: LESSOR, from: "if (clocks.expiryMs(slot) <= now) return EXPIRED;", to: "" },
+      { file: LESSOR, from: "if (clocks.dueMs(slot, now) <= now) return EXPIRED;", to: "" },
       // The wait for an unapplied expiry would hide the fault.
       {
         file: KEEPER,
@@ -69,7 +70,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: "checkpoint-race-unseen",
     breaks: "a renewal voids the checkpoints that are on their way through the log",
-    edits: [{ file: LESSOR, from: "lease.remainingTtlSeconds > 0 || clocks.clearNeeded(slot);", to: "lease.remainingTtlSeconds > 0;" }],
+    edits: [{ file: KEEPER, from: " || checkpoints.isPending(id)", to: "" }],
   },
   {
     name: "renew-unapplied-revoke",
@@ -112,5 +113,41 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     name: "slow-leader-keeps-leading",
     breaks: "a leader whose disk lags transfers leadership to a healthy member",
     edits: [NEVER_TRANSFER],
+  },
+  {
+    name: "lease-grace-unbounded",
+    breaks: "an abandoned lease ends within a bounded grace period, however often the leader stalls",
+    edits: [{ file: CLOCKS, from: "Math.min(expiryMs + owedMs, this.#get(slot, GRACE_START) + graceMs)", to: "expiryMs + owedMs" }],
+  },
+  {
+    name: "lease-restarts-with-leader",
+    breaks: "with autopilot, an abandoned lease ends however often the leader changes",
+    edits: [{ file: "src/lease/checkpoint.ts", from: "? isInherited || ", to: "? " }],
+  },
+  {
+    name: "lease-checkpoint-not-cleared",
+    breaks: "a new leader does not count from a checkpoint that is older than a keep-alive",
+    edits: [{ file: KEEPER, from: "keepAlive.checkpointed || checkpoints.isPending(id)", to: "false" }],
+  },
+  {
+    name: "lease-deadline-ignored",
+    breaks: "a deadline lease ends on time across restarts",
+    edits: [{ file: KEEPER, from: "this.#options.lessor().applyDeadlines(wallMs, this.nowMs());", to: "" }],
+  },
+  {
+    name: "lease-deadline-by-own-clock",
+    breaks: "one wrong wall clock does not end a deadline lease early",
+    edits: [
+      {
+        file: "src/server/background/lease-deadlines.ts",
+        from: "const { wallMs } = time;",
+        to: "const wallMs = options.clock.wallMs();",
+      },
+    ],
+  },
+  {
+    name: "slow-leaders-flap",
+    breaks: "leadership stays when the slowness follows the leader",
+    edits: [{ file: "src/server/consensus/transfer-backoff.ts", from: "return this.#waitTicks === 0 ||", to: "return true ||" }],
   },
 ];

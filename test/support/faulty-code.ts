@@ -8,7 +8,7 @@ import { createRequire } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
-import { groupOf, MUTANTS, mutantNamed } from "../mutants/index.ts";
+import { groupOf, mutantNamed } from "../mutants/index.ts";
 import type { Edit, Mutant } from "../mutants/mutant.ts";
 
 /** Also when this file was compiled to somewhere else. */
@@ -82,11 +82,6 @@ function isAlive(pid: number): boolean {
 export async function importFaulty<Module>(mutants: readonly string[], entry: string): Promise<Module> {
   await using made = await bundle(mutants, [entry]);
   return (await import(pathToFileURL(made.paths[0] as string).href)) as Module;
-}
-
-/** Names of the mutants that change something in that folder. */
-export function faultsIn(folder: string): string[] {
-  return MUTANTS.filter(({ edits }) => edits.some(({ file }) => file.startsWith(`${folder}/`))).map(({ name }) => name);
 }
 
 /**

@@ -70,12 +70,11 @@ export class PrefixRestore {
   /** Returns the differences that were not written, because the cluster has changed. */
   async apply(differences: readonly Difference[], { ttlOf }: ArchivedPrefix, onDone: (count: number) => void): Promise<Difference[]> {
     const conflicts: Difference[] = [];
-    const grants = new Map<bigint, Promise<void>>();
+    const grants = new Map<bigint, Promise<bigint>>();
     const write = async (difference: Difference): Promise<void> => {
       const lease = difference.kind.endsWith("expired") ? (difference.archived?.lease ?? 0n) : 0n;
       if (lease !== 0n && !grants.has(lease)) grants.set(lease, this.#grant(lease, ttlOf(lease)));
-      await grants.get(lease);
-      if (!(await this.#write(difference))) conflicts.push(difference);
+      if (!(await this.#write(difference, await grants.get(lease)))) conflicts.push(difference);
     };
     for (let at = 0; at < differences.length; at += CONCURRENT_WRITES) {
       onDone(at);
@@ -108,21 +107,27 @@ export class PrefixRestore {
     return ttl >= 0;
   }
 
-  /** A key may name a lease that did not exist. It then gets the shortest TTL. */
-  async #grant(id: bigint, ttl = 1): Promise<void> {
-    await this.#client
-      .call(api.LeaseService.leaseGrant, api.LeaseGrantRequest.create({ id, ttl }), this.#options)
-      .catch((error: unknown) => {
-        if (!isError(error, "lease-exists")) throw error;
-      });
+  /**
+   * Returns the granted ID, which is a new one for a deadline lease. A key may name a lease that
+   * did not exist. It then gets the shortest TTL.
+   */
+  async #grant(archivedId: bigint, ttl = 1): Promise<bigint> {
+    const deadlineMs = api.deadlineOf(archivedId);
+    const id = deadlineMs === undefined ? archivedId : api.deadlineRequestId(deadlineMs);
+    try {
+      return (await this.#client.call(api.LeaseService.leaseGrant, api.LeaseGrantRequest.create({ id, ttl }), this.#options)).id;
+    } catch (error) {
+      if (isError(error, "lease-exists")) return id;
+      throw error;
+    }
   }
 
-  async #write({ key, archived, modRevision }: Difference): Promise<boolean> {
+  async #write({ key, archived, modRevision }: Difference, grantedLease: bigint | undefined): Promise<boolean> {
     const compare = api.Compare.create({ key, target: api.CompareTarget.MOD, result: api.CompareResult.EQUAL, modRevision });
     const operation = api.RequestOp.create(
       archived === undefined
         ? { requestDeleteRange: api.DeleteRangeRequest.create({ key }) }
-        : { requestPut: api.PutRequest.create({ key, value: archived.value, lease: archived.lease }) },
+        : { requestPut: api.PutRequest.create({ key, value: archived.value, lease: grantedLease ?? archived.lease }) },
     );
     try {
       const request = api.TxnRequest.create({ compare: [compare], success: [operation] });

@@ -12,13 +12,14 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { LeaseId, LogIndex, Term } from "../../base/ids.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { Lessor } from "../../lease/index.ts";
+import { type CheckpointPolicy, idleCheckpoints, type LeaseCheckpointItem, type Lessor } from "../../lease/index.ts";
 import type { Entry } from "../../raft/index.ts";
 import type { Proposals } from "../consensus/proposals.ts";
 import { type RaftRequest, raftRequest } from "../consensus/raft-request.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
 import { LeaderBound } from "../services/leader-bound.ts";
 import { ExpiryQueue } from "./expiry-queue.ts";
+import { LeaseCheckpoints } from "./lease-checkpoints.ts";
 import { LeaseTime, type StallCause } from "./lease-time.ts";
 import { UnappliedLeases } from "./unapplied-leases.ts";
 
@@ -30,6 +31,7 @@ export interface LeaseKeeperOptions {
   readonly proposals: Proposals;
   lessor(): Lessor;
   isLeader(): boolean;
+  hasLeader(): boolean;
   term(): Term;
   /** See `Leadership.tenure`. */
   tenure(): Ending;
@@ -47,10 +49,11 @@ export interface LeaseKeeperOptions {
   readonly heartbeatMs: number;
   readonly electionMs: number;
   readonly requestTimeoutMs: number;
-  readonly checkpoint: boolean;
+  /** Undefined: no checkpoints are written. */
+  checkpointPolicy(): CheckpointPolicy | undefined;
   onExpired?: (count: number) => void;
   onRenewed?: () => void;
-  /** Leases did not count down for this long. */
+  /** This leader was stalled for this long. */
   onPaused?: (milliseconds: number) => void;
 }
 
@@ -59,8 +62,6 @@ const SCAN_MS = 500;
 const EXPIRED_PER_STEP = 4096;
 /** They share fsyncs, and delay a client's write by a few milliseconds. */
 const REVOKES_IN_FLIGHT = 256;
-const CHECKPOINT_MS = 5 * 60_000;
-const CHECKPOINT_LEASES = 1000;
 
 export class LeaseKeeper {
   readonly #options: LeaseKeeperOptions;
@@ -70,7 +71,10 @@ export class LeaseKeeper {
   #due = new ExpiryQueue();
   /** A revocation has failed since the last scan, so the others would fail too. */
   #isFailing = false;
-  #checkpointing = false;
+  /** Present while the lessor is primary. */
+  #checkpoints: LeaseCheckpoints | undefined;
+  /** When this leader appended the first entry of its term. */
+  #electedMs = 0;
   readonly #time: LeaseTime;
   readonly #unapplied = new UnappliedLeases();
   /** The last entry that this member appended as the leader; 0 while it does not lead. */
@@ -86,8 +90,8 @@ export class LeaseKeeper {
 
   constructor(options: LeaseKeeperOptions) {
     this.#options = options;
-    const { clock, realMs, heartbeatMs, electionMs } = options;
-    this.#time = new LeaseTime({ clock, realMs, heartbeatMs, electionMs, onStalled: (ms, cause) => this.#onStalled(ms, cause) });
+    const { clock, realMs, heartbeatMs, electionMs, hasLeader } = options;
+    this.#time = new LeaseTime({ clock, realMs, heartbeatMs, electionMs, hasLeader, onStalled: (ms, cause) => this.#onStalled(ms, cause) });
   }
 
   /** The time for every call to the lessor: see {@link LeaseTime}. */
@@ -116,6 +120,7 @@ export class LeaseKeeper {
   /** Raft has appended these entries to this member's log. */
   onAppend(entries: readonly Entry[]): void {
     if (!this.#options.isLeader()) return;
+    if (this.#lastIndex === 0) this.#electedMs = this.#options.clock.monotonicMs();
     this.#unapplied.appended(entries);
     this.#lastIndex = entries.at(-1)?.index ?? this.#lastIndex;
   }
@@ -123,10 +128,25 @@ export class LeaseKeeper {
   /** The first entry of this leader's term is applied: from now on its clock counts. */
   promote(): void {
     this.#due = new ExpiryQueue();
-    this.#options.lessor().promote(this.nowMs(), this.#options.electionMs);
+    const options = this.#options;
+    const { clock, logger, proposals, electionMs } = options;
+    const commitMs = clock.monotonicMs() - this.#electedMs;
+    this.#checkpoints = new LeaseCheckpoints({ clock, logger, proposals, term: options.term(), lessor: options.lessor(), commitMs });
+    options.lessor().promote(this.nowMs(), electionMs, { resumes: options.checkpointPolicy() === idleCheckpoints });
+    // This leader may not last until the next regular scan.
+    this.#scanAfter(0);
   }
 
+  /** A quorum has reached this Unix time. Revokes the deadline leases that are over. */
+  applyDeadlines(wallMs: number): void {
+    this.#options.lessor().applyDeadlines(wallMs, this.nowMs());
+    this.#scanAfter(0);
+  }
+
+  /** To be called whenever the leader changes to another member, or to none. */
   demote(): void {
+    this.nowMs();
+    this.#checkpoints = undefined;
     this.#due = new ExpiryQueue();
     this.#options.lessor().demote();
     this.#unapplied.clear();
@@ -153,10 +173,12 @@ export class LeaseKeeper {
     if (current !== undefined) await current;
     for (;;) {
       const keepAlive = options.lessor().renew(id, this.nowMs());
+      const checkpoints = this.#checkpoints;
+      if (checkpoints === undefined) throw rpcError("not-primary-lessor");
       switch (keepAlive.outcome) {
         case "renewed":
-          if (keepAlive.checkpointed) {
-            await this.#waitForLog(signal, (ending) => this.#clearCheckpoint(id, ending));
+          if (keepAlive.checkpointed || checkpoints.isPending(id)) {
+            await this.#waitForLog(signal, (ending) => checkpoints.clear(id, { ending }));
             // Revoked while the checkpoint was being cleared: the keep-alive came too late
             // (docs/internals/failure-catalogue.md: BL2).
             if (!options.lessor().exists(id)) return 0;
@@ -215,7 +237,7 @@ export class LeaseKeeper {
 
   /**
    * A keep-alive stream responds in order, so a request that waits here also holds up the
-   * requests for other leases after it. Lease time stops if that takes long.
+   * requests for other leases after it. A long wait counts as a stall.
    */
   async #waitForLog(signal: Ending | undefined, wait: (ending: LeaderBound) => Promise<unknown>): Promise<void> {
     const { clock, requestTimeoutMs } = this.#options;
@@ -232,11 +254,6 @@ export class LeaseKeeper {
       bound.done();
       deadline.done();
     }
-  }
-
-  #clearCheckpoint(id: LeaseId, ending: LeaderBound): Promise<unknown> {
-    const body = api.LeaseCheckpointRequest.create({ checkpoints: [api.LeaseCheckpoint.create({ id, remainingTtl: 0 })] });
-    return this.#options.proposals.submit(raftRequest("lease-checkpoint", body, { leaderTerm: this.#options.term() }), { ending });
   }
 
   async #waitForEnd(id: LeaseId, { signal }: LeaderBound): Promise<void> {
@@ -257,6 +274,7 @@ export class LeaseKeeper {
   #onStalled(ms: number, cause: StallCause): void {
     const lessor = this.#options.lessor();
     if (!lessor.primary || lessor.size === 0) return;
+    lessor.stalled(ms);
     this.#options.onPaused?.(ms);
     this.#pause = { ms: (this.#pause?.ms ?? 0) + ms, cause, continues: true };
   }
@@ -273,13 +291,13 @@ export class LeaseKeeper {
     if (pause.ms < this.#options.electionMs) return;
     this.#options.logger.warn(
       { paused: `${Math.round(pause.ms)}ms`, cause: pause.cause },
-      "leases did not count down while this member was stalled",
+      "leases get a grace period because this member was stalled",
     );
   }
 
   #scanAfter(ms: number): void {
     this.#timer?.cancel();
-    this.#timer = this.#options.clock.timer(ms, () => this.#scan());
+    if (!this.#stopped) this.#timer = this.#options.clock.timer(ms, () => this.#scan());
   }
 
   #scan(): void {
@@ -295,7 +313,7 @@ export class LeaseKeeper {
     else this.#scanAfter(0);
     this.#isFailing = false;
     this.#revokeDue();
-    if (options.checkpoint && !this.#checkpointing) this.#checkpointSome(now);
+    void this.#checkpoints?.proposeDue((limit) => this.#checkpointsDue(now, limit));
   }
 
   #revokeDue(): void {
@@ -341,22 +359,10 @@ export class LeaseKeeper {
     }
   }
 
-  #checkpointSome(now: number): void {
-    const due = this.#options.lessor().checkpointsDue(now, CHECKPOINT_MS, CHECKPOINT_LEASES);
+  #checkpointsDue(now: number, limit: number): LeaseCheckpointItem[] {
+    const policy = this.#options.checkpointPolicy();
+    const due = policy === undefined ? [] : this.#options.lessor().checkpointsDue(now, policy, limit);
     // As in `#revoke`, the id may belong to a new lease.
-    const items = due.filter(({ id }) => this.#unapplied.lastChange(id) <= this.#options.appliedIndex());
-    if (items.length === 0) return;
-    this.#checkpointing = true;
-    const checkpoints = items.map((item) => api.LeaseCheckpoint.create({ id: item.id, remainingTtl: item.remainingTtlSeconds }));
-    const body = api.LeaseCheckpointRequest.create({ checkpoints });
-    this.#options.proposals.submit(raftRequest("lease-checkpoint", body, { leaderTerm: this.#options.term() }), {}).then(
-      () => {
-        this.#checkpointing = false;
-      },
-      (error: unknown) => {
-        this.#checkpointing = false;
-        this.#options.logger.warn({ error: String(error) }, "failed to checkpoint leases");
-      },
-    );
+    return due.filter(({ id }) => this.#unapplied.lastChange(id) <= this.#options.appliedIndex());
   }
 }

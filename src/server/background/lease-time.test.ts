@@ -3,24 +3,28 @@ import { LeaseTime } from "./lease-time.ts";
 
 /** With a heartbeat of 100 ms and an election timeout of one second. */
 function setUp() {
-  const now = { clockMs: 0, realMs: 0 };
+  const now = { clockMs: 0, realMs: 0, stalledMs: 0, hasLeader: true };
   const causes = new Set<string>();
   const time = new LeaseTime({
     clock: { monotonicMs: () => now.clockMs },
     realMs: () => now.realMs,
     heartbeatMs: 100,
     electionMs: 1000,
-    onStalled: (_ms, cause) => causes.add(cause),
+    hasLeader: () => now.hasLeader,
+    onStalled: (ms, cause) => {
+      now.stalledMs += ms;
+      causes.add(cause);
+    },
   });
-  /** Lets `ms` pass in steps, and returns how much of it counted. */
+  /** Lets `ms` pass in steps, and returns how much of it counted and was not a stall. */
   const counted = (ms: number, stepMs = 100): number => {
-    const before = time.nowMs();
+    const before = time.nowMs() - now.stalledMs;
     for (let passed = 0; passed < ms; passed += stepMs) {
       now.clockMs += stepMs;
       now.realMs += stepMs;
       time.nowMs();
     }
-    return time.nowMs() - before;
+    return time.nowMs() - now.stalledMs - before;
   };
   return { now, time, causes, counted };
 }
@@ -50,6 +54,14 @@ test.each(["log not applied", "keep-alive held up"] as const)("%s: an election t
   expect([...causes]).toEqual([wait]);
 });
 
+test("time without a leader does not count", () => {
+  const { now, counted } = setUp();
+  now.hasLeader = false;
+  expect(counted(5000)).toBe(0);
+  now.hasLeader = true;
+  expect(counted(5000)).toBe(5000);
+});
+
 test("stalls that overlap are subtracted once", () => {
   const { time, counted } = setUp();
   time.report("log not applied", { waiting: true, progressed: false });
@@ -63,5 +75,5 @@ test("a test clock that jumps is no stall, and one that stands still does not go
   now.clockMs += 86_400_000;
   expect(time.nowMs()).toBe(86_400_000);
   now.realMs += 5000;
-  expect(time.nowMs()).toBe(86_400_000);
+  expect([time.nowMs(), now.stalledMs]).toEqual([86_400_000, 0]);
 });

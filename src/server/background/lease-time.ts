@@ -1,11 +1,10 @@
 /**
- * The time that leases count down by: monotonic time, minus the time during which this member was
- * stalled. A stalled member cannot read or respond to keep-alives, and that is not the client's
- * fault.
+ * The time that leases count down by: monotonic time, minus the time during which this member knew
+ * no leader. It also measures this member's stalls, for which the lessor grants a grace period.
  *
  * Invariant: lease time never decreases and never runs faster than the clock, so a lease can only
- * expire later than its TTL says, never earlier. It advances after every sign of progress, so
- * abandoned leases also expire on a member that is permanently slow.
+ * expire later than its TTL says, never earlier. Some time after every sign of progress is not a
+ * stall, so a grace period also ends on a member that is permanently slow.
  * See docs/internals/adr/0007-leases-and-slow-disks.md.
  */
 import type { Clock } from "../../base/clock.ts";
@@ -17,7 +16,9 @@ export interface LeaseTimeOptions {
   /** `nowMs` must be called at least this often, unless the event loop is blocked. */
   readonly heartbeatMs: number;
   readonly electionMs: number;
-  /** This much more time was not counted. */
+  /** `nowMs` should also be called when this changes. */
+  hasLeader(): boolean;
+  /** This member could not serve keep-alives for this much more time. */
   onStalled(milliseconds: number, cause: StallCause): void;
 }
 
@@ -34,7 +35,8 @@ export class LeaseTime {
   readonly #waitingSinceMs = new Map<Wait, number>();
   #clockMs: number;
   #realMs: number;
-  #stalledMs = 0;
+  #nowMs = 0;
+  #hadLeader = false;
 
   constructor(options: LeaseTimeOptions) {
     this.#options = options;
@@ -56,11 +58,12 @@ export class LeaseTime {
       cause = wait;
     }
     stalledMs = Math.min(stalledMs, clockMs - this.#clockMs);
+    if (this.#hadLeader) this.#nowMs += clockMs - this.#clockMs;
+    this.#hadLeader = this.#options.hasLeader();
     this.#clockMs = clockMs;
     this.#realMs = realMs;
-    this.#stalledMs += stalledMs;
     if (stalledMs > 0) this.#options.onStalled(stalledMs, cause);
-    return clockMs - this.#stalledMs;
+    return this.#nowMs;
   }
 
   /** Reports whether a wait is under way, and whether it has progressed since the last report. */

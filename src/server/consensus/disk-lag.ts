@@ -41,6 +41,8 @@ export class DiskLag {
   #behindTicks = 0;
   /** Ticks since this member last had slow work. */
   #quietTicks = 0;
+  #done = 0;
+  #stuckTicks = 0;
   #lagging = false;
   #behind = false;
 
@@ -59,7 +61,14 @@ export class DiskLag {
     return this.#lagging && this.#behind;
   }
 
+  /** For how long this member has had work and has finished none. */
+  get stuckTicks(): number {
+    return this.#stuckTicks;
+  }
+
   tick({ given, done, doneByOthers }: Positions): void {
+    this.#stuckTicks = done >= given || done !== this.#done ? 0 : this.#stuckTicks + 1;
+    this.#done = done;
     if (given !== this.#given && this.#samples.length < SAMPLES_MAX) {
       this.#samples.push({ position: given, ticks: 0, othersTicks: 0, othersDone: false });
     }

@@ -15,6 +15,7 @@ import { CallDeadline } from "../services/call-deadline.ts";
 import { DiskLag } from "./disk-lag.ts";
 import type { Leadership } from "./leadership.ts";
 import type { RaftDriver } from "./raft-driver.ts";
+import { HELPED_AFTER, TransferBackoff } from "./transfer-backoff.ts";
 
 export interface DiskWatchdogOptions {
   readonly clock: Clock;
@@ -22,7 +23,7 @@ export interface DiskWatchdogOptions {
   realMs(): number;
   readonly logger: Logger;
   readonly driver: Pick<RaftDriver, "isLeader" | "commit" | "appendedIndex" | "durableIndex">;
-  readonly leadership: Pick<Leadership, "successors" | "transfer">;
+  readonly leadership: Pick<Leadership, "leader" | "successors" | "transfer">;
   readonly transport: Pick<PeerTransport, "request">;
   readonly heartbeatMs: number;
   readonly electionTicks: number;
@@ -47,6 +48,10 @@ export function isHungDisk(problem: string | undefined): boolean {
   return problem?.startsWith(HUNG_DISK) === true;
 }
 
+function reportsSlowDisk({ errors }: api.StatusResponse): boolean {
+  return errors.some((error) => error.startsWith(SLOW_DISK));
+}
+
 export class DiskWatchdog {
   readonly #options: DiskWatchdogOptions;
   readonly #wal: DiskLag;
@@ -55,8 +60,11 @@ export class DiskWatchdog {
   readonly #peersApplied = new Map<MemberId, LogIndex>();
   readonly #fetching = new Set<MemberId>();
   #tickedMs = Number.NEGATIVE_INFINITY;
-  #durableIndex: LogIndex = 0;
-  #hungTicks = 0;
+  readonly #backoff: TransferBackoff;
+  /** The last leader other than this member, until this member has taken over. */
+  #predecessor: MemberId = NO_MEMBER;
+  #isCheckingPredecessor = false;
+  #handedOverMs = Number.NEGATIVE_INFINITY;
   #ticksUntilTransfer = 0;
   #failedTarget: MemberId = NO_MEMBER;
   #problem: string | undefined;
@@ -64,6 +72,7 @@ export class DiskWatchdog {
   constructor(options: DiskWatchdogOptions) {
     this.#options = options;
     this.#wal = new DiskLag(options.electionTicks);
+    this.#backoff = new TransferBackoff(options.electionTicks);
     this.#store = new DiskLag(options.electionTicks);
   }
 
@@ -83,13 +92,34 @@ export class DiskWatchdog {
     const { appendedIndex, durableIndex, commit } = driver;
     // An entry that is committed but not durable here is durable on a quorum of the others.
     this.#wal.tick({ given: appendedIndex, done: durableIndex, doneByOthers: commit });
-    this.#hungTicks = durableIndex === appendedIndex || durableIndex !== this.#durableIndex ? 0 : this.#hungTicks + 1;
-    this.#durableIndex = durableIndex;
     this.#watchStore(Math.min(commit, durableIndex));
     this.#report();
+    this.#watchLeadership();
 
     if (this.#ticksUntilTransfer > 0) this.#ticksUntilTransfer -= 1;
     else if (driver.isLeader && (this.#wal.outrun || this.#store.outrun)) this.#transfer();
+  }
+
+  #watchLeadership(): void {
+    const { driver, leadership } = this.#options;
+    if (driver.isLeader) {
+      this.#backoff.tick({ lagging: this.#problem !== undefined });
+      if (this.#predecessor !== NO_MEMBER) void this.#checkPredecessor(this.#predecessor);
+      this.#predecessor = NO_MEMBER;
+    } else if (leadership.leader !== NO_MEMBER) this.#predecessor = leadership.leader;
+  }
+
+  /**
+   * A leader that has handed over reports its slow disk for at least another election timeout.
+   * Without its status, the evidence is that leadership came back soon after a transfer.
+   */
+  async #checkPredecessor(id: MemberId): Promise<void> {
+    this.#isCheckingPredecessor = true;
+    const status = await this.#statusOf(id);
+    this.#isCheckingPredecessor = false;
+    const { realMs, heartbeatMs, electionTicks } = this.#options;
+    const cameBack = realMs() - this.#handedOverMs < HELPED_AFTER * electionTicks * heartbeatMs;
+    this.#backoff.onTakeover({ predecessorLags: status === undefined ? cameBack : reportsSlowDisk(status) });
   }
 
   /** Raft does not carry applied indexes, so a leader that waits for its store requests them. */
@@ -105,18 +135,22 @@ export class DiskWatchdog {
 
   async #fetchApplied(id: MemberId): Promise<void> {
     if (this.#fetching.has(id)) return;
+    this.#fetching.add(id);
+    const status = await this.#statusOf(id);
+    this.#fetching.delete(id);
+    // A member that has recently lagged itself is no evidence of a better disk.
+    this.#peersApplied.set(id, status === undefined || reportsSlowDisk(status) ? 0 : status.raftAppliedIndex);
+  }
+
+  async #statusOf(id: MemberId): Promise<api.StatusResponse | undefined> {
     const { clock, transport, heartbeatMs, electionTicks } = this.#options;
     const deadline = new CallDeadline(clock, electionTicks * heartbeatMs, undefined);
-    this.#fetching.add(id);
     try {
-      const status = api.StatusResponse.decode(await transport.request(id, "status", EMPTY_BYTES, { signal: deadline.signal }));
-      // A member that has recently lagged itself is no evidence of a better disk.
-      this.#peersApplied.set(id, status.errors.some((error) => error.startsWith(SLOW_DISK)) ? 0 : status.raftAppliedIndex);
+      return api.StatusResponse.decode(await transport.request(id, "status", EMPTY_BYTES, { signal: deadline.signal }));
     } catch {
       // It is down or healing, or it runs etcd, which does not serve this request.
-      this.#peersApplied.delete(id);
+      return undefined;
     } finally {
-      this.#fetching.delete(id);
       deadline.done();
     }
   }
@@ -145,7 +179,7 @@ export class DiskWatchdog {
   #diagnose(): string | undefined {
     const { electionTicks, heartbeatMs } = this.#options;
     const hungTicks = HUNG_AFTER * electionTicks;
-    if (this.#hungTicks >= hungTicks) return `${HUNG_DISK} for more than ${hungTicks * heartbeatMs} ms`;
+    if (this.#wal.stuckTicks >= hungTicks) return `${HUNG_DISK} for more than ${hungTicks * heartbeatMs} ms`;
     if (this.#wal.lagging) return `${SLOW_DISK}WAL fsyncs take much longer than on the other members`;
     if (this.#store.lagging) return `${SLOW_DISK}applying entries to the store takes much longer than on the other members`;
     return undefined;
@@ -153,6 +187,7 @@ export class DiskWatchdog {
 
   #transfer(): void {
     const { leadership, logger, electionTicks } = this.#options;
+    if (this.#isCheckingPredecessor || !this.#backoff.allows(Math.max(this.#wal.stuckTicks, this.#store.stuckTicks))) return;
     const needed = this.#wal.outrun ? 0 : this.#options.appliedIndex() + 1;
     const healthy = leadership.successors().filter((id) => (this.#peersApplied.get(id) ?? 0) >= needed);
     // The successor must win its election and commit without this member.
@@ -161,6 +196,7 @@ export class DiskWatchdog {
     this.#ticksUntilTransfer = TRANSFER_EVERY * electionTicks;
     this.#failedTarget = NO_MEMBER;
     logger.warn({ transferee: hexId(to), reason: this.#problem }, "transferring leadership because of a slow disk");
+    this.#handedOverMs = this.#options.realMs();
     this.#options.onTransfer();
     leadership.transfer(to, { untilAborted: true }).then(
       () => {

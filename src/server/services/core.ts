@@ -14,6 +14,7 @@ import type { WatchHub } from "../../watch/index.ts";
 import type { AutopilotActions } from "../autopilot/actions.ts";
 import type { CompactionRunner } from "../background/compactor.ts";
 import type { LeaseKeeper } from "../background/lease-keeper.ts";
+import type { QuorumClock } from "../background/quorum-clock.ts";
 import type { ContinuousBackup } from "../backup.contract.ts";
 import type { ServerConfig } from "../config.ts";
 import type { RaftRequest } from "../consensus/raft-request.ts";
@@ -48,6 +49,7 @@ export interface ServiceCore {
   readonly ids: RequestIdGenerator;
   readonly hub: WatchHub;
   readonly leases: LeaseKeeper;
+  readonly quorumClock: QuorumClock;
   readonly compaction: CompactionRunner;
   readonly space: Pick<SpaceGuard, "admit">;
   readonly pressure: Pressure;

@@ -11,6 +11,7 @@ import { raftRequest } from "../consensus/raft-request.ts";
 import type { Applied } from "../state/state-machine.ts";
 import type { ServiceCore } from "./core.ts";
 import { forwardToLeader, type LeaderCall, mayRetryOnNextLeader, onLeader } from "./forward-to-leader.ts";
+import { withLeaseId } from "./lease-ids.ts";
 import type { CallContext, LeaseService } from "./services.contract.ts";
 
 /** The parts of the member that this service uses. */
@@ -21,6 +22,7 @@ export type LeaseCore = Pick<
   | "memberId"
   | "ids"
   | "leases"
+  | "quorumClock"
   | "access"
   | "state"
   | "leader"
@@ -50,10 +52,10 @@ export function createLeaseService(core: LeaseCore): LeaseService {
     const space = core.space.admit(GRANT_COST_BYTES, context);
     if (space !== undefined) await space;
     await core.access.requireUser(context);
-    let id = request.id;
-    while (id === 0n) id = core.ids.nextPositive();
-    const body = api.LeaseGrantRequest.create({ id, ttl: Math.max(request.ttl, ttlMin) });
-    const { response, revision } = await core.propose<Applied<{ id: LeaseId; ttl: number }>>(raftRequest("lease-grant", body), context);
+    const ttl = Math.max(request.ttl, ttlMin);
+    const { response, revision } = await withLeaseId(core, { id: request.id, ttl }, (id) =>
+      core.propose<Applied<{ id: LeaseId; ttl: number }>>(raftRequest("lease-grant", api.LeaseGrantRequest.create({ id, ttl })), context),
+    );
     return api.LeaseGrantResponse.create({ header: core.header(revision), id: response.id, ttl: response.ttl });
   }
 

@@ -71,6 +71,7 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
     ids: member.ids,
     hub: member.watches.hub,
     leases: member.background.leases,
+    quorumClock: member.background.quorumClock,
     compaction: member.background.compaction,
     space: member.background.space,
     autopilotActions: member.autopilotActions,

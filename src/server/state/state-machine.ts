@@ -339,11 +339,12 @@ export class StateMachine {
         return { response: undefined, revision: state.store.revision } satisfies Applied<undefined>;
       }
       case "lease-checkpoint": {
+        const nowMs = (this.#options.leaseNowMs ?? this.#options.nowMs)();
         for (const one of request.body.checkpoints) {
           const id = one.id as LeaseId;
           const ttlSeconds = state.lessor.grantedTtl(id);
           if (ttlSeconds === undefined) continue;
-          state.lessor.checkpoint({ id, remainingTtlSeconds: one.remainingTtl });
+          state.lessor.checkpoint({ id, remainingTtlSeconds: one.remainingTtl }, nowMs);
           batch.put(leaseRowKey(id), encodeLeaseRow({ id, ttlSeconds, remainingTtlSeconds: one.remainingTtl }));
         }
         return undefined;

@@ -57,7 +57,7 @@ function onApplied(member: Member, index: LogIndex): void {
 
 function sinksOf(member: Member): ApplySinks {
   const { driver, proposals } = member.consensus;
-  const { leases, compaction, space } = member.background;
+  const { leases, deadlines, compaction, space } = member.background;
   const { hub } = member.watches;
   const { logger } = member.deps;
   return {
@@ -69,7 +69,10 @@ function sinksOf(member: Member): ApplySinks {
     onMembersChanged: (change) => member.peers.onMembersChanged(change),
     onTermStart: (term) => onTermStart(member, term),
     onCompacted: () => compaction.kick(),
-    onLeaseRevoked: (id: LeaseId) => leases.onRevoked(id),
+    onLeaseRevoked: (id: LeaseId) => {
+      leases.onRevoked(id);
+      deadlines.forget(id);
+    },
     onAlarmsChanged: (change) => {
       space.alarm.onChanged(change.action, change.alarms);
       for (const one of change.alarms) {
@@ -105,7 +108,10 @@ function onTermStart(member: Member, term: Term): void {
   member.consensus.proposals.proposeLostAgain(term, member.peers.amongEtcd || member.transport.takesLateProposals?.());
   // ReadIndex requests could not be confirmed before this point.
   member.consensus.barrier.retryNow();
-  if (!member.consensus.driver.isLeader || member.consensus.driver.term !== term) return;
-  member.background.leases.promote();
-  member.clusterVersion.decideIfUnset();
+  if (member.consensus.driver.term !== term) return;
+  if (member.consensus.driver.isLeader) {
+    member.background.leases.promote();
+    member.clusterVersion.decideIfUnset();
+  }
+  member.background.deadlines.catchUp();
 }

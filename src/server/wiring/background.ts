@@ -1,11 +1,17 @@
 /** Builds the tasks that run without a request: lease expiry, compaction and integrity checks. */
 
 import * as api from "../../api/index.ts";
+import { EMPTY_BYTES, utf8Text } from "../../base/bytes/bytes.ts";
+import { NO_MEMBER } from "../../base/ids.ts";
+import type { Vitals } from "../../doctor/doctor.contract.ts";
+import { type CheckpointPolicy, clearedCheckpoints, idleCheckpoints, periodicCheckpoints } from "../../lease/index.ts";
 import { AutoCompactor } from "../background/auto-compactor.ts";
 import { CompactionRunner } from "../background/compactor.ts";
 import { CorruptionChecker } from "../background/corruption-checker.ts";
 import { IndexSaver } from "../background/index-saver.ts";
+import { LeaseDeadlines } from "../background/lease-deadlines.ts";
 import { LeaseKeeper } from "../background/lease-keeper.ts";
+import { QuorumClock } from "../background/quorum-clock.ts";
 import { RevisionAges } from "../background/revision-ages.ts";
 import { Scrubber } from "../background/scrubber.ts";
 import { raftRequest } from "../consensus/raft-request.ts";
@@ -16,6 +22,8 @@ import { indexPlace, memberDirectory } from "../start/directories.ts";
 
 export interface Background {
   readonly leases: LeaseKeeper;
+  readonly quorumClock: QuorumClock;
+  readonly deadlines: LeaseDeadlines;
   readonly index: IndexSaver;
   readonly scrubber: Scrubber;
   readonly compaction: CompactionRunner;
@@ -30,6 +38,16 @@ export function createBackground(member: Member): Background {
   const { clock, logger } = deps;
   const { driver, proposals } = member.consensus;
   const leases = createLeaseKeeper(member);
+  const quorumClock = createQuorumClock(member);
+  const deadlines = new LeaseDeadlines({
+    clock,
+    realMs: deps.realMs ?? (() => clock.monotonicMs()),
+    quorumClock,
+    electionMs: config.electionMs,
+    lessor: () => member.state.lessor,
+    applyDeadlines: (wallMs) => leases.applyDeadlines(wallMs),
+    onSettled: () => member.consensus.barrier.onApplied(),
+  });
   const index = new IndexSaver({
     clock,
     logger,
@@ -80,7 +98,18 @@ export function createBackground(member: Member): Background {
     store: () => member.state.store,
     compact: (request) => proposals.submit(raftRequest("compaction", request), {}),
   });
-  return { leases, index, scrubber, compaction, ages, autoCompactor, space, corruption: createCorruptionChecker(member) };
+  return {
+    leases,
+    quorumClock,
+    deadlines,
+    index,
+    scrubber,
+    compaction,
+    ages,
+    autoCompactor,
+    space,
+    corruption: createCorruptionChecker(member),
+  };
 }
 
 function createLeaseKeeper(member: Member): LeaseKeeper {
@@ -94,6 +123,7 @@ function createLeaseKeeper(member: Member): LeaseKeeper {
     proposals,
     lessor: () => member.state.lessor,
     isLeader: () => driver.isLeader,
+    hasLeader: () => leadership.leader !== NO_MEMBER,
     term: () => driver.term,
     tenure: () => leadership.tenure,
     appliedIndex: () => member.state.appliedIndex,
@@ -107,10 +137,30 @@ function createLeaseKeeper(member: Member): LeaseKeeper {
     heartbeatMs: config.heartbeatMs,
     electionMs: config.electionMs,
     requestTimeoutMs,
-    checkpoint: config.leaseCheckpoint,
+    checkpointPolicy: () => checkpointPolicyOf(member),
     onExpired: (count) => observer.onLeaseExpired?.(count),
     onRenewed: () => observer.onLeaseRenewed?.(),
     onPaused: (milliseconds) => observer.onLeasesPaused?.(milliseconds),
+  });
+}
+
+function checkpointPolicyOf({ config, peers }: Member): CheckpointPolicy | undefined {
+  if (config.autopilot === true && !peers.amongEtcd) return idleCheckpoints;
+  if (config.leaseCheckpoint) return periodicCheckpoints;
+  return config.autopilot === true ? clearedCheckpoints : undefined;
+}
+
+function createQuorumClock(member: Member): QuorumClock {
+  const { clock } = member.deps;
+  return new QuorumClock({
+    clock,
+    grantTimeoutMs: 2 * member.config.electionMs,
+    expiryTimeoutMs: member.requestTimeoutMs,
+    voters: () => member.state.confState.voters,
+    wallMsOf: async (id, deadline) => {
+      if (id === member.memberId) return clock.wallMs();
+      return (JSON.parse(utf8Text(await member.requests.core.requestPeer(id, "vitals", EMPTY_BYTES, deadline))) as Vitals).now;
+    },
   });
 }
 

@@ -110,6 +110,7 @@ export function createConsensus(member: Member): Consensus {
     waitersMax: PENDING_READS_MAX,
     requestReadIndex: (context) => driver.readIndex(context),
     appliedIndex: () => member.state.appliedIndex,
+    holdsReads: () => member.background.deadlines.settled !== undefined,
     onSlow: () => observer.onSlowRead?.(),
     onFailed: () => observer.onReadFailed?.(),
   });
@@ -173,6 +174,7 @@ function createDriver(member: Member, raft: RawNode): RaftDriver {
         // locally.
         booted.lock.confirm();
         member.background.leases.tick();
+        member.background.deadlines.tick();
         member.consensus.guard.tick();
         member.consensus.watchdog.tick();
         member.peers.tick();

@@ -30,6 +30,7 @@ export function createRequests(member: Member): Requests {
     barrier,
     applyLoop,
     requestTimeoutMs,
+    holdsReads: () => member.background.deadlines.settled !== undefined,
     state: () => member.state,
     stopped: () => member.shutdown.stopped,
   });

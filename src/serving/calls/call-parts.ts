@@ -6,6 +6,7 @@ import type { ServerMetrics } from "../../metrics/metrics.ts";
 import type { Services } from "../../server/services/services.contract.ts";
 import type { Tracer } from "../tracing/tracer.ts";
 import { DeadlineWheel } from "./deadline-wheel.ts";
+import type { SpareSlots } from "./ordered-responses.ts";
 import type { RequestLog } from "./request-log.ts";
 
 export interface CallPartsOptions {
@@ -28,6 +29,11 @@ export class CallParts {
   readonly tracer: Tracer | undefined;
   readonly requestLog: RequestLog | undefined;
   readonly deadlines: DeadlineWheel;
+  /**
+   * Keep-alives that clear a checkpoint wait for a commit, which a client with many leases must
+   * share among them. This is half of the requests that a follower can forward.
+   */
+  readonly spareKeepAlives: SpareSlots = { free: 512 };
   readonly #logger: Logger;
   readonly #onBug: (error: unknown) => void;
 

@@ -7,7 +7,7 @@ interface Call {
   reject(error: Error): void;
 }
 
-function calls(count: number): { begun: Call[]; sent: (number | string)[]; answers: OrderedResponses<number> } {
+function calls(count: number, spare = { free: 0 }): { begun: Call[]; sent: (number | string)[]; answers: OrderedResponses<number> } {
   const begun: Call[] = [];
   const sent: (number | string)[] = [];
   const answers = new OrderedResponses<number>(
@@ -16,6 +16,7 @@ function calls(count: number): { begun: Call[]; sent: (number | string)[]; answe
       return true;
     },
     (error) => sent.push(error === undefined ? "all" : String(error)),
+    spare,
   );
   for (let number = 0; number < count; number++) {
     answers.add(() => new Promise((resolve, reject) => begun.push({ number, resolve, reject })));
@@ -56,6 +57,16 @@ test("the first error, in the order of the requests, ends it; nothing that was t
   begun[2]?.resolve(2);
   await turn();
   expect(sent).toEqual([0, "Error: first"]);
+});
+
+test("streams share the spare slots, and return them when they finish or end", async () => {
+  const spare = { free: 30 };
+  const [first, second] = [calls(40, spare), calls(40, spare)];
+  expect([first.begun.length, second.begun.length, spare.free]).toEqual([40, 22, 0]);
+  second.answers.clear();
+  for (const call of [...first.begun, ...second.begun]) call.resolve(call.number);
+  await turn();
+  expect(spare.free).toBe(30);
 });
 
 test("what has not begun when the call is over never will", async () => {

@@ -113,14 +113,14 @@ describe("renewals", () => {
     expect([carrier.answers, carrier.told, rpc.handled[GrpcCode.OK]]).toEqual([5, ["release", "end"], 1]);
   });
 
-  test("hold their client back while 64 are not answered, and let it go on", async () => {
+  test("hold their client back while 64 and the spare slots are not answered, and let it go on", async () => {
     let answer: (() => void) | undefined;
     const leaseKeepAlive = (): Promise<never> => new Promise((resolve) => (answer = () => resolve({} as never)));
     const { call, carrier } = stage(LeaseService.leaseKeepAlive, { lease: { leaseKeepAlive } });
     call.start();
     call.request(RENEWAL);
     const first = answer;
-    for (let i = 1; i < 63; i++) call.request(RENEWAL);
+    for (let i = 1; i < 63 + 512; i++) call.request(RENEWAL);
     expect(call.full).toBe(false);
     call.request(RENEWAL);
     expect(call.full).toBe(true);

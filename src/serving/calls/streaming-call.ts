@@ -152,6 +152,7 @@ class KeepAliveCall extends StreamingCall {
       if (error !== undefined) this.fail(error);
       else if (this.noMore) this.succeeded();
     },
+    this.parts.spareKeepAlives,
   );
   private noMore = false;
 
@@ -160,7 +161,7 @@ class KeepAliveCall extends StreamingCall {
   }
 
   override request(message: object): void {
-    this.responses.add(() => this.method.unary(message as LeaseKeepAliveRequest, this));
+    if (!this.over) this.responses.add(() => this.method.unary(message as LeaseKeepAliveRequest, this));
   }
 
   override inputEnded(): void {

@@ -13,10 +13,10 @@ import { Dice } from "./dice.ts";
 import { inflict } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 import { longestOutage, Probe } from "./probe.ts";
-import type { Trial, TrialKind } from "./trial-plan.ts";
+import type { LeaseTrialKind, Trial, TrialKind } from "./trial-plan.ts";
 import type { World } from "./world.ts";
 
-type Kind = Exclude<TrialKind, "majority-wiped">;
+type Kind = Exclude<TrialKind, "majority-wiped" | LeaseTrialKind>;
 
 /** Faults under which a leader keeps running, and so can transfer leadership. */
 const STALLS: readonly Kind[] = ["hung-disk", "slow-disk", "slow-apply"];
@@ -95,10 +95,10 @@ export async function runAvailabilityTrial(
 }
 
 /** The slowest clock of any plan. */
-const CLOCK_DRIFT = 100 / 95;
+export const CLOCK_DRIFT = 100 / 95;
 
 /** For the fsyncs and round trips that a request takes without any fault. */
-function latencyAllowanceMs({ plan }: World): number {
+export function latencyAllowanceMs({ plan }: World): number {
   const syncMs = Math.max(plan.disk.syncMs, plan.uneven?.syncMs ?? 0);
   return 50 + 12 * (syncMs + plan.disk.backendWriteMs + plan.network.clientDelayMs);
 }

@@ -3,7 +3,7 @@
  * with revisions as witness, E4 watches, E5 leases, E6 locks and elections. The committed log says
  * in which order things happened; everything that anybody was told must fit to it.
  */
-import type * as api from "../../../src/api/index.ts";
+import * as api from "../../../src/api/index.ts";
 import { decodeRaftRequest, type RaftRequest } from "../../../src/server/consensus/raft-request.ts";
 import { checkConcatenation, checkWatchStream, WatchModel } from "../../support/watch-checker.ts";
 import { checkLeases } from "./check-leases.ts";
@@ -225,7 +225,9 @@ export function attribute(judge: Verdicts, ops: readonly Op[], replay: Replay): 
     else list.push(op);
   }
   // The member chose their ids, and did not tell them.
-  const anonymousGrants = ops.filter((op) => op.kind === "grant" && op.request.id === 0n && op.outcome !== "ok");
+  const anonymousGrants = ops.filter(
+    (op) => op.kind === "grant" && (op.request.id === 0n || api.isDeadlineRequest(op.request.id)) && op.outcome !== "ok",
+  );
   let checked = 0;
   for (const step of replay.steps) {
     const { request, entry } = step;

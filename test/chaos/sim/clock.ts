@@ -60,6 +60,11 @@ export class MachineClock {
     this.#wallOffsetMs += deltaMs;
   }
 
+  /** As a time server does: all machines then show the same time. */
+  synchronizeWall(): void {
+    this.#wallOffsetMs = WALL_START_MS + this.#scheduler.now - this.monotonicMs();
+  }
+
   /** A machine without a battery: at every boot the same time of day. */
   resetWall(): void {
     this.#wallOffsetMs = WALL_START_MS - this.monotonicMs();

@@ -12,10 +12,12 @@ import { Dice } from "./dice.ts";
 import { endFaults } from "./faults.ts";
 import { runForkTrial } from "./fork-trial.ts";
 import { writeNothing } from "./kv-client.ts";
+import { runLeaseTrial } from "./lease-trial.ts";
 import type { Machine } from "./machine.ts";
 import { checkHashes } from "./operator.ts";
 import { isQuorum } from "./oracle.ts";
 import type { SteadyLoad } from "./steady-load.ts";
+import { isLeaseTrial } from "./trial-plan.ts";
 import type { World } from "./world.ts";
 
 /**
@@ -102,7 +104,8 @@ export class Liveness {
     if (!(await this.#healEverybody())) return;
     const { trial } = plan;
     if (trial !== undefined && trial.kind !== "majority-wiped" && (await this.#readyForTrial())) {
-      await runAvailabilityTrial(world, { ...trial, kind: trial.kind }, this.#voters());
+      if (isLeaseTrial(trial.kind)) await runLeaseTrial(world, { ...trial, kind: trial.kind }, this.#voters());
+      else await runAvailabilityTrial(world, { ...trial, kind: trial.kind }, this.#voters());
       world.faultsEndedAt = world.now;
       if (!(await this.#healEverybody())) return;
     }

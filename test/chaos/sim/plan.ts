@@ -380,6 +380,11 @@ function withBackup(plan: Plan, { backup }: PlanOptions): Plan {
 function withTrial(plan: Plan, options: PlanOptions): Plan {
   const trial = makeTrial(plan.seed, options);
   if (trial === undefined || (trial.kind === "majority-wiped" && plan.etcd !== undefined)) return plan;
+  if (trial.kind === "leaders-move" || trial.kind === "leaders-restart") {
+    // Autopilot would promote and remove members behind the operator's back.
+    const operator = plan.operator.filter(({ kind }) => kind === "move-leader");
+    return withSettings({ ...plan, trial, operator }, { autopilot: true });
+  }
   return trial.kind === "slow-apply" ? withShortApplyQueue({ ...plan, trial }) : { ...plan, trial };
 }
 

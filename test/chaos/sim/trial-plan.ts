@@ -5,7 +5,16 @@
 import { Dice, seedFor } from "./dice.ts";
 import type { PlanOptions } from "./plan.ts";
 
-/** Percent of the seeds. All but the last two strike a minority of the voters. */
+/** Percent of the seeds for the faults that strike every leader in turn (lease-trial.ts). */
+const LEASE_SHARES = { "leaders-busy": 4, "leaders-slow": 4, "leaders-move": 5, "leaders-restart": 5 } as const;
+
+export type LeaseTrialKind = keyof typeof LEASE_SHARES;
+
+export function isLeaseTrial(kind: TrialKind): kind is LeaseTrialKind {
+  return kind in LEASE_SHARES;
+}
+
+/** Percent of the seeds. Those before "all-disks-slow" strike a minority of the voters. */
 const SHARES = {
   "hung-disk": 8,
   "slow-disk": 5,
@@ -18,6 +27,7 @@ const SHARES = {
   "cannot-receive": 3,
   "all-disks-slow": 4,
   "majority-wiped": 8,
+  ...LEASE_SHARES,
 } as const;
 
 export type TrialKind = keyof typeof SHARES;

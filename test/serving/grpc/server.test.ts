@@ -497,15 +497,15 @@ for (const [name, transport] of [
       });
       await using client = new H2Client(server.port);
       const id = client.open(KEEP_ALIVE);
-      client.data(id, Buffer.concat(Array.from({ length: 300 }, (_, i) => grpcFrame(renew(BigInt(i + 1))))), { endStream: true });
-      for (let i = 0; i < 300; i++) {
-        await eventually(() => running.length === Math.min(300, i + 16));
+      client.data(id, Buffer.concat(Array.from({ length: 700 }, (_, i) => grpcFrame(renew(BigInt(i + 1))))), { endStream: true });
+      for (let i = 0; i < 700; i++) {
+        await eventually(() => running.length === Math.min(700, i + 16 + 512));
         running[i]?.resolve(api.LeaseKeepAliveResponse.create({ header: STUB_HEADER, id: running[i]?.id ?? 0n, ttl: 5 }));
       }
       const answer = await client.finished(id);
       expect(statusOf(answer)).toBe("0 ");
       expect(answer.messages.map(({ bytes }) => api.LeaseKeepAliveResponse.decode(bytes).id)).toEqual(
-        Array.from({ length: 300 }, (_, i) => BigInt(i + 1)),
+        Array.from({ length: 700 }, (_, i) => BigInt(i + 1)),
       );
     });
 

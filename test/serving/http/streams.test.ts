@@ -406,7 +406,8 @@ describe("keepalive", () => {
       .split("\n")
       .map((line) => Number(JSON.parse(line).result.ID));
     expect(ids).toEqual(Array.from({ length: 5000 }, (_, i) => i + 1));
-    expect(mostRunning).toBe(16);
+    expect(mostRunning).toBeGreaterThan(16);
+    expect(mostRunning).toBeLessThanOrEqual(16 + 512);
   });
 });
 

@@ -54,7 +54,7 @@ export class Windows {
     this.#client = client.raw().withTextKeys();
     this.#prefix = prefixOf("limits", name);
     this.#timeoutMs = milliseconds("timeoutMs", timeoutMs);
-    this.#leases = new ExpiringLeases(this.#client.leases, this.#client.clock);
+    this.#leases = new ExpiringLeases(this.#client.leases, this.#client.clock, { countsDowntime: true });
   }
 
   change(key: string, apply: Change["apply"]): Promise<Changed> {
