@@ -14,6 +14,10 @@ const { args, options, isolated } = chooseProgram("suite", {
     about: "visits every state of small Raft clusters, within bounds",
     args: typescript("test/raft/explorer/main.ts"),
   },
+  deploy: {
+    about: "deploys, scales and crashes a simulated service that uses joinCluster",
+    args: typescript("test/chaos/deploy/main.ts"),
+  },
   recipes: {
     about: "runs locks, elections, schedules and queues under simulated faults",
     args: typescript("test/client/concurrency/main.ts"),

@@ -1,6 +1,7 @@
 /** All mutants. */
 import { ARCHIVE_MUTANTS } from "./archive.ts";
 import { AUTOPILOT_MUTANTS } from "./autopilot.ts";
+import { DEPLOY_MUTANTS } from "./deploy.ts";
 import { EXPLORER_MUTANTS } from "./explorer.ts";
 import { HISTORY_MUTANTS } from "./history.ts";
 import { LEASE_MUTANTS } from "./lease.ts";
@@ -30,6 +31,7 @@ const GROUPS: readonly MutantGroup[] = [
   { mutants: HISTORY_MUTANTS, file: "test/mutants/history.ts" },
   { mutants: ARCHIVE_MUTANTS, file: "test/mutants/archive.ts" },
   { mutants: AUTOPILOT_MUTANTS, file: "test/mutants/autopilot.ts" },
+  { mutants: DEPLOY_MUTANTS, file: "test/mutants/deploy.ts" },
   { mutants: LOCK_MUTANTS, file: "test/mutants/locks.ts" },
   { mutants: SURROUNDINGS_MUTANTS, file: "test/mutants/surroundings.ts" },
 ];

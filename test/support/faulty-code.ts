@@ -24,7 +24,7 @@ export interface Bundle extends AsyncDisposable {
  * `entries`: TypeScript files, from the repository's root. Disposing removes the bundle; code that
  * was loaded goes on.
  */
-export async function bundle(mutants: readonly string[], entries: readonly string[]): Promise<Bundle> {
+export async function bundle(mutants: readonly string[], entries: readonly string[], plugins: readonly Plugin[] = []): Promise<Bundle> {
   const planted = mutants.map(mutantNamed);
   const texts = await plant(planted);
   await mkdir(BUNDLES, { recursive: true });
@@ -47,7 +47,7 @@ export async function bundle(mutants: readonly string[], entries: readonly strin
       sourcesContent: false,
       metafile: true,
       logLevel: "silent",
-      plugins: texts.size === 0 ? [] : [replacing(texts)],
+      plugins: [...plugins, ...(texts.size === 0 ? [] : [replacing(texts)])],
     });
     const unseen = planted.find(({ edits }) => edits.every(({ file }) => metafile.inputs[file] === undefined));
     if (unseen !== undefined)

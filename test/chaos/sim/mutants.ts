@@ -7,10 +7,13 @@
 import { availableParallelism } from "node:os";
 import { mutantNamed } from "../../mutants/index.ts";
 import { bundle } from "../../support/faulty-code.ts";
+import { bundleDeployWorker } from "../deploy/build.ts";
+import type { DeployPlan, ScenarioName } from "../deploy/orchestrator.ts";
 import type { EpisodeKind } from "./autopilot-plan.ts";
 import { PART_NAMES, type Part } from "./parts.ts";
 import { type FaultKind, makePlan, type PlanOptions } from "./plan.ts";
 import { Pool } from "./pool.ts";
+import type { Task } from "./worker.ts";
 
 interface Hunt {
   /** Of the mutant. */
@@ -22,7 +25,11 @@ interface Hunt {
    * the simulator.
    */
   readonly part?: Part;
+  /** The deployment test must detect it, in place of the simulator. */
+  readonly deploy?: Omit<DeployPlan, "seed">;
 }
+
+type Workers = Pool<Task | DeployPlan>;
 
 const DEATHS: readonly FaultKind[] = ["crash", "power-loss", "die-at-disk"];
 const PARTS: readonly FaultKind[] = ["partition", "pause", "network"];
@@ -43,8 +50,16 @@ const tried: PlanOptions = { ...three, durationMs: 3000, faults: [] };
 const stalling: PlanOptions = { ...three, leases: 24, faults: ["slow-apply", "hung-disk"], faultsEveryMs: 2000 };
 const tiny = { snapshotCount: 5, snapshotCatchUpEntries: 0 } as const;
 const unattended = (...episodes: EpisodeKind[]): PlanOptions => ({ members: 3, autopilot: { episodes } });
+const deploying = (deploys: number, ...scenarios: ScenarioName[]): Omit<DeployPlan, "seed"> => ({ deploys, scenarios });
 
 const HUNTS: readonly Hunt[] = [
+  { name: "deploy-joins-any-service", deploy: deploying(3, "neighbour") },
+  { name: "deploy-closes-without-handover", deploy: deploying(5, "rolling-update", "blue-green") },
+  { name: "deploy-founder-ignores-members", deploy: deploying(2, "partial-dns") },
+  { name: "deploy-forgets-seen-cluster", deploy: deploying(2, "forgotten-cluster") },
+  { name: "deploy-wiped-founder-serves", deploy: deploying(3, "wiped-founder") },
+  { name: "deploy-each-restore-founds", deploy: deploying(2, "restore-each") },
+  { name: "deploy-majority-discards-data", deploy: deploying(2, "forced-minority") },
   { name: "wal-skip-vote-sync", plan: { ...three, faults: ["power-loss", "partition"] } },
   { name: "wal-skip-entry-sync", plan: { ...three, faults: ["power-loss"] } },
   { name: "commit-old-term", part: "raft-cluster" },
@@ -163,13 +178,15 @@ const WORKER = "test/chaos/sim/worker.ts";
 /** A run that takes longer goes round in circles. */
 const RUN_TIMEOUT_MS = 300_000;
 
-async function judge(pool: Pool, { plan, part }: Hunt, seed: number): Promise<Verdict> {
-  const result = await pool.perform(
-    part === undefined
-      ? // Plans are tuned for what the seed's own clients do.
-        { kind: "run", plan: makePlan(seed, { rate: 0, etcd: 0, ...plan }), verify: false }
-      : { kind: "part", part, seed },
-  );
+function taskOf({ plan, part, deploy }: Hunt, seed: number): Task | DeployPlan {
+  if (deploy !== undefined) return { ...deploy, seed };
+  if (part !== undefined) return { kind: "part", part, seed };
+  // Plans are tuned for what the seed's own clients do.
+  return { kind: "run", plan: makePlan(seed, { rate: 0, etcd: 0, ...plan }), verify: false };
+}
+
+async function judge(pool: Workers, hunt: Hunt, seed: number): Promise<Verdict> {
+  const result = await pool.perform(taskOf(hunt, seed));
   switch (result.kind) {
     case "crashed":
       return { check: "crash", message: result.message };
@@ -184,10 +201,10 @@ async function judge(pool: Pool, { plan, part }: Hunt, seed: number): Promise<Ve
   }
 }
 
-async function pursue(hunt: Hunt, sound: Pool, seedsMax: number): Promise<Outcome> {
-  const harness = hunt.part === undefined ? "simulator" : PART_NAMES[hunt.part];
-  await using made = await bundle([hunt.name], [WORKER]);
-  const mutated = new Pool({ timeoutMs: RUN_TIMEOUT_MS, worker: made.paths[0] });
+async function pursue(hunt: Hunt, sound: Workers, seedsMax: number): Promise<Outcome> {
+  const harness = hunt.deploy !== undefined ? "deployment test" : hunt.part === undefined ? "simulator" : PART_NAMES[hunt.part];
+  await using made = await (hunt.deploy === undefined ? bundle([hunt.name], [WORKER]) : bundleDeployWorker([hunt.name]));
+  const mutated: Workers = new Pool({ timeoutMs: RUN_TIMEOUT_MS, worker: made.paths[0] });
   try {
     for (let seed = 1; seed <= seedsMax; seed++) {
       const verdict = await judge(mutated, hunt, seed);
@@ -225,19 +242,22 @@ async function main(words: readonly string[]): Promise<void> {
     return;
   }
   await using made = await bundle([], [WORKER]);
-  const sound = new Pool({ timeoutMs: RUN_TIMEOUT_MS, worker: made.paths[0] });
+  const sound: Workers = new Pool({ timeoutMs: RUN_TIMEOUT_MS, worker: made.paths[0] });
+  await using madeForDeploys = await bundleDeployWorker([]);
+  const soundForDeploys: Workers = new Pool({ timeoutMs: RUN_TIMEOUT_MS, worker: madeForDeploys.paths[0] });
   const outcomes = new Map<Hunt, Outcome>();
   const queue = [...chosen];
   const work = async (): Promise<void> => {
     for (let hunt = queue.shift(); hunt !== undefined; hunt = queue.shift()) {
       const began = performance.now();
-      const outcome = await pursue(hunt, sound, seedsMax);
+      const outcome = await pursue(hunt, hunt.deploy === undefined ? sound : soundForDeploys, seedsMax);
       outcomes.set(hunt, outcome);
       process.stderr.write(`${hunt.name}: ${outcome.row} (${((performance.now() - began) / 1000).toFixed(1)} s)\n`);
     }
   };
   await Promise.all(Array.from({ length: jobs }, work));
   sound.close();
+  soundForDeploys.close();
   console.log("| mutant | what no longer holds | seeds | noticed by | check | what was said | sound code, same seed |");
   console.log("| --- | --- | --- | --- | --- | --- | --- |");
   for (const hunt of chosen) console.log(`| ${hunt.name} | ${mutantNamed(hunt.name).breaks} | ${outcomes.get(hunt)?.row} |`);

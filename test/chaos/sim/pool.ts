@@ -13,7 +13,9 @@ import type { Task, TaskResult } from "./worker.ts";
  */
 const WORKER = fileURLToPath(new URL(`./worker${extname(import.meta.url)}`, import.meta.url));
 
-export class Pool {
+type Crashed = Extract<TaskResult, { kind: "crashed" }>;
+
+export class Pool<Input extends object = Task, Output = TaskResult> {
   readonly #timeoutMs: number;
   readonly #execPath: string;
   readonly #worker: string;
@@ -30,10 +32,10 @@ export class Pool {
   }
 
   /** The caller sees to it that no more are under way than there are cores. */
-  perform(task: Task, timeoutMs = this.#timeoutMs): Promise<TaskResult> {
+  perform(task: Input, timeoutMs = this.#timeoutMs): Promise<Output | Crashed> {
     const child = this.#idle.pop() ?? this.#spawn();
     return new Promise((resolve) => {
-      const settle = (result: TaskResult, isUsable: boolean): void => {
+      const settle = (result: Output | Crashed, isUsable: boolean): void => {
         clearTimeout(timer);
         child.removeAllListeners("message");
         child.removeAllListeners("exit");
@@ -45,7 +47,7 @@ export class Pool {
         resolve(result);
       };
       const timer = setTimeout(() => settle({ kind: "crashed", message: `no result after ${timeoutMs} ms: ended` }, false), timeoutMs);
-      child.on("message", (result) => settle(result as TaskResult, true));
+      child.on("message", (result) => settle(result as Output, true));
       child.on("exit", (code, signal) => settle({ kind: "crashed", message: `the worker ended (${signal ?? code})` }, false));
       child.send(task);
     });

@@ -1,0 +1,46 @@
+/** Bundles the deployment test's worker, with models in place of the operating system. */
+import { join, relative } from "node:path";
+import type { Plugin } from "esbuild";
+import { type Bundle, bundle } from "../../support/faulty-code.ts";
+
+type Substitute = keyof typeof import("./system/substitutes.ts");
+
+/** All that differs from production: by module, the exports that `src` gets from substitutes.ts. */
+const SEAMS: Readonly<Record<string, readonly Substitute[]>> = {
+  "node:crypto": ["randomUUID"],
+  "node:fs": ["existsSync", "readlinkSync"],
+  "node:http": ["createServer", "request"],
+  "node:os": ["hostname"],
+  "node:zlib": ["brotliCompress", "brotliDecompress"],
+  "src/base/system/clock.ts": ["systemClock"],
+  "src/base/system/descriptors.ts": ["descriptorLimit"],
+  "src/base/system/random.ts": ["systemRandom"],
+  "src/client/grpc/index.ts": ["grpc"],
+  "src/embed/client-listeners.ts": ["ClientListeners"],
+  "src/embed/dependencies.ts": ["diskOf", "serverDependencies"],
+  "src/embed/private-files.ts": ["warnOfOpenDirectories"],
+  "src/embed/replica/host-directory.ts": ["HostDirectory"],
+  "src/embed/replica/own-address.ts": ["systemMachine"],
+};
+
+const seams: Plugin = {
+  name: "seams",
+  setup({ initialOptions, onResolve, onLoad }) {
+    const root = initialOptions.absWorkingDir as string;
+    // As in a container. Locks store the process id, so the real one would make runs differ.
+    initialOptions.define = { "process.pid": "1" };
+    onResolve({ filter: /./, namespace: "file" }, ({ path, importer, resolveDir }) => {
+      const module = path.startsWith(".") ? relative(root, join(resolveDir, path)) : path;
+      return module in SEAMS && relative(root, importer).startsWith("src/") ? { path: module, namespace: "seam" } : undefined;
+    });
+    onLoad({ filter: /./, namespace: "seam" }, ({ path }) => ({
+      resolveDir: root,
+      contents: `export * from "${path.replace(/^src/, "./src")}";
+        export { ${SEAMS[path]} } from "./test/chaos/deploy/system/substitutes.ts";`,
+    }));
+  },
+};
+
+export function bundleDeployWorker(mutants: readonly string[]): Promise<Bundle> {
+  return bundle(mutants, ["test/chaos/deploy/worker-child.ts"], [seams]);
+}

@@ -1,0 +1,102 @@
+/** One run of a process, with the host and the volume that outlive it. */
+import type { Logger } from "../../../../src/base/logger.ts";
+import { type Random, seededRandom } from "../../../../src/base/random.ts";
+import type { ServerDependencies } from "../../../../src/server/config.ts";
+import { SimLock } from "../../../../src/testing/simulation/sim-lock.ts";
+import { ModelDisk } from "../../../support/model-disk.ts";
+import { StoreRack } from "../../sim/backend.ts";
+import { MachineClock, ProcessClock } from "../../sim/clock.ts";
+import { machineLogger } from "../../sim/machine.ts";
+import { Phase, type Process, type SimEvent } from "../../sim/scheduler.ts";
+import type { World } from "../world.ts";
+import { currentContainer } from "./current.ts";
+import type { ModelServer } from "./http.ts";
+import type { ModelSocket } from "./network.ts";
+
+export class Volume {
+  readonly disk = new ModelDisk({ delay: () => currentContainer().fsync() });
+  readonly stores = new StoreRack();
+  readonly lock = new SimLock();
+}
+
+export interface Host {
+  readonly name: string;
+  readonly address: string;
+  readonly volume: Volume;
+  /** Only hosts in the same partition reach each other. Normally 0. */
+  partition: number;
+  /** If set, DNS responses to this host have only these addresses. */
+  visibleAddresses?: readonly string[] | undefined;
+  listener?: ModelServer | undefined;
+}
+
+/** After "kill" the kernel closes the connections. After "power-loss" they only go silent. */
+export type Death = "kill" | "power-loss";
+
+export class Container implements Process {
+  readonly index: number;
+  readonly world: World;
+  readonly host: Host;
+  readonly clock: ProcessClock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly sockets = new Set<ModelSocket>();
+  dead = false;
+  blockedUntil = 0;
+  parked: SimEvent[] = [];
+  inputFirst = false;
+
+  constructor(world: World, host: Host) {
+    this.index = world.count("containers");
+    this.world = world;
+    this.host = host;
+    this.random = seededRandom(world.dice.random.bits64());
+    // Monotonic clocks start anywhere, and wall clocks agree.
+    const startMs = this.random.below(1_000_000);
+    const clock = new MachineClock(world.scheduler, { startMs, rate: 1 });
+    clock.jumpWall(world.now - startMs);
+    this.clock = new ProcessClock(world.scheduler, clock, this, this.random);
+    this.logger = machineLogger(world.isTraced ? (line) => world.trace(host.name, line) : undefined);
+  }
+
+  after(ms: number, run: () => void): void {
+    this.world.scheduler.after(ms, run, this);
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.after(ms, resolve));
+  }
+
+  /** Runs `work` inside the container. A rejection fails the test. */
+  spawn(work: () => Promise<unknown>): void {
+    this.after(0, () => void work().catch((error: unknown) => this.world.fail(error)));
+  }
+
+  fsync(): Promise<void> {
+    return this.sleep(0.5 + this.random.below(4096) / 1024);
+  }
+
+  dependencies(): ServerDependencies {
+    const { clock, random, logger } = this;
+    const { disk, stores, lock } = this.host.volume;
+    return {
+      ...{ clock, random, logger, disk },
+      lockDirectories: async () => lock.take(this),
+      openBackend: (directory) => stores.open(disk, directory, (what) => (what === "checkpoint" ? this.fsync() : undefined), undefined),
+      defer: (fn) => void this.world.scheduler.after(0, fn, this, Phase.deferred),
+    };
+  }
+
+  end(how: Death): void {
+    if (this.dead) return;
+    this.dead = true;
+    this.host.listener = undefined;
+    const { disk, stores } = this.host.volume;
+    disk.crash(how, this.random);
+    if (how === "power-loss") stores.powerLoss(this.random);
+    else {
+      stores.kill();
+      for (const socket of this.sockets) socket.destroy();
+    }
+  }
+}

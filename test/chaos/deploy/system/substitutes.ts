@@ -1,0 +1,73 @@
+/** What the product calls in place of the operating system. build.ts lists where each is used. */
+import { type BrotliOptions, brotliCompressSync, brotliDecompressSync } from "node:zlib";
+import type { Clock } from "../../../../src/base/clock.ts";
+import type { Disk } from "../../../../src/base/disk.ts";
+import type { Random } from "../../../../src/base/random.ts";
+import type { EmbedContext } from "../../../../src/embed/context.ts";
+import type { Machine } from "../../../../src/embed/replica/own-address.ts";
+import type { ServerDependencies } from "../../../../src/server/config.ts";
+import { EscapeError } from "../../sim/sandbox.ts";
+import { currentContainer } from "./current.ts";
+
+export { createServer, request } from "./http.ts";
+
+export const systemClock = (): Clock => currentContainer().clock;
+export const systemRandom = (): Random => currentContainer().random;
+export const diskOf = (): Disk => currentContainer().host.volume.disk;
+export const hostname = (): string => currentContainer().host.name;
+export const existsSync = (path: string): boolean => currentContainer().host.volume.disk.filesBelow(path).length > 0;
+export const descriptorLimit = (): number => 65_536;
+export const warnOfOpenDirectories = async (): Promise<void> => undefined;
+/** Only /proc/self/ns/pid is read. */
+export const readlinkSync = (): string => `pid:[${currentContainer().index}]`;
+/** It only distinguishes the workers and threads of one container, which has one of each. */
+export const randomUUID = (): string => "00000000-0000-4000-8000-000000000000";
+
+/** Replicas call a client port only to join etcd or an earlier release. */
+export function grpc(): never {
+  throw new EscapeError("gRPC");
+}
+
+type Done = (error: null, bytes: Uint8Array) => void;
+
+export const brotliCompress = (bytes: Uint8Array, options: BrotliOptions, done: Done): void =>
+  done(null, brotliCompressSync(bytes, options));
+export const brotliDecompress = (bytes: Uint8Array, options: BrotliOptions, done: Done): void =>
+  done(null, brotliDecompressSync(bytes, options));
+
+export function serverDependencies(
+  { logger }: EmbedContext,
+  _lockTimeoutMs: number,
+  tokens: ServerDependencies["tokens"],
+): ServerDependencies {
+  return { ...currentContainer().dependencies(), logger, tokens };
+}
+
+export function systemMachine(): Machine {
+  const container = currentContainer();
+  const { host, world } = container;
+  return {
+    hostname: host.name,
+    resolve: (name) => container.sleep(world.network.latencyMs()).then(() => world.dns.resolve(name, host)),
+    isLocal: (address) => address === host.address,
+    routeTo: async () => host.address,
+  };
+}
+
+/** The application uses the embedded client, so no client port is opened. */
+export class ClientListeners {
+  readonly isBound = false;
+  readonly workerAccess = { port: 0, key: "" };
+  readonly bind = async (): Promise<readonly string[]> => [`http://${currentContainer().host.address}:2379`];
+  readonly bindWorkerPort = async (): Promise<void> => undefined;
+  readonly accept = (): void => undefined;
+  readonly close = async (): Promise<void> => undefined;
+  readonly closeTracer = (): void => undefined;
+}
+
+/** A container has one process, which therefore hosts the member. */
+export class HostDirectory {
+  readonly tryToHost = async (): Promise<boolean> => true;
+  readonly publish = (): void => undefined;
+  readonly release = async (): Promise<void> => undefined;
+}

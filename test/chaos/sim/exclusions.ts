@@ -1,0 +1,35 @@
+/**
+ * The situations that the simulator and the deployment test avoid or excuse. Each stands for a limit
+ * that users must know. A situation without such a limit is a bug, and does not belong here.
+ */
+export interface Exclusion {
+  /** What the test does not do, or does not count as a failure. */
+  readonly excludes: string;
+  /** The limit, as a user meets it. */
+  readonly limit: string;
+}
+
+export const EXCLUSIONS = {
+  "voter-majority-lost": {
+    excludes: "Destroying the data of half or more of the current voters without a graceful shutdown.",
+    limit: "The cluster then has no quorum until an operator recovers it. With one or two voters, one such loss is enough.",
+  },
+  "loss-while-votes-move": {
+    excludes: "Destroying a voter's data while another voter closes, or before an earlier loss has been repaired.",
+    limit: "The leader needs a few seconds to replace a dead voter. A voter that stops for good in that time counts as a second loss.",
+  },
+  "last-copy-stopped": {
+    excludes: "Stopping the last ready replica of a service without volumes, or restarting only some replicas after a full stop.",
+    limit: "After all replicas have stopped, the volumes of the last voters must return.",
+  },
+  "founder-lost-while-founding": {
+    excludes: "Destroying a replica's data before the first deployment is ready.",
+    limit: "If the first founder loses its volume during founding, the others wait until an operator empties their data directories.",
+  },
+  "isolated-founders": {
+    excludes: "Starting a full set of empty founders that no member can contact, unless `bootstrap` is false.",
+    limit: "Such replicas cannot tell a partition from a first deployment, and found a second cluster. `bootstrap: false` forbids that.",
+  },
+} as const satisfies Record<string, Exclusion>;
+
+export type ExclusionName = keyof typeof EXCLUSIONS;

@@ -1,0 +1,63 @@
+/** Bugs in joining and leaving, which the deployment test must detect. */
+import type { Mutant } from "./mutant.ts";
+
+const ADMISSIONS = "src/server/autopilot/admissions.ts";
+
+export const DEPLOY_MUTANTS: readonly Mutant[] = [
+  {
+    name: "deploy-joins-any-service",
+    breaks: "a replica joins only the cluster of its own service",
+    edits: [{ file: ADMISSIONS, from: "if (mismatch !== undefined) return", to: "if (false) return" }],
+  },
+  {
+    name: "deploy-closes-without-handover",
+    breaks: "graceful shutdowns never cost the quorum",
+    edits: [{ file: "src/embed/replica/member-access.ts", from: "await this.#member.handOver?.(intent, HAND_OVER_MS)", to: "false" }],
+  },
+  {
+    name: "deploy-founder-ignores-members",
+    breaks: "a replica that a member has contacted founds no cluster",
+    edits: [
+      {
+        file: "src/server/joining/applicant.ts",
+        from: "if (serviceMismatch(own, service, peerUrls) === undefined) {",
+        to: "if (member === undefined && serviceMismatch(own, service, peerUrls) === undefined) {",
+      },
+    ],
+  },
+  {
+    name: "deploy-forgets-seen-cluster",
+    breaks: "a replica that has seen a cluster founds no other",
+    edits: [
+      {
+        file: "src/server/joining/applicant-step.ts",
+        from: "return record.clusters.length > 0 ? join(",
+        to: "return seen.length > 0 ? join(",
+      },
+    ],
+  },
+  {
+    name: "deploy-wiped-founder-serves",
+    breaks: "the wiped founder of a grown cluster acknowledges no write of its own",
+    edits: [
+      {
+        file: "src/server/joining/applicant.ts",
+        from: "replica !== undefined && !hasPeers(replica)",
+        to: "replica !== undefined && (!hasPeers(replica) || replica.service.peers.join() === config.initialAdvertisePeerUrls.join())",
+      },
+    ],
+  },
+  {
+    name: "deploy-each-restore-founds",
+    breaks: "replicas that were restored from one backup form one cluster",
+    edits: [{ file: "src/server/start/restart.ts", from: "await untilPlaced(options, history.origin)", to: '{ outcome: "found" }' }],
+  },
+  {
+    name: "deploy-majority-discards-data",
+    breaks: "a member gives up its data only for a cluster that has the same history",
+    edits: [
+      { file: ADMISSIONS, from: "if (this.#isForked(member)) return", to: "if (false) return" },
+      { file: ADMISSIONS, from: "member.commitIndex > consensus.driver.commit", to: "false" },
+    ],
+  },
+];
