@@ -63,7 +63,10 @@ export class UnmanagedCluster {
     const json = await postJson(url, STANDBY_PATH, toStandbyRequest(request), options);
     if (json !== undefined) {
       const { fromLeader, ...decision } = fromStandbyResponse(json);
-      return { ...decision, cluster: { ...cluster, fromLeader } };
+      // That leader frees a voter's URL only after --autopilot-dead-after, five minutes by default.
+      const isHeldUp = fromLeader && decision.outcome === "wait" && voterUrls.some((one) => request.peerUrls.includes(one));
+      const replacesVoter = isHeldUp && this.#access !== undefined && request.isStandby !== true && !isRemoved;
+      return { ...(replacesVoter ? await this.addAsRoot(url, request, options) : decision), cluster: { ...cluster, fromLeader } };
     }
     if (this.#access !== undefined && !isRemoved) return { ...(await this.addAsRoot(url, request, options)), cluster };
     const reason = isRemoved ? "this member was removed, and its cluster cannot check its data; empty its data directory" : NO_AUTOPILOT;
