@@ -1,9 +1,6 @@
 /** A rolling upgrade from the newest release under load, and the rollback. */
-import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { NEWEST_RELEASE } from "../../released/releases.ts";
 import type { Member, ProcessCluster } from "../../support/process-cluster.ts";
 import { holdfastKind, type ServerKind } from "../../support/server-process.ts";
@@ -20,7 +17,6 @@ import { endure, QUICK_FAULTS } from "./partition.ts";
 const FLAGS = ["--snapshot-count", "200", "--snapshot-catchup-entries", "100"];
 const SNAPSHOT_WRITES = 400;
 const DEADLINE_MS = 60_000;
-const UTL = fileURLToPath(new URL("../../../dist/cli/etcdutl.js", import.meta.url));
 
 export function releasedKind(): ServerKind {
   const checkout = process.env.HOLDFAST_RELEASED;
@@ -57,7 +53,6 @@ class MixedCluster {
     // Data must open after a crash of the other version, too.
     if (this.#stage.random.chance({ of: 1, outOf: 3 })) await this.#cluster.kill(member);
     else this.#stage.require(await this.#cluster.stop(member), `${member.name} did not shut down gracefully`);
-    if (kind === this.#released) await promisify(execFile)(process.execPath, [UTL, "downgrade-store", "--data-dir", member.spec.dataDir]);
     member.kind = kind;
     await this.#cluster.start(member);
     this.#stage.note(`members: ${this.#cluster.list.map((one) => this.#version(one)).join(", ")}`);
