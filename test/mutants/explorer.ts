@@ -1,7 +1,9 @@
-/** Faults that only the exhaustive search is required to find (test/raft/explorer/scenarios.ts). */
+/** Faults that only the exhaustive search is required to find (test/{raft,server}/explorer). */
 import type { Mutant } from "./mutant.ts";
 
 const RAFT = "src/raft/raft.ts";
+const APPLICANT = "src/server/joining/applicant-step.ts";
+const VOTES = "src/server/autopilot/votes.ts";
 
 export const EXPLORER_MUTANTS: readonly Mutant[] = [
   {
@@ -18,5 +20,50 @@ export const EXPLORER_MUTANTS: readonly Mutant[] = [
     name: "removal-counts-healing",
     breaks: "a membership change leaves a quorum of voters that are not healing",
     edits: [{ file: RAFT, from: " || this.#dependsOnHealing(change)", to: "" }],
+  },
+  {
+    name: "founding-without-pledges",
+    breaks: "a replica founds only when all its founders have pledged",
+    edits: [{ file: APPLICANT, from: "missing.length === 0", to: "missing.length <= 1" }],
+  },
+  {
+    name: "founding-counts-old-pledge",
+    breaks: "a pledge counts only for the attempt that it names",
+    edits: [{ file: APPLICANT, from: "founder.pledge?.attempt !== pledge.attempt", to: "founder.pledge?.to !== id" }],
+  },
+  {
+    name: "founding-silence-ends-pledge",
+    breaks: "silence ends no pledge",
+    edits: [{ file: APPLICANT, from: "wait(record, `the first founder may", to: "wait(free, `the first founder may" }],
+  },
+  {
+    name: "founding-pledge-never-ends",
+    breaks: "a pledge ends when its receiver has given the attempt up",
+    edits: [{ file: APPLICANT, from: "=== pledge.attempt ? record : free", to: "=== pledge.attempt ? record : record" }],
+  },
+  {
+    name: "founding-ignores-contact",
+    breaks: "a replica that a member has contacted never founds",
+    edits: [{ file: APPLICANT, from: "...round.contactedBy, ", to: "" }],
+  },
+  {
+    name: "handover-without-quorum",
+    breaks: "a voter stops only if the other voters are a quorum",
+    edits: [{ file: VOTES, from: 'hasQuorum([...others, { ...member, presence: "absent" }])', to: "hasQuorum(members)" }],
+  },
+  {
+    name: "handover-never-shrinks",
+    breaks: "the voters shrink when a closing voter has no successor",
+    edits: [{ file: VOTES, from: "closing.some(({ isOverdue }) => isOverdue)", to: "false" }],
+  },
+  {
+    name: "handover-overlooks-pending",
+    breaks: "a member that has not reported to a new leader may be staying",
+    edits: [{ file: VOTES, from: 'one.presence === "pending" || (isUp(one)', to: "(isUp(one)" }],
+  },
+  {
+    name: "handover-promotes-closing",
+    breaks: "a closing replica does not get its vote back",
+    edits: [{ file: VOTES, from: "one.isReady && stays(one)", to: "one.isReady" }],
   },
 ];

@@ -1,29 +1,43 @@
 /**
- * `npm run suite -- explore`: searches every scenario with the real Raft core, then with each fault
+ * `npm run suite -- explore`: searches every scenario with the production code, then with each fault
  * that it must find.
  */
 import { parseArgs } from "node:util";
+import { JOINING_SCENARIOS } from "../../server/explorer/scenarios.ts";
+import { importFaulty } from "../../support/faulty-code.ts";
 import type { Exploration } from "./explore.ts";
 import { loadExplorer } from "./load.ts";
+import type { Scenario } from "./scenario.ts";
 import { SCENARIOS } from "./scenarios.ts";
 
+type Named = Pick<Scenario, "name" | "finds">;
+type JoiningExplorer = typeof import("../../server/explorer/explore.ts");
+
 const { values } = parseArgs({ options: { only: { type: "string" }, trace: { type: "boolean" } } });
-const selected = SCENARIOS.filter(({ name }) => name.includes(values.only ?? ""));
-if (selected.length === 0)
-  throw new Error(`no scenario matches "${values.only}"; there are: ${SCENARIOS.map(({ name }) => name).join("; ")}`);
+const isSelected = ({ name }: Named): boolean => name.includes(values.only ?? "");
+const all = [...SCENARIOS, ...JOINING_SCENARIOS];
+if (!all.some(isSelected)) throw new Error(`no scenario matches "${values.only}"; there are: ${all.map(({ name }) => name).join("; ")}`);
 
 let passed = 0;
 let failed = 0;
-const sound = await loadExplorer([]);
-for (const scenario of selected) {
-  report(scenario.name, false, () => sound.explore(scenario));
-  for (const mutant of scenario.finds ?? []) {
-    const faulty = await loadExplorer([mutant]);
-    report(`  with ${mutant}`, true, () => faulty.explore(scenario));
-  }
-}
+await run(SCENARIOS, loadExplorer);
+await run(JOINING_SCENARIOS, (mutants) => importFaulty<JoiningExplorer>(mutants, "test/server/explorer/explore.ts"));
 console.log(`${passed} passed, ${failed} failed`);
 process.exitCode = failed === 0 ? 0 : 1;
+
+async function run<One extends Named>(
+  scenarios: readonly One[],
+  load: (mutants: readonly string[]) => Promise<{ explore(scenario: One): Exploration }>,
+): Promise<void> {
+  const sound = await load([]);
+  for (const scenario of scenarios.filter(isSelected)) {
+    report(scenario.name, false, () => sound.explore(scenario));
+    for (const mutant of scenario.finds ?? []) {
+      const faulty = await load([mutant]);
+      report(`  with ${mutant}`, true, () => faulty.explore(scenario));
+    }
+  }
+}
 
 function report(title: string, isFaulty: boolean, search: () => Exploration): void {
   const startedMs = performance.now();

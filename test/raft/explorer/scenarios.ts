@@ -45,6 +45,19 @@ export const SCENARIOS: readonly Scenario[] = [
     slowApply: [1],
     budget: { write: 1, read: 1, election: 1, crash: 1 },
   },
+  ...[1, 2].map(
+    (member): Scenario => ({
+      name: `2 voters, ${member === 1 ? "leader" : "follower"} demoted and promoted`,
+      ...TWO,
+      reorder: false,
+      changes: [
+        ["add-learner", member],
+        ["add-voter", member],
+      ],
+      slowApply: [member],
+      budget: { write: 1, read: 1, election: 1 },
+    }),
+  ),
   {
     name: "2 voters, slow disks, crash",
     ...TWO,

@@ -1,0 +1,10 @@
+/** The entry point that is bundled with the mutants. */
+import type { Exploration } from "../../raft/explorer/explore.ts";
+import { Founding } from "./founding.ts";
+import { Handover } from "./handover.ts";
+import type { JoiningScenario } from "./scenarios.ts";
+import { search } from "./search.ts";
+
+export function explore(scenario: JoiningScenario): Exploration {
+  return "replicas" in scenario ? search(new Founding(scenario)) : search(new Handover(scenario));
+}
