@@ -11,12 +11,16 @@ const server = ["--server", SERVER];
 
 const { args, options, isolated } = chooseProgram("suite", {
   explore: {
-    about: "visits every state of small Raft clusters, within bounds",
+    about: "visits every state of small Raft clusters, of founding and of vote handover, within bounds",
     args: typescript("test/raft/explorer/main.ts"),
   },
   deploy: {
     about: "deploys, scales and crashes a simulated service that uses joinCluster",
     args: typescript("test/chaos/deploy/main.ts"),
+  },
+  rollouts: {
+    about: "deploys, scales and upgrades examples/service as real processes under load",
+    args: typescript("test/examples/rollouts/main.ts"),
   },
   recipes: {
     about: "runs locks, elections, schedules and queues under simulated faults",

@@ -17,7 +17,7 @@ import { loopbackMachines, namedMachines } from "./machines.ts";
 const [scenario = "", service = "", directory = "", firstPort] = process.argv.slice(2);
 const PATIENCE_MS = 180_000;
 const SETTINGS = { CRON: "* * * * * *", CONSOLE_PASSWORD: "secret", LOG_LEVEL: "info" };
-const machines = firstPort === undefined ? namedMachines(directory) : loopbackMachines(Number(firstPort));
+const machines = firstPort === undefined ? await namedMachines(directory) : loopbackMachines(Number(firstPort));
 const replicas = new Map<number, { readonly child: ChildProcess; readonly url: string }>();
 const accepted: string[] = [];
 
@@ -43,8 +43,8 @@ const until = <T>(what: string, check: () => Promise<T | false>): Promise<T> => 
 const urls = (): string[] => [...replicas.values()].map(({ url }) => url);
 const dataOf = (at: number): string => join(directory, `data-${at}`);
 
-function start(at: number, settings: Readonly<Record<string, string>>): void {
-  const { command, environment, url } = machines.boot(at);
+async function start(at: number, settings: Readonly<Record<string, string>>): Promise<void> {
+  const { command, environment, url } = await machines.boot(at);
   const [program = "", ...words] = [...command, process.execPath, service];
   const log = openSync(join(directory, `${at}.log`), "a");
   const env = { ...process.env, ...SETTINGS, ...environment, ...settings, DATA: dataOf(at) };
@@ -59,7 +59,7 @@ async function stop(at: number, signal: "SIGTERM" | "SIGKILL"): Promise<void> {
   replicas.delete(at);
   child.kill(signal);
   assert.deepEqual(await once(child, "exit"), signal === "SIGTERM" ? [0, null] : [null, signal]);
-  machines.halt(at);
+  await machines.halt(at);
 }
 
 async function addMails(url: string): Promise<void> {
@@ -119,40 +119,40 @@ async function checkRateLimit(at: readonly string[]): Promise<void> {
 /** Like a StatefulSet: stable names and volumes. */
 async function withPeers(): Promise<void> {
   const three = { PEERS: [0, 1, 2].map(machines.peer).join(",") };
-  start(0, { PEERS: machines.peer(0) });
+  await start(0, { PEERS: machines.peer(0) });
   await check("one replica", 1);
-  for (const at of [1, 2]) start(at, three);
+  for (const at of [1, 2]) await start(at, three);
   await check("scaled to three", 3);
   await checkRateLimit(urls());
   for (const at of [0, 1, 2]) {
     await stop(at, "SIGTERM");
-    start(at, three);
+    await start(at, three);
     await check(`redeployed ${at}`, 3);
   }
   await addMails(replicas.get(0)?.url ?? "");
   await stop(0, "SIGKILL");
   await check("killed the first", 3);
   rmSync(dataOf(0), { recursive: true });
-  start(0, three);
+  await start(0, three);
   await check("wiped the first", 3);
-  for (const at of [3, 4]) start(at, three);
+  for (const at of [3, 4]) await start(at, three);
   await check("scaled to five", 5);
   await Promise.all([3, 4].map((at) => stop(at, "SIGTERM")));
   await check("scaled to three again", 3);
-  start(3, three);
+  await start(3, three);
   await check("a removed replica returned", 4);
 }
 
 /** Like a Deployment, or Compose with `--scale`: one name, and no stable address. */
 async function withDns(): Promise<void> {
   const settings = { PEERS_DNS: "app" };
-  for (const at of [0, 1, 2]) start(at, settings);
+  for (const at of [0, 1, 2]) await start(at, settings);
   await check("three replicas", 3);
   await stop(0, "SIGKILL");
-  start(3, settings);
+  await start(3, settings);
   await check("replaced a killed replica", 3);
   await Promise.all([1, 2, 3].map((at) => stop(at, "SIGKILL")));
-  for (const at of [3, 2, 1]) start(at, settings);
+  for (const at of [3, 2, 1]) await start(at, settings);
   await check("all restarted at new addresses", 3);
 }
 

@@ -3,7 +3,7 @@
  * are in `service-run.ts`. HOLDFAST_SERVICE names a copy of the service in another project, and
  * HOLDFAST_SERVICE_NODE the Node binary to run it with.
  */
-import { execFile, spawnSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,13 +12,12 @@ import { describe, expect, it } from "vitest";
 import { inFull } from "../support/amounts.ts";
 import { prepareBuild, programOf, ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
+import { hasNamespaces } from "./machines.ts";
 
 const { HOLDFAST_SERVICE: SERVICE = join(ROOT, "examples/service/service.js"), HOLDFAST_SERVICE_NODE: NODE = process.execPath } =
   process.env;
 const TIMEOUT_MS = 900_000;
 const LOG_TAIL = 3000;
-const PROBE = "ip link add hub type bridge; ip link add type veth; mount --bind /dev/null /etc/hosts; nsenter -V; unshare --uts hostname a";
-const hasNamespaces = (): boolean => spawnSync("unshare", ["-rnm", "sh", "-ec", PROBE]).status === 0;
 
 async function run(scenario: string, network: "loopback" | "named"): Promise<string> {
   if (process.env.HOLDFAST_SERVICE === undefined) prepareBuild();
@@ -53,6 +52,14 @@ describe("the service loses no job and commits none twice", { concurrent: true, 
   inFull("with one DNS name and changing addresses", async (context) => {
     context.skip(!hasNamespaces(), "needs unprivileged user namespaces, ip and nsenter");
     expect(await run("dns", "named")).toContain("all restarted at new addresses");
+  });
+
+  inFull("and fails no request during rolling deploys with empty disks and scaling", async (context) => {
+    context.skip(!hasNamespaces(), "needs unprivileged user namespaces, ip and nsenter");
+    prepareBuild();
+    const words = ["--import", "tsx", "test/examples/rollouts/main.ts", "--only", "short"];
+    const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: ROOT, timeout: TIMEOUT_MS - 30_000 });
+    expect(stdout).toContain("1 passed, 0 failed");
   });
 
   inFull("as four workers of node:cluster whose host dies", async () => {
