@@ -68,16 +68,17 @@ async function addMails(url: string): Promise<void> {
 }
 
 /** Waits until the service works at all `urls`, and checks everything that it has done so far. */
-async function check(step: string, voters: number, at = urls()): Promise<void> {
+async function check(step: string, size: number, at = urls()): Promise<void> {
   const [first = ""] = at;
+  const voters = size % 2 === 0 ? size - 1 : size;
   for (const url of at) await until(`${step}: ${url} is healthy`, () => call(`${url}/holdfast/health`));
-  await until(`${step}: ${voters} members vote`, async () => {
+  await until(`${step}: ${voters} of ${size} members vote`, async () => {
     const { members } = await call<{ members: { isLearner?: boolean }[] }>(
       `${first}/holdfast/console/api/call/cluster/member/list`,
       "POST",
       {},
     );
-    return members.length === voters && members.every(({ isLearner }) => isLearner !== true);
+    return members.length === size && members.filter(({ isLearner }) => isLearner !== true).length === voters;
   });
   for (const [formal, greeting] of [
     [false, "Hi"],
