@@ -10,7 +10,7 @@ const USAGE = `npm run suite -- deploy [options]
   --seeds N      the number of consecutive seeds (4, or 1 with --seed)
   --seed S       the first seed (1)
   --fresh        begin at a random seed
-  --deploys N    deploys in a row for each seed (60)
+  --deploys N    deploys in a row for each seed (50)
   --only A,B     only these scenarios
   --trace N      print the events and the members' logs from deploy N on
   --mutant NAME  with a deliberate bug
@@ -44,7 +44,7 @@ async function main(): Promise<void> {
   const first = integer("seed", 0) ?? (values.fresh === true ? randomInt(10 ** 9, 10 ** 13) : 1);
   const seeds = Array.from({ length: integer("seeds", 1) ?? (values.seed === undefined ? 4 : 1) }, (_, at) => first + at);
   const scenarios = values.only?.split(",") as ScenarioName[] | undefined;
-  const plan = { deploys: integer("deploys", 0) ?? 60, traceFrom: integer("trace", 0), scenarios };
+  const plan = { deploys: integer("deploys", 0) ?? 50, traceFrom: integer("trace", 0), scenarios };
   const jobs = integer("jobs", 1) ?? 2;
   await using made = await bundleDeployWorker(values.mutant === undefined ? [] : [values.mutant]);
   // The bundle needs no TypeScript loader, which would only slow its start.

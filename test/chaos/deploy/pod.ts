@@ -1,4 +1,6 @@
-/** One replica as the orchestrator sees it: a name, an address, a volume and at most one container. */
+/**
+ * One replica as the orchestrator sees it: a name, an address, a volume and at most one container.
+ */
 import { joinCluster, type Replica } from "../../../src/embed/start.ts";
 import { DATA } from "../sim/machine.ts";
 import { Application } from "./application.ts";

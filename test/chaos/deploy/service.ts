@@ -1,4 +1,7 @@
-/** A service: its configuration, its pods, the requests of its users, and the checks of their results. */
+/**
+ * A service: its configuration, its pods, the requests of its users, and the checks of their
+ * results.
+ */
 import type { JoinConfig } from "../../../src/embed/start.ts";
 import { HistoryChecks } from "./checks/history.ts";
 import { JobChecks } from "./checks/jobs.ts";

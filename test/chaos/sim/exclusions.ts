@@ -27,7 +27,7 @@ export const EXCLUSIONS = {
     limit: "If the first founder loses its volume during founding, the others wait until an operator empties their data directories.",
   },
   "isolated-founders": {
-    excludes: "Starting a full set of empty founders that no member can contact, unless `bootstrap` is false.",
+    excludes: "Starting a full set of empty founders that a partition or stale DNS hides from the members, unless `bootstrap` is false.",
     limit: "Such replicas cannot tell a partition from a first deployment, and found a second cluster. `bootstrap: false` forbids that.",
   },
 } as const satisfies Record<string, Exclusion>;

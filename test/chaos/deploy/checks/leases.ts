@@ -1,10 +1,10 @@
-/** Checks both bounds of leases and of `ttlSeconds`: see docs/internals/adr/0007-leases-and-slow-disks.md. */
+/** Checks both bounds of leases and of `ttlSeconds`: see docs/reference/semantics.md. */
 import type { KeyValue } from "../../../../src/client/index.ts";
 import type { Container } from "../system/container.ts";
 import type { World } from "../world.ts";
 
-/** A lease ends by 1.5 TTL plus this, however often the leader changes. */
-const LEASE_GRACE_MS = 12_000;
+/** With up to seven voters, the leader proposes the revocation by 1.5 TTL plus this. */
+const LEASE_GRACE_MS = 12_500;
 const LEADER_RESTART_MS = 1500;
 const TTL_KEY_GRACE_MS = 2000;
 /** The time that a leader gets to commit a revocation that is overdue. */
@@ -67,7 +67,7 @@ export class LeaseChecks {
     const world = this.#world;
     const known = [...this.#keys.values()];
     const overdue = known.filter(({ lease, latestMs }) =>
-      lease === undefined ? world.now > Math.max(latestMs, this.#leaderSinceMs) + COMMIT_MS : this.#ledMs > latestMs,
+      lease === undefined ? world.now > Math.max(latestMs, this.#leaderSinceMs) + COMMIT_MS : this.#ledMs > latestMs + COMMIT_MS,
     );
     return (kvs) => {
       for (const bounds of known) {

@@ -1,4 +1,6 @@
-/** Operations in which every replica shuts down gracefully. No request to a ready replica may fail. */
+/**
+ * Operations in which every replica shuts down gracefully. No request to a ready replica may fail.
+ */
 import type { Pod } from "../pod.ts";
 import type { Service } from "../service.ts";
 
@@ -28,7 +30,9 @@ async function recreate(service: Service, pods: readonly Pod[]): Promise<void> {
   );
 }
 
-/** Replaces the pods in batches. With a surge, the next batch starts while the previous one drains. */
+/**
+ * Replaces the pods in batches. With a surge, the next batch starts while the previous one drains.
+ */
 export async function rollingUpdate(service: Service, pods: readonly Pod[] = service.pods): Promise<void> {
   const { dice } = service.world;
   const size = Math.ceil(pods.length * dice.pick([0.25, 0.25, 0.5, 1]));
