@@ -66,4 +66,11 @@ export const EXPLORER_MUTANTS: readonly Mutant[] = [
     breaks: "a closing replica does not get its vote back",
     edits: [{ file: VOTES, from: "one.isReady && stays(one)", to: "one.isReady" }],
   },
+  {
+    name: "handover-ready-too-early",
+    breaks: "a new replica is ready only after the votes have moved",
+    edits: [
+      { file: VOTES, from: 'nextVote(observation, policy) === undefined ? undefined : "the leader is moving the votes"', to: "undefined" },
+    ],
+  },
 ];

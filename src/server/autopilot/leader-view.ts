@@ -19,7 +19,7 @@ export class LeaderView {
   readonly #member: Member;
   readonly #cooldowns: Cooldowns;
   readonly #health: HealthTracker;
-  readonly #results = new Map<MemberId, ProbeResult>();
+  readonly #results = new Map<MemberId, { readonly result: ProbeResult; readonly connection: number | undefined }>();
   readonly #probing = new Set<MemberId>();
   /** The process of each member that has requested to stop. */
   readonly #closing = new Map<MemberId, { readonly instance: string; readonly sinceMs: number; mayStop: boolean }>();
@@ -48,7 +48,7 @@ export class LeaderView {
       void probe(this.#member, id, PROBE_TIMEOUT * this.#member.config.electionMs).then((result) => {
         this.#probing.delete(id);
         if (result === undefined) return;
-        this.#results.set(id, result);
+        this.#results.set(id, { result, connection: this.#member.transport.activeSince(id) });
         this.#health.onProbed(id, result);
         onResult?.();
       });
@@ -74,7 +74,11 @@ export class LeaderView {
   }
 
   #resultOf(id: MemberId): ProbeResult | undefined {
-    return id === this.#member.memberId ? reportOf(this.#member) : this.#results.get(id);
+    if (id === this.#member.memberId) return reportOf(this.#member);
+    const last = this.#results.get(id);
+    const connection = this.#member.transport.activeSince(id);
+    // After a reconnection, the report may be that of an earlier process.
+    return connection === undefined || connection === last?.connection ? last?.result : undefined;
   }
 
   #observe(record: MemberRecord, hasLog: boolean): ObservedMember {

@@ -18,7 +18,14 @@ export function hasQuorum(members: readonly ObservedMember[]): boolean {
   return 2 * voters.filter(isUp).length > voters.length;
 }
 
-export function nextVote({ leader, members, canDemote }: Observation, policy: Policy): Step | undefined {
+/** A next leader of an earlier release would let the other replicas stop unchecked, so they go first. */
+function mustLead(member: ObservedMember, { leader, members }: Observation): boolean {
+  const others = members.filter((one) => one !== member && !one.isLearner && !one.isHealing && (isUp(one) || one.presence === "pending"));
+  return member.id === leader && others.some(({ isReplica }) => !isReplica) && others.some((one) => one.isReplica || !isUp(one));
+}
+
+export function nextVote(observation: Observation, policy: Policy): Step | undefined {
+  const { leader, members, canDemote } = observation;
   const voters = members.filter(({ isLearner }) => !isLearner);
   const spares = members.filter((one) => one.isLearner && takesVotes(one) && one.isReady && stays(one)).sort(byPreference);
   const [spare] = spares;
@@ -29,7 +36,7 @@ export function nextVote({ leader, members, canDemote }: Observation, policy: Po
   const closing = voters.filter((one) => isUp(one) && !stays(one));
   const mustShrink = 2 * (up - 1) <= voters.length && closing.some(({ isOverdue }) => isOverdue);
   const demotion = (member: ObservedMember | undefined, reason: string): Step | undefined => {
-    if (member === undefined || !hasQuorum(voters.filter((one) => one !== member))) return undefined;
+    if (member === undefined || mustLead(member, observation) || !hasQuorum(voters.filter((one) => one !== member))) return undefined;
     if (canDemote) return { kind: "demote", member, reason };
     return member.intent === "leave" ? { kind: "remove", member, reason } : undefined;
   };
@@ -97,6 +104,7 @@ export function whyNeeded(member: ObservedMember, observation: Observation, poli
   if (member.intent === "leave") return "the leader has not removed this member yet";
   if (member.isLearner || !canDemote) return undefined;
   if (nextVote(observation, policy) !== undefined) return "the leader is moving the votes";
+  if (mustLead(member, observation)) return "the other replicas hand their votes over first";
   // A replica that has only just reported to a new leader, or is about to, may take the vote.
   if (!member.isOverdue && others.some(({ presence }) => presence === "pending")) return "the leader is checking the other members";
   return hasQuorum([...others, { ...member, presence: "absent" }]) ? undefined : "no other replica is ready to take this member's vote";
@@ -107,6 +115,9 @@ export function whyUnsettled(member: ObservedMember, observation: Observation, p
   if (!member.isReady) return "this member has not caught up with the leader yet";
   const lost = observation.members.find(({ isLearner, presence }) => !isLearner && presence === "lost");
   if (lost !== undefined) return `this member may have to take the vote of ${describe(lost)}, which is not connected`;
+  // A new leader takes no step until the voters have reported.
+  const isUnchecked = (one: ObservedMember): boolean => !one.isLearner && one.presence === "pending" && !one.isHealing && !one.isReplica;
+  if (observation.members.some(isUnchecked)) return "the leader is checking the other members";
   return nextVote(observation, policy) === undefined ? undefined : "the leader is moving the votes";
 }
 

@@ -95,6 +95,7 @@ export class JoinLoop {
    */
   async untilResumed(): Promise<void> {
     const member = this.#member;
+    const wasLearner = isLearner(member);
     const fail = (error: unknown): never => {
       member.shutdown.onError(error);
       throw member.shutdown.stopped;
@@ -102,7 +103,7 @@ export class JoinLoop {
     const record = await readRecord(member).catch(fail);
     const cluster = hexId(member.clusterId);
     const isConfirmed = record.clusters.includes(cluster);
-    for (let pauseMs = POLL_MS; !(await this.#mayResume(isConfirmed)); pauseMs = Math.min(POLL_MAX_MS, pauseMs * 1.2)) {
+    for (let pauseMs = POLL_MS; !(await this.#mayResume(isConfirmed, wasLearner)); pauseMs = Math.min(POLL_MAX_MS, pauseMs * 1.2)) {
       await pause(member.deps.clock, pauseMs, undefined);
       if (member.shutdown.stopped !== undefined) throw member.shutdown.stopped;
     }
@@ -169,14 +170,20 @@ export class JoinLoop {
     return 2 * state.confState.voters.filter((id) => peers.isConnected(id)).length > state.confState.voters.length;
   }
 
-  async #mayResume(isConfirmed: boolean): Promise<boolean> {
+  async #mayResume(isConfirmed: boolean, wasLearner: boolean): Promise<boolean> {
     const member = this.#member;
     // The only member needs no peer to serve, so it first looks for another cluster of its service.
     if (!isConfirmed && member.state.membership.size === 1) return rivalsIn(await this.#round()) === undefined;
-    if (!isLearner(member) || member.config.standby === true) return true;
+    if (!(wasLearner || isLearner(member)) || member.config.standby === true) return true;
     const response = await this.#requestFromLeader();
     this.#unsettled = response?.outcome === "wait" ? response.reason : undefined;
-    return response?.outcome === "resume";
+    if (response?.outcome !== "resume") return false;
+    if (response.cluster.unchecked === undefined) return true;
+    // An earlier release never returns a vote. Any other learner is about to apply its promotion.
+    if (isLearner(member)) return member.state.membership.isDemoted(member.memberId);
+    // A dead voter still counts under an earlier release, so this replica first tries to take over.
+    await this.#ensureManaged();
+    return member.deps.clock.monotonicMs() - this.#tookOverMs > ELECTIONS_MAX * member.config.electionMs;
   }
 
   async #round(): Promise<Responses> {
@@ -192,7 +199,7 @@ export class JoinLoop {
     const step = memberStep({ isRemoved: this.#giveUp !== undefined, hasLeader: this.#hasLeader, returns: this.#returns }, responses);
     this.#reason = step.outcome === "wait" ? step.reason : undefined;
     if (step.outcome === "join") this.#restartAs(identityFromJson(step.identity));
-    else if (step.outcome === "resume") await this.#ensureManaged();
+    else if (step.outcome === "resume" && this.#hasResumed) await this.#ensureManaged();
     else if (step.outcome === "reject") {
       deps.logger.warn({ reason: step.reason }, "not rejoining as a standby");
       if (step.isForked === true && config.replica !== undefined) shutdown.fail(new ServerFailedError("other-history", step.reason));
@@ -221,7 +228,7 @@ export class JoinLoop {
     const { consensus, deps, memberId, transport } = this.#member;
     const { term, leader } = consensus.driver;
     const nowMs = deps.clock.monotonicMs();
-    if (!this.#hasResumed || isLearner(this.#member) || term === this.#managedTerm || transport.kindOf?.(leader) === "etcd") return;
+    if (isLearner(this.#member) || term === this.#managedTerm || transport.kindOf?.(leader) === "etcd") return;
     if (nowMs - this.#tookOverMs < TAKE_OVER_EVERY_MS || consensus.watchdog.problem !== undefined) return;
     const response = await this.#requestFromLeader();
     if (response === undefined || this.#member.shutdown.stopped !== undefined || term !== consensus.driver.term) return;

@@ -29,9 +29,13 @@ export const JOINING_SCENARIOS: readonly JoiningScenario[] = [
     budget: { close: 2, leave: 1, expiry: 1 },
     finds: ["handover-without-quorum", "handover-never-shrinks", "handover-promotes-closing"],
   },
+  { name: "handover, 3 restart", members: "vvv", budget: { close: 3, restart: 1 } },
   { name: "handover, 3 and an election", members: "vvv", budget: { close: 3, election: 1 }, finds: ["handover-overlooks-pending"] },
   { name: "handover, 3 and a successor", members: "vvv", budget: { start: 1, close: 3 } },
   { name: "handover, spares", members: "vvvll", maxVoters: 3, budget: { close: 2 } },
   { name: "handover, 4 scale down", members: "vvvv", budget: { close: 4 } },
   { name: "handover, 5 scale down", members: "vvvvv", budget: { close: 2 } },
+  { name: "handover, upgrade", members: "vooo", budget: { start: 2, retirement: 3 }, finds: ["handover-ready-too-early"] },
+  { name: "handover, rollback of 3", members: "vvvoo", budget: { close: 3 } },
+  { name: "handover, rollback of 2", members: "vvoo", budget: { close: 2, leave: 1, election: 1 } },
 ];
