@@ -219,7 +219,11 @@ export class JoinLoop {
     // A server's flags may be older than a `member update`, so it checks that it runs at their URLs.
     const isUnchecked = config.replica?.isStandalone === true && state.membership.get(memberId)?.peerUrls.join() !== own.join();
     const seeds = isLearner(member) ? [] : await this.client.seeds();
-    const running = peers.runningUrls();
+    // After a power loss a peer seems connected for longer than its empty successor listens. The
+    // leader's heartbeats reveal that sooner, but not for a name that has moved or for the leader.
+    const mayFound =
+      config.replica?.dns?.expect === 1 ? peers.urlsOf(member.consensus.driver.leader) : config.replica?.service.peers.slice(0, 1);
+    const running = peers.runningUrls().filter((url) => own.includes(url) || mayFound?.includes(url) !== true);
     return [...seeds.filter((url) => !running.includes(url)), ...(isUnchecked ? own : [])];
   }
 
