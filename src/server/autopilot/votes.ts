@@ -35,6 +35,8 @@ export function nextVote(observation: Observation, policy: Policy): Step | undef
   const hasSurplus = voters.length > Math.max(VOTERS_MIN, policy.minVoters);
   const closing = voters.filter((one) => isUp(one) && !stays(one));
   const mustShrink = 2 * (up - 1) <= voters.length && closing.some(({ isOverdue }) => isOverdue);
+  // The next leader may run an earlier release, which counts a demoted member as a voter for good.
+  const isRollback = closing.some(({ id }) => id === leader) && !members.some((one) => one.isReplica && stays(one));
   const demotion = (member: ObservedMember | undefined, reason: string): Step | undefined => {
     if (member === undefined || mustLead(member, observation) || !hasQuorum(voters.filter((one) => one !== member))) return undefined;
     if (canDemote) return { kind: "demote", member, reason };
@@ -51,7 +53,7 @@ export function nextVote(observation: Observation, policy: Policy): Step | undef
   function promote(): Step | undefined {
     // From an odd number the quorum grows, so it must hold even if the spare has just died.
     if (spare === undefined || voters.length > policy.maxVoters || (!isEven && up < voters.length)) return undefined;
-    if (isEven && hasSurplus && canDemote && closing.length > 0) return undefined;
+    if (isEven && hasSurplus && canDemote && closing.length > 0 && !isRollback) return undefined;
     const grows = isEven || voters.length === 1 || (spares.length > 1 && voters.length < policy.maxVoters);
     if (grows) return { kind: "promote", member: spare, reason: `the cluster has ${voters.length} of up to ${policy.maxVoters} voters` };
     // Any other member stops without notice.
@@ -59,6 +61,11 @@ export function nextVote(observation: Observation, policy: Policy): Step | undef
     return giver === undefined || !canDemote
       ? undefined
       : { kind: "promote", member: spare, reason: `it takes the vote of ${describe(giver)}` };
+  }
+
+  function removeDemoted(): Step | undefined {
+    const member = members.find((one) => isRollback && one.isDemoted && !stays(one) && one.presence !== "pending");
+    return member && { kind: "remove", member, reason: "it has no vote, and the last replica that could return it is closing" };
   }
 
   function releaseClosing(): Step | undefined {
@@ -85,7 +92,7 @@ export function nextVote(observation: Observation, policy: Policy): Step | undef
     return isEven && hasSurplus && !last.isReplica ? demotion(last, "it cannot hand its vote over, and a replica has taken it") : undefined;
   }
 
-  return releaseAbsent() ?? promote() ?? releaseClosing() ?? trim();
+  return releaseAbsent() ?? promote() ?? removeDemoted() ?? releaseClosing() ?? trim();
 }
 
 /**
