@@ -44,7 +44,8 @@ export function nextVote(observation: Observation, policy: Policy): Step | undef
   };
 
   function releaseAbsent(): Step | undefined {
-    const absent = voters.find(({ presence, isHealing }) => presence === "absent" || isHealing);
+    // A leader that is stopping leaves its own vote to the next one.
+    const absent = voters.find(({ id, presence, isHealing }) => id !== leader && (presence === "absent" || isHealing));
     if (mustShrink) return demotion(absent ?? voters.find((one) => !isUp(one)), "it is unavailable, and another voter is closing");
     if (spare !== undefined) return demotion(absent, `it is unavailable, and ${describe(spare)} can take its vote`);
     return hasSurplus ? demotion(absent, `it is unavailable, and ${voters.length - 1} voters remain`) : undefined;
