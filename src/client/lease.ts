@@ -202,8 +202,10 @@ export class Lease {
     const ttlMs = this.ttlSeconds * 1000;
     const safeUntilMs = sentMs + ttlMs - Math.max(MARGIN_MIN_MS, ttlMs / MARGIN_PARTS);
     if (safeUntilMs <= this.#safeUntilMs) return;
+    this.#confirmedMs = Math.max(this.#confirmedMs, sentMs);
+    // A keep-alive does not extend a deadline lease, so its first end is final.
+    if (this.#ending !== undefined && api.deadlineOf(this.id) !== undefined) return;
     this.#safeUntilMs = safeUntilMs;
-    this.#confirmedMs = sentMs;
     if (this.#ending === undefined) this.#scheduleEnd();
   }
 

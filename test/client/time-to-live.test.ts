@@ -128,3 +128,17 @@ test("a deadline lease is not extended, and its ID cannot be chosen", async () =
   await client.put("forever", "", { ttlSeconds: 8_000_000_000 });
   expect(deadlineOf((await client.get("forever"))?.lease ?? id)).toBeUndefined();
 });
+
+test("an adopted deadline lease is reported lost before its key expires", async () => {
+  await using etcd = await startTestEtcd();
+  const { client } = etcd;
+  await client.put("k", "", { ttlSeconds: 600 });
+  const adopted = await client.leases.adopt((await client.get("k"))?.lease ?? 0n);
+  const ordinary = await client.lease({ ttlSeconds: 600 });
+  await etcd.advance(100_000);
+  await Promise.all([adopted.renew(), ordinary.renew()]);
+  expect(adopted.lost.aborted).toBe(false);
+  expect(adopted.safeForMs).toBeLessThan(500_000);
+  await etcd.advance(499_000);
+  expect([adopted.lost.aborted, ordinary.lost.aborted]).toEqual([true, false]);
+});
