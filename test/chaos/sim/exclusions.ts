@@ -30,6 +30,27 @@ export const EXCLUSIONS = {
     excludes: "Starting a full set of empty founders that a partition or stale DNS hides from the members, unless `bootstrap` is false.",
     limit: "Such replicas cannot tell a partition from a first deployment, and found a second cluster. `bootstrap: false` forbids that.",
   },
+  "lying-disk": {
+    excludes: "Losing data that fsync has confirmed, except as a fault on a minority while the members do not change (`mayDamage`).",
+    limit: "Disks must honour fsync. A majority that loses confirmed data loses acknowledged writes.",
+  },
+  "wiped-before-published": {
+    excludes: "Wiping a member before all voters have its name, or expecting an etcd leader to notice a wipe.",
+    limit: "A statically configured member that is wiped in its first moments, or under an etcd leader, must be removed and added again.",
+  },
+  "unreached-sole-founder": {
+    excludes: "The clients of a wiped or restored sole founder that no member has reached, and joining beside it (`isOutsider`).",
+    limit:
+      "Flags that name only the member itself found a second cluster during a partition. Update `--initial-cluster` when a cluster grows.",
+  },
+  "undetected-rollback": {
+    excludes: "All checks after a rolled-back member has broken a promise, before anything could reveal the rollback (`excuse`).",
+    limit: "Never restore one member from a disk or VM snapshot. Only a peer that has seen its later state can detect that.",
+  },
+  "flipped-bit-not-healed": {
+    excludes: "Requiring a member with a flipped bit to return: the simulator may kill it before it has marked its store for healing.",
+    limit: "A damaged member counts as failed until it has healed.",
+  },
 } as const satisfies Record<string, Exclusion>;
 
 export type ExclusionName = keyof typeof EXCLUSIONS;

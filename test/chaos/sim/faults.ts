@@ -336,6 +336,8 @@ function flipBit(world: World, machine: Machine, fault: Fault & { kind: "bit-fli
     return files.length > 0 && flipInFile(world, machine, dice.pick(files), dice);
   }
   if (!world.mayDamage(machine)) return false;
+  // The voters of replicas may shrink to three later: "voter-majority-lost" in exclusions.ts.
+  if (world.plan.joinFounders !== undefined && world.machines.some((one) => one !== machine && one.damaged)) return false;
   if (fault.where === "log") {
     const files = machine.disk.filesBelow(LOG).filter((path) => path.endsWith(".wal"));
     if (files.length === 0 || !flipInFile(world, machine, dice.pick(files), dice)) return false;

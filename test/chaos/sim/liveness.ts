@@ -143,8 +143,10 @@ export class Liveness {
   #haveAllJoined(): boolean {
     const { plan, machines, oracle, recovery } = this.#world;
     if (plan.joinFounders === undefined) return true;
-    // The simulator kills a member that finds a flipped bit before it can mark its store for healing.
-    const joining = machines.filter((one) => one.retired === undefined && (!one.damaged || recovery.hasLostData(one)));
+    // See "flipped-bit-not-healed" in exclusions.ts.
+    const joining = machines.filter(
+      (one) => one.retired === undefined && (!one.damaged || recovery.hasLostData(one) || one.life?.ready === true),
+    );
     const voters = joining.filter(({ memberId }) => memberId !== undefined && oracle.conf.voters.includes(memberId));
     // Beside a second cluster, a member without data joins neither.
     if (machines.some(({ isOutsider }) => isOutsider)) return true;
