@@ -50,6 +50,8 @@ export const LIVE_PATH = "api/live";
 export const SOCKET_CALLS_MAX = 16;
 /** Every call sends this header with the value "1". Pages of other origins cannot send it. */
 export const CONSOLE_HEADER = "x-holdfast-console";
+/** The page sends its token here, because a login in front of the console may use `Authorization`. */
+export const TOKEN_HEADER = "grpc-metadata-token";
 /**
  * The newest revision that the page has seen. With this header, the member may return a recently
  * cached response that is not older. Without it, the response is always fresh.

@@ -2,7 +2,7 @@
  * Loads the main bundle and prefetches the first API responses while it downloads.
  * `member/calls.ts` consumes them. The build inlines this script into the HTML, so keep it small.
  */
-import { API_PATH, CONSOLE_HEADER, SEEN_HEADER } from "./contract.ts";
+import { API_PATH, CONSOLE_HEADER, SEEN_HEADER, TOKEN_HEADER } from "./contract.ts";
 import { FIRST_KEYS, PREFETCH_GLOBAL, type PrefetchedResponses, topFolders } from "./member/prefetch.ts";
 import { SEPARATOR, TOKEN } from "./member/stored.ts";
 
@@ -15,7 +15,12 @@ const token = sessionStorage.getItem(TOKEN);
 function prefetch(name: string, request: object): void {
   const path = `${API_PATH}${name}`;
   const body = JSON.stringify(request);
-  const headers = { "content-type": "application/json", [CONSOLE_HEADER]: "1", [SEEN_HEADER]: "0", ...(token && { authorization: token }) };
+  const headers = {
+    "content-type": "application/json",
+    [CONSOLE_HEADER]: "1",
+    [SEEN_HEADER]: "0",
+    ...(token && { [TOKEN_HEADER]: token }),
+  };
   const response = fetch(path, { method: "POST", headers, body, cache: "no-store" });
   // The consumer retries a failed prefetch.
   response.catch(() => undefined);

@@ -55,6 +55,8 @@ export const texts = {
 
   // Signing in.
   signIn: "Sign in",
+  ownFolders: "Your folders",
+  noOwnFolders: "Your roles allow you to read no folder.",
   signOut: "Sign out",
   userName: "User",
   password: "Password",

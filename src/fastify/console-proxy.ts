@@ -12,6 +12,8 @@ import type { Guard } from "./console-access.ts";
 
 export interface ConsoleProxyOptions {
   readonly guard: Guard;
+  /** Whether the app's client would log in if authentication were enabled. */
+  hasCredentials(): Promise<boolean>;
   /** The member's client URL or a new connection to it, if it can be reached now. */
   target(): string | Socket | undefined;
 }
@@ -19,10 +21,13 @@ export interface ConsoleProxyOptions {
 /** Segments that start with a letter, a digit or `_`, which rules out `..` and escapes. */
 const CONSOLE_PATH = /^(\w[\w.-]*(\/\w[\w.-]*)*)?$/;
 /** The app's cookies and other headers are not for the member. */
-const REQUEST_HEADER = /^(accept|accept-encoding|content-type|content-length|origin|sec-fetch-site|x-holdfast-.*)$/;
+const REQUEST_HEADER = /^(accept|accept-encoding|content-type|content-length|grpc-metadata-token|origin|sec-fetch-site|x-holdfast-.*)$/;
 const HOP_HEADER = /^(connection|keep-alive|transfer-encoding|trailer|access-control-.*)$/;
 
-export function mountConsole(scope: FastifyInstance, { guard, target }: ConsoleProxyOptions): void {
+const WOULD_LOCK_OUT =
+  "Authentication would lock out the app that serves this console. First deploy the app with credentials for its client.";
+
+export function mountConsole(scope: FastifyInstance, { guard, target, hasCredentials }: ConsoleProxyOptions): void {
   const running = new Set<ClientRequest>();
   // A stream would otherwise keep the app from closing.
   scope.addHook("preClose", async () => {
@@ -37,6 +42,7 @@ export function mountConsole(scope: FastifyInstance, { guard, target }: ConsoleP
     // The page uses relative URLs, so its address must end with a slash.
     if (path === "" && !request.url.split("?", 1)[0]?.endsWith("/")) return reply.redirect("console/");
     if (!CONSOLE_PATH.test(path)) return reply.code(404).send("Not Found\n");
+    if (path.endsWith("/auth/enable") && !(await hasCredentials())) return reply.code(409).send({ message: WOULD_LOCK_OUT });
     const member = target();
     if (member === undefined) return reply.code(503).send("The member is not ready, or has no http:// client URL.\n");
     const options = { method: request.method, path: `/console/${path}`, headers: headersOf(request) };

@@ -73,8 +73,11 @@ async function plugin(app: FastifyInstance, options: HoldfastOptions): Promise<v
   const routes: FastifyPluginAsync = async (scope) => {
     if (health) mountHealth(scope, client, member);
     if (console === false || guard === undefined) return;
+    const hasCredentials = async (): Promise<boolean> => (await client.caller.token()) !== undefined;
     // The guard applies to every route of its scope, also to earlier ones.
-    await scope.register(async (guarded) => mountConsole(guarded, { guard, target: () => console.url ?? consoleTargetOf(member) }));
+    await scope.register(async (guarded) =>
+      mountConsole(guarded, { guard, hasCredentials, target: () => console.url ?? consoleTargetOf(member) }),
+    );
   };
   await app.register(routes, { prefix });
 }

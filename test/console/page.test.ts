@@ -760,6 +760,31 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
+  inFull("shows nothing of a user's data after signing out", async () => {
+    await using own = await startEtcd({
+      inMemory: true,
+      listenPeerUrls: [],
+      listenClientUrls: "http://127.0.0.1:0",
+      console: "on",
+      bcryptCost: 4,
+    });
+    await own.ready;
+    await own.client.put("pay", "confidential");
+    await own.client.auth.addUser("root", "pw");
+    await own.client.auth.grantRole("root", "root");
+    await own.client.auth.enable();
+    const page = await browser.newPage();
+    await page.goto(`${own.clientUrls[0]}/console/#/keys/?key=pay`);
+    await page.locator("input[autocomplete=username]").fill("root");
+    await page.locator("input[type=password]").fill("pw");
+    await page.keyboard.press("Enter");
+    await page.getByText("confidential").first().waitFor();
+    await page.getByRole("button", { name: "Sign out" }).click();
+    await page.locator("input[type=password]").waitFor();
+    expect(await page.content()).not.toContain("confidential");
+    await page.close();
+  });
+
   inFull("can be used by everybody: no page has a serious finding, wide or narrow, light or dark", async () => {
     const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
     await client.put("wide/a", '{"a": [1, true]}');

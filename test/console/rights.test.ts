@@ -103,13 +103,11 @@ test("access tells what roles allow, to oneself and to root", async () => {
   expect(await refusal(request("access", {}))).toBe("user-empty");
 });
 
-test("members are for those who say who they are, locks and storage for those who may read the keys", async () => {
+test("members need a user, and storage needs permission for the keys", async () => {
   expect(await refusal(request("members", {}))).toBe("user-empty");
   expect(await refusal(request("members", {}, anna))).toBe("answered");
-  for (const name of ["locks", "storage"] as const) {
-    expect(await refusal(request(name, {}, anna))).toBe("permission-denied");
-    expect(await refusal(request(name, { prefix: b64("config/") }, anna))).toBe("answered");
-  }
+  expect(await refusal(request("storage", {}, anna))).toBe("permission-denied");
+  expect(await refusal(request("storage", { prefix: b64("config/") }, anna))).toBe("answered");
 });
 
 test("leases are listed for those who may read all keys that hang on one", async () => {
@@ -123,4 +121,16 @@ test("leases are listed for those who may read all keys that hang on one", async
     "permission-denied",
     "answered",
   ]);
+});
+
+test("a limited user sees its own locks and queues, and no others", async () => {
+  const { auth, kv, lease } = etcd.server.services;
+  const { id } = await lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 600 }), root);
+  for (const folder of ["config/lock", "secret/lock", "holdfast/queues/mails/workers", "holdfast/queues/pay/workers"])
+    await kv.put(api.PutRequest.create({ key: utf8Bytes(`${folder}/${id.toString(16)}`), lease: id }), root);
+  const perm = api.Permission.create({ key: utf8Bytes("holdfast/queues/mails/"), rangeEnd: utf8Bytes("holdfast/queues/mails0") });
+  await auth.roleGrantPermission(api.AuthRoleGrantPermissionRequest.create({ name: "anna", perm }), root);
+  const [locks, jobs] = [await request("locks", { limit: 1 }, anna), await request("jobs", { kind: "queues", limit: 1 }, anna)];
+  expect([...locks.locks, ...jobs.rows].map(({ name }) => atob(name))).toEqual(["config/lock", "mails"]);
+  expect([locks.next, jobs.next, await refusal(request("locks", {}))]).toEqual([undefined, undefined, "user-empty"]);
 });

@@ -80,6 +80,21 @@ it("the console needs the password, in the host and in another worker", async ()
   }
 });
 
+it.each([
+  [undefined, 409],
+  [{ username: "root", password: "pw" }, 200],
+])("the console enables authentication only if the app stays usable (%#)", async (credentials, status) => {
+  const app = await appWith({ join: { dataDir: newDirectory(), bcryptCost: 4, credentials }, health: true, console: { password: "a" } });
+  const call = (path: string, payload: object, more = {}) =>
+    app.inject({ ...PUT, url: `/holdfast/console/api/call/${path}`, payload, headers: { ...PUT.headers, ...basic("a"), ...more } });
+  await app.holdfast.auth.addUser("root", "pw");
+  await app.holdfast.auth.grantRole("root", "root");
+  expect((await call("auth/enable", {})).statusCode).toBe(status);
+  const { token = "" } = (await call("auth/authenticate", { name: "root", password: "pw" })).json();
+  expect((await call("kv/put", PUT.payload, { "grpc-metadata-token": token })).statusCode).toBe(200);
+  expect((await app.inject("/holdfast/health")).statusCode).toBe(200);
+});
+
 it("the health check needs no password when the console is mounted", async () => {
   const app = await appWith({ join: { dataDir: newDirectory() }, health: true, console: { password: "a" } });
   await app.holdfastMember?.ready;

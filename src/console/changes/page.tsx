@@ -2,6 +2,7 @@
  * The Changes page: changes under a prefix grouped by revision, newest first, or a comparison of
  * two revisions.
  */
+import { useOwnPrefix } from "../parts/own-folders.tsx";
 import { useState } from "preact/hooks";
 import { count, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64, typed } from "../bytes/byte-text.ts";
@@ -19,7 +20,8 @@ import { Comparison } from "./comparison.tsx";
 const SHOWN = 100;
 
 export function ChangesPage() {
-  const { prefix, key, view } = route.value;
+  const { key, view } = route.value;
+  const { prefix, wanted, chooser } = useOwnPrefix();
   const at = past.value;
   const [older, setOlder] = useState<readonly string[]>([]);
   const from = older.at(-1);
@@ -29,7 +31,7 @@ export function ChangesPage() {
     ...(at === undefined ? {} : { upTo: at }),
     ...(from === undefined ? {} : { from }),
   };
-  const changes = useFullPage("changes", request, { changed: at === undefined && from === undefined ? about.value?.revision : 0 });
+  const changes = useFullPage("changes", request, { wanted, changed: at === undefined && from === undefined ? about.value?.revision : 0 });
   const writes = useResponse("writes", {}, { changed: about.value?.revision });
   const authors = new Map(writes.value?.writes.map((write) => [write.succeeded ? write.revision : undefined, write.user ?? write.address]));
   const isComparing = view === "compare";
@@ -47,8 +49,9 @@ export function ChangesPage() {
             {texts.compareRevisions}
           </button>
         </div>
+        {chooser}
         <ErrorMessage error={changes.error} at={changes.at} />
-        {changes.value === undefined && changes.error === undefined && <Loading />}
+        {wanted && changes.value === undefined && changes.error === undefined && <Loading />}
         {changes.value !== undefined && (
           <>
             <ol class="groups">

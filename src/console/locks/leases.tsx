@@ -26,6 +26,8 @@ export function Leases() {
   );
   const { value } = leases;
   const next = value?.next;
+  // As in etcd, the list needs permission for the keys of all leases.
+  if (leases.error?.reason === "permission-denied") return null;
   return (
     <section aria-label={texts.leases}>
       <h3>{texts.leases}</h3>

@@ -12,11 +12,12 @@ import {
   type ErrorResponse,
   SEEN_HEADER,
   type TicketResponse,
+  TOKEN_HEADER,
 } from "../contract.ts";
 
 import { PREFETCH_GLOBAL, type PrefetchedResponses } from "./prefetch.ts";
 import { PageSocket } from "./socket.ts";
-import { TOKEN } from "./stored.ts";
+import { TOKEN, USER } from "./stored.ts";
 
 const DEADLINE_MS = 30_000;
 /** How long prefetched responses remain usable after the page loads. */
@@ -125,7 +126,7 @@ export async function* streamV3<Message>(path: string, signal: AbortSignal): Asy
 }
 
 function requestOf(request: object, used: string, signal: AbortSignal, more = {}): RequestInit {
-  const headers = { "content-type": "application/json", [CONSOLE_HEADER]: "1", ...more, ...(used === "" ? {} : { authorization: used }) };
+  const headers = { "content-type": "application/json", [CONSOLE_HEADER]: "1", ...more, ...(used === "" ? {} : { [TOKEN_HEADER]: used }) };
   return { method: "POST", headers, body: JSON.stringify(request), signal, cache: "no-store" };
 }
 
@@ -188,16 +189,21 @@ function parsed(text: string): (Partial<ErrorResponse> & { readonly error?: Part
 
 export async function signIn(name: string, password: string): Promise<void> {
   const result = await callV3<{ token: string }>("auth/authenticate", { name, password });
+  const previous = sessionStorage.getItem(USER) ?? name;
+  sessionStorage.setItem(USER, name);
   setToken(result.token);
+  if (previous !== name) location.reload();
 }
 
+/** Only a reload certainly discards all that the user has seen, drafts and notices included. */
 export function signOut(): void {
-  setToken("");
+  sessionStorage.removeItem(TOKEN);
+  sessionStorage.removeItem(USER);
+  location.reload();
 }
 
 function setToken(value: string): void {
-  if (value === "") sessionStorage.removeItem(TOKEN);
-  else sessionStorage.setItem(TOKEN, value);
+  sessionStorage.setItem(TOKEN, value);
   token.value = value;
   first?.clear();
   socket.reopen();

@@ -1,4 +1,5 @@
 /** The Storage page: database size and quota, steps to reclaim space, and usage by folder. */
+import { useOwnPrefix } from "../parts/own-folders.tsx";
 import { useState } from "preact/hooks";
 import { count, size } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
@@ -6,7 +7,7 @@ import type { StorageResponse, Usage } from "../contract.ts";
 import { about } from "../member/about.ts";
 import { addressOf } from "../member/address.ts";
 import { useFullPage } from "../member/full-pages.ts";
-import { go, route } from "../member/route.ts";
+import { go } from "../member/route.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { texts } from "../texts.ts";
@@ -16,13 +17,13 @@ import { Summary } from "./summary.tsx";
 const EVERY_MS = 10_000;
 
 export function StoragePage() {
-  const { prefix } = route.value;
+  const { prefix, wanted, chooser } = useOwnPrefix();
   const [pages, setPages] = useState<readonly string[]>([]);
   const from = pages.at(-1);
   const storage = useFullPage(
     "storage",
     { prefix: toBase64(prefix), limit: 100, ...(from === undefined ? {} : { from }) },
-    { every: EVERY_MS },
+    { every: EVERY_MS, wanted },
   );
   const { value } = storage;
   const move = (next: ByteText): void => {
@@ -32,8 +33,9 @@ export function StoragePage() {
   return (
     <div class="page">
       <section class="panel padded" aria-label={texts.pages.storage}>
+        {chooser}
         <ErrorMessage error={storage.error} at={storage.at} />
-        {value === undefined && storage.error === undefined && <Loading />}
+        {wanted && value === undefined && storage.error === undefined && <Loading />}
         {value !== undefined && <Summary storage={value} />}
       </section>
       <Steps oldVersions={prefix === "" ? value?.all.oldVersions : undefined} reload={storage.reload} />

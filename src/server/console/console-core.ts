@@ -1,7 +1,7 @@
 /** Shared by all console calls: access to the member, and the caller's identity and permissions. */
 import type { Identity, Permissions } from "../../auth/index.ts";
 import { bytesOfKey, EMPTY_BYTES, type KeyString } from "../../base/bytes/bytes.ts";
-import { OPEN_END } from "../../base/bytes/range-end.ts";
+import { endOfPrefix, OPEN_END } from "../../base/bytes/range-end.ts";
 import { EtcdError } from "../../base/errors.ts";
 import type { ServiceCore } from "../services/core.ts";
 import type { CallContext, Services } from "../services/services.contract.ts";
@@ -56,13 +56,11 @@ export class Reader {
   }
 
   mayRead(key: KeyString): boolean {
-    try {
-      this.requireKey(key);
-      return true;
-    } catch (error) {
-      if (EtcdError.is(error)) return false;
-      throw error;
-    }
+    return isPermitted(() => this.requireKey(key));
+  }
+
+  mayReadPrefix(prefix: KeyString): boolean {
+    return isPermitted(() => this.require(prefix, endOfPrefix(prefix)));
   }
 
   /**
@@ -71,5 +69,15 @@ export class Reader {
    */
   confirm(): void {
     this.#core.member.access.confirm(this.caller);
+  }
+}
+
+function isPermitted(check: () => void): boolean {
+  try {
+    check();
+    return true;
+  } catch (error) {
+    if (EtcdError.is(error)) return false;
+    throw error;
   }
 }

@@ -14,6 +14,9 @@ import { encoded, Fields, nextPage, wrongRequest } from "./request.ts";
 
 const RECORD_BYTES = 16 * 1024;
 const NAMESPACES_MAX = 20;
+const SLASH = "/" as KeyString;
+/** A restricted user's queues are found among this many. */
+const SEARCHED_MAX = 10_000;
 const TIME_DIGITS = 15;
 
 export const jobs: ConsoleHandler = async (core, request, context) => {
@@ -26,10 +29,12 @@ export const jobs: ConsoleHandler = async (core, request, context) => {
   if (kind !== "schedules" && kind !== "queues") throw wrongRequest('"kind" must be "schedules" or "queues"');
   const root = `${namespace}holdfast/${kind}/` as KeyString;
   const reader = await Reader.of(core, context);
-  reader.require(root, endOfPrefix(root));
+  await core.member.access.requireUser(context);
   return withReadView(core, context, undefined, async (browser, budget): Promise<JobsResponse> => {
     const begin = page !== undefined && page.key > root ? page.key : root;
-    const { folders, next } = await foldersBelow(browser, budget, root, "/" as KeyString, begin, limit);
+    const { folders, next } = reader.mayReadPrefix(root)
+      ? await foldersBelow(browser, budget, root, SLASH, begin, limit)
+      : await ownFolders(browser, budget, reader, root, limit);
     const rows: JobsRow[] = [];
     for (const folder of folders) {
       const name = encoded(folder.slice(root.length, -1) as KeyString);
@@ -46,6 +51,18 @@ export const jobs: ConsoleHandler = async (core, request, context) => {
     };
   });
 };
+
+/** Has no cursor, which would reveal another user's name. */
+async function ownFolders(
+  browser: StoreBrowser,
+  budget: CallBudget,
+  reader: Reader,
+  root: KeyString,
+  limit: number,
+): ReturnType<typeof foldersBelow> {
+  const { folders } = await foldersBelow(browser, budget, root, SLASH, root, SEARCHED_MAX);
+  return { folders: folders.filter((folder) => reader.mayReadPrefix(folder)).slice(0, limit), next: undefined };
+}
 
 async function countsOf(browser: StoreBrowser, folder: KeyString, nowMs: number): Promise<Omit<JobsRow, "name">> {
   const countIn = (name: string, from = ""): Promise<number> =>

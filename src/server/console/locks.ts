@@ -7,7 +7,6 @@
  * client's `identity` option adds the key `__NAME/candidates/IDENTITY` to the same lease.
  */
 import { base64Text, type KeyString } from "../../base/bytes/bytes.ts";
-import { endOfPrefix } from "../../base/bytes/range-end.ts";
 import { hexId, type LeaseId } from "../../base/ids.ts";
 import type { Claim, Lock, LocksResponse } from "../../console/contract.ts";
 import type { Lessor } from "../../lease/index.ts";
@@ -39,7 +38,8 @@ export const locks: ConsoleHandler = async (core, request, context) => {
   const page = fields.next();
   fields.end();
   const reader = await Reader.of(core, context);
-  reader.require(prefix, endOfPrefix(prefix));
+  await core.member.access.requireUser(context);
+  const readsAll = reader.mayReadPrefix(prefix);
   return withReadView(core, context, undefined, async (browser, budget): Promise<LocksResponse> => {
     const names = new FirstNames(page?.key ?? prefix, prefix, limit);
     const identities = new Map<string, KeyString>();
@@ -48,7 +48,8 @@ export const locks: ConsoleHandler = async (core, request, context) => {
       // An embedded client's record ends with its lease ID, like a claim.
       const records = key.includes(CANDIDATES) ? [...identitiesIn(bare ?? key)] : [];
       if (records.length === 0) {
-        if (bare !== undefined && !WORKER.test(key)) names.add(bare, key, lease);
+        if (bare !== undefined && !WORKER.test(key) && (readsAll || reader.mayReadPrefix(`${bare}/` as KeyString)))
+          names.add(bare, key, lease);
       } else if (reader.mayRead(key)) {
         for (const [name, identity] of records) identities.set(`${lease} ${name}`, identity);
       }

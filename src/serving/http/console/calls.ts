@@ -11,7 +11,7 @@ import type { FastifyReply } from "fastify";
 import { httpStatusOf, rpcError } from "../../../api/index.ts";
 import { EtcdError, GrpcCode } from "../../../base/errors.ts";
 import { remoteAddressOf } from "../../../base/net/remote-address.ts";
-import { CONSOLE_HEADER, SEEN_HEADER } from "../../../console/contract.ts";
+import { CONSOLE_HEADER, SEEN_HEADER, TOKEN_HEADER } from "../../../console/contract.ts";
 import type { Caller } from "../../../server/console/console.contract.ts";
 import { RunningCall } from "../../../server/console/console.contract.ts";
 import { commonNameOf } from "../access.ts";
@@ -147,7 +147,7 @@ function parse(body: Uint8Array): unknown {
 }
 
 function callerOf(req: IncomingMessage): Caller {
-  const token = req.headers.authorization?.replace(/^Bearer /, "");
+  const token = req.headers[TOKEN_HEADER]?.toString() ?? req.headers.authorization?.replace(/^Bearer /, "");
   const seen = Number(req.headers[SEEN_HEADER] ?? Number.NaN);
   return {
     token,
