@@ -1,8 +1,11 @@
 # Three members on one host: docker compose -f deploy/compose.yaml up -d
 # Clients on the host reach them at 127.0.0.1:2379, :22379 and :32379. A member whose volume was removed joins again by itself.
+x-secret: &secret
+  ETCD_CLUSTER_SECRET: ${ETCD_CLUSTER_SECRET:?set it to the output of holdfastutl secret generate}
+
 x-member: &member
   image: ${HOLDFAST_IMAGE:-holdfast:0.3.0}
-  entrypoint: [/usr/local/bin/etcd, join, "http://n1:2380,http://n2:2380,http://n3:2380"]
+  entrypoint: [/usr/local/bin/etcd, join, "https://n1:2380,https://n2:2380,https://n3:2380"]
   # For a continuous backup, put ETCD_BACKUP_URL and the bucket's credentials into this file.
   env_file: [{ path: backup.env, required: false }]
   cap_drop: [ALL]
@@ -16,30 +19,33 @@ services:
     command: &flags
       - --autopilot
       - --data-dir=/var/lib/etcd/default
-      - --listen-peer-urls=http://0.0.0.0:2380
-      - --listen-client-urls=http://0.0.0.0:2379
+      - --listen-peer-urls=https://0.0.0.0:2380
+      - --listen-client-urls=https://0.0.0.0:2379
     environment:
+      <<: *secret
       ETCD_NAME: n1
-      ETCD_INITIAL_ADVERTISE_PEER_URLS: http://n1:2380
-      ETCD_ADVERTISE_CLIENT_URLS: http://n1:2379
+      ETCD_INITIAL_ADVERTISE_PEER_URLS: https://n1:2380
+      ETCD_ADVERTISE_CLIENT_URLS: https://n1:2379
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["n1:/var/lib/etcd"]
   n2:
     <<: *member
     command: *flags
     environment:
+      <<: *secret
       ETCD_NAME: n2
-      ETCD_INITIAL_ADVERTISE_PEER_URLS: http://n2:2380
-      ETCD_ADVERTISE_CLIENT_URLS: http://n2:2379
+      ETCD_INITIAL_ADVERTISE_PEER_URLS: https://n2:2380
+      ETCD_ADVERTISE_CLIENT_URLS: https://n2:2379
     ports: ["127.0.0.1:22379:2379"]
     volumes: ["n2:/var/lib/etcd"]
   n3:
     <<: *member
     command: *flags
     environment:
+      <<: *secret
       ETCD_NAME: n3
-      ETCD_INITIAL_ADVERTISE_PEER_URLS: http://n3:2380
-      ETCD_ADVERTISE_CLIENT_URLS: http://n3:2379
+      ETCD_INITIAL_ADVERTISE_PEER_URLS: https://n3:2380
+      ETCD_ADVERTISE_CLIENT_URLS: https://n3:2379
     ports: ["127.0.0.1:32379:2379"]
     volumes: ["n3:/var/lib/etcd"]
 

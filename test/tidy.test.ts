@@ -186,6 +186,7 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
     console: CONSOLE,
   },
   cli: {
+    tls: "entry",
     base: "all",
     api: "entry",
     grpc: "entry",
@@ -218,10 +219,12 @@ const TABLE: Readonly<Record<string, Readonly<Record<string, "all" | "types" | "
  * needs for TLS; and the version strings, which `--version` prints without anything else.
  */
 const ENTRY_POINT =
-  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|console\/url)\.ts$|^src\/((?:archive|backup)\/tools|tls\/files)\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
+  /^src\/(?:[^/]+|etcd-compat\/[^/]+)\/(index\.ts|.*\.contract\.ts)$|^src\/api\/versions\.ts$|^src\/embed\/(start|start-etcd|start-in-cluster|console\/url)\.ts$|^src\/((?:archive|backup)\/tools|tls\/(?:files|secret))\/|^src\/client\/grpc\/index\.ts$|^src\/tls\/connect\.ts$|^src\/backend\/lock-wait\.ts$/;
 
 /** Which part may use which package. */
 const PACKAGES: Readonly<Record<string, RegExp>> = {
+  "@peculiar/asn1-schema": /^src\/tls\/files\/certificate\.ts$/,
+  "@peculiar/asn1-x509": /^src\/tls\/files\/certificate\.ts$/,
   "@aws-sdk/client-s3": /^src\/archive\/bucket\/s3-bucket\.ts$/,
   "@aws-sdk/lib-storage": /^src\/archive\/bucket\/s3-bucket\.ts$/,
   "age-encryption": /^src\/archive\/format\/encryption\.ts$/,

@@ -48,7 +48,7 @@ groups:
           severity: critical
         annotations:
           summary: "The backup at {{ $labels.url }} lacks {{ $value | humanizeDuration }} of changes"
-          description: Losing all members now would lose those writes. The metric holdfast_backup_error and the leader's log have the cause.
+          description: Losing all members now would lose those writes. holdfastctl doctor and the leader's log have the cause.
       - alert: HoldfastBackupFailing
         expr: count by (instance) (holdfast_backup_error{job="etcd"}) > 0
         for: 15m
@@ -56,4 +56,4 @@ groups:
           severity: warning
         annotations:
           summary: "The backup fails on {{ $labels.instance }}"
-          description: The member cannot upload, check or prune the backup. The label of holdfast_backup_error has the cause.
+          description: The member cannot upload, check or prune the backup. holdfastctl doctor and the member's log have the cause.

@@ -5,6 +5,8 @@
  *     node service.js                           # one machine, also with pm2 or node:cluster
  *     PEERS=app-0,app-1,app-2 node service.js   # a list of host names
  *     PEERS_DNS=app node service.js             # one name that resolves to all replicas
+ *
+ * With several machines, also set CLUSTER_SECRET to the output of `holdfastutl secret generate`.
  */
 import rateLimit from "@fastify/rate-limit";
 import { fastify } from "fastify";
@@ -15,11 +17,19 @@ import { holdfast } from "holdfast/fastify";
 
 const { PEERS, PEERS_DNS, ADDRESS, DATA = "data", HOST = "localhost", PORT = "8080" } = process.env;
 const { CONSOLE_PASSWORD, CRON = "* * * * *", LOG_LEVEL = "warn" } = process.env;
+const { CLUSTER_SECRET, ALLOW_PLAINTEXT } = process.env;
 const KEEP = { ttlSeconds: 3600 };
 
 const app = fastify({ logger: { level: LOG_LEVEL }, pluginTimeout: 120_000 });
 await app.register(holdfast, {
-  join: { peers: PEERS, dns: PEERS_DNS, address: ADDRESS, dataDir: DATA },
+  join: {
+    peers: PEERS,
+    dns: PEERS_DNS,
+    address: ADDRESS,
+    dataDir: DATA,
+    secret: CLUSTER_SECRET,
+    allowPlaintext: ALLOW_PLAINTEXT, // "all" for the deploy that adds the secret
+  },
   health: true,
   console: CONSOLE_PASSWORD ? { password: CONSOLE_PASSWORD } : false,
 });

@@ -3,6 +3,7 @@
  * two dashes, `-name value` or `-name=value`, and boolean values only with `=`. The last occurrence
  * wins, and the first positional argument ends the flags.
  */
+import { shownValue, withoutCredentials } from "../base/text/redaction.ts";
 import {
   environmentVariableOf,
   type FeatureGate,
@@ -99,6 +100,8 @@ export function parseCommandLine(words: readonly string[]): CommandLine {
         );
     };
 
+    if (name === "cluster-secret")
+      throw new UsageError("other users can read a command line; use --cluster-secret-file or ETCD_CLUSTER_SECRET for the secret");
     if (isSettingName(name)) set(name);
     else if (name === "config-file") configFile = value();
     else if (name === "version") version = onOrOff();
@@ -153,7 +156,7 @@ export function readEnvironment(
     }
     try {
       setValue(values, setting, text, (raw, why) => new ValueError(`invalid value ${JSON.stringify(raw)} for ${variable}: ${why}`));
-      used.push({ variable, value: text });
+      used.push({ variable, value: shownValue(setting, text) });
     } catch (error) {
       if (!(error instanceof ValueError)) throw error;
       problems.push({ setting, message: error.message });
@@ -178,7 +181,7 @@ export function readEnvironment(
     }
   }
   const unknown = Object.entries(environment).flatMap(([name, value]) =>
-    name.startsWith(VARIABLE_PREFIX) && !known.has(name) ? [`${name}=${value}`] : [],
+    name.startsWith(VARIABLE_PREFIX) && !known.has(name) ? [`${name}=${shownValue(name, value ?? "")}`] : [],
   );
   return { values, used, unknown, conflicts, outdated, problems };
 }
@@ -196,7 +199,7 @@ function setValue(
     if (setting === "log-level" && readLogLevel(text) === undefined) throw new ValueError(`unrecognized level: ${JSON.stringify(text)}`);
   } catch (error) {
     if (!(error instanceof ValueError)) throw error;
-    throw failure(text, error.message);
+    throw failure(shownValue(setting, text), withoutCredentials(error.message));
   }
   if (settingSpec(setting).kind === "gates") addGates(values, value as Partial<Record<FeatureGate, boolean>>);
   else values.set(setting, value);

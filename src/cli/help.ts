@@ -13,7 +13,7 @@ export function helpText(): string {
     "  holdfast [flags]",
     "    Start a server.",
     "  holdfast --config-file PATH",
-    "    Start a server from a YAML or JSON file whose keys are the flags' names. Other flags and variables are then ignored; durations are integer nanoseconds.",
+    "    Start a server from a YAML or JSON file whose keys are the flags' names. Other flags and variables are then ignored, except for the cluster secret.",
     "  holdfast cluster [--size 1|3|5|7] [--fresh] [flags]",
     "    Start a local cluster for development. --fresh deletes its data first.",
     "  holdfast join URL[,URL...] [flags]",

@@ -5,13 +5,13 @@
 import { settlesWithin } from "../base/async/waiting.ts";
 import type { Clock } from "../base/clock.ts";
 import { EtcdError } from "../base/errors.ts";
+import { shownWords } from "../base/text/redaction.ts";
 import { SYSTEM_TEXTS, systemText } from "../base/text/system-errors.ts";
 import {
   ADVERTISE_REQUIRED,
   ConfigError,
   type ConfigProblem,
   type EtcdConfig,
-  isBackupSecret,
   type LogRotation,
   parseConfigFile,
   type ResolvedConfig,
@@ -149,7 +149,7 @@ export async function runCli(words: readonly string[], io: ProcessIo, parts: Run
     return { status: 1 };
   }
   io.onLogResumed?.((dropped) => log.warn({ lines: dropped }, "dropped log lines because their output was full or failing"));
-  log.info({ args: ["holdfast", ...words] }, "Running: ");
+  log.info({ args: ["holdfast", ...shownWords(words)] }, "Running: ");
   return serve(settings.config, settings.resolved, log, io, parts);
 }
 
@@ -174,14 +174,19 @@ export function readSettings(
     return { status: 0 };
   }
   const file = configFileOf(line, io);
-  return file === "" ? fromFlags(line, io, early) : fromFile(file, io, early);
+  return file === "" ? fromFlags(line, io, early) : fromFile(file, line, io, early);
 }
 
 function configFileOf({ configFile }: ReturnType<typeof parseCommandLine>, io: SettingsIo): string {
   return configFile === "" ? (io.environment.ETCD_CONFIG_FILE ?? "") : configFile;
 }
 
-function fromFile(path: string, io: SettingsIo, early: ProcessLogger): { config: EtcdConfig; problems: readonly ConfigProblem[] } {
+function fromFile(
+  path: string,
+  line: ReturnType<typeof parseCommandLine>,
+  io: SettingsIo,
+  early: ProcessLogger,
+): { config: EtcdConfig; problems: readonly ConfigProblem[] } {
   let text: string;
   try {
     text = io.readFile(path);
@@ -196,7 +201,10 @@ function fromFile(path: string, io: SettingsIo, early: ProcessLogger): { config:
     { path },
     "loaded server configuration, other configuration command line flags and environment variables will be ignored if provided",
   );
-  return { config, problems: [] };
+  if (config.clusterSecret || config.clusterSecretFile) return { config, problems: [] };
+  // The one exception, because ignoring a secret would leave the ports open.
+  const clusterSecretFile = (line.values.get("cluster-secret-file") as string | undefined) ?? io.environment.ETCD_CLUSTER_SECRET_FILE;
+  return { config: { ...config, clusterSecretFile, clusterSecret: io.environment.ETCD_CLUSTER_SECRET }, problems: [] };
 }
 
 function fromFlags(
@@ -218,8 +226,7 @@ function fromFlags(
   }
   if (environment.problems.length > 0) throw new ConfigError(environment.problems);
   for (const { variable, value } of environment.used) {
-    const shown = variable.includes("PASSWORD") || isBackupSecret(variable, value) ? "***" : value;
-    early.info({ "variable-name": variable, "variable-value": shown }, "recognized and used environment variable");
+    early.info({ "variable-name": variable, "variable-value": value }, "recognized and used environment variable");
   }
   for (const variable of environment.unknown) early.warn({ "environment-variable": variable }, "unrecognized environment variable");
   for (const { variable, successor } of environment.outdated)

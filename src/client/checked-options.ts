@@ -3,12 +3,13 @@
  * anything. Errors name the invalid option and are thrown before anything is sent.
  */
 
+import { readSecrets } from "../base/net/cluster-secret.ts";
 import { InvalidUseError } from "./errors.ts";
 import { describe } from "./ids.ts";
 import { OptionNames } from "./option-names.ts";
 import type { ClientTls } from "./tls.ts";
 
-const NAMES = ["endpoints", "transport", "tls", "credentials", "timeoutMs", "watchSilenceMs", "clock"];
+const NAMES = ["endpoints", "transport", "tls", "secret", "credentials", "timeoutMs", "watchSilenceMs", "clock"];
 /** Names that other clients use for the same options, for "did you mean" hints. */
 const OTHER_NAMES: Readonly<Record<string, string>> = {
   endpoint: "endpoints",
@@ -19,7 +20,7 @@ const OTHER_NAMES: Readonly<Record<string, string>> = {
   dialTimeout: "timeoutMs",
 };
 
-export const TLS_OPTIONS = new OptionNames<ClientTls>({
+export const TLS_OPTIONS = new OptionNames<Omit<ClientTls, "secrets">>({
   ca: true,
   cert: true,
   key: true,
@@ -46,6 +47,21 @@ export function checkOptions(options: object): void {
   checkMilliseconds("timeoutMs", timeoutMs);
   checkMilliseconds("watchSilenceMs", watchSilenceMs);
   if (credentials !== undefined) checkCredentials(credentials);
+}
+
+interface Destination {
+  readonly endpoints: readonly string[];
+  readonly tls?: ClientTls | undefined;
+}
+
+/** A client with a secret never sends plaintext over the network. @throws InvalidUseError */
+export function withSecret({ endpoints, tls = {} }: Destination, secret: unknown): Destination {
+  const secrets = readSecrets(secret);
+  const { serverName, ...others } = tls;
+  if (typeof secrets === "string") throw new InvalidUseError(`secret ${secrets}`);
+  if (Object.values(others).some((value) => value !== undefined))
+    throw new InvalidUseError("secret provides the certificates, so tls can only have serverName");
+  return { endpoints: endpoints.map((url) => url.replace(/^(http:\/\/|(?!\w+:\/))/i, "https://")), tls: { secrets, serverName } };
 }
 
 function checkMilliseconds(name: string, value: unknown): void {

@@ -70,7 +70,8 @@ export function fetchOver(tls: ClientTls): ClosableFetch {
 }
 
 async function agentFor(https: Https, tls: ClientTls): Promise<Agent> {
-  const { serverName, ca, rejectUnauthorized, ...rest } = tls;
+  const { serverName, ca, rejectUnauthorized, ...rest } =
+    tls.secrets === undefined ? tls : (await import("../tls/secret/client.ts")).withCertificates(tls);
   const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
   const { versions } = builtin<{ readonly versions: Readonly<Record<string, string>> }>("node:process") ?? { versions: {} };
   if (versions.deno !== undefined || versions.bun !== undefined) {

@@ -1,6 +1,6 @@
 /** `holdfast/client`: a client for any etcd v3 cluster. It does not depend on Node. */
 import type { Clock } from "../base/clock.ts";
-import { checkOptions, TLS_OPTIONS } from "./checked-options.ts";
+import { checkOptions, TLS_OPTIONS, withSecret } from "./checked-options.ts";
 import { clientOver, type EtcdClient } from "./client.ts";
 import type { CallOptions } from "./deadline.ts";
 import { httpJson } from "./http.ts";
@@ -60,6 +60,11 @@ export interface ConnectOptions {
    * Browsers handle TLS themselves.
    */
   readonly tls?: ClientTls | undefined;
+  /**
+   * The cluster secret, or several during a rotation. Every endpoint then uses mutual TLS. Its
+   * holder can also act as a member, so give a limited user a certificate instead.
+   */
+  readonly secret?: string | readonly (string | undefined)[] | undefined;
   /** Username and password. The client fetches and refreshes the auth token as needed. */
   readonly credentials?: Credentials | undefined;
   /** The default timeout of calls: see {@link CallOptions}. Default 15,000; 0 disables it. */
@@ -77,7 +82,8 @@ export interface ConnectOptions {
 export function createClient(options: ConnectOptions): EtcdClient {
   checkOptions(options);
   TLS_OPTIONS.warn("tls", options.tls);
-  const { tls, transport = httpJson(), ...rest } = options;
+  const { secret, ...given } = options;
+  const { tls, transport = httpJson(), ...rest } = secret === undefined ? given : { ...given, ...withSecret(given, secret) };
   if (tls === undefined) return clientOver({ ...rest, transport });
   return clientOver({ ...rest, transport: { local: transport.local, connect: (endpoint) => transport.connect(endpoint, tls) } });
 }

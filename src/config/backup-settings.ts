@@ -1,5 +1,7 @@
 /** The settings of the continuous backup (docs/operations/continuous-backup.md). */
+
 import { fileURLToPath } from "node:url";
+import { withoutCredentials } from "../base/text/redaction.ts";
 import { ValueError } from "./go-values.ts";
 import type { SettingSpec } from "./settings-table.ts";
 
@@ -85,19 +87,7 @@ export function resolveBackup(
 const S3_PARAMETERS = ["endpoint", "region", "force-path-style"];
 const NO_CREDENTIALS = "the URL must not contain credentials, because it is logged: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
 
-const URL_WITH_PASSWORD = /^(?!file:)\w+:\/\/[^?]*:[^?]*@/i;
-
-/** True for an invalid value that may hold a secret, and must not be logged before it is rejected. */
-export function isBackupSecret(variable: string, value: string): boolean {
-  if (variable.endsWith("_BACKUP_RECIPIENT")) return /AGE-SECRET-KEY-/i.test(value);
-  if (!variable.endsWith("_BACKUP_URL")) return false;
-  try {
-    parseBucketUrl(value);
-    return false;
-  } catch {
-    return true;
-  }
-}
+const URL_WITH_PASSWORD = /^\W*(?!file:)\w+:\/\/[^?]*:[^?]*@/i;
 
 /** @throws ValueError */
 export function parseBucketUrl(text: string): BucketAddress {
@@ -110,7 +100,7 @@ export function parseBucketUrl(text: string): BucketAddress {
     // A malformed percent sign is reported below.
     if (error instanceof ValueError) throw error;
   }
-  throw new ValueError(`${JSON.stringify(text)} is neither file:///absolute/directory nor s3://bucket/prefix`);
+  throw new ValueError(`${JSON.stringify(withoutCredentials(text))} is neither file:///absolute/directory nor s3://bucket/prefix`);
 }
 
 function s3Address(text: string, { host, pathname, searchParams }: URL): BucketAddress {

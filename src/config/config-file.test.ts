@@ -109,7 +109,7 @@ client-transport-security: {}
     ["- a", `${FIELD} array into Go value of type embed.configYAML`],
     ["strict-reconfig-check: foo", `${FIELD} string into Go struct field configYAML.Config.strict-reconfig-check of type bool`],
     ["pre-vote: 1", `${FIELD} number into Go struct field configYAML.Config.pre-vote of type bool`],
-    ["corrupt-check-time: 5s", `${FIELD} string into Go struct field configYAML.Config.corrupt-check-time of type time.Duration`],
+    ["corrupt-check-time: true", `${FIELD} bool into Go struct field configYAML.Config.corrupt-check-time of type time.Duration`],
     ["heartbeat-interval: 100ms", `${FIELD} string into Go struct field configYAML.Config.heartbeat-interval of type uint`],
     ["heartbeat-interval: 1.5", `${FIELD} number 1.5 into Go struct field configYAML.Config.heartbeat-interval of type uint`],
     ["max-wals: -3", `${FIELD} number -3 into Go struct field configYAML.Config.max-wals of type uint`],
@@ -138,8 +138,8 @@ client-transport-security: {}
       `${FIELD} number into Go struct field DiscoveryConfig.Config.discovery-config.client of type clientv3.ConfigSpec`,
     ],
     [
-      "discovery-config: {client: {dial-timeout: x}}",
-      `${FIELD} string into Go struct field ConfigSpec.Config.discovery-config.client.dial-timeout of type time.Duration`,
+      "discovery-config: {client: {dial-timeout: true}}",
+      `${FIELD} bool into Go struct field ConfigSpec.Config.discovery-config.client.dial-timeout of type time.Duration`,
     ],
     [
       "discovery-config: {client: {secure: {cert: 5}}}",
@@ -164,4 +164,18 @@ client-transport-security: {}
   it("reports all wrong types together", () => {
     expect(message("name: 3\npre-vote: x").split("; ")).toHaveLength(2);
   });
+});
+
+describe("what users type", () => {
+  it.each(["\n", "\r\n", "\r", "\u0085"])("reads durations with units after a comment, with %j as the line end", (end) => {
+    const { config } = parseConfigFile(["# one", "backup-retention: 72h", "corrupt-check-time: 5000000000", ""].join(end));
+    expect(config).toMatchObject({ backupRetention: 72 * 3_600_000, corruptCheckTime: 5000 });
+  });
+
+  it.each(["backup-retention: 72", "backup-retention: 259200000", 'backup-retention: "72"', "grpc-keepalive-timeout: 20000"])(
+    "rejects %s by name",
+    (line) => {
+      expect(() => parseConfigFile(line)).toThrow(new RegExp(`${line.split(":")[0]}: .* unit`));
+    },
+  );
 });

@@ -1,11 +1,13 @@
 /**
  * etcd's configuration file: YAML (or JSON, which is a part of it) whose keys are the flags' names.
- * Durations are integer nanoseconds, most lists are one comma-separated string, TLS, discovery and
+ * Durations have units or are integer nanoseconds, most lists are one string, TLS, discovery and
  * socket settings are nested, unknown keys are not an error. The texts for wrong types are those of
  * Go's JSON decoder, because that is what operators find when they search for them.
  */
+
 import type * as Yaml from "yaml";
 import { requirePackage } from "../base/system/require.ts";
+import { parseDurationMs } from "../base/text/go-duration.ts";
 import { ConfigError, type ConfigProblem, type EtcdConfig } from "./config.ts";
 import { INTEGER_RANGES, ValueError } from "./go-values.ts";
 import { successorOf } from "./old-names.ts";
@@ -132,7 +134,8 @@ const UNMARSHAL = "error unmarshaling JSON: while decoding JSON: json: ";
 function readYaml(text: string): unknown {
   const { LineCounter, parseDocument } = requirePackage("yaml") as typeof Yaml;
   const lines = new LineCounter();
-  const document = parseDocument(text, {
+  // YAML 1.1 has more line breaks than the library knows.
+  const document = parseDocument(text.replace(/\r\n?|[\u0085\u2028\u2029]/g, "\n"), {
     // etcd's parser knows yes, no, on, off and 010 as YAML 1.1 does, but neither dates nor base 60.
     version: "1.1",
     customTags: (tags) =>
@@ -245,7 +248,7 @@ function mismatch(spec: SettingSpec, value: unknown): { found: string; wanted: s
       return fits ? undefined : { found: typeof value === "number" ? `number ${value}` : jsonType(value), wanted: spec.type };
     }
     case "duration":
-      return Number.isInteger(value)
+      return Number.isInteger(value) || typeof value === "string"
         ? undefined
         : { found: typeof value === "number" ? `number ${value}` : jsonType(value), wanted: "time.Duration" };
     case "list": {
@@ -270,7 +273,7 @@ function mismatch(spec: SettingSpec, value: unknown): { found: string; wanted: s
 function convert(name: SettingName, spec: SettingSpec, value: unknown): unknown {
   switch (spec.kind) {
     case "duration":
-      return (value as number) / 1e6;
+      return durationMs(spec, value as number | string);
     case "choice":
       // `v2-deprecation` is ignored whatever it says; the state's text comes from resolveConfig.
       return name === "v2-deprecation" ? spec.default : value === "" ? spec.default : value;
@@ -283,6 +286,25 @@ function convert(name: SettingName, spec: SettingSpec, value: unknown): unknown 
     default:
       return value;
   }
+}
+
+/** @throws ValueError */
+function durationMs({ section, default: usualMs }: SettingSpec, value: number | string): number {
+  if (typeof value === "string") {
+    try {
+      return parseDurationMs(value.trim());
+    } catch (error) {
+      throw new ValueError(`${JSON.stringify(value)} is not a duration; write a number with a unit, such as 500ms, 30s or 72h`, {
+        cause: error,
+      });
+    }
+  }
+  // Our settings for minutes and hours also catch a number that was meant as milliseconds.
+  const isLong = section === "Holdfast's own" && (usualMs === 0 || (usualMs as number) >= 60_000);
+  const leastNs = isLong ? 1e9 : (usualMs as number) >= 1000 ? 1e6 : 1e4;
+  if (value > 0 && value < leastNs)
+    throw new ValueError(`${value} without a unit means ${value} nanoseconds; write a unit, such as ${value}s or ${value}h`);
+  return value / 1e6;
 }
 
 function ownerOf(name: SettingName): string {

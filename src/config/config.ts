@@ -14,6 +14,7 @@ import { memoryBytes } from "../base/system/memory.ts";
 import { absolutePath } from "../base/system/paths.ts";
 import { closestName } from "../base/text/closest-name.ts";
 import { formatDurationMs } from "../base/text/go-duration.ts";
+import { shownValue, withoutCredentials } from "../base/text/redaction.ts";
 import type { PeerTransport } from "../peer/index.ts";
 import type { ServerConfig, ServerDependencies } from "../server/index.ts";
 import {
@@ -52,6 +53,7 @@ import {
   retentionText,
   type TracingConfig,
 } from "./rules.ts";
+import { resolveSecrets, withSecuredClients } from "./secret-rules.ts";
 import {
   DEFAULT_NAME,
   keyOf,
@@ -125,6 +127,8 @@ export interface ResolvedConfig {
     readonly threads: number;
   };
   readonly tls: ResolvedTls;
+  /** The operator trusts every process that reaches the ports. */
+  readonly insecure: boolean;
   /** Undefined: the initial cluster is named. */
   readonly discovery: Discovery | undefined;
   /** The base directory of relative paths. */
@@ -194,7 +198,7 @@ export const CONFIG_KEYS: readonly string[] = [...SETTING_NAMES.map(keyOf), ...I
 export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = {}): ResolvedConfig {
   const problems: ConfigProblem[] = [];
   const notices: ConfigNotice[] = [];
-  const { values, given } = readInputs(input, problems);
+  const { values: written, given } = readInputs(input, problems);
   const isGiven = (name: SettingName): boolean => given.has(name);
   const problem = (setting: SettingName, message: string, stage?: "start"): void => {
     problems.push(stage === undefined ? { setting, message } : { setting, message, stage });
@@ -203,6 +207,9 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
     notices.push({ level: "warn", message, fields });
   };
   const inMemory = input.inMemory === true;
+  const workingDirectory = options.workingDirectory ?? process.cwd();
+  const secrets = resolveSecrets(written, workingDirectory, problem);
+  const values = withSecuredClients(written, secrets !== undefined);
 
   // The order is etcd's, so that the first problem named is the one that etcd would name.
   const log = resolveLog(values, problem);
@@ -239,7 +246,6 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
     problem("listen-peer-urls", "--listen-peer-urls must not be empty when --initial-cluster names other members");
   }
 
-  const workingDirectory = options.workingDirectory ?? process.cwd();
   const discovery = resolveDiscovery(values, isGiven, workingDirectory, problem);
   checkTiming(values, problem);
   const autopilot = resolveAutopilot(values, initialCluster, { problem, warn });
@@ -264,7 +270,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const tls = resolveTls(
     values,
     { peer: listenPeer, client: listenClient, clientHttp: listenClientHttp, metrics: listenMetrics },
-    { problem, notices, workingDirectory },
+    { problem, notices, workingDirectory, secrets },
   );
   checkAmounts(values, problem);
   const authTokens = resolveAuthTokens(values, problem, notices);
@@ -296,7 +302,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   noteSettings(values, given, notices);
 
   const all = [...problems, ...(options.problems ?? [])];
-  if (all.length > 0) throw new ConfigError(all);
+  if (all.length > 0) throw new ConfigError(all.map((one) => ({ ...one, message: withoutCredentials(one.message) })));
 
   const dataDirectory = absolutePath(workingDirectory, dataDirectoryName);
   // Do not block the embedding program's event loop by default.
@@ -365,6 +371,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         threads,
       },
       tls,
+      insecure: values.insecure,
       discovery,
       workingDirectory,
       cors: values.cors,
@@ -494,7 +501,7 @@ function wrongValue(name: SettingName, raw: unknown, why: string): string {
   // The value may be a private key, so do not print it.
   if (SETTINGS[name].kind === "file") return `invalid value for --${name}: ${why}`;
   const shown = Array.isArray(raw) ? raw.join(",") : String(raw);
-  return `invalid value ${JSON.stringify(shown)} for --${name}: ${why}`;
+  return `invalid value ${JSON.stringify(shownValue(name, shown))} for --${name}: ${why}`;
 }
 
 function freeze<Value>(value: Value): Value {

@@ -1,7 +1,6 @@
 /** Settings: their table, their sources (flags, variables, files) and their validation. */
 
 export { ADVERTISE_REQUIRED } from "./addresses.ts";
-export { isBackupSecret } from "./backup-settings.ts";
 export {
   CONFIG_KEYS,
   ConfigError,

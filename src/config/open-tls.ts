@@ -1,9 +1,11 @@
 /** Creates the TLS identities of a member's ports from its settings. */
+import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import type { Logger } from "../base/logger.ts";
 import { ReloadingIdentity, type TlsFile, type TlsSettings } from "../tls/files/certificate-reload.ts";
-import type { TlsIdentity } from "../tls/index.ts";
+import { behindName, type TlsIdentity } from "../tls/index.ts";
 import { type EtcdConfig, type ResolvedConfig, resolveConfig } from "./config.ts";
+import { isSocketFile, parseUrl } from "./urls.ts";
 
 export interface OpenedTls {
   readonly client: TlsIdentity | undefined;
@@ -20,6 +22,11 @@ export async function openTls(config: ResolvedConfig, logger: Logger, only?: "cl
   ): Promise<TlsIdentity | undefined> => {
     if (settings === undefined) return undefined;
     logger.info({ "tls-info": describe(settings) }, `starting with ${side} TLS`);
+    if (settings.secrets !== undefined) {
+      const { secretIdentity } = await import("../tls/secret/member.ts");
+      const files = new ReloadingIdentity(settings, workingDirectory, logger);
+      return secretIdentity(settings, { purpose: side, hosts: side === "peer" ? [] : clientHosts(config, urls), files });
+    }
     if (!settings.selfSigned) return new ReloadingIdentity(settings, workingDirectory, logger);
     // Loaded on demand, because it is rarely used.
     const { selfSigned } = await import("../tls/files/self-signed.ts");
@@ -37,8 +44,24 @@ export async function openTls(config: ResolvedConfig, logger: Logger, only?: "cl
   };
 }
 
+/** `dnsUrl`: see `ReplicaConfig.dns`. */
+export async function openMemberTls(config: ResolvedConfig, logger: Logger, dnsUrl: string | undefined): Promise<OpenedTls> {
+  const { client, peer } = await openTls(config, logger);
+  const [own] = config.server.initialAdvertisePeerUrls;
+  return { client, peer: peer && dnsUrl && own ? behindName(peer, parseUrl(dnsUrl).host, parseUrl(own).host) : peer };
+}
+
+function clientHosts({ server }: ResolvedConfig, urls: ResolvedConfig["listen"]["client"]): string[] {
+  const advertised = server.advertiseClientUrls.map(parseUrl).flatMap((url) => (isSocketFile(url) ? [] : url.host));
+  const all = (): string[] => Object.values(networkInterfaces()).flatMap((list = []) => list.map(({ address }) => address));
+  const listened = urls.flatMap((url) => (url.kind === "unix" ? [] : url.host === "0.0.0.0" || url.host === "::" ? all() : url.host));
+  // A forwarded port is reached on loopback.
+  return [...new Set(["localhost", "127.0.0.1", "::1", ...advertised, ...listened])];
+}
+
 /** In etcd's form. What was given as contents is not shown. */
-function describe({ cert, key, clientCert, clientKey, ca, revoked, demandsCertificates }: TlsSettings): string {
+function describe({ cert, key, clientCert, clientKey, ca, revoked, demandsCertificates, secrets }: TlsSettings): string {
+  if (secrets !== undefined) return `cluster-secrets = ${secrets.length}, client-cert-auth = true`;
   const path = (file: TlsFile | undefined): string => (typeof file?.value === "string" ? file.value : file === undefined ? "" : "(given)");
   return (
     `cert = ${path(cert)}, key = ${path(key)}, client-cert=${path(clientCert)}, client-key=${path(clientKey)}, trusted-ca = ${path(ca)}, ` +

@@ -10,6 +10,7 @@ import { AUTOPILOT_SETTINGS } from "./autopilot-settings.ts";
 import { BACKUP_SETTINGS } from "./backup-settings.ts";
 import type { FeatureGate } from "./feature-gates.ts";
 import type { GoInteger } from "./go-values.ts";
+import { SECRET_SETTINGS } from "./secret-settings.ts";
 
 export const SECTIONS = [
   "Member",
@@ -734,6 +735,7 @@ export const SETTINGS = {
 
   ...AUTOPILOT_SETTINGS,
   ...BACKUP_SETTINGS,
+  ...SECRET_SETTINGS,
 
   "value-cache-bytes": {
     kind: "integer",

@@ -137,7 +137,7 @@ export function readSettingInput(name: SettingName, input: unknown): unknown {
     case "file":
       if (input instanceof Uint8Array) return input;
       if (typeof input !== "string") throw new ValueError("must be a path, bytes or a text in PEM");
-      return input.startsWith("-----BEGIN ") ? utf8Bytes(input) : input;
+      return input.includes("-----BEGIN ") ? utf8Bytes(input) : input;
     case "list":
     case "urls":
     case "origins": {

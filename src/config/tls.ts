@@ -27,6 +27,7 @@ export interface TlsContext {
   readonly problem: Report;
   readonly notices: ConfigNotice[];
   readonly workingDirectory: string;
+  readonly secrets?: readonly string[] | undefined;
 }
 
 export function resolveTls(values: SettingValues, listen: ListenUrls, context: TlsContext): ResolvedTls {
@@ -65,7 +66,8 @@ function resolveClient(values: SettingValues, listen: ListenUrls, context: TlsCo
   const given = cert !== undefined || key !== undefined;
   const demands = values["client-cert-auth"];
   const clients = [...listen.client, ...listen.clientHttp];
-  for (const url of clients.filter((one) => !isSecure(one))) {
+  const secrets = given ? undefined : context.secrets;
+  for (const url of clients.filter((one) => !isSecure(one) && values["allow-plaintext"] === "none")) {
     const fields = { "client-url": url.text };
     if (given || values["auto-tls"])
       warn(context, "scheme is http or unix while key and cert files are present; ignoring key and cert files", fields);
@@ -75,7 +77,7 @@ function resolveClient(values: SettingValues, listen: ListenUrls, context: TlsCo
   const selfSigned = ownCertificate(values, "auto-tls", given, "client", context);
   const secure = [...clients, ...listen.metrics].some(isSecure);
   if (!secure) return undefined;
-  if (!given && !selfSigned) {
+  if (!given && !selfSigned && secrets === undefined) {
     for (const [setting, urls] of [
       ["listen-client-urls", listen.client],
       ["listen-client-http-urls", listen.clientHttp],
@@ -109,6 +111,7 @@ function resolveClient(values: SettingValues, listen: ListenUrls, context: TlsCo
       allowedCommonNames: values["client-cert-allowed-cn"],
       allowedHostnames: values["client-cert-allowed-hostname"],
       checksAddresses: false,
+      secrets,
       selfSigned,
     },
     ["client-cert-allowed-cn", "client-cert-allowed-hostname"],
@@ -120,14 +123,17 @@ function resolvePeer(values: SettingValues, listen: readonly ParsedUrl[], contex
   const [cert, key] = [fileOf(values, "peer-cert-file"), fileOf(values, "peer-key-file")];
   const given = cert !== undefined || key !== undefined;
   const demands = values["peer-client-cert-auth"];
-  for (const url of listen.filter((one) => !isSecure(one))) {
+  const { secrets } = context;
+  const plaintext = values["allow-plaintext"] === "all" ? "allowed" : secrets === undefined ? undefined : "rejected";
+  for (const url of listen.filter((one) => !isSecure(one) && plaintext === undefined)) {
     const fields = { "peer-url": url.text };
     if (given || values["peer-auto-tls"])
       warn(context, "scheme is HTTP while key and cert files are present; ignoring key and cert files", fields);
     if (demands) warn(context, "scheme is HTTP while --peer-client-cert-auth is enabled; ignoring client cert auth for this URL", fields);
   }
   const selfSigned = ownCertificate(values, "peer-auto-tls", given, "peer", context);
-  if (!given && !selfSigned) {
+  const hasCertificate = given || selfSigned || secrets !== undefined;
+  if (!hasCertificate) {
     for (const url of listen.filter(isSecure)) {
       const address = isSocketFile(url) ? url.host : `${url.host.includes(":") ? `[${url.host}]` : url.host}:${url.port}`;
       context.problem("listen-peer-urls", `cannot listen on TLS for ${address}: KeyFile and CertFile are not presented`, "start");
@@ -137,7 +143,7 @@ function resolvePeer(values: SettingValues, listen: readonly ParsedUrl[], contex
   if (unverified) warn(context, "certificates that members make for themselves cannot be verified; ignoring --peer-client-cert-auth", {});
   const ca = selfSigned ? undefined : fileOf(values, "peer-trusted-ca-file");
   // Without any of it, peers with https URLs are dialled as any other server is.
-  if (!given && !selfSigned && ca === undefined) return undefined;
+  if (!hasCertificate && ca === undefined) return undefined;
   return checked(
     {
       ...common(values),
@@ -151,6 +157,8 @@ function resolvePeer(values: SettingValues, listen: readonly ParsedUrl[], contex
       allowedCommonNames: values["peer-cert-allowed-cn"],
       allowedHostnames: values["peer-cert-allowed-hostname"],
       checksAddresses: !values["peer-skip-client-san-verification"],
+      secrets,
+      plaintext: hasCertificate ? plaintext : undefined,
       selfSigned,
     },
     ["peer-cert-allowed-cn", "peer-cert-allowed-hostname"],

@@ -88,6 +88,7 @@ export interface Vitals {
   readonly eventLoopBusy?: number | undefined;
   /** Authentication is disabled and CORS allows every origin. */
   readonly openToPages?: boolean | undefined;
+  readonly exposure?: Exposure | undefined;
   readonly traffic?: Traffic | undefined;
   /** Absent without `--autopilot`. The actions are this member's since it started, newest first. */
   readonly autopilot?: { readonly actions: readonly AutopilotEvent[] } | undefined;
@@ -100,6 +101,14 @@ export interface AutopilotEvent {
   readonly kind: string;
   readonly summary: string;
   readonly reason: string;
+}
+
+/** Who can use a member's ports from other machines. */
+export interface Exposure {
+  /** "clients": the certificate of any client. Absent: only members. */
+  readonly peers?: "anyone" | "clients" | undefined;
+  /** A client port needs neither a certificate nor a user. */
+  readonly clients: boolean;
 }
 
 export interface BackupState {

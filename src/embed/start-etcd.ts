@@ -40,6 +40,7 @@ import { diskOf, serverDependencies } from "./dependencies.ts";
 import { discoverCluster, type InitialCluster } from "./discovery/index.ts";
 import { embeddingOf } from "./embedding.ts";
 import type { EtcdServer, EtcdStatus, InternalStartOptions, StartOptions } from "./etcd-server.ts";
+import { exposureWarning, peerExposure } from "./exposure.ts";
 import { LeaderChanges } from "./leader-changes.ts";
 import { MetricsListeners } from "./metrics-listeners.ts";
 import { PeerTransports } from "./peer-transports.ts";
@@ -234,7 +235,8 @@ class EmbeddedMember implements EtcdServer {
     for (const notice of this.#context.config.notices) logger[notice.level](notice.fields, notice.message);
     this.#tokens = await openTokens(this.#context.config.authTokens, clock);
     if (this.#context.config.tls.client !== undefined || this.#context.config.tls.peer !== undefined) {
-      this.#context.tls = await (await import("../config/open-tls.ts")).openTls(this.#context.config, logger);
+      const { openMemberTls } = await import("../config/open-tls.ts");
+      this.#context.tls = await openMemberTls(this.#context.config, logger, options.join?.replica.dns?.url);
     }
     await this.#transports.bind();
     await this.#takeOver(options);
@@ -311,10 +313,11 @@ class EmbeddedMember implements EtcdServer {
     }
     const createBackup = backup === undefined ? undefined : await (await import("../archive/index.ts")).prepareBackup(backup);
     const { join: joining, onWarning = warn, onWaiting } = this.#options;
+    const hasOpenPeerPort = !this.#context.config.insecure && peerExposure(this.#context) !== undefined;
     const transport = await this.#transports.take();
     try {
       const instance = await Server.start({
-        config: { ...config, replica: joining?.replica, forceNewCluster: config.forceNewCluster && !this.#hasStarted },
+        config: { ...config, replica: joining?.replica, hasOpenPeerPort, forceNewCluster: config.forceNewCluster && !this.#hasStarted },
         deps: this.#dependencies(),
         transport,
         fetchMembers: this.#transports.membersFetcher(transport),
@@ -430,11 +433,21 @@ class EmbeddedMember implements EtcdServer {
             secure ? "serving client traffic securely" : "serving client traffic insecurely; this is strongly discouraged!",
           );
         }
+        this.#warnOfExposure();
         this.#console.logUrl(this.#clientUrls);
         void this.#console.openRecorder();
       },
       () => undefined,
     );
+  }
+
+  /** Other members have etcd's defaults, and `doctor` reports them. */
+  #warnOfExposure(): void {
+    const { join: joining, onWarning = warn } = this.#options;
+    const text = joining && exposureWarning(this.#context, this.server.state.auth.enabled);
+    if (text === undefined) return;
+    this.#context.logger.warn({ reason: text }, "this replica is insecure");
+    queueMicrotask(() => onWarning("HOLDFAST_INSECURE", text));
   }
 
   async #close(): Promise<void> {

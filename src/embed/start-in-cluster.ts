@@ -27,7 +27,8 @@ export interface ClusterToJoin extends Pick<ReplicaConfig, "dns" | "knownCluster
 
 /** Resolves once the replica has a cluster. @throws what {@link startEtcd} throws */
 export async function startInCluster(config: EtcdConfig, options: InternalStartOptions, cluster: ClusterToJoin): Promise<EtcdServer> {
-  const { dataDirectory, walDirectory, inMemory, initialClusterToken, autopilot } = resolveConfig(config).server;
+  const resolved = resolveConfig(config);
+  const { dataDirectory, walDirectory, inMemory, initialClusterToken } = resolved.server;
   if (inMemory || walDirectory !== `${dataDirectory}/member/wal`) {
     const message = "a member that joins automatically must keep all of its data in its data directory";
     throw new ConfigError([{ setting: "wal-dir", message }]);
@@ -47,9 +48,12 @@ export async function startInCluster(config: EtcdConfig, options: InternalStartO
     cert: config.clientCertFile || config.certFile || undefined,
     key: config.clientKeyFile || config.keyFile || undefined,
   };
-  const join = { replica: { service, dns, bootstrap, maxVoters, knownCluster, isStandalone }, access: { credentials, tls } };
-  // Without autopilot, root may add the replicas through the member API, which limits the learners.
-  return startEtcd(autopilot === true ? config : { ...config, maxLearners: config.maxLearners ?? MEMBERS_MAX }, { ...options, join });
+  const join = {
+    replica: { service, dns, bootstrap, maxVoters, knownCluster, isStandalone },
+    access: { credentials, tls, port: resolved.tls.client },
+  };
+  // Root may add the replicas through the member API, which limits the learners.
+  return startEtcd({ ...config, maxLearners: config.maxLearners ?? MEMBERS_MAX }, { ...options, join });
 }
 
 /** What is wrong with a limit for the voters, if anything is. */

@@ -74,6 +74,7 @@ interface Established {
 export class Connection {
   readonly #address: Address;
   readonly #options: ConnectionOptions;
+  #tls: TlsOptions;
   #established: Established | undefined;
   #connecting: Promise<void> | undefined;
   /** The close functions of all open connections, including those draining after GOAWAY. */
@@ -86,6 +87,7 @@ export class Connection {
   constructor(address: Address, options: ConnectionOptions) {
     this.#address = address;
     this.#options = options;
+    this.#tls = options.tls ?? {};
   }
 
   /** Whether the connection is established and accepts calls. */
@@ -101,6 +103,7 @@ export class Connection {
   /** Connects, or rejects with the cause of the failure. Concurrent callers share one attempt. */
   connect(): Promise<void> {
     if (this.ready) return Promise.resolve();
+    if (this.#tls.secrets !== undefined) return this.#issueCertificates().then(() => this.connect());
     if (this.#closed)
       return Promise.reject(this.#options.failed({ kind: "unreachable", timedOut: false, afterHandshake: false, cause: undefined }));
     this.#connecting ??= this.#open().finally(() => {
@@ -205,6 +208,11 @@ export class Connection {
     session.once("close", () => timer.cancel());
   }
 
+  async #issueCertificates(): Promise<void> {
+    const { withCertificates } = await import("../tls/secret/client.ts");
+    if (this.#tls.secrets !== undefined) this.#tls = withCertificates(this.#tls);
+  }
+
   #open(): Promise<void> {
     const { clock, connectTimeoutMs, failed } = this.#options;
     return new Promise((resolve, reject) => {
@@ -260,7 +268,7 @@ export class Connection {
 
   #socket(): Socket {
     const { secure, host, port, path } = this.#address;
-    if (secure) return secureSocket(this.#address, this.#options.tls ?? {}, this.#options.clock, ["h2"]);
+    if (secure) return secureSocket(this.#address, this.#tls, this.#options.clock, ["h2"]);
     return path === undefined ? connectSocket({ host, port, noDelay: true, lookup: sharedLookup }) : connectSocket({ path });
   }
 }

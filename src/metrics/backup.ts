@@ -24,17 +24,16 @@ export class BackupMetrics {
       const type = name.endsWith("_total") ? "counter" : "gauge";
       return [register(new Family({ name, help, type, labels: ["url"] }, () => new Gauge())), read];
     });
-    const help = "Present while the backup is failing; the label has the last error.";
+    const help = "Present while the backup is failing. The log and doctor have the error.";
     this.#error = register(new InfoFamily({ name: "holdfast_backup_error", help, label: "message" }, () => undefined));
   }
 
   bind(status: () => BackupStatus | undefined): void {
     const first = status();
     if (first === undefined) return;
-    for (const [family, read] of this.#numbers) family.series(first.url).readFrom(() => read(status() ?? first));
-    this.#error.readFrom(() => {
-      const now = status();
-      return now?.failing === true ? now.lastError?.message : undefined;
-    });
+    // Metrics need no user, so the labels reveal neither the destination nor its responses.
+    const scheme = first.url.replace(/\/\/.*/s, "//");
+    for (const [family, read] of this.#numbers) family.series(scheme).readFrom(() => read(status() ?? first));
+    this.#error.readFrom(() => (status()?.failing === true ? "see the log or holdfastctl doctor" : undefined));
   }
 }

@@ -1,13 +1,10 @@
-import * as http from "node:http";
 import type { Socket } from "node:net";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import type { Clock } from "../base/clock.ts";
-import { tlsReason } from "../base/net/tls-reasons.ts";
-import { lateBuiltin } from "../base/system/builtin.ts";
-import { sharedLookup } from "../base/system/lookup.ts";
-import { connectToPeer, type TlsIdentity } from "../tls/index.ts";
+import type { TlsIdentity } from "../tls/index.ts";
 import { PeerRefusedError } from "./errors.ts";
-import { offers, parsePeerUrl, remoteTlsError, requestPlace, senderOf } from "./handshake.ts";
+import { offers, type PeerEndpoint, remoteTlsError, senderOf } from "./handshake.ts";
+import { openRequest, withEndpoint } from "./open-request.ts";
 import { responseTimer } from "./response-timer.ts";
 
 export interface DialOptions {
@@ -42,20 +39,14 @@ const REFUSAL_TEXT_BYTES_MAX = 1024;
  * aborted. Closes the socket when it rejects.
  */
 export function dial(options: DialOptions): Promise<DialledConnection> {
-  const endpoint = parsePeerUrl(options.url);
-  if (endpoint === undefined) return Promise.reject(new Error(`not a peer URL: ${options.url}`));
+  return withEndpoint(options, true, (endpoint) => upgrade(endpoint, options));
+}
+
+function upgrade(endpoint: PeerEndpoint, options: DialOptions): Promise<DialledConnection> {
   const { signal } = options;
   if (signal.aborted) return Promise.reject(signal.reason);
   return new Promise<DialledConnection>((resolve, reject) => {
-    const request = (endpoint.secure ? lateBuiltin<typeof import("node:https")>("node:https") : http).request({
-      ...requestPlace(endpoint),
-      // A fresh connection of its own: it will not be shared.
-      ...(endpoint.secure
-        ? { createConnection: () => connectToPeer(options.tls, { ...endpoint, localAddress: options.localAddress }, options.clock) }
-        : { localAddress: options.localAddress, agent: false, lookup: sharedLookup }),
-      path: options.path,
-      headers: { ...options.headers },
-    });
+    const request = openRequest(endpoint, options, { path: options.path, headers: { ...options.headers } }, (error) => fail(error));
     let settled = false;
     const settle = (act: () => void): void => {
       if (settled) return;
@@ -73,8 +64,6 @@ export function dial(options: DialOptions): Promise<DialledConnection> {
     const timer = responseTimer(request, endpoint, options, fail);
     addAbortListener(signal, onAbort);
 
-    // Stays attached after settling: a late error of a destroyed request must find a listener.
-    request.on("error", (error) => fail(endpoint.secure ? new Error(tlsReason(error), { cause: error }) : error));
     request.on("upgrade", (response, socket: Socket, head: Buffer) => {
       const protocol = response.headers.upgrade?.toLowerCase() ?? "";
       if (settled || !offers(options.protocol, protocol)) {

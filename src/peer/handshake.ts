@@ -3,8 +3,10 @@
  * acceptor makes before any frame. The names and texts are etcd's (server/etcdserver/api/rafthttp).
  * The frames after the upgrade are holdfast's.
  */
+
 import type { IncomingHttpHeaders } from "node:http";
 import { type ClusterId, hexId, type MemberId } from "../base/ids.ts";
+import { SECRET_REQUIRED } from "../tls/index.ts";
 
 /**
  * Offered in the `Upgrade` header; the number is the protocol version and fixes the layout of all
@@ -193,6 +195,7 @@ export const BAD_CERTIFICATE_ANSWER = [
  * Members of release 0bc424f respond with 403.
  */
 export function remoteTlsError(status: number | undefined, text: string): Error | undefined {
+  if (status === 400 && text.includes(SECRET_REQUIRED)) return new Error("tls: it requires the cluster secret, and this member has none");
   return (status === 401 || status === 403) && text === BAD_CERTIFICATE ? new Error(`remote error: ${text}`) : undefined;
 }
 

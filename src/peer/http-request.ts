@@ -1,13 +1,11 @@
-import * as http from "node:http";
+import type * as http from "node:http";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
 import { concatBytes, utf8Text } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
-import { tlsReason } from "../base/net/tls-reasons.ts";
-import { lateBuiltin } from "../base/system/builtin.ts";
-import { sharedLookup } from "../base/system/lookup.ts";
-import { connectToPeer, type TlsIdentity } from "../tls/index.ts";
+import type { TlsIdentity } from "../tls/index.ts";
 import { PeerRefusedError } from "./errors.ts";
-import { parsePeerUrl, requestPlace } from "./handshake.ts";
+import type { PeerEndpoint } from "./handshake.ts";
+import { openRequest, withEndpoint } from "./open-request.ts";
 import { responseTimer } from "./response-timer.ts";
 
 const REFUSAL_BYTES_MAX = 4096;
@@ -17,6 +15,8 @@ export interface PeerHttpRequest {
   readonly url: string;
   readonly method: "GET" | "POST";
   readonly path: string;
+  /** Whether it may be sent twice. Default: only a GET. */
+  readonly isRepeatable?: boolean;
   readonly headers?: Readonly<Record<string, string>> | undefined;
   readonly body?: Uint8Array | undefined;
   /** Writes the body, and ends it, once the request is open. What it throws fails the request. */
@@ -36,20 +36,16 @@ export interface PeerHttpRequest {
  * the signal's reason.
  */
 export function requestPeer(options: PeerHttpRequest): Promise<http.IncomingMessage> {
-  const endpoint = parsePeerUrl(options.url);
-  if (endpoint === undefined) return Promise.reject(new Error(`not a peer URL: ${options.url}`));
+  // A repeated POST could carry a proposal twice.
+  return withEndpoint(options, options.isRepeatable ?? options.method === "GET", (endpoint) => send(endpoint, options));
+}
+
+function send(endpoint: PeerEndpoint, options: PeerHttpRequest): Promise<http.IncomingMessage> {
   const { signal, body, write } = options;
   if (signal.aborted) return Promise.reject(signal.reason);
   return new Promise((resolve, reject) => {
-    const request = (endpoint.secure ? lateBuiltin<typeof import("node:https")>("node:https") : http).request({
-      ...requestPlace(endpoint),
-      ...(endpoint.secure
-        ? { createConnection: () => connectToPeer(options.tls, { ...endpoint, localAddress: options.localAddress }, options.clock) }
-        : { localAddress: options.localAddress, agent: false, lookup: sharedLookup }),
-      method: options.method,
-      path: options.path,
-      headers: { ...options.headers, ...(body === undefined ? {} : { "Content-Length": String(body.length) }) },
-    });
+    const headers = { ...options.headers, ...(body === undefined ? {} : { "Content-Length": String(body.length) }) };
+    const request = openRequest(endpoint, options, { method: options.method, path: options.path, headers }, (error) => fail(error));
     const fail = (error: unknown): void => {
       timer?.cancel();
       request.destroy();
@@ -60,8 +56,6 @@ export function requestPeer(options: PeerHttpRequest): Promise<http.IncomingMess
     const timer = timeoutMs === undefined ? undefined : responseTimer(request, endpoint, { clock: options.clock, timeoutMs }, fail);
     addAbortListener(signal, onAbort);
     request.once("close", () => removeAbortListener(signal, onAbort));
-    // Stays attached after settling: a late error of a destroyed request must find a listener.
-    request.on("error", (error) => fail(endpoint.secure ? new Error(tlsReason(error), { cause: error }) : error));
     request.once("response", (response) => {
       timer?.cancel();
       response.on("error", () => undefined);

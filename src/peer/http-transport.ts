@@ -15,16 +15,15 @@
  */
 
 import * as http from "node:http";
+import type * as net from "node:net";
 import type { Socket } from "node:net";
-import * as net from "node:net";
 import type { Duplex } from "node:stream";
 import { assert } from "../base/assert.ts";
 import { settlesWithin } from "../base/async/waiting.ts";
-import type { Timer } from "../base/clock.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import { removeStaleSocket } from "../base/system/socket-file.ts";
 import type { Message, SnapshotRequest } from "../raft/index.ts";
-import { TlsAcceptor, type TlsRefusal } from "../tls/index.ts";
+import type { TlsRefusal } from "../tls/index.ts";
 import { announcementIn } from "./announcements.ts";
 import { PeerFrameError, PeerTransportClosedError, PeerUnavailableError, SnapshotInProgressError } from "./errors.ts";
 import { EtcdEndpoints } from "./etcd/endpoints.ts";
@@ -33,7 +32,6 @@ import { fetchVersion } from "./fetch-members.ts";
 import { FramedSocket } from "./framed-socket.ts";
 import {
   ADDRESSEE_MISMATCH,
-  BAD_CERTIFICATE_ANSWER,
   checkHandshake,
   DUPLICATE_STATUS,
   headerText,
@@ -48,6 +46,7 @@ import { InboundStream } from "./inbound-stream.ts";
 import { serveJoinRequest } from "./join-requests.ts";
 import { MemberLinks } from "./member-links.ts";
 import { PeerLink } from "./peer-link.ts";
+import { HEADERS_TIMEOUT_MS, secureListener } from "./secure-listener.ts";
 import { SnapshotAcceptor } from "./snapshot-accept.ts";
 import { sendSnapshot } from "./snapshot-send.ts";
 import type {
@@ -65,7 +64,6 @@ import { type HttpPeerTransportOptions, resolveLimits, type TransportContext } f
 /** Connections from peers of each kind. */
 const STREAMS_MAX = 64;
 const SNAPSHOT_STREAMS_MAX = 8;
-const HEADERS_TIMEOUT_MS = 10_000;
 /** Longest wait for handlers to return when closing. */
 const CLOSE_WAIT_MS = 5000;
 const REFUSAL_LOG_INTERVAL_MS = 5000;
@@ -107,8 +105,6 @@ class HttpTransport implements HttpPeerTransport {
   #handlers: PeerHandlers | undefined;
   #context: TransportContext | undefined;
   readonly #servers: net.Server[] = [];
-  /** Deadlines of secure connections whose request has not come yet. */
-  readonly #awaited = new WeakMap<Socket, Timer>();
   #boundUrls: readonly string[] = [];
   #bound: Promise<void> | undefined;
   /** The listener that is being bound: until then it cannot be closed. */
@@ -370,7 +366,13 @@ class HttpTransport implements HttpPeerTransport {
       keepAliveInitialDelay: 30_000,
     };
     const web = http.createServer(settings);
-    const server = endpoint.secure ? this.#secureServer(web, settings) : web;
+    const { tls, clock } = this.#options;
+    let server: net.Server = web;
+    if (endpoint.secure || tls?.plaintext !== undefined) {
+      assert(tls !== undefined, "TLS listener has no certificate");
+      const allowsPlaintext = !endpoint.secure && tls.plaintext === "allowed";
+      server = secureListener(web, { clock, identity: tls, allowsPlaintext, settings, onRefused: (refusal) => this.#refusedTls(refusal) });
+    }
     server.maxConnections = this.#limits.connectionsMax;
     web.on("request", (request, response) => this.#answer(request, response));
     web.on("upgrade", (request, socket, head) => {
@@ -405,31 +407,6 @@ class HttpTransport implements HttpPeerTransport {
     bound.port = String(address.port);
     // The URL class leaves out a scheme's default port; a port is always named here.
     return `${bound.protocol}//${bound.hostname}:${address.port}`;
-  }
-
-  /** Listens on behalf of `web`, and passes it the connections whose certificates are verified. */
-  #secureServer(web: http.Server, settings: net.ServerOpts): net.Server {
-    const { tls, clock } = this.#options;
-    assert(tls !== undefined, "TLS listener has no certificate");
-    // One request per connection, so that one deadline suffices. Node enforces no timeouts for a
-    // server that does not listen itself.
-    web.maxRequestsPerSocket = 1;
-    const acceptor = new TlsAcceptor({
-      clock,
-      identity: tls,
-      protocols: ["http/1.1"],
-      onSecure: (socket) => {
-        const deadline = clock.timer(HEADERS_TIMEOUT_MS, () => socket.destroy());
-        this.#awaited.set(socket, deadline);
-        socket.once("close", () => deadline.cancel());
-        web.emit("connection", socket);
-      },
-      onRefused: (refusal) => this.#refusedTls(refusal),
-      farewell: BAD_CERTIFICATE_ANSWER,
-    });
-    web.on("request", (request) => this.#awaited.get(request.socket)?.cancel());
-    web.on("upgrade", (request) => this.#awaited.get(request.socket)?.cancel());
-    return net.createServer(settings, (socket) => acceptor.accept(socket));
   }
 
   #refusedTls({ remoteAddress, serverName, reason }: TlsRefusal): void {

@@ -47,7 +47,7 @@ export async function postJson(url: string, path: string, json: string, options:
   });
   try {
     const request = { url, path, headers: { "Content-Type": JSON_TYPE }, body: utf8Bytes(json), signal: deadline.signal };
-    const response = await requestPeer({ ...options, ...request, method: "POST" });
+    const response = await requestPeer({ ...options, ...request, method: "POST", isRepeatable: true });
     const text = utf8Text(await readAnswer(response, BODY_BYTES_MAX));
     if (response.statusCode === 404) return undefined;
     if (response.statusCode === 200) return text;

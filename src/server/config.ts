@@ -93,6 +93,8 @@ export interface ServerConfig {
   readonly authTokenTtlMs: number;
   /** Use the CN of a verified client certificate as the user name. */
   readonly clientCertAuth: boolean;
+  /** Processes other than members can use the peer port, so a join request proves nothing. */
+  readonly hasOpenPeerPort?: boolean | undefined;
 
   /** Bytes of recently used values kept in memory. */
   readonly valueCacheBytes: number;

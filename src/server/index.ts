@@ -20,6 +20,7 @@ export {
   type JoinResponse,
   MAX_VOTERS_DEFAULT,
   MEMBERS_MAX,
+  MOVE_TO_TLS,
   parseResponse,
   type ReplicaConfig,
 } from "./joining/protocol.ts";

@@ -8,7 +8,8 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Clock, Timer } from "../base/clock.ts";
 import { remoteAddressOf } from "../base/net/remote-address.ts";
-import { TlsAcceptor, type TlsIdentity, type TlsRefusal, type VerifiedPeer } from "../tls/index.ts";
+import { NO_HANDSHAKE } from "../base/net/tls-reasons.ts";
+import { rejectPlaintext, TLS_HANDSHAKE, TlsAcceptor, type TlsIdentity, type TlsRefusal, type VerifiedPeer } from "../tls/index.ts";
 import type { ConnectionLimit } from "./connection-limit.ts";
 import { type ListenAddress, Listener } from "./listener.ts";
 
@@ -54,11 +55,6 @@ export interface ClientPortOptions {
  */
 const HTTP2_PREFACE = Buffer.from("PRI * HTTP/2.0");
 const SNIFF_BYTES = 3;
-/**
- * The first byte of every TLS connection: a handshake record (RFC 8446 section 5.1). No HTTP method
- * or preface starts with it.
- */
-const TLS_HANDSHAKE = 0x16;
 /**
  * Connection pools open connections long before using them, and etcd allows that. A connection that
  * has sent nothing for this long is closed only if the connection limit is reached.
@@ -150,11 +146,15 @@ export class ClientPort {
       this.#sockets.delete(socket);
       tls?.accept(socket);
     };
+    const { optional, identity, onRefused } = this.#options.tls ?? {};
+    const reject = (): void => {
+      onRefused?.({ remoteAddress: remoteAddressOf(socket), serverName: "", reason: NO_HANDSHAKE });
+      // A socket resumes only after the removal of its "readable" listener has taken effect.
+      process.nextTick(() => rejectPlaintext(socket, this.#options.clock));
+    };
     if (tls === undefined) this.#sniff(socket);
-    else if (this.#options.tls?.optional !== true) secure();
-    else {
-      this.#peek(socket, (head) => (head[0] === TLS_HANDSHAKE ? secure : () => this.#sniff(socket)));
-    }
+    else if (optional !== true && identity?.isFromSecret !== true) secure();
+    else this.#peek(socket, (head) => (head[0] === TLS_HANDSHAKE ? secure : optional === true ? () => this.#sniff(socket) : reject));
   }
 
   #secure(socket: TLSSocket, peer: VerifiedPeer | undefined): void {

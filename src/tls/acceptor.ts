@@ -124,6 +124,7 @@ class Handshake {
       ...{ isServer: true, secureContext, ALPNProtocols: [...protocols] },
       // OpenSSL requires a certificate, because it can send the alert. holdfast verifies it.
       ...{ requestCert: demands, rejectUnauthorized: demands },
+      ...(identity.contextFor === undefined ? {} : { SNICallback: (name, use) => use(null, identity.contextFor?.(name)) }),
     });
     this.#late = clock.timer(handshakeMs, () => this.#refuse("tls: the handshake took too long"));
     this.#socket.on("error", this.#onError);

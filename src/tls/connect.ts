@@ -3,8 +3,10 @@
  * holdfast's runs before any application data is sent. The client also runs outside Node, so it
  * loads this file lazily.
  */
+
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import type { Clock } from "../base/clock.ts";
+import { MEMBER_NAME } from "../base/net/cluster-secret.ts";
 import { ipBytes } from "../base/net/ip-address.ts";
 import { builtin } from "../base/system/builtin.ts";
 import { authoritiesIn, type PemFiles, runtimeAuthorities, systemAuthorities } from "./authorities.ts";
@@ -43,6 +45,7 @@ export function connectSecurely(options: SecureConnectOptions): TLSSocket {
         });
         check?.(peer);
       } catch (error) {
+        if (verifiedHost === MEMBER_NAME) (error as Error).message += "; it shares no cluster secret with this process";
         socket.removeAllListeners("secureConnect");
         socket.once("secureConnect", () => socket.destroy(error as Error));
       }

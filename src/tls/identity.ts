@@ -1,9 +1,9 @@
 /** This member's TLS certificates and requirements, and the checks beyond chain verification. */
 
-import type { ConnectionOptions, SecureContextOptions, TLSSocket } from "node:tls";
+import type { ConnectionOptions, SecureContext, SecureContextOptions, TLSSocket } from "node:tls";
 import type { Clock } from "../base/clock.ts";
 import { sharedLookup } from "../base/system/lookup.ts";
-import { authoritiesIn, type PemFiles, systemAuthorities } from "./authorities.ts";
+import { authoritiesIn, certificatesIn, type PemFiles, systemAuthorities } from "./authorities.ts";
 import { connectSecurely } from "./connect.ts";
 import { addressRefusal } from "./peer-address.ts";
 import type { VerifiedPeer } from "./verification.ts";
@@ -25,6 +25,13 @@ export interface TlsIdentity {
    * Each member generated its own certificate, so connections are encrypted but not authenticated.
    */
   readonly selfSigned: boolean;
+  /** If set, `http://` URLs use TLS too, and this says whether plaintext still works there. */
+  readonly plaintext?: "allowed" | "rejected" | undefined;
+  readonly isFromSecret?: boolean;
+  /** The name that is verified instead of a peer's host. */
+  readonly memberName?: string | undefined;
+  /** Another certificate than the current one, for a client that has requested this name. */
+  contextFor?(serverName: string): SecureContext | undefined;
   /**
    * The material for a new connection, which is how certificate reload takes effect. Called per
    * connection, so it must be fast. Returns the same object while nothing has changed.
@@ -48,6 +55,18 @@ export function authoritiesOf({ accept: { ca } }: TlsMaterial): CertificatePool 
   return ca === undefined ? systemAuthorities() : authoritiesIn(ca as PemFiles);
 }
 
+/**
+ * Replicas behind one DNS name may have a certificate for that name instead of their changing
+ * addresses. A replica with such a certificate expects the same of the others.
+ */
+export function behindName(identity: TlsIdentity, name: string, ownAddress: string): TlsIdentity {
+  const [own] = certificatesIn((identity.current().accept.cert ?? "") as string | Uint8Array);
+  if (own === undefined || !isForHost(own, name) || isForHost(own, ownAddress)) return identity;
+  // A closing replica may have left the name already, so its certificate counts and not its address.
+  const allowedHostnames = identity.allowedHostnames.length > 0 ? identity.allowedHostnames : [name];
+  return { ...identity, memberName: name, checksAddresses: false, allowedHostnames, current: () => identity.current() };
+}
+
 export type PeerPlace =
   | { readonly host: string; readonly port: number; readonly localAddress?: string | undefined }
   /** A socket file. */
@@ -65,7 +84,7 @@ export function connectToPeer(identity: TlsIdentity | undefined, where: PeerPlac
     lookup: sharedLookup,
     clock,
     ca: ca as PemFiles | undefined,
-    verifiedHost: "path" in where ? "localhost" : where.host,
+    verifiedHost: identity?.memberName ?? ("path" in where ? "localhost" : where.host),
     verifies: identity?.selfSigned !== true,
     check: ({ certificate }) => {
       if (identity !== undefined && !isAllowed(identity, certificate)) throw new Error(NOT_ALLOWED);

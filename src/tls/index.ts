@@ -1,6 +1,7 @@
 /** TLS on the ports of a member, for clients and peers alike. */
 export { TlsAcceptor, type TlsRefusal } from "./acceptor.ts";
 export { certificatesIn } from "./authorities.ts";
-export { connectToPeer, type TlsIdentity, type TlsMaterial } from "./identity.ts";
+export { behindName, connectToPeer, type TlsIdentity, type TlsMaterial } from "./identity.ts";
+export { rejectPlaintext, SECRET_REQUIRED, TLS_HANDSHAKE } from "./plaintext.ts";
 export type { VerifiedPeer } from "./verification.ts";
 export { Tag } from "./x509/der.ts";

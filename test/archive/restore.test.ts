@@ -271,7 +271,7 @@ describe("the uploader", () => {
       writeFileSync(site.bucket, "");
       await work();
       await eventually("the failure is reported", () => member.server.backupStatus?.failing);
-      expect(await member.metrics.text()).toMatch(/holdfast_backup_error\{message="cannot .* file:.*ENOTDIR/);
+      expect(await member.metrics.text()).toMatch(/holdfast_backup_error\{message="see the log/);
       await member.close();
       rmSync(site.bucket);
       renameSync(site.path("away"), site.bucket);

@@ -4,9 +4,9 @@
 import { generateKeyPairSync, type KeyObject, randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { makeCertificate, nameOf, SIGNATURE_ALGORITHM, signed } from "../../src/tls/files/certificate.ts";
-import { integer, sequence, time } from "../../src/tls/files/der.ts";
+import { makeCertificate } from "../../src/tls/files/certificate.ts";
 import type { TlsIdentity } from "../../src/tls/index.ts";
+import { integer, nameOf, SIGNATURE_ALGORITHM, sequence, signed, time } from "./der.ts";
 
 const HOUR_MS = 3_600_000;
 

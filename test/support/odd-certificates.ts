@@ -3,8 +3,8 @@
  * `certificates.ts`.
  */
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign } from "node:crypto";
-import { nameOf, pem } from "../../src/tls/files/certificate.ts";
-import { bitString, der, integer, objectId, sequence, Tag, time } from "../../src/tls/files/der.ts";
+import { pem } from "../../src/tls/files/certificate.ts";
+import { bitString, der, integer, nameOf, objectId, sequence, Tag, time } from "./der.ts";
 
 const HOUR_MS = 3_600_000;
 const YES = der(Tag.boolean, Buffer.from([0xff]));

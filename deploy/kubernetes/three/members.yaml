@@ -52,6 +52,8 @@ spec:
             - --cert-file=/etc/holdfast/tls/tls.crt
             - --key-file=/etc/holdfast/tls/tls.key
             - --peer-client-cert-auth
+            # The CA also signs clients. Only the members' certificate may have this common name.
+            - --peer-cert-allowed-cn=root
             - --peer-trusted-ca-file=/etc/holdfast/tls/ca.crt
             - --peer-cert-file=/etc/holdfast/tls/tls.crt
             - --peer-key-file=/etc/holdfast/tls/tls.key

@@ -10,4 +10,9 @@ export interface TlsOptions {
   readonly serverName?: string | undefined;
   /** If false, the server's certificate is not verified. The connection is still encrypted. */
   readonly rejectUnauthorized?: boolean | undefined;
+  /**
+   * Cluster secrets, from which the transport makes the certificates.
+   * @internal
+   */
+  readonly secrets?: readonly string[] | undefined;
 }

@@ -1,11 +1,15 @@
 /** What the client tool's commands share: the global flags, server connections and the printer. */
+
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
+import { shownValue } from "../../base/text/redaction.ts";
+import type { TlsOptions } from "../../grpc/index.ts";
 import { ExitError, type Invocation } from "../cobra/command.ts";
 import type { FlagSet, FlagSpec } from "../cobra/flags.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
+import { SECRET_FLAG, secretsOf } from "../secret-flags.ts";
 import { Client } from "./client.ts";
 import type { Credentials } from "./credentials.ts";
 import { discoverEndpoints } from "./discovery.ts";
@@ -49,6 +53,7 @@ export const GLOBAL_FLAGS: readonly FlagSpec[] = [
   { name: "cert", kind: "string", help: "the client's TLS certificate (file)" },
   { name: "key", kind: "string", help: "the client's TLS key (file)" },
   { name: "cacert", kind: "string", help: "CA certificates for verifying servers (file)" },
+  SECRET_FLAG,
   { name: "auth-jwt-token", kind: "string", help: "a token to authenticate with, instead of --user and --password" },
   { name: "user", kind: "string", help: "username[:password] to authenticate with (prompts if the password is missing)" },
   { name: "password", kind: "string", help: "the password, when --user does not have it" },
@@ -99,7 +104,7 @@ function readVariables(io: ToolIo, flags: FlagSet): void {
   }
   for (const [name, value] of Object.entries(io.environment)) {
     if (name.startsWith(VARIABLE_PREFIX) && !known.has(name))
-      logLine(io, "warn", "unrecognized environment variable", { "environment-variable": `${name}=${value}` });
+      logLine(io, "warn", "unrecognized environment variable", { "environment-variable": `${name}=${shownValue(name, value ?? "")}` });
   }
 }
 
@@ -111,6 +116,7 @@ export class Ctl {
   readonly flags: FlagSet;
   readonly printer: Printer;
   readonly #clients = new Set<Client>();
+  #secretTls: TlsOptions | undefined;
 
   /** @throws ExitError when variables or the output format are invalid */
   constructor(call: Call) {
@@ -122,6 +128,13 @@ export class Ctl {
     this.printer = printerOf(format, this.flags.bool("hex"), this.io);
   }
 
+  /** The holder of the secret is root. Certificate files take precedence over the server's variables. */
+  async useSecret(): Promise<void> {
+    const hasFiles = this.flags.string("cert") !== "" || this.flags.string("cacert") !== "";
+    const secrets = secretsOf(this.flags, hasFiles ? { environment: {} } : this.io);
+    if (secrets !== undefined) this.#secretTls = (await import("../../tls/secret/client.ts")).withCertificates({ secrets }, "root");
+  }
+
   get timeoutMs(): number {
     return this.flags.durationMs("command-timeout");
   }
@@ -129,7 +142,8 @@ export class Ctl {
   /** The endpoints to use. @throws ExitError when discovery fails */
   endpoints(): Promise<readonly string[]> {
     const domain = this.flags.string("discovery-srv");
-    if (domain === "") return Promise.resolve(this.flags.strings("endpoints"));
+    const secured = (url: string): string => (this.#secretTls === undefined ? url : url.replace(/^http:/, "https:"));
+    if (domain === "") return Promise.resolve(this.flags.strings("endpoints").map(secured));
     return discoverEndpoints(domain, this.flags.string("discovery-srv-name"), { insecure: this.flags.bool("insecure-discovery") });
   }
 
@@ -172,8 +186,9 @@ export class Ctl {
       // Skipping certificate verification implies TLS.
       insecure: flags.bool("insecure-transport") && !flags.bool("insecure-skip-tls-verify"),
     };
+    const tls = paths === undefined ? this.#secretTls : undefined;
     return {
-      ...readTls(files, flags.bool("insecure-skip-tls-verify")),
+      ...(tls === undefined ? readTls(files, flags.bool("insecure-skip-tls-verify")) : { tls, secureTls: tls }),
       keepaliveMs: flags.durationMs("keepalive-time"),
       keepaliveTimeoutMs: flags.durationMs("keepalive-timeout"),
       connectTimeoutMs: 20_000,
@@ -258,6 +273,7 @@ function readFile(path: string): Buffer {
 export async function withCtl(call: Call, work: (ctl: Ctl) => Promise<void>): Promise<void> {
   const ctl = new Ctl(call);
   try {
+    await ctl.useSecret();
     await work(ctl);
   } catch (failure) {
     const error = inEtcdctlWords(failure);

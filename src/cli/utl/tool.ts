@@ -1,4 +1,5 @@
 /** All commands of the tool for files, put together. */
+
 import type { Command, Tool } from "../cobra/command.ts";
 import { completionCommand } from "../cobra/completion.ts";
 import type { ToolIo } from "../cobra/tool-io.ts";
@@ -7,6 +8,7 @@ import { backup } from "./backup-commands.ts";
 import { checkMigration } from "./check-migration-command.ts";
 import { GLOBAL_FLAGS } from "./context.ts";
 import { salvage } from "./salvage-command.ts";
+import { secret } from "./secret-commands.ts";
 import { snapshot } from "./snapshot-commands.ts";
 import { defrag, downgrade, hashKv, migrate } from "./store-commands.ts";
 import { wal } from "./wal-commands.ts";
@@ -19,7 +21,19 @@ const version: Command<ToolIo> = {
   run: ({ context }) => context.stdout(versionText("etcdutl")),
 };
 
-const commands: readonly Command<ToolIo>[] = [backup, checkMigration, defrag, downgrade, hashKv, migrate, salvage, snapshot, version, wal];
+const commands: readonly Command<ToolIo>[] = [
+  backup,
+  checkMigration,
+  defrag,
+  downgrade,
+  hashKv,
+  migrate,
+  salvage,
+  secret,
+  snapshot,
+  version,
+  wal,
+];
 
 export const utlTool: Tool<ToolIo> = {
   use: NAME,

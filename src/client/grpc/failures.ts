@@ -20,6 +20,8 @@ export function errorOfFailure(endpoint: string, failure: Failure): EtcdError {
       if (timedOut) return notSent("timed out", cause);
       // Node servers reject a client certificate only by closing the connection.
       const hint = afterHandshake ? " right after the TLS handshake: maybe the server did not accept the client's certificate" : "";
+      const isNotHttp2 = !endpoint.startsWith("https:") && (cause as { code?: unknown } | undefined)?.code === "ERR_HTTP2_ERROR";
+      if (isNotHttp2) return notSent(`${describe(cause)}; if the member requires TLS, pass its cluster secret or a certificate`, cause);
       return certificateErrorOf(endpoint, cause) ?? notSent(`${describe(cause)}${hint}`, cause);
     }
     case "refused":

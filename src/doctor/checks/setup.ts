@@ -1,6 +1,6 @@
 /** Checks of the configuration: certificates, versions, clocks, membership and exposure. */
 import { duration } from "../../base/text/amounts.ts";
-import type { MemberReport } from "../doctor.contract.ts";
+import type { Exposure, Finding, MemberReport } from "../doctor.contract.ts";
 import { type Check, finding, hexOf, nameOf, namesOf } from "../subject.ts";
 
 /**
@@ -73,9 +73,48 @@ const openToPages: Check = ({ members }) => {
   const open = members.filter(({ vitals }) => vitals?.openToPages === true);
   if (open.length === 0) return [];
   const advice =
-    "Authentication is disabled and CORS allows all origins, as in etcd. This is acceptable for local development. " +
-    "In production, enable authentication or set --cors and --host-whitelist.";
+    "This is etcd's default, and acceptable for local development. In production, use a cluster secret, enable authentication, " +
+    "or set --enable-grpc-gateway=false. --cors does not stop a page from writing or watching.";
   return [finding("open-to-websites", "note", open, "Any website can read and write this cluster from a browser.", advice)];
 };
 
-export const SETUP_CHECKS: readonly Check[] = [certificates, versionSkew, clocks, evenVoters, learners, partialAutopilot, openToPages];
+const SECRET = "Give all members a cluster secret (secret, --cluster-secret-file)";
+const TRUSTED = "If the network is trusted, set --insecure.";
+
+const openPorts: Check = ({ members }) => {
+  const report = (check: string, isOpen: (exposure: Exposure) => boolean, summary: string, advice: string): Finding[] => {
+    const open = members.filter(({ vitals }) => vitals?.exposure !== undefined && isOpen(vitals.exposure));
+    return open.length === 0 ? [] : [finding(check, "warning", open, `${summary} of ${namesOf(open)}.`, advice)];
+  };
+  return [
+    ...report(
+      "open-peer-port",
+      ({ peers }) => peers === "anyone",
+      "Any machine on the network can read and change all data through the peer port",
+      `${SECRET} or peer certificates, without --allow-plaintext=all. ${TRUSTED}`,
+    ),
+    ...report(
+      "shared-peer-ca",
+      ({ peers }) => peers === "clients",
+      "A limited user's certificate is also accepted on the peer port",
+      `${SECRET}, --peer-cert-allowed-cn, or a separate CA for peers.`,
+    ),
+    ...report(
+      "open-client-port",
+      ({ clients }) => clients,
+      "Any machine on the network can read and change all data through the client port",
+      `${SECRET}, require client certificates, or enable authentication. ${TRUSTED}`,
+    ),
+  ];
+};
+
+export const SETUP_CHECKS: readonly Check[] = [
+  certificates,
+  versionSkew,
+  clocks,
+  evenVoters,
+  learners,
+  partialAutopilot,
+  openPorts,
+  openToPages,
+];

@@ -1,7 +1,8 @@
 /** Sends a member's join requests over HTTP. */
+import { NO_HANDSHAKE } from "../../base/net/tls-reasons.ts";
 import { parseUrl } from "../../config/urls.ts";
 import { type FetchOptions, JOIN_PATH, postJson } from "../../peer/index.ts";
-import { type JoinNetwork, type JoinRequest, type JoinResponse, parseResponse } from "../../server/index.ts";
+import { type JoinNetwork, type JoinRequest, type JoinResponse, MOVE_TO_TLS, parseResponse } from "../../server/index.ts";
 import type { EmbedContext } from "../context.ts";
 import { systemMachine, urlsBehind } from "../replica/own-address.ts";
 import { type MemberApiAccess, UnmanagedCluster } from "./unmanaged-cluster.ts";
@@ -14,7 +15,7 @@ export function httpJoinNetwork({ clock, tls, signal }: EmbedContext, access: Me
     const json = await postJson(url, JOIN_PATH, JSON.stringify(request), options);
     if (json === undefined) return unmanaged.respond(url, request, options);
     const response = parseResponse(json);
-    if (response.outcome !== "wait" || response.needsRoot !== true) return response;
+    if (response.outcome !== "wait" || response.needsRoot !== true || access === undefined) return response;
     return { ...(await unmanaged.addAsRoot(url, request, options)), cluster: response.cluster };
   }
 
@@ -22,8 +23,16 @@ export function httpJoinNetwork({ clock, tls, signal }: EmbedContext, access: Me
     request: (url, request, timeoutMs) =>
       send(url, request, { clock, timeoutMs, signal, tls: tls.peer }).catch((error: unknown) => {
         signal.throwIfAborted();
-        return { outcome: "silent", reason: error instanceof Error ? error.message : String(error) };
+        const reason = error instanceof Error ? error.message : String(error);
+        const ofTls = tlsProblem(reason);
+        return { outcome: "silent", reason: ofTls ?? reason, isTls: ofTls !== undefined };
       }),
     resolve: (url) => urlsBehind(parseUrl(url), machine),
   };
+}
+
+/** The failure with its remedy, if the TLS settings of the two sides do not match. */
+function tlsProblem(reason: string): string | undefined {
+  if (reason === NO_HANDSHAKE) return `it does not use TLS; ${MOVE_TO_TLS}`;
+  return /x509|tls:|certificate/.test(reason) ? reason : undefined;
 }

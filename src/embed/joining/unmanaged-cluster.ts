@@ -7,8 +7,8 @@
 import { readFileSync } from "node:fs";
 import { type ClusterId, hexId, type MemberId } from "../../base/ids.ts";
 import { grpc } from "../../client/grpc/index.ts";
-import { type Credentials, createClient, type EtcdClient } from "../../client/index.ts";
-import type { EtcdConfig } from "../../config/config.ts";
+import { type ClientTls, type Credentials, createClient, type EtcdClient } from "../../client/index.ts";
+import type { EtcdConfig, ResolvedConfig } from "../../config/config.ts";
 import {
   AnnouncerRemovedError,
   type FetchedCluster,
@@ -34,6 +34,8 @@ export interface MemberApiAccess {
   readonly credentials: Credentials | undefined;
   /** Paths or PEM. Files are read at each use, because certificates are rotated. */
   readonly tls: Readonly<Record<"ca" | "cert" | "key", EtcdConfig["certFile"]>>;
+  /** How this member's own client port is secured, which is how the others' are. */
+  readonly port: ResolvedConfig["tls"]["client"];
 }
 
 const CALL_MS = 5000;
@@ -116,9 +118,9 @@ export class UnmanagedCluster {
   async #change(members: FetchedCluster["members"], act: (client: EtcdClient) => Promise<Decision>): Promise<Decision> {
     const endpoints = members.flatMap(({ clientUrls }) => clientUrls);
     if (this.#access === undefined || endpoints.length === 0) return wait("no member has published its client URLs");
+    const { credentials } = this.#access;
+    const tls = await tlsOf(this.#access);
     if (this.#isChanging) throw new Error("another member has the same request");
-    const { credentials, tls: files } = this.#access;
-    const tls = { ca: readPem(files.ca), cert: readPem(files.cert), key: readPem(files.key) };
     const client = createClient({ endpoints, transport: grpc(), timeoutMs: CALL_MS, tls, credentials });
     this.#isChanging = true;
     try {
@@ -154,6 +156,11 @@ async function fetchAsMember(
 async function runsAtOwnUrl(request: JoinRequest, options: FetchOptions): Promise<boolean> {
   const json = await postJson(request.peerUrls[0] ?? "", JOIN_PATH, JSON.stringify(request), options);
   return json !== undefined && parseResponse(json).outcome === "self";
+}
+
+async function tlsOf({ tls: files, port }: MemberApiAccess): Promise<ClientTls> {
+  if (port?.secrets !== undefined) return (await import("../../tls/secret/client.ts")).withCertificates({ secrets: port.secrets }, "root");
+  return { ca: readPem(files.ca), cert: readPem(files.cert), key: readPem(files.key), rejectUnauthorized: port?.selfSigned !== true };
 }
 
 function readPem(source: EtcdConfig["certFile"]): string | Uint8Array | undefined {

@@ -1,6 +1,9 @@
 /** Checks the options of `joinCluster`, and derives the settings of its member. */
+
 import { isIP } from "node:net";
 import { hostname } from "node:os";
+import { readSecrets } from "../../base/net/cluster-secret.ts";
+import { withoutCredentials } from "../../base/text/redaction.ts";
 import { ConfigError, type ConfigProblem, type EtcdConfig, resolveConfig } from "../../config/config.ts";
 import { ValueError } from "../../config/go-values.ts";
 import { isSecure, isSocketFile, type ParsedUrl, parseUrl, withAddress } from "../../config/urls.ts";
@@ -52,10 +55,10 @@ type Report = (setting: string, message: string) => void;
 
 /** @throws ConfigError */
 export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinSettings {
-  const { peers: _list, dns: _name, bootstrapExpect: _expect, address: _own, ...others } = input;
+  const { peers: _list, dns: _name, bootstrapExpect: _expect, address: _own, secret, ...others } = input;
   const { leaveOnClose = false, credentials: _root, bootstrap: _may, service: _names, maxVoters: _most, ...rest } = others;
   const problems: ConfigProblem[] = [];
-  const report: Report = (setting, message) => void problems.push({ setting, message });
+  const report: Report = (setting, message) => void problems.push({ setting, message: withoutCredentials(message) });
   for (const [setting, why] of Object.entries(DECIDED)) {
     const value = (rest as Readonly<Record<string, unknown>>)[setting];
     if (value !== undefined && value !== false) report(setting, `joinCluster does not take ${setting}: ${why}`);
@@ -68,6 +71,9 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
   if (typeof leaveOnClose !== "boolean" && typeof leaveOnClose !== "function" && leaveOnClose !== "statefulset") {
     report("leaveOnClose", `leaveOnClose must be a boolean, a function or "statefulset", not ${JSON.stringify(leaveOnClose)}`);
   }
+  const secrets = secret === undefined ? undefined : readSecrets(secret);
+  if (typeof secrets === "string") report("secret", `secret ${secrets}`);
+  if (secret !== undefined && rest.clusterSecret !== undefined) report("secret", "set either secret or clusterSecret, not both");
   const peers = readPeers(input, report);
   const cluster = readCluster(input, peers, report);
   if (peers !== undefined && rest.listenClientUrls?.length === 0) {
@@ -75,7 +81,7 @@ export function readJoinSettings(input: JoinConfig, options: JoinOptions): JoinS
   }
   if (problems.length > 0) throw new ConfigError(problems);
 
-  const config = withDefaults({ dataDir: "default.etcd", autopilot: true, console: "auto" }, rest);
+  const config = withDefaults({ dataDir: "default.etcd", autopilot: true, console: "auto", clusterSecret: secrets?.toString() }, rest);
   // The real address is not known yet, but every other mistake can be reported now.
   const sample = peers === undefined ? undefined : { url: withAddress(peers.first, { host: "127.0.0.1" }), listenHost: "127.0.0.1" };
   const { server } = resolveConfig(memberConfig(config, sample));
@@ -113,8 +119,13 @@ function readCluster({ service, bootstrap, maxVoters, credentials }: JoinConfig,
   };
 }
 
-function readPeers({ peers, dns, bootstrapExpect, address, peerCertFile, peerAutoTls }: JoinConfig, report: Report): Peers | undefined {
-  const scheme = peerCertFile !== undefined || peerAutoTls === true ? "https" : "http";
+function hasSecret({ secret, clusterSecret, clusterSecretFile }: JoinConfig): boolean {
+  return Boolean(secret || clusterSecret || clusterSecretFile);
+}
+
+function readPeers(input: JoinConfig, report: Report): Peers | undefined {
+  const { peers, dns, bootstrapExpect, address, peerCertFile, peerAutoTls, allowPlaintext } = input;
+  const scheme = (hasSecret(input) || peerCertFile !== undefined || peerAutoTls === true) && allowPlaintext !== "all" ? "https" : "http";
   const read = (setting: string, text: unknown, port = PEER_PORT): ParsedUrl[] => {
     const url = typeof text === "string" ? peerUrlOf(text.trim(), scheme, port) : undefined;
     if (url === undefined) report(setting, `${setting} has ${JSON.stringify(text)}, which is not a host, host:port or an http(s) URL`);
@@ -158,9 +169,10 @@ function peerUrlOf(text: string, scheme: string, defaultPort: number): ParsedUrl
 /** Adds the name and the URLs. Without `own`, the member has no URLs by default. */
 export function memberConfig(config: EtcdConfig, own: OwnAddress | undefined): EtcdConfig {
   if (own === undefined) return withDefaults({ name: "local", listenPeerUrls: [], listenClientUrls: [] }, config);
-  const scheme = config.certFile !== undefined || config.autoTls === true ? "https" : "http";
+  const hasTls = hasSecret(config) || config.certFile !== undefined || config.autoTls === true;
+  const scheme = hasTls && (config.allowPlaintext ?? "none") === "none" ? "https" : "http";
   const { url, listenHost } = own;
-  if (isSecure(url) && scheme === "http" && config.listenClientUrls === undefined) {
+  if (isSecure(url) && !hasTls && config.listenClientUrls === undefined) {
     const message = "the peer port uses TLS, but the client port would not; set certFile and keyFile, or choose listenClientUrls";
     throw new ConfigError([{ setting: "certFile", message }]);
   }

@@ -35,6 +35,11 @@ export interface JoinConfig extends Omit<EtcdConfig, DecidedSetting> {
    * more than half of the replicas of the first deployment. Default 3.
    */
   readonly bootstrapExpect?: number | undefined;
+  /**
+   * The cluster secret, or several during a rotation. The peer and client ports then require mutual
+   * TLS. Generate one with `holdfastutl secret generate`.
+   */
+  readonly secret?: string | readonly (string | undefined)[] | undefined;
   /** False: this replica never takes part in creating an empty cluster. Default true. */
   readonly bootstrap?: boolean | undefined;
   /**

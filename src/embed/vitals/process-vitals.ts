@@ -1,4 +1,5 @@
 /** The measurements for the health checks that a server instance cannot make by itself. */
+
 import { HOLDFAST_VERSION } from "../../base/system/build-info.ts";
 import { descriptorLimit, openDescriptors } from "../../base/system/descriptors.ts";
 import type { FsyncLatency, Vitals } from "../../doctor/doctor.contract.ts";
@@ -6,6 +7,7 @@ import { p99Of } from "../../doctor/index.ts";
 import type { ServerMetrics } from "../../metrics/index.ts";
 import type { ConsoleRecorder } from "../console/recorder.ts";
 import type { EmbedContext } from "../context.ts";
+import { exposureOf, openClientUrls } from "../exposure.ts";
 import { certificateTimes } from "./certificate-times.ts";
 import { meanOfLastMinute, recentFsync, recentLeaderChanges, steadyGrowth } from "./trends.ts";
 
@@ -18,8 +20,7 @@ export async function processVitals(context: EmbedContext, recorder: ConsoleReco
     recorder?.series(0, ["fsync-p99-seconds", "leader-changes", "event-loop-busy", "store-bytes-in-use"]) ?? {};
   const [used] = await Promise.all([openDescriptors().catch(() => undefined), metrics.gather()]);
   limit ??= descriptorLimit();
-  const servesJson = config.enableGrpcGateway && config.listen.client.length > 0;
-  const isProtected = context.instance()?.state.auth.enabled === true || config.server.clientCertAuth;
+  const hasAuthentication = context.instance()?.state.auth.enabled === true;
   return {
     release: HOLDFAST_VERSION,
     fsync: recentFsync(series["fsync-p99-seconds"] ?? []) ?? fsyncSinceStart(metrics),
@@ -28,7 +29,9 @@ export async function processVitals(context: EmbedContext, recorder: ConsoleReco
     certificates: certificateTimes(tls.client, tls.peer),
     openFiles: used === undefined || !Number.isFinite(limit) ? undefined : { used, limit },
     eventLoopBusy: meanOfLastMinute(series["event-loop-busy"] ?? []),
-    openToPages: servesJson && !isProtected && (config.cors.length === 0 || config.cors.includes("*")),
+    // CORS hides responses from a page, but stops neither its writes nor its WebSockets.
+    openToPages: config.enableGrpcGateway && !hasAuthentication && openClientUrls(context).length > 0,
+    exposure: exposureOf(context, hasAuthentication),
     traffic: recorder?.traffic(),
   };
 }

@@ -5,8 +5,10 @@
  * Invariant: a process with data is admitted only if the cluster has the same history and has
  * committed at least as much.
  */
+
 import type { MemberChange } from "../../api/member-change.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
+import { shellWord } from "../../base/text/shell-word.ts";
 import { compareHistories, hasCommitted } from "../history/compare.ts";
 import { parseStamp } from "../history/history.ts";
 import {
@@ -128,16 +130,27 @@ export class Admissions {
     return this.#admit(request);
   }
 
-  #admit({ name, peerUrls, instance, isStandby }: JoinRequest): Decision {
+  #admit({ name, peerUrls, instance, isStandby, member: previous }: JoinRequest): Decision {
     const { state, consensus, clusterId, config, peers, deps } = this.#member;
     if (config.autopilot !== true && isStandby === true) return { outcome: "wait", reason: "the leader does not run with --autopilot" };
-    // Only with autopilot has the operator chosen to admit whichever process reaches the peer port.
-    if (config.autopilot !== true && state.auth.enabled) return { outcome: "wait", reason: "authentication is enabled", needsRoot: true };
-    const id = this.#idFor(peerUrls, instance);
     const members = state.membership.list();
-    if (state.membership.get(id) !== undefined) {
-      return { outcome: "join", identity: identityToJson({ memberId: id, clusterId, members, history: settledHistory(consensus.guard) }) };
+    const admission = (memberId: MemberId): Decision => ({
+      outcome: "join",
+      identity: identityToJson({ memberId, clusterId, members, history: settledHistory(consensus.guard) }),
+    });
+    // A removed member has shown by its history that it had the data.
+    if (state.auth.enabled && config.hasOpenPeerPort === true && previous === undefined) {
+      const approved = members.find((one) => one.isLearner && one.name === "" && sharesUrl(one, { peerUrls }));
+      if (approved !== undefined && isStandby === true) return admission(approved.id);
+      const remedy = `use a cluster secret, or run as root: holdfastctl member add ${shellWord(name)} --learner --peer-urls=${shellWord(peerUrls.join())}`;
+      return {
+        outcome: "wait",
+        reason: `authentication is enabled, and the peer port is not restricted to members; ${remedy}`,
+        needsRoot: true,
+      };
     }
+    const id = this.#idFor(peerUrls, instance);
+    if (state.membership.get(id) !== undefined) return admission(id);
     const applicant = { id, name, peerUrls, isReplica: isStandby !== true, seenMs: deps.clock.monotonicMs() };
     const at = this.applicants().findIndex((other) => sharesUrl(other, applicant));
     if (at >= 0) this.#applicants[at] = applicant;

@@ -5,7 +5,7 @@
  */
 import type { MemberChange } from "../../api/member-change.ts";
 import { hexId, type LogIndex, type MemberId, NO_MEMBER } from "../../base/ids.ts";
-import { type Decision, type JoinRequest, MAX_VOTERS_DEFAULT, MEMBERS_MAX } from "../joining/protocol.ts";
+import { type Decision, type JoinRequest, MAX_VOTERS_DEFAULT, MEMBERS_MAX, MOVE_TO_TLS } from "../joining/protocol.ts";
 import type { Member } from "../member.ts";
 import { Admissions, REMOVED_BY_AUTOPILOT, type Steering } from "./admissions.ts";
 import { Cooldowns } from "./cooldowns.ts";
@@ -73,8 +73,12 @@ export class Autopilot implements Steering {
   }
 
   decideOnMember(id: MemberId, { instance, peerUrls, member: request }: JoinRequest): Decision {
-    const { peers, state } = this.#member;
-    if (!peers.isConnected(id)) return { outcome: "wait", reason: `the leader has no connection to this member at ${peerUrls}` };
+    const { peers, state, config } = this.#member;
+    if (!peers.isConnected(id)) {
+      const usesTls = (urls: readonly string[]): boolean => urls.some((url) => url.startsWith("https:"));
+      const advice = usesTls(peerUrls) && !usesTls(config.initialAdvertisePeerUrls) ? `; ${MOVE_TO_TLS}` : "";
+      return { outcome: "wait", reason: `the leader has no connection to this member at ${peerUrls}${advice}` };
+    }
     const view = this.#leading();
     if (view === undefined || (request?.intent === undefined && request?.awaitsVote !== true)) return { outcome: "resume" };
     const closing = view.closing(id, instance);

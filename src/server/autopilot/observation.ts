@@ -1,7 +1,9 @@
 /** The input and the output of the leader's decisions. */
+
 import type { MemberRecord } from "../../api/member-change.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import type { Intent } from "../joining/protocol.ts";
+import { hasAddress } from "../joining/service.ts";
 import type { Health } from "./health.ts";
 
 /**
@@ -67,7 +69,7 @@ export function takesVotes({ isReplica, isDemoted }: ObservedMember): boolean {
 }
 
 export function sharesUrl(a: Pick<MemberRecord, "peerUrls">, b: Pick<MemberRecord, "peerUrls">): boolean {
-  return a.peerUrls.some((url) => b.peerUrls.includes(url));
+  return a.peerUrls.some((url) => hasAddress(b.peerUrls, url));
 }
 
 export function describe({ id, name }: Pick<MemberRecord, "id" | "name">): string {

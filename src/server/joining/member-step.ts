@@ -29,6 +29,10 @@ export function memberStep({ isRemoved, hasLeader, returns }: Standing, response
   if (response?.outcome === "reject" || (response?.outcome === "wait" && (isRemoved || response.cluster.fromLeader))) {
     return { outcome: "wait", reason: response.reason };
   }
+  const mismatches = [...responses].flatMap(([url, one]) =>
+    one.outcome === "silent" && one.isTls === true ? `${url}: ${one.reason}` : [],
+  );
+  if (mismatches.length > 0) return { outcome: "wait", reason: `this member has no leader (${mismatches.sort().join(", ")})` };
   return isRemoved ? { outcome: "wait", reason: "this member was removed, and no member of its cluster responds" } : { outcome: "resume" };
 }
 

@@ -108,8 +108,8 @@ export type JoinResponse =
   | { readonly outcome: "no-cluster"; readonly founder: Founder }
   /** The request has reached its own sender. */
   | { readonly outcome: "self" }
-  /** "silent" is never sent. It stands for a request without a usable response. */
-  | { readonly outcome: "other-service" | "other-cluster" | "invalid" | "silent"; readonly reason: string };
+  /** "silent" is never sent. It stands for a request without a usable response, by `isTls` because of TLS. */
+  | { readonly outcome: "other-service" | "other-cluster" | "invalid" | "silent"; readonly reason: string; readonly isTls?: boolean };
 
 /** Responses by the peer URL that they came from. */
 export type Responses = ReadonlyMap<string, JoinResponse>;
@@ -126,6 +126,7 @@ export interface JoinNetwork {
 export const MEMBERS_MAX = 64;
 /** Release 8cbfb4d1 had up to seven voters, and an upgrade must not lower the fault tolerance. */
 export const MAX_VOTERS_DEFAULT = 7;
+export const MOVE_TO_TLS = 'to move a running cluster to TLS, first deploy with allowPlaintext: "all" (--allow-plaintext=all)';
 const TEXT_LENGTH_MAX = 1024;
 
 const isText = (value: unknown): boolean => typeof value === "string" && value.length <= TEXT_LENGTH_MAX;

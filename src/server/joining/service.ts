@@ -25,9 +25,14 @@ export function serviceMismatch(applicant: Service, own: Service | undefined, ru
     // A list grows and shrinks with the service. A small overlap may be a reused address.
     if (contains(applicant.peers, own.peers) || contains(own.peers, applicant.peers)) return namespaceMismatch(applicant, own);
   }
-  const named = applicant.peers.filter((url) => runningUrls.includes(url)).length;
+  const named = applicant.peers.filter((url) => hasAddress(runningUrls, url)).length;
   if (named > 0 && (own === undefined || 2 * named >= applicant.peers.length)) return undefined;
   return own === undefined ? "it is not a replica" : `it is configured for ${[...own.names, ...own.peers]}`;
+}
+
+/** Ignores the scheme, which changes when a cluster moves to TLS. */
+export function hasAddress(urls: readonly string[], url: string): boolean {
+  return urls.includes(url) || urls.includes(url.startsWith("https:") ? `http${url.slice(5)}` : `https${url.slice(4)}`);
 }
 
 function namespaceMismatch({ namespace }: Service, own: Service): string | undefined {
@@ -36,5 +41,5 @@ function namespaceMismatch({ namespace }: Service, own: Service): string | undef
 }
 
 function contains(all: readonly string[], part: readonly string[]): boolean {
-  return part.length > 0 && part.every((url) => all.includes(url));
+  return part.length > 0 && part.every((url) => hasAddress(all, url));
 }

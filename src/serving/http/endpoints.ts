@@ -4,6 +4,7 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import type { FastifyInstance } from "fastify";
 import type { Logger } from "../../base/logger.ts";
+import { shownWords } from "../../base/text/redaction.ts";
 import { METRICS_CONTENT_TYPE, type ServerMetrics } from "../../metrics/metrics.ts";
 import type { HealthService } from "../../server/services/services.contract.ts";
 import { sendError, sendJson } from "./replies.ts";
@@ -62,7 +63,7 @@ async function debugVars({ raftStatus, metrics }: DebugVarsOptions): Promise<str
   const { maxFds } = await metrics.processFacts();
   const memory = process.memoryUsage();
   const vars = {
-    cmdline: process.argv,
+    cmdline: shownWords(process.argv),
     file_descriptor_limit: maxFds,
     memstats: {
       Alloc: memory.heapUsed + memory.external,

@@ -2,8 +2,10 @@
  * `/debug/pprof/`: the paths, parameters and errors of Go's `net/http/pprof`, so that `go tool
  * pprof` finds what it expects.
  */
+
 import type { FastifyReply } from "fastify";
 import type { Clock } from "../../base/clock.ts";
+import { shownWords } from "../../base/text/redaction.ts";
 import { Connection } from "../http/connections.ts";
 import { NO_SNIFF, sendError } from "../http/replies.ts";
 import { PLAIN_TEXT } from "../http/responses.ts";
@@ -59,7 +61,7 @@ export class ProfilePages {
    */
   async serve(page: string, query: URLSearchParams, reply: FastifyReply): Promise<FastifyReply> {
     if (page === "") return reply.headers(HTML).send(indexPage());
-    if (page === "cmdline") return reply.headers(TEXT).send(process.argv.join("\0"));
+    if (page === "cmdline") return reply.headers(TEXT).send(shownWords(process.argv).join("\0"));
     if (page === "symbol") return reply.headers(TEXT).send("num_symbols: 0\n");
     if (page === "trace")
       return fail(reply, 501, "Could not enable tracing: execution traces exist only in Go; take a CPU profile instead");

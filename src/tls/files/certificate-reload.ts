@@ -26,6 +26,9 @@ export interface TlsSettings<Setting extends string = string> {
   readonly allowedHostnames: readonly string[];
   readonly checksAddresses: boolean;
   readonly selfSigned: boolean;
+  /** Cluster secrets, which replace the certificates, the keys and the CA. */
+  readonly secrets?: readonly string[] | undefined;
+  readonly plaintext?: TlsIdentity["plaintext"];
   readonly minVersion: SecureVersion;
   readonly maxVersion: SecureVersion;
   /** In OpenSSL's words; undefined: what Node prefers. */
@@ -162,6 +165,7 @@ export class ReloadingIdentity implements TlsIdentity {
   readonly allowedHostnames: readonly string[];
   readonly checksAddresses: boolean;
   readonly selfSigned: boolean;
+  readonly plaintext: TlsIdentity["plaintext"];
   readonly #settings: TlsSettings;
   readonly #directory: string;
   readonly #logger: Logger;
@@ -176,6 +180,7 @@ export class ReloadingIdentity implements TlsIdentity {
     this.allowedHostnames = settings.allowedHostnames;
     this.checksAddresses = settings.checksAddresses;
     this.selfSigned = settings.selfSigned;
+    this.plaintext = settings.plaintext;
     this.#settings = settings;
     this.#directory = directory;
     this.#logger = logger;

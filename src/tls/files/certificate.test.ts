@@ -5,9 +5,10 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { afterAll, describe, expect, it } from "vitest";
 import { TestAuthority } from "../../../test/support/certificates.ts";
+import { integer } from "../../../test/support/der.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { makeCertificate } from "./certificate.ts";
-import { integer, readDer } from "./der.ts";
+import { readDer } from "./der.ts";
 import { revokedSerials } from "./revocation-list.ts";
 import { selfSigned } from "./self-signed.ts";
 

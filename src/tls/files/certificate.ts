@@ -1,9 +1,9 @@
-/**
- * Makes certificates (RFC 5280), which Node can read but not write. Keys are of elliptic curves.
- */
-import { createHash, type KeyObject, randomBytes, sign } from "node:crypto";
-import { isIP } from "node:net";
-import { bitString, der, integer, objectId, sequence, Tag, time } from "./der.ts";
+/** Makes certificates (RFC 5280), which Node can read but not write. Issuers have ECDSA keys. */
+
+import type { KeyObject } from "node:crypto";
+import { AsnConvert, OctetString } from "@peculiar/asn1-schema";
+import * as x509 from "@peculiar/asn1-x509";
+import { lateBuiltin } from "../../base/system/builtin.ts";
 
 export interface CertificateName {
   readonly commonName?: string | undefined;
@@ -28,46 +28,34 @@ export interface CertificateParts {
   readonly serial?: bigint | undefined;
 }
 
-const ECDSA_SHA512 = sequence(objectId("1.2.840.10045.4.3.4"));
-const USES = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2" } as const;
+// The client loads this file, and bundlers for edge runtimes must see no Node import in it.
+const { createHash, createPublicKey, randomBytes, sign } = lateBuiltin<typeof import("node:crypto")>("node:crypto");
+const { isIP } = lateBuiltin<typeof import("node:net")>("node:net");
+
+const ECDSA_SHA256 = "1.2.840.10045.4.3.2";
+const USES = { server: x509.id_kp_serverAuth, client: x509.id_kp_clientAuth } as const;
 const SERIAL_BYTES = 16;
 
 /** The certificate as a text in PEM. */
 export function makeCertificate(parts: CertificateParts): string {
-  const key = parts.publicKey.export({ type: "spki", format: "der" });
-  const extensions = [
-    // The first bit is for signatures, the sixth and seventh for certificates and revocation lists.
-    extension("2.5.29.15", true, parts.authority ? bitString(Buffer.from([0b1000_0110]), 1) : bitString(Buffer.from([0b1000_0000]), 7)),
-    extension("2.5.29.19", true, sequence(...(parts.authority ? [der(Tag.boolean, Buffer.from([0xff]))] : []))),
-    extension("2.5.29.14", false, der(Tag.octetString, createHash("sha1").update(key).digest())),
-  ];
-  if (parts.uses.length > 0) extensions.push(extension("2.5.29.37", false, sequence(...parts.uses.map((use) => objectId(USES[use])))));
-  if (parts.hosts.length > 0) extensions.push(extension("2.5.29.17", false, sequence(...parts.hosts.map(generalName))));
-  const body = sequence(
-    der(0xa0, integer(2n)), // Version 3.
-    integer(parts.serial ?? BigInt(`0x${randomBytes(SERIAL_BYTES).toString("hex")}`)),
-    ECDSA_SHA512,
-    nameOf(parts.issuer),
-    sequence(time(parts.fromMs), time(parts.toMs)),
-    nameOf(parts.subject),
-    key,
-    der(0xa3, sequence(...extensions)),
-  );
-  return pem("CERTIFICATE", signed(body, parts.issuerKey));
+  const algorithm = new x509.AlgorithmIdentifier({ algorithm: ECDSA_SHA256 });
+  const tbsCertificate = new x509.TBSCertificate({
+    version: x509.Version.v3,
+    serialNumber: positiveInteger(parts.serial ?? BigInt(`0x${randomBytes(SERIAL_BYTES).toString("hex")}`)),
+    signature: algorithm,
+    issuer: nameOf(parts.issuer),
+    validity: new x509.Validity({ notBefore: toSecond(parts.fromMs), notAfter: toSecond(parts.toMs) }),
+    subject: nameOf(parts.subject),
+    subjectPublicKeyInfo: AsnConvert.parse(encodedKey(parts.publicKey), x509.SubjectPublicKeyInfo),
+    extensions: new x509.Extensions(extensionsOf(parts)),
+  });
+  const signatureValue = new Uint8Array(sign("sha256", Buffer.from(AsnConvert.serialize(tbsCertificate)), parts.issuerKey)).buffer;
+  const certificate = new x509.Certificate({ tbsCertificate, signatureAlgorithm: algorithm, signatureValue });
+  return pem("CERTIFICATE", new Uint8Array(AsnConvert.serialize(certificate)));
 }
 
-/** `body` followed by its signature, as in certificates and CRLs. */
-export function signed(body: Uint8Array, key: KeyObject): Buffer {
-  return sequence(body, ECDSA_SHA512, bitString(sign("sha512", body, key)));
-}
-
-/** The algorithm that {@link signed} uses, to be named inside of `body` too. */
-export const SIGNATURE_ALGORITHM: Uint8Array = ECDSA_SHA512;
-
-export function nameOf({ organization, commonName }: CertificateName): Buffer {
-  const part = (type: string, value: string | undefined): Buffer[] =>
-    value === undefined ? [] : [der(Tag.set, sequence(objectId(type), der(Tag.utf8String, Buffer.from(value))))];
-  return sequence(...part("2.5.4.10", organization), ...part("2.5.4.3", commonName));
+export function keyIdOf(publicKey: KeyObject): Buffer {
+  return createHash("sha1").update(encodedKey(publicKey)).digest();
 }
 
 export function pem(label: string, bytes: Uint8Array): string {
@@ -78,28 +66,42 @@ export function pem(label: string, bytes: Uint8Array): string {
   return [`-----BEGIN ${label}-----`, ...lines, `-----END ${label}-----`, ""].join("\n");
 }
 
-function extension(id: string, critical: boolean, value: Uint8Array): Buffer {
-  return sequence(objectId(id), ...(critical ? [der(Tag.boolean, Buffer.from([0xff]))] : []), der(Tag.octetString, value));
+function extensionsOf({ authority, publicKey, issuerKey, uses, hosts }: CertificateParts): x509.Extension[] {
+  const extension = (extnID: string, value: object, critical = false): x509.Extension =>
+    new x509.Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) });
+  const { digitalSignature, keyCertSign, cRLSign } = x509.KeyUsageFlags;
+  const keyIdentifier = new x509.KeyIdentifier(keyIdOf(createPublicKey(issuerKey)));
+  const names = hosts.map((host) => new x509.GeneralName(isIP(host) === 0 ? { dNSName: host } : { iPAddress: host }));
+  return [
+    extension(x509.id_ce_keyUsage, new x509.KeyUsage(digitalSignature | (authority ? keyCertSign | cRLSign : 0)), true),
+    extension(x509.id_ce_basicConstraints, new x509.BasicConstraints({ cA: authority }), true),
+    extension(x509.id_ce_subjectKeyIdentifier, new x509.SubjectKeyIdentifier(keyIdOf(publicKey))),
+    // Python 3.13 rejects a certificate without it.
+    extension(x509.id_ce_authorityKeyIdentifier, new x509.AuthorityKeyIdentifier({ keyIdentifier })),
+    ...(uses.length === 0 ? [] : [extension(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage(uses.map((use) => USES[use])))]),
+    ...(names.length === 0 ? [] : [extension(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(names))]),
+  ];
 }
 
-function generalName(host: string): Buffer {
-  switch (isIP(host)) {
-    case 4:
-      return der(0x87, Buffer.from(host.split(".").map(Number)));
-    case 6:
-      return der(0x87, addressBytes(host));
-    default:
-      return der(0x82, Buffer.from(host));
-  }
+function nameOf({ organization, commonName }: CertificateName): x509.Name {
+  const part = (type: string, utf8String: string | undefined): x509.RelativeDistinguishedName[] => {
+    if (utf8String === undefined) return [];
+    const value = new x509.AttributeValue({ utf8String });
+    return [new x509.RelativeDistinguishedName([new x509.AttributeTypeAndValue({ type, value })])];
+  };
+  return new x509.Name([...part("2.5.4.10", organization), ...part("2.5.4.3", commonName)]);
 }
 
-/** The sixteen bytes of an IPv6 address. */
-function addressBytes(host: string): Buffer {
-  // The URL class normalizes the address.
-  const text = new URL(`http://[${host}]`).hostname.slice(1, -1);
-  const [head = "", tail] = text.split("::");
-  const groups = (part: string): string[] => (part === "" ? [] : part.split(":"));
-  const [first, last] = [groups(head), groups(tail ?? "")];
-  const zeros = new Array<string>(8 - first.length - last.length).fill("0");
-  return Buffer.from([...first, ...zeros, ...last].map((group) => group.padStart(4, "0")).join(""), "hex");
+function encodedKey(publicKey: KeyObject): Buffer {
+  return publicKey.export({ type: "spki", format: "der" });
+}
+
+function toSecond(ms: number): Date {
+  return new Date(Math.floor(ms / 1000) * 1000);
+}
+
+/** The fewest bytes that leave the sign bit clear. */
+function positiveInteger(value: bigint): ArrayBuffer {
+  const bytes = Math.floor(value.toString(2).length / 8) + 1;
+  return new Uint8Array(Buffer.from(value.toString(16).padStart(2 * bytes, "0"), "hex")).buffer;
 }

@@ -1,49 +1,4 @@
-/** The few forms of DER (X.690) that certificates and revocation lists are made of. */
-
-import { Tag } from "../index.ts";
-
-export { Tag } from "../index.ts";
-
-/** A value with its tag and its length before it. */
-export function der(tag: number, ...parts: readonly Uint8Array[]): Buffer {
-  const content = Buffer.concat(parts);
-  const { length } = content;
-  if (length < 0x80) return Buffer.concat([Buffer.from([tag, length]), content]);
-  const digits = Buffer.from(evenHex(length.toString(16)), "hex");
-  return Buffer.concat([Buffer.from([tag, 0x80 | digits.length]), digits, content]);
-}
-
-export function sequence(...parts: readonly Uint8Array[]): Buffer {
-  return der(Tag.sequence, ...parts);
-}
-
-/** A number that is not negative. */
-export function integer(value: bigint): Buffer {
-  const digits = Buffer.from(evenHex(value.toString(16)), "hex");
-  return der(Tag.integer, ...((digits[0] as number) < 0x80 ? [] : [Buffer.from([0])]), digits);
-}
-
-/** Of a dotted text, such as "2.5.4.3". */
-export function objectId(text: string): Buffer {
-  const [first = 0, second = 0, ...rest] = text.split(".").map(Number);
-  const bytes = [first * 40 + second];
-  for (const arc of rest) {
-    const digits = [arc % 128];
-    for (let left = Math.floor(arc / 128); left > 0; left = Math.floor(left / 128)) digits.unshift(0x80 | (left % 128));
-    bytes.push(...digits);
-  }
-  return der(Tag.objectId, Buffer.from(bytes));
-}
-
-/** To the second; years from 2050 on have four digits. */
-export function time(ms: number): Buffer {
-  const text = `${new Date(ms).toISOString().replace(/[-:T]/g, "").slice(0, 14)}Z`;
-  return text < "2050" ? der(Tag.utcTime, Buffer.from(text.slice(2))) : der(Tag.generalizedTime, Buffer.from(text));
-}
-
-export function bitString(bytes: Uint8Array, unusedBits = 0): Buffer {
-  return der(Tag.bitString, Buffer.from([unusedBits]), bytes);
-}
+/** Reads the few forms of DER (X.690) that revocation lists are made of. */
 
 export interface DerValue {
   readonly tag: number;
@@ -68,8 +23,4 @@ export function readDer(bytes: Uint8Array): DerValue[] {
     at += length;
   }
   return values;
-}
-
-function evenHex(text: string): string {
-  return text.length % 2 === 0 ? text : `0${text}`;
 }

@@ -1,5 +1,6 @@
 /** Which certificates a revocation list (RFC 5280 section 5) names. */
-import { readDer, Tag } from "./der.ts";
+import { Tag } from "../index.ts";
+import { readDer } from "./der.ts";
 
 /**
  * The revoked serial numbers (lower-case hex, whole bytes) from a DER CRL or any number of PEM

@@ -1,14 +1,22 @@
 /** Requests to one replica: to its application, and to its member's JSON gateway. None is retried. */
 
+import { fetchOver } from "../../../src/client/https-fetch.ts";
+
 const TIMEOUT_MS = 30_000;
 export const ROOT_USER = { name: "root", password: "secret" } as const;
 
 export class Endpoint {
   readonly #host: string;
+  readonly #secrets: readonly string[] | undefined;
   #token: string | undefined;
 
-  constructor(host: string) {
+  constructor(host: string, secrets?: readonly string[]) {
+    this.#secrets = secrets;
     this.#host = host;
+  }
+
+  withSecrets(secrets: readonly string[] | undefined): Endpoint {
+    return new Endpoint(this.#host, secrets);
   }
 
   app<Result>(method: string, path: string, body?: unknown): Promise<Result> {
@@ -40,9 +48,24 @@ export class Endpoint {
     return (await response.json()) as Result;
   }
 
-  #fetch(method: string, target: string, body: unknown): Promise<Response> {
+  async #fetch(method: string, target: string, body: unknown): Promise<Response> {
     const headers = { "content-type": "application/json", ...(this.#token === undefined ? {} : { authorization: this.#token }) };
     const signal = AbortSignal.timeout(TIMEOUT_MS);
+    if (this.#secrets !== undefined && method === "POST" && target.startsWith("2379")) {
+      const secure = fetchOver({ secrets: this.#secrets });
+      try {
+        const response = await secure.fetch(`https://${this.#host}:${target}`, {
+          method,
+          headers,
+          body: JSON.stringify(body),
+          signal,
+          cache: "no-store",
+        });
+        return new Response(await response.arrayBuffer(), { status: response.status });
+      } finally {
+        secure.close();
+      }
+    }
     return fetch(`http://${this.#host}:${target}`, { method, headers, body: JSON.stringify(body) ?? null, signal });
   }
 }

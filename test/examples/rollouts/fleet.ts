@@ -29,6 +29,8 @@ const until = <T>(what: string, check: () => Promise<T | false>): Promise<T> => 
 
 export class Fleet {
   readonly load: Load;
+  /** For the replicas that start from now on. */
+  environment: Readonly<Record<string, string>> = {};
   readonly #machines: Machines;
   readonly #program: Program;
   readonly #directory: string;
@@ -58,12 +60,12 @@ export class Fleet {
     const machine = await this.#machines.boot(at);
     const own = this.#program.words(checkout, this.#machines.peer(at), this.#dataOf(at));
     const [command = "", ...words] = [...machine.command, process.execPath, ...own];
-    const env = { ...process.env, ...machine.environment, ...this.#program.environment(this.#dataOf(at)) };
+    const env = { ...process.env, ...machine.environment, ...this.#program.environment(this.#dataOf(at)), ...this.environment };
     const log = openSync(join(this.#directory, `app-${at}.log`), "a");
     const child = spawn(command, words, { env, stdio: ["ignore", log, log] });
     closeSync(log);
     child.once("exit", () => assert(child.killed, `app-${at} has ended by itself`));
-    const endpoint = new Endpoint(new URL(machine.url).hostname);
+    const endpoint = new Endpoint(new URL(machine.url).hostname, this.environment.CLUSTER_SECRET?.split(","));
     await until(`app-${at} is ready`, () => this.#program.isReady(endpoint));
     await this.#serve(at, child, endpoint);
   }
@@ -78,6 +80,10 @@ export class Fleet {
     assert(end === 0 || end === "SIGTERM", `app-${at} has ended with ${end}`);
     await this.#machines.halt(at);
     if (disk === "delete") await rm(this.#dataOf(at), { recursive: true });
+  }
+
+  async checkRejected(secrets: readonly string[] | undefined): Promise<void> {
+    for (const { endpoint } of this.#pods.values()) await assert.rejects(endpoint.withSecrets(secrets).versions(), /cluster secret/);
   }
 
   async enableAuthentication(): Promise<void> {

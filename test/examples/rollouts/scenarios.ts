@@ -1,4 +1,5 @@
 /** The scenarios of `npm run suite -- rollouts`. */
+import { randomUUID } from "node:crypto";
 import { ROOT } from "../../support/built.ts";
 import type { Fleet } from "./fleet.ts";
 import { note } from "./load.ts";
@@ -100,10 +101,35 @@ function upgrade(program: Program, rollout: Rollout, { replicas = 3, hasAuthenti
   return { program, needsRelease: true, run };
 }
 
+/** From plaintext to a secret, and on to another one. */
+function securing(program: Program, rollout: Rollout): Scenario {
+  const [first, second] = [randomUUID(), randomUUID()];
+  const deploys = [
+    { CLUSTER_SECRET: first, ALLOW_PLAINTEXT: "all" },
+    { CLUSTER_SECRET: first },
+    { CLUSTER_SECRET: `${first},${second}` },
+    { CLUSTER_SECRET: second },
+  ];
+  async function run(fleet: Fleet): Promise<void> {
+    await fleet.add(ROOT, 3);
+    for (const [at, environment] of deploys.entries()) {
+      fleet.environment = environment;
+      await rollout(fleet, ROOT, fleet.ready);
+      await fleet.check(`deploy ${at + 1}`, 1);
+    }
+    await fleet.checkRejected(undefined);
+    await fleet.checkRejected([first]);
+  }
+  return { program, needsRelease: false, run };
+}
+
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   short: deploys(3, [5, 2, 3]),
   rolling: deploys(30, []),
   scaling: deploys(0, [12, 2, 3]),
+  "secret-surge": securing(service("dns"), surge(0)),
+  "secret-volumes": securing(service(3), inPlace("keep")),
+  "secret-empty-disks": securing(service(3), inPlace("delete")),
   "upgrade-surge": upgrade(service("dns"), surge(SLOW_DRAIN_MS)),
   "upgrade-stop-first": upgrade(service("dns"), stopFirst),
   "upgrade-blue-green": upgrade(service("dns"), blueGreen),

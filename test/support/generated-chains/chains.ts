@@ -1,5 +1,5 @@
 /** Seeded certificate chains, valid and invalid, for comparing verdicts with Go's. */
-import { bitString, sequence as joined } from "../../../src/tls/files/der.ts";
+import { bitString, sequence as joined } from "../der.ts";
 import { Choices } from "./choices.ts";
 import { extensionsOf, type Plan, TOPICS, type Topic } from "./extensions.ts";
 import { KEY_NAMES, type Key, keyOf, signerOf, USUAL_KEYS, unusableKey } from "./keys.ts";

@@ -1,5 +1,5 @@
 /** DER as a tree, so that one value can be damaged while the lengths around it stay right. */
-import { der } from "../../../src/tls/files/der.ts";
+import { der } from "../der.ts";
 import type { Choices } from "./choices.ts";
 
 export interface Value {

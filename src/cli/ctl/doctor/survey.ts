@@ -224,6 +224,7 @@ function adviceFor(problem: string, { address }: Probe): string {
   if (/x509|tls/.test(problem)) return "Check --cacert, the endpoint's scheme and host name, and the member's certificate.";
   if (/refused|no such|no route|unreachable|timeout/.test(problem))
     return "Check that the member runs, and that --endpoints names its client URL.";
-  if (!address.secure && /preface|closed|reset/i.test(problem)) return "If the member uses TLS, use an https:// endpoint with --cacert.";
+  if (!address.secure && /preface|closed|reset/i.test(problem))
+    return "If the member uses TLS, pass --cluster-secret-file, or use an https:// endpoint with --cacert.";
   return "The member's log has the details.";
 }
