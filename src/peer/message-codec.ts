@@ -358,6 +358,7 @@ const REQUEST_KINDS: readonly PeerRequestKind[] = [
   "progress-reset",
   "autopilot",
   "vitals",
+  "join",
 ];
 
 export function encodeRequest(sequence: number, kind: PeerRequestKind, body: Uint8Array, headerBytes = 0): Uint8Array {

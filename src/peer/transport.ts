@@ -86,7 +86,7 @@ export type PeerKind = "holdfast" | "etcd";
 
 /**
  * Bodies and responses are the protobuf messages of the client API, except for "progress-reset",
- * "autopilot" and "vitals", which are between our own members.
+ * "autopilot", "vitals" and "join", which are between our own members.
  */
 export type PeerRequestKind =
   | "lease-renew"
@@ -96,7 +96,8 @@ export type PeerRequestKind =
   | "status"
   | "progress-reset"
   | "autopilot"
-  | "vitals";
+  | "vitals"
+  | "join";
 
 export interface PeerRequestOptions {
   /** A cheaper equivalent of `signal`, for code that only listens for the abort. */

@@ -28,7 +28,7 @@ export class UnservedByEtcdError extends EtcdError {
 }
 
 export function isServedByEtcd(kind: PeerRequestKind): boolean {
-  return kind !== "status" && kind !== "progress-reset" && kind !== "autopilot" && kind !== "vitals";
+  return kind !== "status" && kind !== "progress-reset" && kind !== "autopilot" && kind !== "vitals" && kind !== "join";
 }
 
 export interface EtcdTarget {
@@ -87,6 +87,7 @@ export async function askEtcd(
     case "status":
     case "progress-reset":
     case "autopilot":
+    case "join":
     case "vitals":
       throw new UnservedByEtcdError(target.peer, kind);
     default:

@@ -38,6 +38,7 @@ export interface PeerHandlerOptions {
   /** Present while this member itself is being healed. */
   healer(): Healer | undefined;
   autopilotReport(): Uint8Array;
+  onJoinRequest(body: Uint8Array): Uint8Array;
 }
 
 export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
@@ -83,6 +84,8 @@ export function createPeerHandlers(options: PeerHandlerOptions): PeerHandlers {
         return utf8Bytes(JSON.stringify(await core.vitals()));
       case "progress-reset":
         return resetPeerProgress(from);
+      case "join":
+        return options.onJoinRequest(body);
       case "autopilot":
         return options.autopilotReport();
       default:

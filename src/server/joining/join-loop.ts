@@ -3,15 +3,27 @@
  * connected peer. That keeps newcomers from founding, finds members that have moved, and reveals
  * its own removal. It also requests the leader's consent before it serves and before it stops.
  */
+
 import { pause } from "../../base/async/waiting.ts";
-import { hexId, NO_MEMBER, type Term } from "../../base/ids.ts";
+import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
+import { hexId, type MemberId, NO_MEMBER, type Term } from "../../base/ids.ts";
 import { isLearner, type Member } from "../member.ts";
 import { ServerFailedError } from "../server-failed.ts";
+import { CallDeadline } from "../services/call-deadline.ts";
 import { type Identity, identityFromJson, idFromHex } from "../start/identity-file.ts";
 import { markAdmitted } from "./admitted-start.ts";
 import type { JoinClient } from "./join-client.ts";
 import { memberStep, rivalsIn } from "./member-step.ts";
-import { fromMembers, hasPeers, type Intent, type JoinRequest, type MemberResponse, mostDecisive, type Responses } from "./protocol.ts";
+import {
+  fromMembers,
+  hasPeers,
+  type Intent,
+  type JoinRequest,
+  type MemberResponse,
+  mostDecisive,
+  parseResponse,
+  type Responses,
+} from "./protocol.ts";
 import { readRecord, writeRecord } from "./replica-record.ts";
 
 /** Less than the time for which a founder listens. */
@@ -247,10 +259,29 @@ export class JoinLoop {
     const { consensus, autopilot, peers } = this.#member;
     const { isLeader, leader } = consensus.driver;
     if (isLeader) return autopilot?.admissions.decide(this.client.requestOf(this.#state()));
+    const linked = await this.#requestOverLink(leader);
+    if (linked !== undefined) return linked;
     // The leader sends nothing to a member that it has removed.
     const ids = leader !== NO_MEMBER ? [leader] : this.intent === "leave" ? peers.ids() : [];
     const response = mostDecisive(fromMembers(await this.#send(ids.flatMap((id) => peers.urlsOf(id)))));
     return leader !== NO_MEMBER || response?.cluster.fromLeader === true ? response : undefined;
+  }
+
+  /** A new connection needs DNS, which is often stale in a deploy. Undefined: try HTTP instead. */
+  async #requestOverLink(leader: MemberId): Promise<MemberResponse | undefined> {
+    const { transport, deps, config } = this.#member;
+    if (transport.activeSince(leader) === undefined) return undefined;
+    const body = utf8Bytes(JSON.stringify(this.client.requestOf(this.#state())));
+    const deadline = new CallDeadline(deps.clock, config.electionMs, undefined);
+    try {
+      const response = parseResponse(utf8Text(await transport.request(leader, "join", body, { signal: deadline.signal })));
+      return "cluster" in response ? response : undefined;
+    } catch {
+      // The link has ended, or the leader does not serve this request.
+      return undefined;
+    } finally {
+      deadline.done();
+    }
   }
 
   async #send(urls: readonly string[]): Promise<Responses> {

@@ -1,6 +1,6 @@
 /** Connects the handlers of the peer port to the member. */
 
-import { utf8Bytes } from "../../base/bytes/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import { hexId } from "../../base/ids.ts";
 import type { JoinHandlers, PeerHandlers } from "../../peer/index.ts";
 import { reportOf } from "../autopilot/probe.ts";
@@ -12,6 +12,7 @@ import { ServerFailedError } from "../server-failed.ts";
 import { duplicateText } from "../start/start-checks.ts";
 
 export function peerHandlersOf(member: Member): PeerHandlers {
+  const joinHandlers = joinHandlersOf(member);
   const handlers = createPeerHandlers({
     core: () => member.requests.core,
     clusterId: member.clusterId,
@@ -29,9 +30,10 @@ export function peerHandlersOf(member: Member): PeerHandlers {
     takesPart: () => member.startup.takesPart,
     byEtcdRules: () => member.peers.amongEtcd,
     healer: () => member.quarantine.healer,
+    onJoinRequest: (body) => utf8Bytes(joinHandlers.onJoinRequest?.(utf8Text(body)) ?? ""),
     autopilotReport: () => utf8Bytes(JSON.stringify(reportOf(member))),
   });
-  return { ...handlers, ...joinHandlersOf(member) };
+  return { ...handlers, ...joinHandlers };
 }
 
 function joinHandlersOf({ autopilot, joinLoop, config, clusterId, peers }: Member): JoinHandlers {

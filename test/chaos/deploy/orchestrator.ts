@@ -1,7 +1,7 @@
 /** Deploys one service again and again. Each deploy begins as soon as the previous one is ready. */
 import type { JoinConfig } from "../../../src/embed/start.ts";
 import { crashDuringUpdate, crashLoop, loseVolumes, partition, reschedule } from "./scenarios/faults.ts";
-import { blueGreen, evict, rollback, rollingUpdate, scale, stopAll } from "./scenarios/graceful.ts";
+import { blueGreen, dnsOutage, evict, rollback, rollingUpdate, scale, stopAll } from "./scenarios/graceful.ts";
 import { forcedMinority, forgottenCluster, founding, neighbour, partialDns, restoreEach, wipedFounder } from "./scenarios/identity.ts";
 import { Service } from "./service.ts";
 import { DNS_AGE_MS_MAX } from "./system/dns.ts";
@@ -27,6 +27,7 @@ const SCENARIOS = {
   rollback: { weight: 16, run: rollback },
   scale: { weight: 36, run: scale },
   evict: { weight: 24, run: evict },
+  "dns-outage": { weight: 2, run: dnsOutage, fits: hasAtLeast(3) },
   "stop-all": { weight: 10, run: stopAll, fits: hasVolumes },
   "crash-loop": { weight: 10, run: crashLoop },
   "crash-during-update": { weight: 6, run: crashDuringUpdate, fits: hasAtLeast(2) },

@@ -1,8 +1,10 @@
 /**
  * Operations in which every replica shuts down gracefully. No request to a ready replica may fail.
  */
+
 import type { Pod } from "../pod.ts";
 import type { Service } from "../service.ts";
+import { DNS_AGE_MS_MAX } from "../system/dns.ts";
 
 export const REPLICAS_MAX = 30;
 
@@ -86,6 +88,16 @@ export function scale(service: Service): Promise<void> {
   const { dice } = service.world;
   const usual = [1, 2, 2, 3, 3, 3, 3, 3, 4, 5, 5, 7].filter((count) => count !== service.pods.length);
   return scaleTo(service, dice.pick(dice.percent(4) ? [8, 9, 12, 12, 20, REPLICAS_MAX] : usual));
+}
+
+/** Most replicas close while no name resolves. Their established connections still work. */
+export async function dnsOutage(service: Service): Promise<void> {
+  const { world, pods } = service;
+  await world.sleep(DNS_AGE_MS_MAX + 3000);
+  world.dns.isDown = true;
+  await scaleTo(service, 1);
+  world.dns.isDown = false;
+  await scaleTo(service, Math.min(pods.length, 3));
 }
 
 /** A node is drained. Often it has the leader. */

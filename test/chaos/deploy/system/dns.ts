@@ -15,6 +15,7 @@ interface DnsRecord {
 export class Dns {
   /** Each response is between half this old and this old, so two in a row may disagree. */
   ageMs = 0;
+  isDown = false;
   readonly #scheduler: Scheduler;
   readonly #dice: Dice;
   #records: DnsRecord[] = [];
@@ -35,6 +36,7 @@ export class Dns {
   }
 
   resolve(name: string, { visibleAddresses }: Host): readonly string[] {
+    if (this.isDown) return [];
     const atMs = this.#scheduler.now - (this.ageMs * this.#dice.between(50, 100)) / 100;
     const records = this.#records.filter((record) => record.name === name && record.fromMs <= atMs && atMs < record.untilMs);
     return this.#dice.shuffled(records.map(({ address }) => address).filter((address) => visibleAddresses?.includes(address) ?? true));
