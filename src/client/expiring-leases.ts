@@ -28,11 +28,15 @@ interface SharedLease {
   uses: number;
 }
 
+type Taken = Pick<SharedLease, "id" | "uses">;
+
 export interface Lifetime {
   /** The minimum time for which the lease lives after it is requested. */
   readonly ttlSeconds: number;
   /** How much longer it may live. */
   readonly slackSeconds: number;
+  /** No other write gets this lease. */
+  readonly isPrivate?: boolean;
 }
 
 export class ExpiringLeases {
@@ -54,8 +58,8 @@ export class ExpiringLeases {
    * was revoked, or may hold another key that the user is no longer permitted to write.
    */
   async use<T>(lifetimes: readonly Lifetime[], options: CallOptions, write: (leases: readonly bigint[]) => Promise<T>): Promise<T> {
-    const take = (): Promise<SharedLease[]> => Promise.all(lifetimes.map((lifetime) => this.#take(lifetime, options)));
-    const attempt = async (leases: readonly SharedLease[]): Promise<T> => write(await Promise.all(leases.map(({ id }) => id)));
+    const take = (): Promise<Taken[]> => Promise.all(lifetimes.map((lifetime) => this.#take(lifetime, options)));
+    const attempt = async (leases: readonly Taken[]): Promise<T> => write(await Promise.all(leases.map(({ id }) => id)));
     const taken = await take();
     try {
       return await attempt(taken);
@@ -67,7 +71,8 @@ export class ExpiringLeases {
     }
   }
 
-  async #take(lifetime: Lifetime, options: CallOptions): Promise<SharedLease> {
+  async #take(lifetime: Lifetime, options: CallOptions): Promise<Taken> {
+    if (lifetime.isPrivate === true) return { id: Promise.resolve(await this.#grant(lifetime.ttlSeconds, options)), uses: 1 };
     const slackSeconds = Math.min(lifetime.slackSeconds, Math.floor((this.#countRunning() / SLACK_FROM_LEASES) ** 2));
     const endMs = this.#clock.monotonicMs() + lifetime.ttlSeconds * 1000;
     const wallEndMs = this.#clock.wallMs() + lifetime.ttlSeconds * 1000;

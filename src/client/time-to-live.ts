@@ -1,17 +1,28 @@
 /** The `ttlSeconds` option of puts. It is replaced by a lease before the request is sent. */
 
+import { keyStringOf } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
+import type { KeyInput } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { ExpiringLeases, type Lifetime } from "./expiring-leases.ts";
 import { leaseId } from "./ids.ts";
 import type { LeaseClient } from "./lease.ts";
+import { RecentKeys } from "./recent-keys.ts";
 import type { PutOptions } from "./requests.ts";
 import type { Op } from "./txn.ts";
 import { warnOnce } from "./warning.ts";
 
 /** A key may outlive its TTL by a hundredth, or by a second, so that puts can share leases. */
 const SLACK_PARTS = 100;
+/** Released programs may revoke the lease of a shorter TTL, so only rapid rewrites share those. */
+const SHARED_FROM_SECONDS = 100;
+const REWRITE_MS = 1000;
+
+export interface TtlPut<K = Uint8Array> {
+  readonly key: K;
+  readonly ttlSeconds: number;
+}
 
 /** Whether a put needs a lease for its `ttlSeconds`. */
 export function hasTtl(options: PutOptions | undefined): options is PutOptions & { readonly ttlSeconds: number } {
@@ -21,11 +32,11 @@ export function hasTtl(options: PutOptions | undefined): options is PutOptions &
   return false;
 }
 
-/** Adds the TTLs of all puts in `ops`, including nested ones, to `found`. */
-export function ttlsIn(ops: readonly Op[], found: number[]): number[] {
+/** Adds the puts with a TTL in `ops`, including nested ones, to `found`. */
+export function ttlsIn(ops: readonly Op[], found: TtlPut<KeyInput>[]): TtlPut<KeyInput>[] {
   for (const one of ops) {
     if (one.op === "txn") ttlsIn(one.else as Op[], ttlsIn(one.do as Op[], found));
-    else if (one.op === "put" && hasTtl(one.options) && !found.includes(one.options.ttlSeconds)) found.push(one.options.ttlSeconds);
+    else if (one.op === "put" && hasTtl(one.options)) found.push({ key: one.key, ttlSeconds: one.options.ttlSeconds });
   }
   return found;
 }
@@ -42,19 +53,23 @@ export function withLeases<V, K>(ops: readonly Op<V, K>[], leaseFor: (ttlSeconds
 export class TtlWriter {
   readonly #leases: ExpiringLeases;
   readonly #clock: Clock;
+  readonly #recent: RecentKeys;
 
   constructor(leases: Pick<LeaseClient<unknown>, "grant">, clock: Clock) {
     this.#leases = new ExpiringLeases(leases, clock, { countsDowntime: true });
     this.#clock = clock;
+    this.#recent = new RecentKeys(clock, REWRITE_MS);
   }
 
   /** Obtains a lease for each TTL and calls `write`. The caller's timeout covers both steps. */
   async write<T>(
-    ttls: readonly number[],
+    puts: readonly TtlPut[],
     options: CallOptions | undefined,
     write: (leaseFor: (ttlSeconds: number) => bigint, options: CallOptions) => Promise<T>,
   ): Promise<T> {
-    const lifetimes = ttls.map(lifetimeOf);
+    const ttls = [...new Set(puts.map(({ ttlSeconds }) => ttlSeconds))];
+    const unshared = puts.filter(({ key, ttlSeconds }) => ttlSeconds < SHARED_FROM_SECONDS && !this.#recent.add(keyStringOf(key)));
+    const lifetimes = ttls.map((ttl) => ({ ...lifetimeOf(ttl), isPrivate: unshared.some(({ ttlSeconds }) => ttlSeconds === ttl) }));
     const { signal, timeoutMs, retry, requireLeader } = options ?? {};
     const deadline = new Deadline(this.#clock, timeoutMs ?? 0, signal);
     const call = { signal: deadline.signal, timeoutMs, retry, requireLeader };

@@ -228,8 +228,10 @@ export function txnRunner<V, K>(coding: Coding<V, K>, caller: Caller, ttlWriter:
   return (conditions, success, failure, options) => {
     const ttls = ttlsIn(failure, ttlsIn(success, []));
     if (ttls.length === 0) return run(conditions, success, failure, options);
-    return ttlWriter.write(ttls, options, (leaseFor, call) =>
-      run(conditions, withLeases(success, leaseFor), withLeases(failure, leaseFor), call),
+    return ttlWriter.write(
+      ttls.map(({ key, ttlSeconds }) => ({ key: coding.key(key), ttlSeconds })),
+      options,
+      (leaseFor, call) => run(conditions, withLeases(success, leaseFor), withLeases(failure, leaseFor), call),
     );
   };
 }

@@ -83,7 +83,7 @@ inFull("one wrong clock of three neither sets nor passes a deadline", async () =
 });
 
 test.each([
-  ["a short TTL", () => 60, 30],
+  ["a short TTL", () => 60, 250],
   ["a week", () => 604_800, 10],
   ["different TTLs", (n: number) => 86_400 + ((n * 7919) % 3600), 200],
 ])("concurrent rewrites with %s leave few leases", async (_name, ttlOf, leasesMax) => {
@@ -99,6 +99,14 @@ test.each([
   };
   await Promise.all(Array.from({ length: 50 }, (_, key) => rewrite(key)));
   expect((await etcd.client.leases.list()).length).toBeLessThan(leasesMax);
+});
+
+test("revoking the lease of a key with a short TTL deletes no other key", async () => {
+  await using etcd = await startTestEtcd();
+  const keys = Array.from({ length: 20 }, (_, at) => `${at}`);
+  for (const key of keys) await etcd.client.put(key, "", { ttlSeconds: 30 });
+  await etcd.client.leases.revoke((await etcd.client.get("19"))?.lease ?? 0n);
+  expect(await existing(etcd, ...keys)).toEqual(keys.slice(0, -1));
 });
 
 test("a lease is shared only while it covers the TTL and exists", async () => {
