@@ -27,7 +27,11 @@ export function buildBrowserClient(buildSync, settings, built) {
     }
     writeFileSync(
       join(parts, "package.json"),
-      JSON.stringify({ type: "module", sideEffects: false, browser: { "./tls/connect.js": false, "./tls/secret/client.js": "./tls/secret/client-browser.js" } }),
+      JSON.stringify({
+        type: "module",
+        sideEffects: false,
+        browser: { "./tls/connect.js": false, "./tls/secret/client.js": "./tls/secret/client-browser.js" },
+      }),
     );
     buildSync({
       ...settings,

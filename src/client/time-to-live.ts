@@ -2,7 +2,6 @@
 
 import { keyStringOf } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
-import type { KeyInput } from "./coding.ts";
 import { type CallOptions, Deadline } from "./deadline.ts";
 import { InvalidUseError } from "./errors.ts";
 import { ExpiringLeases, type Lifetime } from "./expiring-leases.ts";
@@ -10,7 +9,7 @@ import { leaseId } from "./ids.ts";
 import type { LeaseClient } from "./lease.ts";
 import { RecentKeys } from "./recent-keys.ts";
 import type { PutOptions } from "./requests.ts";
-import type { Op } from "./txn.ts";
+import type { Op, PutOp } from "./txn.ts";
 import { warnOnce } from "./warning.ts";
 
 /** A key may outlive its TTL by a hundredth, or by a second, so that puts can share leases. */
@@ -33,7 +32,7 @@ export function hasTtl(options: PutOptions | undefined): options is PutOptions &
 }
 
 /** Adds the puts with a TTL in `ops`, including nested ones, to `found`. */
-export function ttlsIn(ops: readonly Op[], found: TtlPut<KeyInput>[]): TtlPut<KeyInput>[] {
+export function ttlsIn(ops: readonly Op[], found: TtlPut<PutOp["key"]>[]): TtlPut<PutOp["key"]>[] {
   for (const one of ops) {
     if (one.op === "txn") ttlsIn(one.else as Op[], ttlsIn(one.do as Op[], found));
     else if (one.op === "put" && hasTtl(one.options)) found.push({ key: one.key, ttlSeconds: one.options.ttlSeconds });

@@ -2,7 +2,7 @@
  * The Changes page: changes under a prefix grouped by revision, newest first, or a comparison of
  * two revisions.
  */
-import { useOwnPrefix } from "../parts/own-folders.tsx";
+
 import { useState } from "preact/hooks";
 import { count, moment } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, shown, toBase64, typed } from "../bytes/byte-text.ts";
@@ -13,6 +13,7 @@ import { useResponse } from "../member/polling.ts";
 import { go, past, route } from "../member/route.ts";
 import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { useOwnPrefix } from "../parts/own-folders.tsx";
 import { texts } from "../texts.ts";
 import { ChangeView } from "./change-view.tsx";
 import { Comparison } from "./comparison.tsx";

@@ -1,7 +1,7 @@
 /** Keeps a page that shows one prefix within the folders that a restricted user can read. */
 import type { ComponentChildren } from "preact";
-import { useOwnRanges } from "../keys/own-ranges.ts";
 import type { ByteText } from "../bytes/byte-text.ts";
+import { useOwnRanges } from "../keys/own-ranges.ts";
 import { go, route } from "../member/route.ts";
 import { texts } from "../texts.ts";
 import { KeyName } from "./key-name.tsx";
@@ -23,7 +23,12 @@ export function useOwnPrefix(): OwnPrefix {
     <p class="tools">
       <span class="muted">{own.folders.length === 0 ? texts.noOwnFolders : texts.ownFolders}</span>
       {own.folders.map((folder) => (
-        <button key={folder} type="button" aria-pressed={folder === prefix} onClick={() => go({ prefix: folder, key: undefined, view: undefined })}>
+        <button
+          key={folder}
+          type="button"
+          aria-pressed={folder === prefix}
+          onClick={() => go({ prefix: folder, key: undefined, view: undefined })}
+        >
           <KeyName bytes={folder} />
         </button>
       ))}

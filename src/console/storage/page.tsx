@@ -1,5 +1,5 @@
 /** The Storage page: database size and quota, steps to reclaim space, and usage by folder. */
-import { useOwnPrefix } from "../parts/own-folders.tsx";
+
 import { useState } from "preact/hooks";
 import { count, size } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
@@ -10,6 +10,7 @@ import { useFullPage } from "../member/full-pages.ts";
 import { go } from "../member/route.ts";
 import { ErrorMessage, Loading } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
+import { useOwnPrefix } from "../parts/own-folders.tsx";
 import { texts } from "../texts.ts";
 import { Steps } from "./steps.tsx";
 import { Summary } from "./summary.tsx";
