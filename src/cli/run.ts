@@ -204,7 +204,7 @@ function fromFile(
   if (config.clusterSecret || config.clusterSecretFile) return { config, problems: [] };
   // The one exception, because ignoring a secret would leave the ports open.
   const clusterSecretFile = (line.values.get("cluster-secret-file") as string | undefined) ?? io.environment.ETCD_CLUSTER_SECRET_FILE;
-  return { config: { ...config, clusterSecretFile, clusterSecret: io.environment.ETCD_CLUSTER_SECRET }, problems: [] };
+  return { config: { ...config, clusterSecretFile, clusterSecret: io.environment.ETCD_CLUSTER_SECRET || undefined }, problems: [] };
 }
 
 function fromFlags(

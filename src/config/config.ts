@@ -208,7 +208,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   };
   const inMemory = input.inMemory === true;
   const workingDirectory = options.workingDirectory ?? process.cwd();
-  const secrets = resolveSecrets(written, workingDirectory, problem);
+  const secrets = resolveSecrets(written, isGiven, workingDirectory, problem);
   const values = withSecuredClients(written, secrets !== undefined);
 
   // The order is etcd's, so that the first problem named is the one that etcd would name.

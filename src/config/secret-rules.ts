@@ -19,9 +19,15 @@ const REPLACED: readonly SettingName[] = [
 ];
 
 /** Undefined without a secret. */
-export function resolveSecrets(values: SettingValues, workingDirectory: string, problem: Report): readonly string[] | undefined {
+export function resolveSecrets(
+  values: SettingValues,
+  isGiven: (name: SettingName) => boolean,
+  workingDirectory: string,
+  problem: Report,
+): readonly string[] | undefined {
   const { "cluster-secret": text, "cluster-secret-file": path } = values;
-  if (text === "" && path === "") return undefined;
+  // An empty secret is an error, because it usually comes from a variable that was not filled in.
+  if (!isGiven("cluster-secret") && path === "") return undefined;
   const setting = path === "" ? "cluster-secret" : "cluster-secret-file";
   if (text !== "" && path !== "") problem(setting, "set either the cluster secret or --cluster-secret-file, not both");
   const isSet = (name: SettingName): boolean => values[name] !== false && String(values[name]) !== "";

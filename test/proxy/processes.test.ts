@@ -33,12 +33,13 @@ async function running(
   kind: ServerKind,
   command: string,
   flags: readonly string[],
-): Promise<AsyncDisposable & { readonly address: string }> {
+): Promise<AsyncDisposable & { readonly address: string; output(): string }> {
   const address = `127.0.0.1:${await freePorts(1)}`;
   const words = [command, "start", "--listen-addr", address, ...flags];
   const process = new ServerProcess(kind, words, join(directory, `${kind.name}-${command}-${address}.log`));
   return {
     address,
+    output: () => process.output(),
     async [Symbol.asyncDispose]() {
       const early = process.ending;
       expect([early, await process.stop()], process.output()).toEqual([undefined, true]);
@@ -132,5 +133,9 @@ describe("proxies as processes", () => {
     const trusting = clientOf(`https://${own.address}`, { rejectUnauthorized: false });
     expect((await trusting.get("a"))?.value).toBe("1");
     for (const client of [known, stranger, trusting]) client.close();
+    const root = store(directory, "root", authority.issue({ commonName: "root" }));
+    await using named = await running(ours, "grpc-proxy", [...toMember, "--cert", root.cert, "--key", root.key]);
+    await eventually("the proxy has started", () => named.output().includes("started gRPC proxy"));
+    expect([named, own].map((proxy) => proxy.output().includes("--cert has a common name"))).toEqual([true, false]);
   });
 });

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { X509Certificate } from "node:crypto";
-import { statSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -53,6 +53,19 @@ describe("reading secrets", () => {
 
   it.each([[""], ["hunter2"], [[OLD, "hunter2"]], [[undefined]], [7]])("rejects %j without repeating it", (input) => {
     expect(readSecrets(input)).toMatch(/^(is empty|is too short|must be)(?!.*hunter2)/);
+  });
+
+  it.each(["/var/run/secrets/holdfast/cluster.secret", "$(npx holdfastutl secret generate)"])("rejects %s in place of a secret", (text) => {
+    expect(readSecrets(text)).toMatch("pass the secret itself");
+  });
+
+  it("accepts base64 that starts with a slash", () => {
+    const secret = "/k3Jx9/Qm2Lw8Zr5Tn1Vb7Yc4Hd6Fg0S";
+    expect(readSecrets(secret)).toEqual([secret]);
+  });
+
+  it("an empty secret does not start an open member", async () => {
+    await expect(start({ clusterSecret: "" })).rejects.toThrow("the cluster secret is empty");
   });
 });
 
@@ -142,6 +155,11 @@ describe("a member with a secret", LONG, () => {
       ]);
     expect((await getAs("root")).stdout).toBe("k\nv\n");
     await expect(getAs("o'brien/app")).rejects.toThrow("permission denied");
+    await tool("etcdutl", "secret", "issue", "root", "--no-user", "--output-dir=json", "--cluster-secret-file=secret");
+    const [ca, cert, key] = ["ca.crt", "tls.crt", "tls.key"].map((file) => readFileSync(join(root, "json", file)));
+    const putWith = (options: Partial<ConnectOptions>) => tryPut(`${member.clientUrls}`, { tls: { ca, cert, key }, ...options });
+    expect(await putWith({ credentials: { username: "root", password: "password" } })).toBe("ok");
+    expect(await putWith({ transport: grpc() })).toMatch("user name is empty");
     for (const file of ["secret", "root-certs/tls.key"]) expect(statSync(join(root, file)).mode & 0o077).toBe(0);
   });
 });

@@ -7,6 +7,8 @@ export const MEMBER_NAME = "member.holdfast.invalid";
 const LENGTH_MIN = 32;
 /** Each one adds a certificate to every handshake. */
 const SECRETS_MAX = 4;
+/** A path, or a variable or command that no shell has expanded. These can be long, but are public. */
+const REFERENCE = /^((\.{0,2}|~)(\/[a-z0-9._-]+){2,}|\$\(.*\)|\$\{.*\})$/;
 const GENERATE = "generate one with: holdfastutl secret generate";
 
 /** Takes a list, or a text with commas or line breaks between the secrets. Returns a problem as a string. */
@@ -19,6 +21,7 @@ export function readSecrets(input: unknown): readonly string[] | string {
   const secrets = [...new Set(parts.filter((part) => part !== ""))];
   const short = secrets.find(({ length }) => length < LENGTH_MIN);
   if (secrets.length === 0) return `is empty; ${GENERATE}`;
+  if (secrets.some((secret) => REFERENCE.test(secret))) return "looks like a path or an unexpanded variable; pass the secret itself";
   if (short !== undefined) return `is too short: it has ${short.length} characters and needs at least ${LENGTH_MIN}; ${GENERATE}`;
   if (secrets.some((secret) => /[\p{Cc}\uFFFD]/u.test(secret))) return `is not text; ${GENERATE}`;
   return secrets.length > SECRETS_MAX ? `has ${secrets.length} secrets, and the limit is ${SECRETS_MAX}` : secrets;

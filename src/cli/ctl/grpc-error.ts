@@ -142,7 +142,10 @@ function dialError({ path, host, port }: Address, why: string | undefined, cause
   if (/^(remote error: )?tls: /.test(reason)) return failed(`transport: authentication handshake failed: ${reason}`);
   const { code = "" } = (cause ?? {}) as NodeJS.ErrnoException;
   // It took the connection, but speaks no HTTP/2.
-  if (code === "ERR_HTTP2_ERROR") return failed(`error reading server preface: ${cause?.message}`);
+  if (code === "ERR_HTTP2_ERROR")
+    return failed(
+      `error reading server preface: ${cause?.message}; if the member requires TLS, pass --cluster-secret-file or a certificate`,
+    );
   if (code === "ENOTFOUND") return failed(`transport: Error while dialing: dial tcp: lookup ${host}: no such host`);
   const where = path === undefined ? `tcp ${host}:${port}` : `unix ${path}`;
   const text = why ?? DIAL_TEXTS[code] ?? cause?.message ?? "the connection was closed";

@@ -6,6 +6,7 @@ import { systemRandom } from "../../base/system/random.ts";
 import { ConfigError, openListenerTls, parseUrls } from "../../config/index.ts";
 import { KEEPALIVE_MIN_MS } from "../../grpc/index.ts";
 import type { GrpcProxyOptions } from "../../proxy/index.ts";
+import { certificatesIn } from "../../tls/index.ts";
 import type { Command, Invocation } from "../cobra/command.ts";
 import type { FlagSet, FlagSpec } from "../cobra/flags.ts";
 import { type ProxyContext, ProxyRun, refuse as refuseWith, splitHostPort } from "./context.ts";
@@ -160,6 +161,10 @@ async function upstreamOf(run: ProxyRun): Promise<GrpcProxyOptions["upstream"]> 
   const secure = ca !== undefined || cert !== undefined || key !== undefined || skip;
   if ((cert === undefined) !== (key === undefined))
     run.refuse(`KeyFile and CertFile must both be present[key: ${given.string("key")}, cert: ${given.string("cert")}]`);
+  // etcd exits here. Released versions accept such a certificate, which is harmless without users.
+  const user = certificatesIn(cert ?? "")[0]?.commonName;
+  if (user)
+    run.log.warn({ user }, "--cert has a common name, so every client without a token acts as that user; use a certificate without one");
   const everyMs = given.durationMs("dial-keepalive-time");
   return {
     endpoints: endpoints.map((endpoint) => (/^[a-z]+:\/\//i.test(endpoint) ? endpoint : `${secure ? "https" : "http"}://${endpoint}`)),

@@ -31,6 +31,7 @@ const issue: Command<ToolIo> = {
   ].join("\n"),
   flags: [
     SECRET_FLAG,
+    { name: "no-user", kind: "bool", help: "Leave the user out, for the gRPC proxy and for JSON clients, which log in with a password" },
     { name: "output-dir", kind: "string", help: "The directory for the three files (default: <user>-certs)" },
     {
       name: "valid-for",
@@ -47,7 +48,8 @@ const issue: Command<ToolIo> = {
     if (!/^\P{Cc}{1,64}$/u.test(user)) throw new ExitError(Status.badArguments, "a user name in a certificate has 1 to 64 characters");
     if (flags.has("valid-for") && validMs <= 0) throw new ExitError(Status.badArguments, "--valid-for must be greater than 0");
     const { issueClientCertificate } = await import("../../tls/secret/client.ts");
-    const { ca, cert, key } = issueClientCertificate(secrets, user, validMs > 0 ? Date.now() + validMs : undefined);
+    const commonName = flags.bool("no-user") ? undefined : user;
+    const { ca, cert, key } = issueClientCertificate(secrets, commonName, validMs > 0 ? Date.now() + validMs : undefined);
     const directory = resolve(flags.string("output-dir") || `${encodeURIComponent(user)}-certs`);
     const files = [
       ["ETCDCTL_CACERT", resolve(directory, "ca.crt"), ca],

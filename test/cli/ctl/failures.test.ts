@@ -82,7 +82,10 @@ describe("the client tool", () => {
       [nobody, `transport: Error while dialing: dial tcp ${nobody}: connect: connection refused`],
       ["unix:///nowhere/x.sock", "transport: Error while dialing: dial unix /nowhere/x.sock: connect: no such file or directory"],
       [`https://127.0.0.1:${port}`, "transport: authentication handshake failed: tls: first record does not look like a TLS handshake"],
-      [`127.0.0.1:${port}`, "error reading server preface: Protocol error"],
+      [
+        `127.0.0.1:${port}`,
+        "error reading server preface: Protocol error; if the member requires TLS, pass --cluster-secret-file or a certificate",
+      ],
     ] as const) {
       const { status, stderr } = await runCtl(["--endpoints", endpoint, "--command-timeout", "300ms", "get", "a"]);
       const [logged = "", error] = stderr.split("\n");
