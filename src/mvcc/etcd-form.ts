@@ -34,7 +34,7 @@ const TOMBSTONE_MARK = 0x74; // "t"
 
 /** `main`, "_", `sub`: the form of a revision outside the store's rows, too. */
 export function revisionKey(main: Revision, sub: number, tombstone: boolean): Uint8Array {
-  return hashedKey(new Uint8Array(TOMBSTONE_KEY_BYTES), main, sub, tombstone);
+  return hashedKey(new Uint8Array(tombstone ? TOMBSTONE_KEY_BYTES : REVISION_KEY_BYTES), main, sub, tombstone);
 }
 
 /** Parses a revision key. Undefined if the bytes are not one. */

@@ -23,7 +23,8 @@ const KEPT_HASHES_MAX = 10;
 /** Computes a hash incrementally. */
 export class HistoryHash {
   #sum = START;
-  readonly #key = new Uint8Array(18);
+  readonly #key = new Uint8Array(17);
+  readonly #tombstoneKey = new Uint8Array(18);
   /** Until its record has been hashed. */
   #bump: Revision;
 
@@ -35,7 +36,7 @@ export class HistoryHash {
   /** The next change in order of revisions. From `from` on `bytes` are its message as stored. */
   add(main: number, sub: number, tombstone: boolean, bytes: Uint8Array, from = 0): void {
     if (this.#bump !== NO_BUMP && main > this.#bump) this.#addBump();
-    this.#sum = crc32c(bytes, crc32c(hashedKey(this.#key, main, sub, tombstone), this.#sum), from);
+    this.#sum = crc32c(bytes, crc32c(hashedKey(tombstone ? this.#tombstoneKey : this.#key, main, sub, tombstone), this.#sum), from);
   }
 
   /** To be read after the last change. */

@@ -21,6 +21,7 @@ export class HistoryView {
   #compacted: Revision;
   #revision: Revision = 0;
   #open = true;
+  #isCompacting = true;
 
   /** Blocks physical compaction past `compacted`, the newest compacted revision. */
   constructor(parts: HistoryParts, readers: Readers, compacted: Revision) {
@@ -45,12 +46,13 @@ export class HistoryView {
    * compaction. Call it once, between two writes, after the backend has everything that was applied
    * before the view was created.
    */
-  settle(compacted: Revision): void {
+  settle(compacted: Revision, isCompacting: boolean): void {
     assert(this.#open && this.#revision === 0, "view is closed or already settled");
     assert(compacted >= this.#compacted, "backend's compacted revision is older than the view's", { compacted });
     this.#readers.enter(compacted);
     this.#readers.leave(this.#compacted);
     this.#compacted = compacted;
+    this.#isCompacting = isCompacting;
     this.#revision = this.#parts.rows.recent.writtenUpTo;
   }
 
@@ -60,14 +62,18 @@ export class HistoryView {
    */
   rows(from: Uint8Array = rowKeyFrom(0)): BackendIterator {
     assert(this.#open && this.#revision > 0, "view is closed or not settled");
-    const { index } = this.#parts;
+    const {
+      index,
+      rows: { list },
+    } = this.#parts;
     const reader = new RowReader();
     const compacted = this.#compacted;
     const isSeen = ([key, value]: BackendRow): boolean => {
       const main = mainOf(key);
       if (main > compacted) return true;
       const sub = subOf(key);
-      if (index.isKept(keyIn(value), main, sub, compacted)) return true;
+      // A finished compaction has left only what it keeps, and a lookup by key costs far more.
+      if (this.#isCompacting ? index.isKept(keyIn(value), main, sub, compacted) : list.has(main, sub)) return true;
       // Verify the row before skipping it: its key may be corrupt.
       reader.read(value, main, sub, isTombstoneKey(key));
       return false;

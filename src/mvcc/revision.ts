@@ -100,7 +100,8 @@ export function hashedKey(into: Uint8Array, main: number, sub: number, tombstone
   writeUint64(into, 0, main);
   into[8] = 0x5f; // "_"
   writeUint64(into, 9, sub);
-  if (!tombstone) return into.subarray(0, 17);
-  into[17] = TOMBSTONE_MARK;
-  return into.subarray(0, 18);
+  if (tombstone) into[17] = TOMBSTONE_MARK;
+  const length = tombstone ? 18 : 17;
+  // A view costs more than all of the above.
+  return into.length === length ? into : into.subarray(0, length);
 }

@@ -599,7 +599,7 @@ export class MvccStore {
    * HashKV, in slices; 0 is the current revision. @throws CompactedError, FutureRevisionError,
    * RowCorruptError
    */
-  async hashByRevision(revision: Revision): Promise<RevisionHash> {
+  async hashByRevision(revision: Revision, options: ReadOptions = {}): Promise<RevisionHash> {
     const kept = this.#hashes.at(revision);
     if (kept !== undefined) return kept;
     const compactRevision = this.#compactRevision;
@@ -611,7 +611,7 @@ export class MvccStore {
     this.#readers.enter(compactRevision);
     try {
       return {
-        hash: await hashHistory(this.#history, hashRevision, compactRevision, this.#bump, this.#slicer({})),
+        hash: await hashHistory(this.#history, hashRevision, compactRevision, this.#bump, this.#slicer(options)),
         compactRevision,
         hashRevision,
       };

@@ -1,17 +1,17 @@
 /** Checksums by table, eight bytes per step ("slicing by 8"), for either polynomial. */
 
 /**
- * Eight tables of 256 entries in one: entry `k * 256 + b` is the sum of byte `b` followed by `k`
+ * `count` tables of 256 entries in one: entry `k * 256 + b` is the sum of byte `b` followed by `k`
  * zero bytes. `polynomial` is the reflected one.
  */
-export function crcTable(polynomial: number): Int32Array {
-  const table = new Int32Array(8 * 256);
+export function crcTable(polynomial: number, count = 8): Int32Array {
+  const table = new Int32Array(count * 256);
   for (let byte = 0; byte < 256; byte += 1) {
     let sum = byte;
     for (let bit = 0; bit < 8; bit += 1) sum = (sum & 1) === 1 ? (sum >>> 1) ^ polynomial : sum >>> 1;
     table[byte] = sum;
   }
-  for (let at = 256; at < 8 * 256; at += 1) {
+  for (let at = 256; at < table.length; at += 1) {
     const before = table[at - 256] as number;
     table[at] = (before >>> 8) ^ (table[before & 0xff] as number);
   }

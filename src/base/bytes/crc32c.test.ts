@@ -28,11 +28,12 @@ describe("crc32c", () => {
 
   it("equals the bitwise definition for every length, and continues from a seed", () => {
     const random = seededRandom(7);
-    for (let length = 0; length < 70; length += 1) {
+    for (let length = 0; length < 600; length += 1) {
       const bytes = Uint8Array.from({ length }, () => random.below(256));
       const seed = random.below(2 ** 32);
       expect(crc32c(bytes, seed)).toBe(naive(bytes, seed));
       const cut = random.below(length + 1);
+      expect(crc32c(bytes, crc32c(bytes, 0, 0, cut), cut)).toBe(crc32c(bytes));
       expect(crc32c(bytes.subarray(cut), crc32c(bytes.subarray(0, cut)))).toBe(crc32c(bytes));
     }
   });

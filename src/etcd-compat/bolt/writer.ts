@@ -10,7 +10,8 @@
  *     meta pages | small buckets | large buckets | free pages | root
  */
 import { assert } from "../../base/assert.ts";
-import { compareBytes, EMPTY_BYTES, utf8Bytes } from "../../base/bytes/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes } from "../../base/bytes/bytes.ts";
+import { compareBytes } from "../../base/bytes/bytes-portable.ts";
 import {
   BRANCH_ELEMENT_BYTES,
   BUCKET_FLAG,

@@ -206,7 +206,7 @@ export async function hashKvHere(
 ): Promise<{ result: Awaited<ReturnType<MvccStore["hashByRevision"]>>; revision: Revision }> {
   const startMs = core.clock.monotonicMs();
   const hashed = await core.reading(signal, async ({ store }) => ({
-    result: await store.hashByRevision(request.revision),
+    result: await store.hashByRevision(request.revision, { signal }),
     revision: store.revision,
   }));
   core.onTimed("hash-of-revision", core.clock.monotonicMs() - startMs);

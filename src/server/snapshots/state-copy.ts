@@ -52,7 +52,7 @@ export class StateCopy {
           compacted = compactionMarks.decode(value);
           front.push(compactionMarks.finishedKey, value);
         });
-        history.settle(compacted);
+        history.settle(compacted, store.compactionPending);
         return new StateCopy(state, position, history, front, back);
       });
     } catch (error) {
