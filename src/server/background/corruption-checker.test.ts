@@ -22,6 +22,7 @@ function stage(...odd: readonly number[]) {
     peers: () => [2n, 3n] as MemberId[],
     hashAt: () => Promise.resolve(OWN),
     hasKeys: () => true,
+    storeBytes: () => 0,
     compactionHashes: () => [OWN],
     caughtUp: () => Promise.resolve(),
     requestHash: async (to) => {
@@ -60,6 +61,35 @@ it("one that stays raises the alarm for the member that is alone with its hash",
   }
 });
 
+/** The second peer responds after a minute, unless the deadline is shorter. */
+function slowPeer({ clock, requestHash }: CorruptionCheckerOptions, storeBytes: number): Partial<CorruptionCheckerOptions> {
+  let passMinute: (() => void) | undefined;
+  const timer: typeof clock.timer = (ms, fn) => {
+    passMinute = ms < 60_000 ? fn : undefined;
+    return clock.timer(ms, fn);
+  };
+  return {
+    clock: { ...clock, timer },
+    storeBytes: () => storeBytes,
+    requestHash: async (to, body, signal) => {
+      if (to === 3n) passMinute?.();
+      signal.throwIfAborted();
+      return requestHash(to, body, signal);
+    },
+  };
+}
+
+it.each([
+  [0, /is incomplete/],
+  [8e9, /^finished/],
+])("the periodic check of %d bytes with a slow peer logs %s", async (bytes, expected) => {
+  const lines: string[] = [];
+  const log = (_fields: unknown, message: string): void => void lines.push(message);
+  const { options } = stage(OWN.hash);
+  await new CorruptionChecker({ ...options, ...slowPeer(options, bytes), logger: { ...silentLogger, info: log, warn: log } }).compareAll();
+  expect(lines.at(-1)).toMatch(expected);
+});
+
 const PASSED = "initial corruption checking passed; no corruption";
 const NOT_COMPARED = expect.stringContaining("compared no hashes");
 
@@ -70,6 +100,12 @@ it.each<[string, (normal: CorruptionCheckerOptions) => Partial<CorruptionChecker
     ({ requestHash }) => ({ requestHash: (to, ...rest) => (to === 2n ? requestHash(to, ...rest) : Promise.reject(new Error("down"))) }),
     [],
   ],
+  [
+    "one peer agrees and one needs a minute for a small store",
+    (normal) => slowPeer(normal, 0),
+    [expect.stringContaining("did not finish")],
+  ],
+  ["a peer needs a minute for 8 GB", (normal) => slowPeer(normal, 8e9), []],
   ["no peer responds", () => ({ requestHash: () => Promise.reject(new Error("down")) }), [NOT_COMPARED]],
   [
     "all peers have another compact revision",
@@ -77,10 +113,10 @@ it.each<[string, (normal: CorruptionCheckerOptions) => Partial<CorruptionChecker
     [NOT_COMPARED],
   ],
   ["the store has no keys", () => ({ hasKeys: () => false }), []],
-])("the initial check logs etcd's line, and warns if it compared nothing: %s", async (_, change, warnings) => {
+])("the initial check logs etcd's line, or warns if it is incomplete: %s", async (_, change, warnings) => {
   const lines: string[] = [];
   const log = (_fields: unknown, message: string): void => void lines.push(message);
   const { options } = stage(OWN.hash);
   await new CorruptionChecker({ ...options, ...change(options), logger: { ...silentLogger, info: log, warn: log } }).checkBeforeServing();
-  expect(lines.filter((line) => line.includes("initial corruption check")).slice(1)).toEqual([...warnings, PASSED]);
+  expect(lines.filter((line) => line.includes("initial corruption check")).slice(1)).toEqual(warnings.length > 0 ? warnings : [PASSED]);
 });

@@ -5,6 +5,8 @@
  *
  * A mismatch must be seen twice. As in etcd, the hash of a revision in a store without keys changes
  * when that revision is compacted, and members compact at different times.
+ *
+ * Invariant: a check is logged as passed only if it compared hashes and no request timed out.
  */
 
 import * as api from "../../api/index.ts";
@@ -35,6 +37,7 @@ export interface CorruptionCheckerOptions {
   /** This member's hash. 0 means the current revision. */
   hashAt(revision: Revision): Promise<MemberHash>;
   hasKeys(): boolean;
+  storeBytes(): number;
   /** Newest last. */
   compactionHashes(): readonly RevisionHash[];
   /**
@@ -55,6 +58,13 @@ export class InconsistentDataError extends EtcdError {
 }
 
 const UNDECIDED_ROUNDS_MAX = 3;
+/** Added to the request timeout: a minute per GiB, several times what a busy peer needs. */
+const HASH_MS_PER_BYTE = 60_000 / 2 ** 30;
+
+interface PeerHashes {
+  readonly hashes: ReadonlyMap<MemberId, MemberHash>;
+  readonly hasTimedOut: boolean;
+}
 
 export class CorruptionChecker {
   readonly #options: CorruptionCheckerOptions;
@@ -83,24 +93,26 @@ export class CorruptionChecker {
   }
 
   /**
-   * The initial corruption check. As in etcd, it passes unless a peer reports a different hash,
-   * because the first member of a restarting cluster has no peer to compare with.
+   * The initial corruption check. As in etcd, the member starts unless a peer reports a different
+   * hash, because the first member of a restarting cluster has no peer to compare with.
    * @throws InconsistentDataError
    */
   async checkBeforeServing(): Promise<void> {
     const { logger, memberId } = this.#options;
     logger.info({ "local-member-id": hexId(memberId) }, "starting initial corruption check");
     // The hash of a store without keys proves nothing: see above.
-    if (this.#options.hasKeys()) await this.#compareWithPeers();
+    if (this.#options.hasKeys() && !(await this.#compareWithPeers())) return;
     logger.info({ "local-member-id": hexId(memberId) }, "initial corruption checking passed; no corruption");
   }
 
-  async #compareWithPeers(): Promise<void> {
+  /** False if the comparison is incomplete. */
+  async #compareWithPeers(): Promise<boolean> {
     const { logger, memberId } = this.#options;
     const own = await this.#options.hashAt(0);
     let matches = 0;
     let mismatches = 0;
-    for (const [peer, hash] of await this.#hashesOfPeers(own.hashRevision)) {
+    const { hashes, hasTimedOut } = await this.#hashesOfPeers(own.hashRevision);
+    for (const [peer, hash] of hashes) {
       if (hash.hash === own.hash) {
         matches += 1;
         continue;
@@ -112,11 +124,15 @@ export class CorruptionChecker {
       } else logger.warn(fields, "found different compact revision values from remote peer");
     }
     if (mismatches > 0) throw new InconsistentDataError(memberId);
-    if (matches > 0) return;
+    if (matches > 0 && !hasTimedOut) return true;
+    const outcome = hasTimedOut
+      ? "did not finish, because a peer timed out"
+      : "compared no hashes, because no peer returned a comparable one";
     logger.warn(
       { "local-member-id": hexId(memberId), "requested-revision": own.hashRevision },
-      'initial corruption check compared no hashes, because no peer returned a comparable one; once the cluster is up, compare the members with "endpoint hashkv --cluster"',
+      `initial corruption check ${outcome}; once the cluster is up, compare the members with "endpoint hashkv --cluster"`,
     );
+    return false;
   }
 
   /** The full check. A mismatch counts only if a second pass confirms it. */
@@ -130,11 +146,23 @@ export class CorruptionChecker {
 
   async #findSuspect(): Promise<MemberId | undefined> {
     const before = await this.#options.hashAt(0);
-    const peers = await this.#hashesOfPeers(before.hashRevision);
+    const { hashes: peers } = await this.#hashesOfPeers(before.hashRevision);
     // Whatever a peer had applied when it responded is then applied here.
-    await this.#withDeadline((signal) => this.#options.caughtUp(signal));
+    await this.#withDeadline(0, (signal) => this.#options.caughtUp(signal));
     const after = await this.#options.hashAt(0);
-    return this.#suspect(before, after, peers);
+    const suspect = this.#suspect(before, after, peers);
+    if (suspect !== undefined) return suspect;
+    const { logger } = this.#options;
+    const all = this.#options.peers();
+    const unchecked = all.filter((peer) => peers.get(peer)?.compactRevision !== before.compactRevision);
+    const fields = { "number-of-peers-checked": all.length - unchecked.length };
+    if (unchecked.length === 0) logger.info(fields, "finished peer corruption check");
+    else
+      logger.warn(
+        { ...fields, "member-ids": unchecked.map(hexId) },
+        "peer corruption check is incomplete: some members returned no comparable hash",
+      );
+    return undefined;
   }
 
   #suspect(before: MemberHash, after: MemberHash, peers: ReadonlyMap<MemberId, MemberHash>): MemberId | undefined {
@@ -155,7 +183,7 @@ export class CorruptionChecker {
     const { logger, memberId } = this.#options;
     const own = this.#options.compactionHashes().filter((hash) => hash.hashRevision > this.#comparedUpTo);
     for (const hash of own.reverse()) {
-      const peers = await this.#hashesOfPeers(hash.hashRevision);
+      const { hashes: peers } = await this.#hashesOfPeers(hash.hashRevision);
       const comparable = [...peers].filter(([, other]) => other.compactRevision === hash.compactRevision);
       const hashes = new Map<number, MemberId[]>([[hash.hash, [memberId]]]);
       for (const [peer, other] of comparable) hashes.set(other.hash, [...(hashes.get(other.hash) ?? []), peer]);
@@ -198,33 +226,38 @@ export class CorruptionChecker {
   }
 
   /** The hashes of the peers that respond. The others are logged. */
-  async #hashesOfPeers(revision: Revision): Promise<ReadonlyMap<MemberId, MemberHash>> {
+  async #hashesOfPeers(revision: Revision): Promise<PeerHashes> {
+    const hashMs = Math.floor(this.#options.storeBytes() * HASH_MS_PER_BYTE);
+    let hasTimedOut = false;
     const body = api.HashKVRequest.encode(api.HashKVRequest.create({ revision }));
     const hashes = new Map<MemberId, MemberHash>();
     // One at a time, as in etcd: an etcd member applies no write while it hashes its database.
     for (const peer of this.#options.peers()) {
       try {
-        const response = api.HashKVResponse.decode(await this.#withDeadline((signal) => this.#options.requestHash(peer, body, signal)));
+        const response = api.HashKVResponse.decode(
+          await this.#withDeadline(hashMs, (signal) => this.#options.requestHash(peer, body, signal)),
+        );
         const { hash, compactRevision, hashRevision } = response;
         hashes.set(peer, { hash, compactRevision, hashRevision, revision: response.header?.revision ?? 0 });
       } catch (error) {
         if (this.#stop.signal.aborted) throw error;
+        hasTimedOut ||= EtcdError.is(error) && error.reason === "timeout";
         this.#options.logger.warn(
           { "remote-peer-id": hexId(peer), "requested-revision": revision, error: String(error) },
           "failed to get the hash of a peer",
         );
       }
     }
-    return hashes;
+    return { hashes, hasTimedOut };
   }
 
-  async #withDeadline<Result>(work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+  async #withDeadline<Result>(extraMs: number, work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
     const controller = new AbortController();
     const onStop = (): void => controller.abort(this.#stop.signal.reason);
     if (this.#stop.signal.aborted) onStop();
     addAbortListener(this.#stop.signal, onStop);
     const { clock, requestTimeoutMs } = this.#options;
-    const timer = clock.timer(requestTimeoutMs, () =>
+    const timer = clock.timer(requestTimeoutMs + extraMs, () =>
       controller.abort(new EtcdError("timeout", GrpcCode.DeadlineExceeded, "request timed out")),
     );
     try {

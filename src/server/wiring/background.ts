@@ -181,6 +181,7 @@ function createCorruptionChecker(member: Member): CorruptionChecker {
       const { result, revision: now } = await hashKvHere(member.requests.core, api.HashKVRequest.create({ revision }), undefined);
       return { ...result, revision: now };
     },
+    storeBytes: () => member.state.sizeInUse,
     hasKeys: () => member.state.store.keyCount > 0,
     compactionHashes: () => member.state.store.compactionHashes,
     caughtUp: (signal) => barrier.wait(signal),
