@@ -42,6 +42,10 @@ const { args, options, isolated } = chooseProgram("suite", {
     about: "compares the responses of holdfast and etcd to random requests",
     args: typescript("test/diff/run.ts"),
   },
+  soak: {
+    about: "checks that memory, disk, descriptors and restart time stay level over 10 million requests",
+    args: typescript("test/soak/main.ts"),
+  },
   "compare-ctl": {
     about: "compares holdfastctl with etcdctl, on both servers",
     args: typescript("test/cli/ctl/compare-run.ts", ...server),

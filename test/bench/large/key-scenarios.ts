@@ -1,6 +1,5 @@
 /** The scenarios with generated keys and incompressible values. */
 import { spawn } from "node:child_process";
-import * as api from "../../../src/api/index.ts";
 import { inFlight } from "../run/calls.ts";
 import { Connection } from "./connection.ts";
 import { ALL_KEYS, compact, expectCount, fillKeys, keyOf, PAGE, put, range, scattered, throughput } from "./requests.ts";
@@ -19,6 +18,7 @@ export const manyKeys: Scenario = {
   rows: {
     fill: "writes --keys keys with 100-byte values, in scattered order, 128 per transaction",
     compaction: "CPU time of a compaction of those keys that has nothing to remove",
+    "backup-keys": "a snapshot of that store, and its HashKV",
     "restart-keys": "restart of that store after updates of 1 % of the keys and kill -9",
   },
   diskBytes: ({ keys }) => keys * 600,
@@ -38,6 +38,10 @@ export const manyKeys: Scenario = {
       await server.idle();
       record(`${name}: CPU time of an empty compaction, s`, (server.processorMs() - before) / 1000, atMost(0.01, "etcd"));
     }
+    if (wants("backup-keys")) {
+      record(`${name}: backup, s`, await server.backupSeconds(keys * FILL_VALUE_BYTES), atMost(1.5, "etcd"));
+      record(`${name}: HashKV, CPU s`, await server.hashCpuSeconds());
+    }
     if (wants("restart-keys")) {
       // A crash hits a working server, not one that has had time to write a checkpoint.
       await fillKeys(server.connection, keys, FILL_VALUE_BYTES, Math.ceil(keys / 100));
@@ -50,6 +54,7 @@ export const manyKeys: Scenario = {
 export const mediumValues: Scenario = {
   rows: {
     written: "bytes written per byte stored: 16 clients put 6 KB values, --gigabytes / 20 in all",
+    hash: "CPU time of HashKV of that store",
     backup: "a snapshot of that store, streamed to a client that discards it",
   },
   diskBytes: ({ gigabytes }) => (gigabytes / 20) * 4 * GB,
@@ -62,14 +67,9 @@ export const mediumValues: Scenario = {
     await server.idle();
     record(`${name}: bytes written per byte stored`, (server.writtenBytes() - before) / stored, atMost(2.2));
     record(`${name}: peak anonymous memory, GB`, server.takePeakMemory() / GB);
+    if (wants("hash")) record(`${name}: HashKV, CPU s per GiB`, (await server.hashCpuSeconds()) / (stored / 2 ** 30), atMost(4));
     if (!wants("backup")) return;
-    let received = 0;
-    const seconds = await secondsOf(() =>
-      server.connection.call("Maintenance/Snapshot", new Uint8Array(), (message) => {
-        received += api.SnapshotResponse.decode(message).blob.length;
-      }),
-    );
-    if (received < count * MEDIUM_VALUE_BYTES) throw new Error(`the snapshot has ${received} bytes, but the store has ${stored}`);
+    const seconds = await server.backupSeconds(count * MEDIUM_VALUE_BYTES);
     record(`${name}: backup, stored MB/s`, stored / 1e6 / seconds, atLeast(1.5, "etcd"));
   },
 };

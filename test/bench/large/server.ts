@@ -1,6 +1,6 @@
 /** The server under measurement, and what /proc reports about it. */
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { residentBytes, type ServerKind } from "../../support/server-process.ts";
 import { sleep } from "../../support/waiting.ts";
 import { Target } from "../run/targets.ts";
@@ -9,6 +9,8 @@ import { range } from "./requests.ts";
 
 /** The only setting that is not a default, apart from the log level. Both servers get it. */
 const FLAGS = ["--quota-backend-bytes", String(256 * 2 ** 30)];
+const WRITTEN_SECTORS_FIELD = 6;
+const SECTOR_BYTES = 512;
 const IDLE_WINDOW_MS = 500;
 const IDLE_CPU_MS = 20;
 const IDLE_DEADLINE_MS = 30_000;
@@ -56,17 +58,41 @@ export class Server extends Target {
     return peak;
   }
 
-  /** Bytes that the process has caused to be written to the disk. */
+  /**
+   * Bytes written to the block device of the data directory, by any process. NaN if there is no
+   * such device. `/proc/PID/io` can overcount several times, because it counts whole folios.
+   */
   writtenBytes(): number {
-    const io = readFileSync(`/proc/${this.#pid}/io`, "latin1");
-    const field = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, "m").exec(io)?.[1]);
-    return field("write_bytes") - field("cancelled_write_bytes");
+    const { dataDir } = this.first.spec;
+    execFileSync("sync", ["--file-system", dataDir]);
+    const { dev } = statSync(dataDir);
+    const path = `/sys/dev/block/${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 12) & 0xfff00)}/stat`;
+    if (!existsSync(path)) return Number.NaN;
+    return Number(readFileSync(path, "latin1").trim().split(/\s+/)[WRITTEN_SECTORS_FIELD]) * SECTOR_BYTES;
   }
 
   /** The allocated size of the data directory, including the WAL. */
   diskBytes(): number {
     // du fails if the server removes a file meanwhile, but still prints the total.
     return Number.parseInt(execFileSync("sh", ["-c", 'du -sB1 "$0" 2>/dev/null; true', this.first.spec.dataDir], { encoding: "utf8" }), 10);
+  }
+
+  /** Streams a backup to a client that discards it. */
+  async backupSeconds(bytesMin: number): Promise<number> {
+    let received = 0;
+    const seconds = await secondsOf(() =>
+      this.connection.call("Maintenance/Snapshot", new Uint8Array(), (message) => {
+        received += message.length;
+      }),
+    );
+    if (received < bytesMin) throw new Error(`the snapshot has ${received} bytes, but the values have ${bytesMin}`);
+    return seconds;
+  }
+
+  async hashCpuSeconds(): Promise<number> {
+    const before = this.processorMs();
+    await this.connection.call("Maintenance/HashKV", new Uint8Array(), () => undefined);
+    return (this.processorMs() - before) / 1000;
   }
 
   /** Waits until background work has ended, so that deferred work is charged to its cause. */

@@ -1,0 +1,89 @@
+/**
+ * `npm run suite -- soak [--short]` checks that a member's resources stop growing when its live
+ * data does. Each mean of the run's last third may exceed that of the middle third by 10 %.
+ *
+ * A restart would hide a leak, so the member runs throughout. Restarts are timed on copies of its
+ * data directory. Needs Linux.
+ */
+import { cpSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { Connection } from "../bench/large/connection.ts";
+import { secondsOf } from "../bench/large/server.ts";
+import { SERVER } from "../support/built.ts";
+import { freePorts } from "../support/free-ports.ts";
+import { ProcessCluster } from "../support/process-cluster.ts";
+import { holdfastKind, processorMs, residentBytes } from "../support/server-process.ts";
+import { SoakLoad } from "./load.ts";
+
+const { values: options } = parseArgs({
+  options: { short: { type: "boolean", default: false }, server: { type: "string", default: SERVER } },
+});
+const COMPACTIONS = options.short ? 600 : 10_000;
+const REQUESTS_PER_COMPACTION = 1000;
+const RESTARTS = options.short ? 3 : 60;
+const GROWTH_MAX = 1.1;
+/** The short form ends before the WAL has its full size, and has too few restarts to time them. */
+const FULL_ONLY = /^(data directory|restart)/;
+const kind = holdfastKind(options.server);
+
+/** For each figure, its samples in each third of the run. */
+const samples = new Map<string, number[][]>();
+
+function record(round: number, figures: Readonly<Record<string, number>>): void {
+  for (const [name, value] of Object.entries(figures)) {
+    const thirds = samples.get(name) ?? [[], [], []];
+    samples.set(name, thirds);
+    thirds[Math.floor((3 * (round - 1)) / COMPACTIONS)]?.push(value);
+  }
+}
+
+function megabytesIn(directory: string): number {
+  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  return names.reduce((sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0), 0) / 1e6;
+}
+
+/** Starts a member on the files that a kill would leave now. */
+async function timeRestart(cluster: ProcessCluster): Promise<Record<string, number>> {
+  await using copy = new ProcessCluster({ kind, portBase: await freePorts(2) });
+  cluster.pause(cluster.first);
+  cpSync(cluster.first.spec.dataDir, copy.first.spec.dataDir, { recursive: true });
+  cluster.resume(cluster.first);
+  const seconds = await secondsOf(() => copy.start(copy.first));
+  return { "restart, s": seconds, "restart, CPU s": processorMs(copy.first.process?.pid ?? 0) / 1000 };
+}
+
+async function soak(): Promise<void> {
+  await using cluster = new ProcessCluster({ kind, portBase: await freePorts(2) });
+  await cluster.startAll();
+  const { dataDir, clientUrl } = cluster.first.spec;
+  const pid = cluster.first.process?.pid ?? 0;
+  using connection = new Connection(clientUrl);
+  const load = new SoakLoad(connection);
+  await load.prepare();
+  for (let round = 1; round <= COMPACTIONS; round += 1) {
+    await load.round(round * REQUESTS_PER_COMPACTION);
+    record(round, {
+      "anonymous memory, MB": residentBytes(pid, "RssAnon") / 1e6,
+      "store, MB": megabytesIn(join(dataDir, "member/snap")),
+      "data directory, MB": megabytesIn(dataDir),
+      descriptors: readdirSync(`/proc/${pid}/fd`).length,
+    });
+    if (round % Math.floor(COMPACTIONS / RESTARTS) === 0) record(round, await timeRestart(cluster));
+    if (round % (COMPACTIONS / 10) === 0) console.log(`${load.requests} requests, ${round} compactions`);
+  }
+  await load.verify();
+}
+
+await soak();
+const counts = { ok: 0, FAILED: 0, "not judged": 0 };
+for (const [name, thirds] of samples) {
+  const means = thirds.map((values) => values.reduce((sum, value) => sum + value, 0) / values.length);
+  const [, middle = 0, last = 0] = means;
+  const judged = last > 0 && last <= GROWTH_MAX * middle ? "ok" : "FAILED";
+  const verdict = options.short && FULL_ONLY.test(name) ? "not judged" : judged;
+  counts[verdict] += 1;
+  console.log(`${name.padEnd(22)}${means.map((mean) => mean.toFixed(2).padStart(9)).join("")}  ${verdict}`);
+}
+console.log(`${counts.ok} passed, ${counts.FAILED} failed`);
+process.exitCode = counts.FAILED === 0 ? 0 : 1;
