@@ -46,8 +46,8 @@ export interface Backend {
    */
   checkFiles?(): AsyncIterable<number>;
   /**
-   * `listener` is called once when the backend finds its files damaged, or fails to change them.
-   * All later calls fail.
+   * `listener` is called once when the backend finds its files damaged, or fails to read or change
+   * them. All later calls fail.
    */
   onFailure?(listener: (error: Error) => void): void;
   /** Estimated bytes on disk (or in memory). */

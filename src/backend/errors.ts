@@ -12,7 +12,24 @@ export class BackendFailedError extends EtcdError {
   }
 }
 
-/** A read failed. The store is not poisoned by it. */
+const FAULT_CODES: ReadonlySet<unknown> = new Set(["EIO", "ESTALE", "ETIMEDOUT", "ENOTCONN"]);
+const READING_CALLS: ReadonlySet<unknown> = new Set(["read", "open", "stat", "fstat", "access", "scandir"]);
+const CAUSES_MAX = 10;
+
+/**
+ * True if the error, or one of its causes, says that the device failed a read. That is no evidence
+ * of damage: shared storage fails this way for a moment, and on all members concurrently.
+ */
+export function isReadFault(error: unknown): boolean {
+  let at = error;
+  for (let i = 0; i < CAUSES_MAX && at instanceof Error; i += 1, at = at.cause) {
+    const { code, syscall } = at as Error & { code?: unknown; syscall?: unknown };
+    if (FAULT_CODES.has(code) && READING_CALLS.has(syscall)) return true;
+  }
+  return false;
+}
+
+/** A read failed. After {@link isReadFault}, a store of segments must be opened again. */
 export class BackendReadError extends EtcdError {
   constructor(cause: unknown) {
     super("backend-read", GrpcCode.Unavailable, `backend: a read failed: ${textOf(cause)}`, { cause });

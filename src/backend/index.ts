@@ -8,6 +8,7 @@ export {
   BackendReadError,
   DataDirectoryLockedError,
   DirectoryLostError,
+  isReadFault,
 } from "./errors.ts";
 export { type FileLocks, systemFileLocks } from "./file-lock.ts";
 export { MemoryBackend, MemoryStorage } from "./memory.ts";

@@ -97,6 +97,7 @@ export interface RunParts {
       readonly lockTimeoutMs: number;
       readonly privateFiles: boolean;
       readonly ownsHeap: boolean;
+      readonly waitsForSpace: boolean;
       onStatus(status: string): void;
       onWarning(): void;
     },
@@ -286,7 +287,7 @@ async function serve(config: EtcdConfig, resolved: ResolvedConfig, log: ProcessL
     server = await parts.startEtcd(
       { ...config, logger: log },
       // Warnings are in the log already.
-      { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true, ownsHeap: true, onStatus, onWarning: () => undefined },
+      { lockTimeoutMs: LOCK_TIMEOUT_MS, privateFiles: true, ownsHeap: true, waitsForSpace: true, onStatus, onWarning: () => undefined },
     );
   } catch (error) {
     const { discovery } = resolved;

@@ -124,6 +124,8 @@ export interface StartOptions {
 export interface InternalStartOptions extends StartOptions {
   /** The member has a process or a thread to itself. */
   readonly ownsHeap?: boolean;
+  /** A start on a full disk waits instead of rejecting. Nothing could handle the error. */
+  readonly waitsForSpace?: boolean;
   /** Opens the port for the other processes of `joinCluster`: see `worker-port.ts`. */
   readonly servesWorkers?: boolean | undefined;
   /** Makes the member a replica. */

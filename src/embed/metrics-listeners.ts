@@ -4,7 +4,7 @@ import { buildMetricsApp, ClientPort, ConnectionLimit, type HttpApp, http2Handle
 import { addressOf, handOver, portTls } from "./client-ports.ts";
 import { type EmbedContext, httpBasics } from "./context.ts";
 import { switchingHealth } from "./switching-services.ts";
-import { takeoverHealth } from "./take-over.ts";
+import { startHealth } from "./take-over.ts";
 
 /**
  * Metrics connections have their own limit, so that monitoring works when client connections are
@@ -16,8 +16,8 @@ export class MetricsListeners {
   readonly #context: EmbedContext;
   readonly #ports: ClientPort[] = [];
   #http: HttpApp | undefined;
-  /** What a takeover of etcd's data is doing, until the store is open. Health checks report it. */
-  takeoverStatus: string | undefined;
+  /** Why the store is not open yet: a takeover, or a full disk. Health checks report it. */
+  startStatus: string | undefined;
 
   constructor(context: EmbedContext) {
     this.#context = context;
@@ -47,9 +47,7 @@ export class MetricsListeners {
   /** Idempotent. */
   async serve(): Promise<void> {
     if (this.#ports.length === 0 || this.#http !== undefined) return;
-    const health = switchingHealth(() =>
-      this.takeoverStatus === undefined ? this.#context.services.health : takeoverHealth(this.takeoverStatus),
-    );
+    const health = switchingHealth(() => (this.startStatus === undefined ? this.#context.services.health : startHealth(this.startStatus)));
     this.#http = await buildMetricsApp({ ...httpBasics(this.#context), health });
     for (const port of this.#ports) port.serve();
   }

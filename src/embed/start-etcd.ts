@@ -6,9 +6,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { SERVER_VERSION } from "../api/versions.ts";
-import { DirectoryLostError } from "../backend/index.ts";
+import { DirectoryLostError, isReadFault } from "../backend/index.ts";
 import { addAbortListener, removeAbortListener } from "../base/async/abort-listeners.ts";
-import { unlessAborted } from "../base/async/waiting.ts";
+import { pause, unlessAborted } from "../base/async/waiting.ts";
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import { silentLogger } from "../base/logger.ts";
@@ -31,6 +31,7 @@ import {
   type Services,
   shortageError,
   shortageIn,
+  UnreadableDiskError,
 } from "../server/index.ts";
 import { openTokens } from "./auth-tokens.ts";
 import { ClientListeners } from "./client-listeners.ts";
@@ -57,6 +58,9 @@ import type { WorkerAccess } from "./worker-port.ts";
 export type { EtcdServer, EtcdStatus } from "./etcd-server.ts";
 
 /** See `start.ts`, which loads this file with all that it needs. */
+const SPACE_RETRY_MS = 1000;
+const SPACE_RETRY_MS_MAX = 10_000;
+
 export async function startEtcd(config: EtcdConfig = {}, options: InternalStartOptions = {}): Promise<EtcdServer> {
   const { signal, lockTimeoutMs = 0, readyTimeoutMs = 0, ownsHeap = false } = options;
   signal?.throwIfAborted();
@@ -142,10 +146,11 @@ class EmbeddedMember implements EtcdServer {
         // A restart in memory would begin without the data.
         if (config.server.inMemory || this.#transports.spent) return undefined;
         if (damageIn(error) !== undefined) return new RestartingError({ cause: error });
+        if (isReadFault(error)) return new UnreadableDiskError({ cause: error });
         return failure === "space" || failure === "descriptors" ? shortageError(failure, { cause: error }) : undefined;
       },
       // Another process may have taken the port temporarily.
-      mayRetry: (error) => shortageIn(error) !== undefined || (error as { code?: unknown }).code === "EADDRINUSE",
+      mayRetry: (error) => shortageIn(error) !== undefined || isReadFault(error) || (error as { code?: unknown }).code === "EADDRINUSE",
       toFailure,
     });
     this.#readyTimeoutMs = readyTimeoutMs;
@@ -250,8 +255,8 @@ class EmbeddedMember implements EtcdServer {
     if (!inMemory) await warnOfOpenDirectories([dataDirectory, join(dataDirectory, "member"), join(dataDirectory, "member/snap")], logger);
     // Only after binding, so that the umask does not affect the permissions of socket files.
     if (options.privateFiles === true) makeFilesPrivate();
-    await this.#supervisor.start();
-    this.#metricsListeners.takeoverStatus = undefined;
+    await this.#startFirstInstance(options);
+    this.#metricsListeners.startStatus = undefined;
     this.#ready = readyWithin(this.#readyTimeoutMs, {
       ready: this.#supervisor.ready,
       notReadyReason: () => this.#supervisor.outage?.message ?? this.#supervisor.instance?.notReadyReason,
@@ -259,6 +264,23 @@ class EmbeddedMember implements EtcdServer {
       logger,
     });
     await this.#serve();
+  }
+
+  async #startFirstInstance({ waitsForSpace, onStatus }: InternalStartOptions): Promise<void> {
+    const { clock, logger, signal } = this.#context;
+    const { message } = shortageError("space");
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await this.#supervisor.start();
+      } catch (error) {
+        if (waitsForSpace !== true || this.#transports.spent || shortageIn(error) !== "space") throw error;
+        if (attempt === 1) logger.error({ error: String(error) }, message);
+      }
+      onStatus?.(message);
+      this.#metricsListeners.startStatus = message;
+      await this.#metricsListeners.serve();
+      await pause(clock, Math.min(attempt * SPACE_RETRY_MS, SPACE_RETRY_MS_MAX), signal);
+    }
   }
 
   /**
@@ -269,7 +291,7 @@ class EmbeddedMember implements EtcdServer {
     const { disk, signal } = this.#context;
     if (!(await needsTakeover(this.#context.config.server, disk))) return;
     const report = (status: string): void => {
-      this.#metricsListeners.takeoverStatus = status;
+      this.#metricsListeners.startStatus = status;
       onStatus?.(status);
     };
     report("taking over the data of etcd");

@@ -1,7 +1,7 @@
 /**
- * Restarts the server in process after a recoverable failure: a full disk, no file descriptors, or
- * damaged data, which the next start repairs or rejects. Listeners, metrics and the embedder's
- * handles survive the restart. Any other failure is fatal.
+ * Restarts the server in process after a recoverable failure: a full disk, no file descriptors, a
+ * failed read, or damaged data, which the next start repairs or rejects. Listeners, metrics and the
+ * embedder's handles survive the restart. Any other failure is fatal.
  */
 import { rpcError } from "../api/index.ts";
 import type { Clock, Timer } from "../base/clock.ts";

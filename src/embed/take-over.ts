@@ -48,9 +48,9 @@ async function lockLogFile(path: string): Promise<{ close(): Promise<void> } | u
 }
 
 /**
- * The health of a member that is taking over: alive, but not ready, with `status` as the reason.
+ * The health of a member that is starting: alive, but not ready, with `status` as the reason.
  */
-export function takeoverHealth(status: string): Services["health"] {
+export function startHealth(status: string): Services["health"] {
   const error = new EtcdError("taking-over", GrpcCode.Unavailable, status);
   const { health } = rejectingServices(error, () => ({ server: SERVER_VERSION, cluster: "not_decided", storage: "unknown" }));
   return { ...health, probeRead: ({ serializable }) => (serializable ? Promise.resolve() : Promise.reject(error)) };

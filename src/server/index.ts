@@ -37,5 +37,5 @@ export { memberIdOf } from "./start/identity.ts";
 export { identityToJson, idFromHex } from "./start/identity-file.ts";
 export type { RemoteMembers } from "./start/running-members.ts";
 export { BackendBrokenError } from "./state/state.ts";
-export { shortageError, shortageIn } from "./storage-failure.ts";
+export { shortageError, shortageIn, UnreadableDiskError } from "./storage-failure.ts";
 export { damageIn, RestartingError } from "./store-damage.ts";

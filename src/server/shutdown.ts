@@ -1,13 +1,14 @@
 /** Stops a member: gracefully on `close`, or immediately after a fatal error. */
 
 import { rpcError } from "../api/rpc-errors.ts";
+import { isReadFault } from "../backend/index.ts";
 import { InvariantError } from "../base/assert.ts";
 import type { EtcdError } from "../base/errors.ts";
 import { RejoiningError } from "./joining/admitted-start.ts";
 import type { Member } from "./member.ts";
 import { type FailureReason, ServerFailedError } from "./server-failed.ts";
 import { backendDirectory } from "./start/directories.ts";
-import { shortageError, shortageIn } from "./storage-failure.ts";
+import { shortageError, shortageIn, UnreadableDiskError } from "./storage-failure.ts";
 import { damageIn, RestartingError, rememberDamage } from "./store-damage.ts";
 
 export class Shutdown {
@@ -66,6 +67,7 @@ export class Shutdown {
     const isShortage = failure === "space" || failure === "descriptors";
     const damage = member.config.inMemory ? undefined : damageIn(error);
     if (damage !== undefined) this.#stopForRepair(damage);
+    else if (isReadFault(error)) this.#stop(new UnreadableDiskError({ cause: error }));
     else if (failure === "replaced") this.#stop(new RejoiningError({ cause: error }));
     else this.#stop(isShortage ? shortageError(failure, { cause: error }) : rpcError("server-stopped", { cause: error }));
     this.#settleFailed(error);

@@ -1,4 +1,4 @@
-/** Distinguishes recoverable failures (a full disk, no file descriptors) from a failing disk. */
+/** Distinguishes recoverable failures (a full disk, no descriptors, a failed read) from others. */
 import { EtcdError, GrpcCode } from "../base/errors.ts";
 
 /**
@@ -22,6 +22,19 @@ export class OutOfDescriptorsError extends EtcdError {
       options,
     );
     this.name = "OutOfDescriptorsError";
+  }
+}
+
+/** The error that clients receive after the disk has failed a read. */
+export class UnreadableDiskError extends EtcdError {
+  constructor(options?: { cause?: unknown }) {
+    super(
+      "restarting",
+      GrpcCode.Unavailable,
+      "holdfast: the disk failed a read; the member is restarting with its data unchanged. If this repeats, replace the disk",
+      options,
+    );
+    this.name = "UnreadableDiskError";
   }
 }
 

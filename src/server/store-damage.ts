@@ -47,6 +47,8 @@ export async function rejectIfMarked(disk: Disk, directory: string): Promise<voi
     const bytes = await readSnapshotFile(disk, directory, MARKER);
     if (bytes === undefined) return;
     finding = utf8Text(bytes);
+    // Release 0.3.0 also marked a store after a failed read.
+    if (finding.endsWith("cannot be read (EIO)")) return;
   } catch (error) {
     if (!(error instanceof WalCorruptError)) throw error;
     finding = `the file ${MARKER} is unreadable`;

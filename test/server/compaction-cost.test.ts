@@ -46,6 +46,26 @@ test("a compaction takes the links of old batches along", async () => {
   await again.close();
 });
 
+test("requests that create no revision leave neither links nor garbage without bound", async () => {
+  const server = await start();
+  const { backend, writer } = server.server.state;
+  const name = "r".repeat(20_000);
+  for (let i = 0; i < 200; i++) {
+    await server.services.auth.roleAdd(api.AuthRoleAddRequest.create({ name }), {});
+    await server.services.auth.roleDelete(api.AuthRoleDeleteRequest.create({ role: name }), {});
+    await writer.idle();
+  }
+  let links = 0;
+  for await (const rows of slicesOf(backend, { gte: new Uint8Array(0) })) links += rows.filter(([key]) => isLinkKey(key)).length;
+  expect(links).toBeLessThan(150);
+  await eventually("the store has shrunk", () => storeBytes() < 4e6);
+  await server.close();
+  const again = await start();
+  onTestFinished(() => again.close());
+  // A store that was rebuilt from the log would count from 0.
+  expect(again.server.state.writer.written.sequence).toBeGreaterThanOrEqual(writer.written.sequence);
+});
+
 test("a compaction of a large store reads no row", async () => {
   const backend = new MemoryBackend();
   const yieldNow = (): Promise<void> => new Promise(setImmediate);

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import * as api from "../../src/api/index.ts";
+import { BackendCorruptError, BackendReadError } from "../../src/backend/index.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import type { EtcdError } from "../../src/base/errors.ts";
 import { systemClock } from "../../src/base/system/clock.ts";
@@ -47,6 +48,18 @@ test("the scrub finds silent damage, and a single member rebuilds its store with
   await eventually("it serves again", () => member.server !== before && member.status === "ready");
   expect(await get(member, "key/29")).toBe("value 29");
   expect(metrics.damageFound.value).toBe(1);
+});
+
+test.for([
+  ["a failed read", new BackendReadError(Object.assign(new Error("EIO"), { code: "EIO", syscall: "read" }))],
+  ["release 0.3.0's marker for a failed read", new BackendCorruptError(new Error("the segment 00000001.seg cannot be read (EIO)"))],
+] as const)("all members restart with their data after %s", async ([, error]) => {
+  const cluster = await filled(["a", "b", "c"], { snapshotCount: 10 });
+  const members = [...cluster.members.values()];
+  const before = members.map(({ server }) => server);
+  for (const server of before) server.fail(error);
+  await eventually("all serve again", () => members.every(({ server, status }) => !before.includes(server) && status === "ready"));
+  for (const member of members) expect(await get(member, "key/29")).toBe("value 29");
 });
 
 test("a member that rebuilds its store does not serve the earlier states that it replays", async () => {

@@ -131,6 +131,20 @@ describe("a full disk", () => {
     expect(await get(again, "later")).toBe("1");
   });
 
+  test("makes the command's start wait, and a program's start reject", async () => {
+    const disk = new FailingDisk();
+    disk.full = true;
+    const config = { dataDir: temporaryDirectory(), disk, listenClientUrls: [], listenPeerUrls: [] };
+    await expect(startEtcd(config)).rejects.toThrow("ENOSPC");
+    const onStatus = (status: string): void => {
+      disk.full = !status.includes("waiting for space");
+    };
+    const member = await startEtcd(config, { waitsForSpace: true, onStatus });
+    onTestFinished(() => member.close());
+    await member.ready;
+    await put(member, "k", "v");
+  });
+
   test("can be closed while it waits, at once", async () => {
     const disk = new FailingDisk();
     const member = await lone(temporaryDirectory(), { disk });

@@ -88,7 +88,5 @@ function damage({ name }: Table, what: string): BackendCorruptError {
 function rethrow(table: Table, error: unknown): never {
   const { code } = error as NodeJS.ErrnoException;
   if (code === "ENOENT") throw damage(table, "is missing");
-  // A bad sector. LevelDB maps tables into memory, so it would get a SIGBUS.
-  if (code === "EIO") throw damage(table, "cannot be read (EIO)");
   throw error;
 }

@@ -6,8 +6,12 @@
  * each byte that it frees. If more than a quarter of the whole store would still be garbage, fuller
  * segments are rewritten too, at up to three bytes for each one freed.
  *
- * Invariant: after a reclaim with enough free disk space, the segments take at most 4/3 of what
- * their rows need, plus {@link ACTIVE_GARBAGE_BYTES_MAX}.
+ * Invariants:
+ * 1. After a reclaim with enough free disk space, the segments take at most 4/3 of what their rows
+ *    need, plus {@link ACTIVE_GARBAGE_BYTES_MAX}.
+ * 2. The number of segments, each an open file, depends on the size of the store and not on the
+ *    number of merges ({@link choosePair}).
+ * 3. A merge stops before it fills the disk, however wrong the estimate of its size was.
  */
 import type { BackendOperation } from "../backend.ts";
 import type { Segment } from "./segment.ts";
@@ -23,15 +27,16 @@ export const ACTIVE_GARBAGE_BYTES_MAX = 1 << 20;
 const ROW_OVERHEAD_BYTES = 30;
 /** Keeps the offsets in a row table within 32 bits, however well the values compress. */
 export const PLAIN_BYTES_MAX = 1 << 30;
+/** Lets small segments collect, so that a large one is not copied again for each of them. */
+const SPARE_SEGMENTS = 16;
 const STEP_BYTES = 512 << 10;
 const STEP_ROWS = 2048;
 
 /** An estimate of the size that the segment would have after being rewritten. */
 export function neededBytes({ table, sizeBytes }: Segment): number {
   if (table.liveRows === 0) return 0;
-  const { rows, liveRows, liveBytes, bytes } = table;
-  const stored = table.blockBytes + table.keyStart(rows);
-  return Math.min(sizeBytes, (stored * liveBytes) / bytes + liveRows * ROW_OVERHEAD_BYTES);
+  const { rows, liveRows, liveBlockBytes } = table;
+  return Math.min(sizeBytes, liveBlockBytes + liveRows * (table.keyStart(rows) / rows + ROW_OVERHEAD_BYTES));
 }
 
 /** The share up to which a reclaim rewrites these segments. */
@@ -72,10 +77,33 @@ export function chooseRun(sealed: readonly Segment[], isSparse: (segment: Segmen
 }
 
 /**
- * Copies the rows that are not deleted, and seals the target. `pause` runs before each step, with
- * the bytes that the previous one copied.
+ * The two smallest neighbours, if there are more segments than half-full ones would make, plus
+ * {@link SPARE_SEGMENTS}. Otherwise empty.
  */
-export async function copyRows(sources: readonly Segment[], target: SegmentWriter, pause: (bytes: number) => Promise<void>): Promise<void> {
+export function choosePair(sealed: readonly Segment[], segmentBytes: number): Segment[] {
+  const storeBytes = sealed.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  if (sealed.length <= SPARE_SEGMENTS + (2 * storeBytes) / segmentBytes) return [];
+  let pair: Segment[] = [];
+  let leastBytes = segmentBytes;
+  for (let i = 1; i < sealed.length; i += 1) {
+    const [first, second] = [sealed[i - 1] as Segment, sealed[i] as Segment];
+    const bytes = neededBytes(first) + neededBytes(second);
+    if (bytes > leastBytes || first.table.liveBytes + second.table.liveBytes > PLAIN_BYTES_MAX) continue;
+    pair = [first, second];
+    leastBytes = bytes;
+  }
+  return pair;
+}
+
+/**
+ * Copies the rows that are not deleted, and seals the target. `pause` runs before each step, with
+ * the bytes that the previous one copied. If it returns false, so does this, without sealing.
+ */
+export async function copyRows(
+  sources: readonly Segment[],
+  target: SegmentWriter,
+  pause: (bytes: number) => Promise<boolean>,
+): Promise<boolean> {
   let operations: BackendOperation[] = [];
   let bytes = 0;
   let stepBytes = 0;
@@ -86,7 +114,7 @@ export async function copyRows(sources: readonly Segment[], target: SegmentWrite
   };
   for (const source of sources) {
     for (let row = 0; row < source.table.rows && source.table.liveRows > 0; ) {
-      await pause(stepBytes);
+      if (!(await pause(stepBytes))) return false;
       stepBytes = 0;
       const { rows, next } = await source.rows(row, source.table.rows, STEP_ROWS, STEP_BYTES);
       row = next;
@@ -101,4 +129,5 @@ export async function copyRows(sources: readonly Segment[], target: SegmentWrite
   }
   if (operations.length > 0) await flush();
   await target.seal();
+  return true;
 }

@@ -24,8 +24,8 @@ export class RowTable {
   /** The rows that are not deleted, and the bytes of their keys and values. */
   liveRows = 0;
   liveBytes = 0;
-  /** Of all blocks, as they are stored. */
-  blockBytes = 0;
+  /** The part of the stored blocks that those rows take. Within a block it is an estimate. */
+  liveBlockBytes = 0;
   /** All keys, one after the other. */
   keys: Uint8Array = EMPTY_BYTES;
   #keyEnds = NO_NUMBERS;
@@ -50,7 +50,7 @@ export class RowTable {
     table.#deleted = new Uint8Array(Math.ceil(rows / 8));
     table.liveRows = rows;
     table.liveBytes = table.bytes;
-    for (let block = 0; block < blocks; block += 1) table.blockBytes += table.storedBytes(block);
+    for (let block = 0; block < blocks; block += 1) table.liveBlockBytes += table.storedBytes(block);
     return table;
   }
 
@@ -103,7 +103,7 @@ export class RowTable {
     this.#blocks[at + LENGTH] = length;
     this.#blocks[at + CHECKSUM] = checksum;
     this.blocks += 1;
-    this.blockBytes += length;
+    this.liveBlockBytes += length;
   }
 
   /** Appends a frame's table, whose block offsets count from `offset`. */
@@ -204,6 +204,8 @@ export class RowTable {
     this.#deleted[row >>> 3] = (this.#deleted[row >>> 3] as number) | (1 << (row & 7));
     this.liveRows -= 1;
     this.liveBytes -= this.keyStart(row + 1) - this.keyStart(row) + this.valueBytes(row);
+    const block = this.blockOf(row);
+    this.liveBlockBytes -= (this.storedBytes(block) * this.valueBytes(row)) / Math.max(1, this.plainBytes(block));
   }
 
   /** A copy of the bits, which is empty if no row is deleted. */

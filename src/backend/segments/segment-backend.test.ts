@@ -8,7 +8,7 @@ import { crc32, latin1Text } from "../../base/bytes/bytes.ts";
 import { type Random, seededRandom } from "../../base/random.ts";
 import type { Backend, BackendBatch } from "../backend.ts";
 import { createBatch } from "../batch.ts";
-import { BackendClosedError, BackendCorruptError, BackendFailedError } from "../errors.ts";
+import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError } from "../errors.ts";
 import { MemoryBackend, MemoryStorage } from "../memory.ts";
 import { slicesOf } from "../slices.ts";
 import { inThreadCodec, threadedCodec } from "./codec.ts";
@@ -279,6 +279,70 @@ describe("a store of segments", () => {
     await ending;
     await backend.close();
     expect(await contentsOf(await machine.open())).toEqual(expected);
+  });
+
+  it("keeps few segments although each merge leaves a small one", async () => {
+    const machine = new Machine();
+    const backend = await machine.open(20_000);
+    const value = noise(seededRandom(1), 2000);
+    for (let main = 1; main <= 100; main += 1) {
+      const batch = createBatch();
+      batch.put(revision(main), value);
+      await backend.write(batch);
+      await backend.defragment();
+    }
+    expect(machine.disk.filesBelow(DIRECTORY).length).toBeLessThan(40);
+    await backend.close();
+    expect((await contentsOf(await machine.open())).size).toBe(100);
+  });
+
+  it("does not rewrite a segment whose deleted rows take little of it", async () => {
+    const machine = new Machine();
+    const backend = await machine.open();
+    const batch = createBatch();
+    batch.put(revision(1), noise(seededRandom(1), 40_000));
+    batch.put(revision(2), Buffer.alloc(400_000));
+    batch.delete(revision(2));
+    await backend.write(batch);
+    const before = machine.disk.filesBelow(DIRECTORY);
+    await backend.reclaim?.();
+    expect(machine.disk.filesBelow(DIRECTORY)).toEqual(before);
+  });
+
+  it("abandons a merge when disk space runs low, and merges once there is space", async () => {
+    const machine = new Machine();
+    const { backend, history } = await filled(machine, 4, 200);
+    const before = machine.disk.filesBelow(DIRECTORY);
+    await backend.reclaim?.(() => {
+      machine.disk.faults.freeBytes = 100_000;
+      return undefined;
+    });
+    expect(machine.disk.faults.freeBytes).toBe(100_000);
+    expect(before).toEqual(expect.arrayContaining(machine.disk.filesBelow(DIRECTORY)));
+    const { fileBytes } = machine;
+    machine.disk.faults.freeBytes = undefined;
+    await backend.reclaim?.();
+    expect(machine.fileBytes).toBeLessThan(fileBytes);
+    expect(await contentsOf(backend)).toEqual(history.states.at(-1));
+  });
+
+  it("stops after a failed read, reports no damage, and opens whole afterwards", async () => {
+    const fault = Object.assign(new DiskError("EIO", "read"), { syscall: "read" });
+    let isFailing = false;
+    const onEvent = ({ kind }: DiskEvent): void => {
+      if (kind === "read" && isFailing) throw fault;
+    };
+    const machine = new Machine(new ModelDisk({ onEvent }));
+    const { backend, history } = await filled(machine, 4, 40);
+    const found: Error[] = [];
+    backend.onFailure?.((error) => found.push(error));
+    isFailing = true;
+    await expect(contentsOf(backend)).rejects.toThrow(BackendReadError);
+    expect(found).toEqual([expect.any(BackendReadError)]);
+    await backend.close();
+    await expect(machine.open()).rejects.toBe(fault);
+    isFailing = false;
+    expect(await contentsOf(await machine.open())).toEqual(history.states.at(-1));
   });
 
   it("stays usable when there is no space for a merge", async () => {

@@ -22,7 +22,7 @@ import { bytesOfKey, compareBytes, copyBytes, EMPTY_BYTES, type KeyString, keySt
 import { compareBytes as compareShort } from "../../base/bytes/bytes-portable.ts";
 import type { Backend, BackendBatch, BackendIterator, BackendOperation, BackendRange, MergeThrottle, RowVisitor } from "../backend.ts";
 import { createBatch } from "../batch.ts";
-import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError } from "../errors.ts";
+import { BackendClosedError, BackendCorruptError, BackendFailedError, BackendReadError, isReadFault } from "../errors.ts";
 import { MemoryBackend } from "../memory.ts";
 import { isSegmentKey, SEGMENT_KEYS } from "../row-spaces.ts";
 import { Serializer } from "../serializer.ts";
@@ -30,7 +30,16 @@ import { concatenated } from "../slices.ts";
 import { type CatalogHead, encodeChanges, loadCatalog } from "./catalog.ts";
 import type { Frame } from "./frame.ts";
 import { readJournal } from "./journal.ts";
-import { ACTIVE_GARBAGE_BYTES_MAX, chooseRun, copyRows, KEPT_SHARE, neededBytes, PLAIN_BYTES_MAX, sparseShare } from "./merge.ts";
+import {
+  ACTIVE_GARBAGE_BYTES_MAX,
+  choosePair,
+  chooseRun,
+  copyRows,
+  KEPT_SHARE,
+  neededBytes,
+  PLAIN_BYTES_MAX,
+  sparseShare,
+} from "./merge.ts";
 import { RowReader, type RowReaderOptions } from "./row-reader.ts";
 import { rethrowFor, Segment, type SegmentDirectory, segmentId, segmentName } from "./segment.ts";
 import { SegmentIterator } from "./segment-iterator.ts";
@@ -68,13 +77,13 @@ export class SegmentBackend implements Backend {
   /** So much of the active segment was known to be durable when the store was opened. */
   #syncedAtOpen = 0;
   #nextId = 0;
-  /** What the catalog lacks. */
-  readonly #unsavedRows = new Set<KeyString>();
+  /** What the catalog lacks. A row maps to whether the catalog may have an older version. */
+  readonly #unsavedRows = new Map<KeyString, boolean>();
   readonly #unsavedSegments = new Set<Segment>();
   /** Set during a merge, whose copy may have been made before these deletions. */
   #deletedMeanwhile: Uint8Array[] | undefined;
   #isWriting = false;
-  #failure: BackendFailedError | BackendCorruptError | undefined;
+  #failure: Error | undefined;
   #onFailure: ((error: Error) => void) | undefined;
   #closing: Promise<void> | undefined;
 
@@ -228,7 +237,7 @@ export class SegmentBackend implements Backend {
       for (const change of changes) {
         if (isSegmentKey(change.key)) deleted.push(change.key);
         else {
-          this.#unsavedRows.add(keyStringOf(change.key));
+          this.#markUnsaved(change);
           if (change.type === "put") others.put(change.key, change.value);
           else others.delete(change.key);
         }
@@ -238,6 +247,14 @@ export class SegmentBackend implements Backend {
     addFrames(this.#active, frames);
     this.#segments.add(this.#active);
     for (const key of deleted) this.#delete(key);
+  }
+
+  /** A lease that is granted and revoked between two saves leaves no tombstone in the catalog. */
+  #markUnsaved({ type, key }: BackendOperation): void {
+    const name = keyStringOf(key);
+    const isInCatalog = this.#unsavedRows.get(name) ?? this.#otherRows.valueBytes(key) !== undefined;
+    if (type === "put" || isInCatalog) this.#unsavedRows.set(name, isInCatalog);
+    else this.#unsavedRows.delete(name);
   }
 
   #delete(key: Uint8Array): void {
@@ -318,7 +335,7 @@ export class SegmentBackend implements Backend {
   }
 
   *#unsavedChanges(): Generator<BackendOperation, void, undefined> {
-    for (const name of this.#unsavedRows) {
+    for (const name of this.#unsavedRows.keys()) {
       const key = bytesOfKey(name);
       const value = this.#otherRows.getSync(key);
       yield value === undefined ? { type: "del", key } : { type: "put", key, value };
@@ -331,13 +348,14 @@ export class SegmentBackend implements Backend {
     this.#assertUsable();
     const active = this.#active;
     const garbageBytes = active.sizeBytes - neededBytes(active);
-    if (garbageBytes > ACTIVE_GARBAGE_BYTES_MAX && garbageBytes > active.sizeBytes / 4) {
+    const sealsEarly = garbageBytes > ACTIVE_GARBAGE_BYTES_MAX && garbageBytes > active.sizeBytes / 4;
+    if (sealsEarly) {
       await this.#change(async (writer) => {
         if (this.#active === active) await this.#sealActive(writer);
       });
     }
     const share = sparseShare(this.#sealed);
-    await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, afterStep);
+    await this.#mergeAll((segment) => neededBytes(segment) <= segment.sizeBytes * share, sealsEarly, afterStep);
   }
 
   async defragment(): Promise<void> {
@@ -346,33 +364,53 @@ export class SegmentBackend implements Backend {
     });
     await this.#mergeAll(
       (segment) => segment.table.liveRows < segment.table.rows || neededBytes(segment) <= segment.sizeBytes * KEPT_SHARE,
+      true,
     );
   }
 
-  /** Rewrites each of the present segments at most once, so that it ends under any load. */
-  #mergeAll(isSparse: (segment: Segment) => boolean, afterStep?: MergeThrottle): Promise<void> {
+  /** The number of merges is limited by the present segments, so that it ends under any load. */
+  #mergeAll(isSparse: (segment: Segment) => boolean, hasSealedEarly: boolean, afterStep?: MergeThrottle): Promise<void> {
     return this.#merges.run(async () => {
       this.#assertUsable();
-      const { disk, directory } = this.#options;
-      const left = new Set(this.#sealed);
+      const left = new Set(this.#sealed.filter(({ table }) => table.liveRows > 0));
       // Dropping these needs no disk space, and makes some for the others.
-      let run = this.#sealed.filter(({ table }) => table.liveRows === 0);
-      do {
+      let hasMerged = await this.#merge(
+        this.#sealed.filter((segment) => !left.has(segment)),
+        afterStep,
+      );
+      const isDue = (segment: Segment): boolean => left.has(segment) && isSparse(segment);
+      while (this.#sealed.some(isDue)) {
+        const bytesMax = Math.min(this.#segmentBytes, (await this.#spareBytes()) / 2);
+        const run = chooseRun(this.#sealed, isDue, bytesMax);
         for (const segment of run) left.delete(segment);
-        const bytes = run.reduce((sum, segment) => sum + neededBytes(segment), 0);
-        const fits = bytes === 0 || ((await disk.freeBytes?.(directory)) ?? Number.POSITIVE_INFINITY) >= 2 * bytes + FREE_BYTES_MIN;
-        if (run.length > 0 && fits) await this.#merge(run, afterStep);
-        run = chooseRun(this.#sealed, (segment) => left.has(segment) && isSparse(segment), this.#segmentBytes);
-      } while (run.length > 0);
+        if (await this.#merge(run, afterStep)) hasMerged = true;
+      }
+      // A store that only grows has no need to write its rows a second time.
+      if (!hasMerged && !hasSealedEarly) return;
+      for (let pairs = this.#sealed.length; pairs > 0; pairs -= 1) {
+        if (!(await this.#merge(choosePair(this.#sealed, this.#segmentBytes), afterStep))) return;
+      }
     });
   }
 
-  async #merge(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<void> {
+  /** The disk space that a merge may take. */
+  async #spareBytes(): Promise<number> {
+    const { disk, directory } = this.#options;
+    return ((await disk.freeBytes?.(directory)) ?? Number.POSITIVE_INFINITY) - FREE_BYTES_MIN;
+  }
+
+  /** False if the run is empty, or there is no disk space for its copy. */
+  async #merge(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<boolean> {
+    const bytes = run.reduce((sum, segment) => sum + neededBytes(segment), 0);
+    if (run.length === 0 || (bytes > 0 && bytes > (await this.#spareBytes()))) return false;
     const deleted: Uint8Array[] = [];
     this.#deletedMeanwhile = deleted;
     let copy: Segment | undefined;
     try {
-      if (run.some(({ table }) => table.liveRows > 0)) copy = await this.#copyOf(run, afterStep);
+      if (run.some(({ table }) => table.liveRows > 0)) {
+        copy = await this.#copyOf(run, afterStep);
+        if (copy === undefined) return false;
+      }
       await this.#change((writer) => {
         this.#deletedMeanwhile = undefined;
         this.#segments.remove(run);
@@ -387,32 +425,39 @@ export class SegmentBackend implements Backend {
         copy = undefined;
         return this.#saveCatalog(writer, dropped);
       });
+      return true;
     } finally {
       this.#deletedMeanwhile = undefined;
       await copy?.close();
     }
   }
 
-  /** A failure to write the copy, such as a full disk, leaves the store usable. */
-  async #copyOf(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<Segment> {
+  /** Undefined if disk space runs low. A failure to write the copy leaves the store usable. */
+  async #copyOf(run: readonly Segment[], afterStep: MergeThrottle | undefined): Promise<Segment | undefined> {
     // The repair deletes unknown files, and may free the name that the copy is about to take.
     await this.#change(() => Promise.resolve());
     const writer = await SegmentWriter.create(this.#options, this.#nextId++);
+    let isComplete = false;
     try {
       const { nowMs, yieldNow } = this.#options;
       let startMs = nowMs();
-      await copyRows(run, writer, async (bytes) => {
+      isComplete = await copyRows(run, writer, async (bytes) => {
         await (afterStep?.(nowMs() - startMs, bytes) ?? yieldNow());
+        const { table } = writer.segment;
+        const hasSpace = (await this.#spareBytes()) > table.encodedBytes(table.blocks);
         this.#assertUsable();
         startMs = nowMs();
+        return hasSpace;
       });
-      return writer.segment;
+      return isComplete ? writer.segment : undefined;
     } catch (error) {
-      const failure = error instanceof BackendCorruptError ? this.#fail(error) : error;
-      await writer.idle();
-      await writer.segment.close();
-      await this.#options.disk.remove(writer.segment.path);
-      throw failure;
+      throw error instanceof BackendCorruptError || isReadFault(error) ? this.#readError(error) : error;
+    } finally {
+      if (!isComplete) {
+        await writer.idle();
+        await writer.segment.close();
+        await this.#options.disk.remove(writer.segment.path);
+      }
     }
   }
 
@@ -468,7 +513,7 @@ export class SegmentBackend implements Backend {
   }
 
   /** Reports it, because after a merge or a read no writer may come along to notice. */
-  #fail(error: BackendFailedError | BackendCorruptError): Error {
+  #fail(error: Error): Error {
     if (this.#failure !== undefined) return this.#failure;
     this.#failure = error;
     this.#onFailure?.(error);
@@ -478,6 +523,7 @@ export class SegmentBackend implements Backend {
   #readError(error: unknown): Error {
     if (this.#failure !== undefined) return this.#failure;
     if (this.#closing !== undefined) return new BackendClosedError();
+    if (isReadFault(error)) return this.#fail(new BackendReadError(error));
     return error instanceof BackendCorruptError ? this.#fail(error) : new BackendReadError(error);
   }
 }

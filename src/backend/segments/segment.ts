@@ -43,8 +43,7 @@ export function segmentDamage(id: number, what: string): BackendCorruptError {
 /** @throws BackendCorruptError if the error says that data is lost, and otherwise the error */
 export function rethrowFor(id: number, error: unknown): never {
   const { code } = error as { code?: string };
-  if (code === "ENOENT") throw segmentDamage(id, "is missing");
-  throw code === "EIO" ? segmentDamage(id, "cannot be read (EIO)") : error;
+  throw code === "ENOENT" ? segmentDamage(id, "is missing") : error;
 }
 
 export class Segment {

@@ -2,8 +2,9 @@
  * Finds the states in a data directory: the store, and leftovers of snapshot installation, healing
  * and snapshot transfers.
  */
+
 import { ProtoDecodeError } from "../../api/index.ts";
-import { type Backend, createBatch } from "../../backend/index.ts";
+import { type Backend, createBatch, isReadFault } from "../../backend/index.ts";
 import { InvariantError } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Disk } from "../../base/disk.ts";
@@ -57,7 +58,7 @@ export async function findStates(disk: Disk, directories: readonly string[]): Pr
 
 /** True for corrupt data, as opposed to a full or unreadable disk. */
 export function isUnusable(error: unknown): error is Error {
-  if (isDamage(error) || error instanceof SnapshotCorruptError) return true;
+  if (isDamage(error) || isReadFault(error) || error instanceof SnapshotCorruptError) return true;
   // Rows whose checksums match but whose contents are invalid.
   return error instanceof InvariantError || error instanceof SyntaxError || error instanceof ProtoDecodeError;
 }

@@ -40,6 +40,7 @@ export class CompactionRunner {
   #paused = false;
   #reclaiming: Promise<void> | undefined;
   #reclaimsAgain = false;
+  #seenCheckpoint = 0;
   /** The slice under way; never rejects. */
   #current: Promise<void> = Promise.resolve();
   #timer: Timer | undefined;
@@ -70,6 +71,17 @@ export class CompactionRunner {
     this.#startedMs = this.#options.clock.monotonicMs();
     this.#removedRows = 0;
     this.#slice();
+  }
+
+  /**
+   * Returns disk space once per checkpoint. Leases and failed transactions leave garbage without
+   * ever causing a compaction. Called after applying entries.
+   */
+  considerReclaim(): void {
+    const { checkpointSequence } = this.#options.state().writer;
+    if (checkpointSequence === this.#seenCheckpoint || this.#running || this.#stopped || this.#paused) return;
+    this.#seenCheckpoint = checkpointSequence;
+    this.#reclaim();
   }
 
   /** Resolves when nothing is left to remove and the removal is in the store. */
@@ -215,7 +227,7 @@ export class CompactionRunner {
       .catch((error: unknown) => {
         // A store that has failed reports that by itself.
         if (this.#stopped || this.#paused || writer.failed !== undefined) return;
-        this.#options.logger.warn({ error: String(error) }, "failed to return the disk space of compacted revisions");
+        this.#options.logger.warn({ error: String(error) }, "failed to return the disk space of deleted rows");
       })
       .then(() => {
         this.#reclaiming = undefined;

@@ -2,6 +2,7 @@
 
 import * as api from "../../api/index.ts";
 import { rpcError } from "../../api/rpc-errors.ts";
+import { isReadFault } from "../../backend/index.ts";
 import { type Ending, endingOf } from "../../base/async/abort-listeners.ts";
 import { EtcdError, GrpcCode } from "../../base/errors.ts";
 import { NO_MEMBER } from "../../base/ids.ts";
@@ -101,10 +102,10 @@ export function createCore(member: Member, { reads, writes, access }: { reads: R
   return Object.setPrototypeOf(fixed, Getters.prototype) as typeof fixed & Getters;
 }
 
-/** A read that finds damage stops the member. Its client may retry at another one. */
+/** A read that finds damage, or that the disk fails, stops the member. Its client may retry. */
 export function readState<Result>(member: Member, signal: Ending | undefined, read: (state: State) => Promise<Result>): Promise<Result> {
   return member.requests.reads.reading(signal, read).catch((error: unknown) => {
-    if (damageIn(error) === undefined) throw error;
+    if (damageIn(error) === undefined && !isReadFault(error)) throw error;
     member.shutdown.onError(error);
     throw member.shutdown.stopped;
   });

@@ -30,7 +30,7 @@ import { crc32, crc32In } from "../../base/bytes/bytes.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { LogIndex, Revision, Term } from "../../base/ids.ts";
 import { BackendBrokenError } from "./checked-row.ts";
-import type { LinkList } from "./link-list.ts";
+import { LINKS_PER_BATCH, type LinkList } from "./link-list.ts";
 import { CONF_STATE_KEY } from "./meta-rows.ts";
 import { checkSmallRows, readSmallRows, type SmallRowHashes } from "./small-rows.ts";
 
@@ -54,8 +54,6 @@ export interface Digests {
 }
 
 const LINK_BYTES = 32;
-/** Each batch ends with two links: one with its digests, then an ordinary one. */
-const LINKS_PER_BATCH = 2;
 /** Set in the first four bytes of the digests. No batch has so high a number. */
 const DIGESTS_FLAG = 2 ** 31;
 
@@ -115,7 +113,7 @@ export function digestsIn(link: Uint8Array): Digests | undefined {
 }
 
 /**
- * Verifies a store's links, in order, and finds its position. Compactions may have removed links
+ * Verifies a store's links, in order, and finds its position. Links may have been removed
  * from before the last checkpoint. After it, the chain must have no gap.
  */
 export class ChainReader {
@@ -418,6 +416,15 @@ export class BackendWriter {
     return at;
   }
 
+  /** Removes now the links that would wait for the next checkpoint: see `LinkList`. */
+  async removeRepeatedLinks(): Promise<void> {
+    const { position } = await this.checkpoint();
+    for (let isDone = false; !isDone; await this.flushed()) {
+      // The open batch will record that checkpoint, or a later one.
+      isDone = this.#options.links?.removeRepeated(this.#open, position.sequence) ?? true;
+    }
+  }
+
   get failed(): Error | undefined {
     return this.#failed;
   }
@@ -505,6 +512,7 @@ export class BackendWriter {
     const checkpointSequence = this.#checkpointSequence;
     const { smallRows } = this.#options;
     smallRows.apply(batch);
+    this.#options.links?.removeRepeated(batch, this.#writtenCheckpointSequence);
     let position = this.#written;
     // Last, so that they are behind all of the batch that comes in order.
     for (const note of [{ revisions: rowsDigest, smallRows: smallRows.digest }, checkpointSequence]) {

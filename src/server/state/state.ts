@@ -138,7 +138,7 @@ export class State {
     const { backend } = options;
     backend.onFailure?.(options.onBackendFailed);
     const { store, attachments, end, savedIndex, links } = await openStore(options, (batch, revision, max) =>
-      links.remove(batch, { revision, sequence: writer.checkpointSequence }, (sequence) => state.#keepsLink(sequence), max),
+      links.removeCompacted(batch, revision, writer.checkpointSequence, max),
     );
     const rows: BackendRow[] = [];
     const smallRows = new SmallRowHashes();
@@ -184,6 +184,7 @@ export class State {
       downgrade: decodeDowngrade(rowAt(DOWNGRADE_KEY)),
       etcdRules: rowAt(ETCD_RULES_KEY) !== undefined,
     });
+    links.isKept = (sequence) => state.#keepsLink(sequence);
     return state;
   }
 
@@ -229,7 +230,7 @@ export class State {
 
   /** Rewrites the backend without its deleted rows. */
   async defragment(): Promise<void> {
-    await this.writer.flushed();
+    await this.writer.removeRepeatedLinks();
     await this.backend.defragment();
   }
 

@@ -52,6 +52,7 @@ function onApplied(member: Member, index: LogIndex): void {
   // A founder takes its identity from the beginning of the log, so that must not be compacted yet.
   if (member.consensus.guard.history?.settled !== false) member.snapshots.onApplied(index);
   member.background.index.consider();
+  member.background.compaction.considerReclaim();
   member.background.space.check();
 }
 
