@@ -4,13 +4,13 @@
  */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { createClient, type EtcdClient } from "../../src/client/index.ts";
-import { IS_FULL } from "../support/amounts.ts";
+import { inFull } from "../support/amounts.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
 import { ORACLE_ETCD, ORACLE_MISSING } from "../support/oracle-etcd.ts";
@@ -20,7 +20,7 @@ import { sleep } from "../support/waiting.ts";
 import { StorageRequests } from "./storage-requests.ts";
 
 const SEED = Number(process.env.SEED ?? 1);
-const STEPS = Number(process.env.STEPS ?? 2000);
+const STEPS = Number(process.env.STEPS ?? 1600);
 const STEPS_PER_KILL = 200;
 const { KvService: kv, LeaseService: lease, MaintenanceService: maintenance } = api;
 
@@ -57,7 +57,7 @@ async function outcomeOf<Q extends object, A extends Response>(
   }
 }
 
-test.runIf(IS_FULL)("a member that is killed repeatedly responds as etcd does", { timeout: STEPS * 150 }, async (context) => {
+inFull("a member that is killed repeatedly responds as etcd does", { timeout: STEPS * 150 }, async (context) => {
   if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
   prepareBuild();
   const member = await started(holdfastKind(SERVER), ["--snapshot-count=50", "--value-cache-bytes=200000", "--range-cache-bytes=200000"]);

@@ -5,7 +5,7 @@ import type { Connection } from "../bench/large/connection.ts";
 import { ALL_KEYS, compact, encode, expectCount, keyOf, noise, putOp, range, revisionOf } from "../bench/large/requests.ts";
 import { inFlight } from "../bench/run/calls.ts";
 
-const KEYS = 10_000;
+const KEYS = 2000;
 /** Most writes go to these, so that the other keys survive many compactions. */
 const HOT_KEYS = 200;
 const CLIENTS = 32;

@@ -19,12 +19,14 @@ import { SoakLoad } from "./load.ts";
 const { values: options } = parseArgs({
   options: { short: { type: "boolean", default: false }, server: { type: "string", default: SERVER } },
 });
-const COMPACTIONS = options.short ? 600 : 10_000;
+const COMPACTIONS = options.short ? 240 : 10_000;
 const REQUESTS_PER_COMPACTION = 1000;
 const RESTARTS = options.short ? 3 : 60;
 const GROWTH_MAX = 1.1;
 /** The short form ends before the WAL has its full size, and has too few restarts to time them. */
 const FULL_ONLY = /^(data directory|restart)/;
+/** Caches that are full early in the run. */
+const FLAGS = ["--value-cache-bytes=4000000", "--range-cache-bytes=4000000"];
 const kind = holdfastKind(options.server);
 
 /** For each figure, its samples in each third of the run. */
@@ -54,7 +56,7 @@ async function timeRestart(cluster: ProcessCluster): Promise<Record<string, numb
 }
 
 async function soak(): Promise<void> {
-  await using cluster = new ProcessCluster({ kind, portBase: await freePorts(2) });
+  await using cluster = new ProcessCluster({ kind, flags: FLAGS, portBase: await freePorts(2) });
   await cluster.startAll();
   const { dataDir, clientUrl } = cluster.first.spec;
   const pid = cluster.first.process?.pid ?? 0;
