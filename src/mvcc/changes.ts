@@ -7,7 +7,7 @@ import type { BackendBatch, BackendOperation, BackendOperations } from "../backe
 import { ByteArena } from "../base/bytes/byte-arena.ts";
 import type { KeyString } from "../base/bytes/bytes.ts";
 import { ChangeEvent } from "./change-event.ts";
-import type { PositionList } from "./position-list.ts";
+import type { PackedPositions } from "./packed-positions.ts";
 import { TOMBSTONE_KEY_BYTES, tombstoneKeyIn } from "./revision.ts";
 import { encodeTombstone, tombstoneBytes } from "./row.ts";
 import type { TreeIndex } from "./tree-index.ts";
@@ -25,9 +25,9 @@ export class DeletedKeys {
   readonly #main: number;
   readonly #firstSub: number;
   /** The previous position of each key. Grows while the operation runs. */
-  readonly #before: PositionList;
+  readonly #before: PackedPositions;
 
-  constructor(index: TreeIndex, main: number, firstSub: number, before: PositionList) {
+  constructor(index: TreeIndex, main: number, firstSub: number, before: PackedPositions) {
     this.#index = index;
     this.#main = main;
     this.#firstSub = firstSub;
@@ -45,8 +45,8 @@ export class DeletedKeys {
   eventAt(i: number): ChangeEvent {
     const before = this.#before;
     const key = before.keyAt(i);
-    const main = before.mainAt(i);
-    if (main !== this.#main) return new ChangeEvent(key, this.#main, undefined, { main, sub: before.subAt(i) });
+    const position = before.positionAt(i);
+    if (position.main !== this.#main) return new ChangeEvent(key, this.#main, undefined, position);
     // Put by an earlier operation of the same request.
     const index = this.#index;
     const previous = index.findAt(key, this.#main - 1) ? { main: index.main, sub: index.sub } : undefined;

@@ -21,6 +21,10 @@ const READ_BYTES = 1024 * 1024;
 const EVENTS = 512;
 /** Leaves per step when looking for any living key at a past revision. */
 const COUNT_LEAVES = 64;
+/** The heap that an event takes on its way to a watcher, besides its key and value. */
+const EVENT_BYTES = 500;
+/** A key exists as a string, as bytes, in the encoded event and in the response. */
+const EVENT_COPIES = 4;
 
 export interface HistoryParts {
   readonly index: TreeIndex;
@@ -30,12 +34,16 @@ export interface HistoryParts {
 export interface HistoryLimits {
   readonly revisionsMax: number;
   readonly bytesMax: number;
+  /** The memory that the events of one revision may take. Default: no limit. */
+  readonly revisionBytesMax?: number | undefined;
 }
 
 export interface HistoryPage {
   readonly events: readonly MvccEvent[];
   /** The first revision not read. */
   readonly next: Revision;
+  /** True if revision `next` exceeds `revisionBytesMax`. */
+  readonly isOversized?: boolean;
 }
 
 /** Collects complete revisions until a limit is reached. */
@@ -45,6 +53,10 @@ class Page {
   #revisions = 0;
   #bytes = 0;
   #last = 0;
+  /** The events and bytes before revision `#last`. */
+  #completeEvents = 0;
+  #completeBytes = 0;
+  isOversized = false;
 
   constructor(limits: HistoryLimits) {
     this.limits = limits;
@@ -57,13 +69,24 @@ class Page {
     );
   }
 
-  add(main: number, event: ChangeEvent): void {
+  /** Returns false, and drops the whole revision, if that is oversized. */
+  add(main: number, event: ChangeEvent): boolean {
     if (main !== this.#last) {
       this.#last = main;
       this.#revisions += 1;
+      this.#completeEvents = this.events.length;
+      this.#completeBytes = this.#bytes;
     }
     this.#bytes += event.pair?.wireLength ?? event.key.length;
-    this.events.push(event);
+    const count = this.events.push(event) - this.#completeEvents;
+    this.isOversized =
+      count * EVENT_BYTES + (this.#bytes - this.#completeBytes) * EVENT_COPIES > (this.limits.revisionBytesMax ?? Number.POSITIVE_INFINITY);
+    if (this.isOversized) this.events.length = this.#completeEvents;
+    return !this.isOversized;
+  }
+
+  end(next: Revision): HistoryPage {
+    return this.isOversized ? { events: this.events, next, isOversized: true } : { events: this.events, next };
   }
 }
 
@@ -88,21 +111,21 @@ export async function readHistory(
     if (events === undefined) {
       const end = Math.min(upTo, rows.recent.firstRevision - 1);
       const reached = await readRows(parts, next, end, compacted, page, slicer);
-      if (reached <= end) return { events: page.events, next: reached };
+      if (reached <= end) return page.end(reached);
       next = reached;
       continue;
     }
     if (page.isFullFor(next)) break;
     let sub = 0;
     for (const event of events) {
-      if (next > compacted || index.isKept(event.key, next, sub, compacted)) page.add(next, event);
+      if ((next > compacted || index.isKept(event.key, next, sub, compacted)) && !page.add(next, event)) return page.end(next);
       sub += 1;
       if (sub % EVENTS === 0 && slicer.due) await slicer.pause();
     }
     next += 1;
     if (slicer.due) await slicer.pause();
   }
-  return { events: page.events, next };
+  return page.end(next);
 }
 
 /**
@@ -135,7 +158,7 @@ async function readRows(
         if (main <= compacted && !index.isKept(key, main, sub, compacted)) continue;
         const isCreation = !tombstone && reader.version === 1;
         const previous = isCreation ? undefined : previousOf(index, key, main, compacted);
-        page.add(main, new ChangeEvent(key, main, tombstone ? undefined : reader.pair(value, main), previous));
+        if (!page.add(main, new ChangeEvent(key, main, tombstone ? undefined : reader.pair(value, main), previous))) return main;
       }
       if (slicer.due) await slicer.pause();
       else slicer.throwIfAborted();

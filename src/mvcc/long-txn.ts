@@ -21,7 +21,7 @@ import type { AnswerBudget } from "./answer-budget.ts";
 import type { ChangeEvent } from "./change-event.ts";
 import { DeletedKeys, ManyChanges, ManyRows } from "./changes.ts";
 import { allHold, decideLater } from "./compare.ts";
-import { PositionList } from "./position-list.ts";
+import { PackedPositions } from "./packed-positions.ts";
 import { endOf, RangeRead, responseHeader } from "./range.ts";
 import { SUB_MAX, TOMBSTONE_KEY_BYTES } from "./revision.ts";
 import { NEWEST } from "./tree-index.ts";
@@ -142,15 +142,15 @@ export class LongTxn extends WriteTxn {
     const before = this.#beginDeleting();
     for (const key of keys) {
       if (!index.remove(key, this.before + 1, this.count)) continue;
-      before.push(key, index.main, index.sub, index.create, index.version);
+      before.push(key, index.main, index.sub);
       this.#deleted(before);
       if (before.length % DELETE_KEYS === 0 && this.#slicer.due) await this.#slicer.pause();
     }
   }
 
   /** Returns the list that receives the previous position of each deleted key. */
-  #beginDeleting(): PositionList {
-    const before = new PositionList();
+  #beginDeleting(): PackedPositions {
+    const before = new PackedPositions();
     const deleted = new DeletedKeys(this.parts.index, this.before + 1, this.count, before);
     this.changes.addDeleted(deleted);
     this.rows.addDeleted(deleted);
@@ -159,7 +159,7 @@ export class LongTxn extends WriteTxn {
   }
 
   /** Accounts for the keys newly added to `before`. */
-  #deleted(before: PositionList): void {
+  #deleted(before: PackedPositions): void {
     for (; this.#listed < before.length; this.#listed += 1) {
       this.count += 1;
       this.bytes += rowBytes(TOMBSTONE_KEY_BYTES, this.rows.deleted(before.keyAt(this.#listed)));

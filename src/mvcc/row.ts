@@ -179,12 +179,11 @@ export class StoredPair implements KeyValue {
   }
 
   /**
-   * A copy in memory of the arena. Pairs too large for a slab have memory of their own and are
-   * returned as they are.
+   * A copy in memory of the arena. A large pair that has its buffer to itself is returned as it is.
    */
   unslabbed(arena: ByteArena): StoredPair {
     const size = this.wireLength;
-    if (size + CHECKSUM_BYTES > SLAB_PIECE_MAX) return this;
+    if (size > SLAB_PIECE_MAX && this.#bytes.buffer.byteLength <= size + CHECKSUM_BYTES) return this;
     arena.reserve(size);
     const { bytes, offset } = arena;
     bytes.set(this.wireBytes, offset);

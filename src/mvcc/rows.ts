@@ -92,7 +92,7 @@ export class Rows {
   keepPrevious(main: number, sub: number, place: number): void {
     if (!this.keepsPrevious || place < this.wire.floor || this.#peek(main, sub) !== undefined) return;
     const pair = this.peek(main, sub, place);
-    if (pair !== undefined) this.cache.add(main, sub, pair);
+    if (pair !== undefined) this.cache.borrow(main, sub, pair);
   }
 
   #peek(main: number, sub: number): StoredPair | undefined {

@@ -185,6 +185,11 @@ export class MvccStore {
     return this.#rows.list.size;
   }
 
+  /** What the key index holds. */
+  get indexSize(): Pick<TreeIndex, "size" | "live" | "keyBytes" | "columnBytes"> {
+    return this.#index;
+  }
+
   /** The rows that `open` had to read, plus all that were written since. It only grows. */
   get appended(): RowTotals {
     return { rows: this.#appendedRows, bytes: this.#appendedBytes };
@@ -498,6 +503,7 @@ export class MvccStore {
       }
     }
     recent.trim();
+    this.#rows.wire.trim();
   }
 
   // -- compaction --

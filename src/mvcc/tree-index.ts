@@ -107,6 +107,16 @@ export class TreeIndex {
     return this.#shape.root.live;
   }
 
+  /** The length of all keys, also the deleted ones. */
+  get keyBytes(): number {
+    return this.#shape.keyBytes;
+  }
+
+  /** The memory of the leaves' columns and of the histories. */
+  get columnBytes(): number {
+    return this.#shape.memory.bytes;
+  }
+
   /** Keys alive or deleted but not yet pruned. */
   get size(): number {
     return this.#shape.size;
@@ -227,7 +237,7 @@ export class TreeIndex {
    * was before. Returns how many. One pass over the leaves: the counters above are set once per
    * leaf, not once per key.
    */
-  removeRange(from: KeyString, to: KeyString | undefined, main: number, sub: number, before: PositionList): number {
+  removeRange(from: KeyString, to: KeyString | undefined, main: number, sub: number, before: Pick<PositionList, "push">): number {
     if (to !== undefined && to <= from) return 0;
     return this.#removeBelow(this.#shape.root, from, to, main, sub, before);
   }
@@ -535,7 +545,14 @@ export class TreeIndex {
     columns[leaf.base + PLACE + slot] = 0;
   }
 
-  #removeBelow(node: Node, from: KeyString, to: KeyString | undefined, main: number, sub: number, before: PositionList): number {
+  #removeBelow(
+    node: Node,
+    from: KeyString,
+    to: KeyString | undefined,
+    main: number,
+    sub: number,
+    before: Pick<PositionList, "push">,
+  ): number {
     let removed = 0;
     if (node.isLeaf) {
       const end = to === undefined ? node.size : lowerBound(node, to);

@@ -62,33 +62,43 @@ interface Columns {
 
 /**
  * Allocates the columns of leaves from shared arrays. A typed array per leaf would cost more to
- * create than to fill, and its header would add a cache miss. Freed pieces are reused.
+ * create than to fill, and its header would add a cache miss. Freed pieces are reused, and an array
+ * is released with its last piece.
  */
 export class ColumnStore {
   readonly histories = new HistoryPool();
-  readonly #free: Columns[] = [];
-  #columns: Float64Array = new Float64Array(0);
-  #used = 0;
-  #leaves = CHUNK_LEAVES_MIN / 2;
+  /** The arrays that have free pieces, with the bases of those. */
+  readonly #free = new Map<Float64Array, number[]>();
+  #leaves = 0;
+
+  get bytes(): number {
+    return this.#leaves * LEAF_COLUMNS * Float64Array.BYTES_PER_ELEMENT + this.histories.bytes;
+  }
 
   /** A piece of zeros. */
   take(): Columns {
-    const free = this.#free.pop();
-    if (free !== undefined) return free;
-    if (this.#used === this.#columns.length) {
-      this.#leaves = Math.min(this.#leaves * 2, CHUNK_LEAVES_MAX);
-      this.#columns = new Float64Array(this.#leaves * LEAF_COLUMNS);
-      this.#used = 0;
-    }
-    const base = this.#used;
-    this.#used += LEAF_COLUMNS;
-    return { columns: this.#columns, base };
+    if (this.#free.size === 0) this.#grow();
+    const [columns, bases] = this.#free.entries().next().value as [Float64Array, number[]];
+    if (bases.length === 1) this.#free.delete(columns);
+    return { columns, base: bases.pop() as number };
   }
 
   /** The leaf is not used any more. */
   give({ columns, base }: Columns): void {
     columns.fill(0, base, base + LEAF_COLUMNS);
-    this.#free.push({ columns, base });
+    const bases = this.#free.get(columns) ?? [];
+    bases.push(base);
+    this.#free.set(columns, bases);
+    if (bases.length * LEAF_COLUMNS < columns.length || this.#free.size === 1) return;
+    this.#free.delete(columns);
+    this.#leaves -= bases.length;
+  }
+
+  #grow(): void {
+    const leaves = Math.min(this.#leaves + CHUNK_LEAVES_MIN, CHUNK_LEAVES_MAX);
+    const bases = Array.from({ length: leaves }, (_, i) => (leaves - 1 - i) * LEAF_COLUMNS);
+    this.#free.set(new Float64Array(leaves * LEAF_COLUMNS), bases);
+    this.#leaves += leaves;
   }
 }
 
@@ -192,7 +202,7 @@ export function endAt({ columns, base }: Leaf, slot: number): number {
 function resizeKeys(leaf: Leaf, length: number): Uint8Array {
   const { keys } = leaf;
   leaf.textId = 0;
-  if (length > keys.length || 4 * length < keys.length) {
+  if (length > keys.length || 2 * length < keys.length) {
     leaf.keys = new Uint8Array(Math.ceil(length * 1.5));
     leaf.keys.set(keys.subarray(0, Math.min(length, keys.length)));
   }

@@ -9,9 +9,11 @@ import type { KeyString } from "../base/bytes/bytes.ts";
 import { QUAD } from "./key-index.ts";
 import type { BuiltTree } from "./tree-builder.ts";
 import {
+  beginAt,
   type ColumnStore,
   childSlot,
   cutKey,
+  endAt,
   fitTogether,
   forgetEmptyHistories,
   hasPrefix,
@@ -45,6 +47,8 @@ export class TreeShape {
   root: Node;
   /** All keys, also the deleted ones. */
   size: number;
+  /** Their total length. */
+  keyBytes = 0;
   /** The leaf that `slotFor` found or made space in. */
   leafFound!: Leaf;
   /** The path of the last descent: `#nodes[i].children[#slots[i]]` is the next node. */
@@ -56,6 +60,7 @@ export class TreeShape {
     this.memory = built.memory;
     this.root = built.root;
     this.size = built.size;
+    for (let leaf: Leaf | undefined = this.leafOf("" as KeyString); leaf !== undefined; leaf = leaf.next) this.keyBytes += keyBytesOf(leaf);
   }
 
   leafOf(key: KeyString): Leaf {
@@ -116,6 +121,7 @@ export class TreeShape {
       histories?.insertSlot(slot, size);
       leaf.size = size + 1;
       this.size += 1;
+      this.keyBytes += key.length;
     }
     this.leafFound = leaf;
     return slot;
@@ -185,6 +191,7 @@ export class TreeShape {
     const { columns, base, histories } = leaf;
     const quads = base + MAIN;
     const size = leaf.size - 1;
+    this.keyBytes -= endAt(leaf, slot) - beginAt(leaf, slot);
     cutKey(leaf, slot, size + 1);
     columns.copyWithin(base + slot, base + slot + 1, base + size + 1);
     columns.copyWithin(quads + slot * QUAD, quads + (slot + 1) * QUAD, quads + (size + 1) * QUAD);

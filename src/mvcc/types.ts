@@ -89,7 +89,7 @@ export interface ReadOptions {
 
 export interface MvccOptions {
   /** Approximate size limit of one response. Default: the gRPC message limit. */
-  readonly answerBytesMax?: number;
+  readonly answerBytesMax?: number | undefined;
   readonly backend: Backend;
   /** Bytes of recently used values kept in memory. */
   readonly cacheBytesMax: number;

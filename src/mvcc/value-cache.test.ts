@@ -25,7 +25,7 @@ describe("ValueCache", () => {
     expect(cache.get(8, 0)).toBeUndefined();
   });
 
-  it("forgets what it is told to, young or old, and counts its bytes no more", () => {
+  it("forgets what it is told to, young or old, but counts the slab bytes that it leaves", () => {
     const cache = new ValueCache(20 * (CACHED_PAIR_OVERHEAD_BYTES + 60));
     for (let main = 1; main <= 15; main += 1) cache.add(main, 0, pair(main, 0));
     for (let main = 0; main <= 14; main += 1) cache.delete(main, 0);
@@ -33,7 +33,21 @@ describe("ValueCache", () => {
     expect(nameOf(cache.get(15, 0))).toBe("key-15-0");
     cache.delete(15, 0);
     cache.delete(15, 0);
-    expect(cache.bytes).toBe(0);
+    cache.borrow(16, 0, pair(16, 0));
+    cache.delete(16, 0);
+    expect(cache.bytes).toBe(Array.from({ length: 15 }, (_, i) => pair(i + 1, 0).wireLength).reduce((a, b) => a + b));
+  });
+
+  it.each(["add", "borrow"] as const)("counts the buffers of small pairs that arrive between large ones (%s)", (keep) => {
+    const cache = new ValueCache(64 << 20);
+    const mains = Array.from({ length: 200 }, (_, i) => i + 2);
+    for (const main of mains) {
+      cache.add(main, 0, pair(main, 0));
+      cache[keep](main, 1, pair(main, 1, 7000));
+      cache.delete(main, 1);
+    }
+    const slabs = new Set(mains.map((main) => cache.get(main, 0)?.wireBytes.buffer));
+    expect((slabs.size - 1) * 65_536).toBeLessThanOrEqual(cache.bytes);
   });
 
   it("never holds more bytes than it may, keeps what is used, forgets what is not", () => {
@@ -73,7 +87,7 @@ describe("ValueCache", () => {
     for (const bytesMax of [4_000_000, 16_000_000, 64_000_000, 256_000_000]) {
       const cache = new ValueCache(bytesMax);
       for (const one of pairs) cache.add(one.modRevision, 0, one);
-      expect(pairs.filter((one) => cache.get(one.modRevision, 0) !== one)).toEqual([]);
+      expect(pairs.filter((one) => nameOf(cache.get(one.modRevision, 0)) !== one.keyString)).toEqual([]);
     }
   });
 });

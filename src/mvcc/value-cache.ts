@@ -4,10 +4,11 @@
  * one, and the previous old one is dropped. This needs no linked list, a lookup is one or two map
  * reads, and the most recently used half is always present.
  *
- * An entry reused from the old generation is copied, because it shares a slab with unused rows.
- * Otherwise ten thousand hot keys could keep ten thousand slabs alive.
+ * Invariant: `bytes` covers the buffers that the entries keep alive. A view keeps its whole buffer
+ * alive, so entries are copied into the cache's own slabs. The bytes of a deleted entry count until
+ * its generation is dropped, because its neighbours still hold the slab.
  */
-import { ByteArena } from "../base/bytes/byte-arena.ts";
+import { ByteArena, SLAB_PIECE_MAX } from "../base/bytes/byte-arena.ts";
 import type { StoredPair } from "./row.ts";
 
 /**
@@ -49,6 +50,8 @@ export class ValueCache {
   readonly #shards: number;
   #young: Shard[];
   #old: Shard[];
+  /** The young entries that were not copied. */
+  readonly #borrowed = new Set<number | string>();
   #youngBytes = 0;
   #oldBytes = 0;
 
@@ -74,18 +77,24 @@ export class ValueCache {
     const again = old.get(key);
     if (again === undefined) return undefined;
     const copy = again.unslabbed(this.#arena);
-    old.delete(key);
-    this.#oldBytes -= copy.wireLength + CACHED_PAIR_OVERHEAD_BYTES;
+    this.#oldBytes -= forget(old, key, false);
     this.#add(shard, key, copy);
     return copy;
   }
 
-  /** Keeps a pair. Adding the same position again is a no-op while it is young. */
+  /** Keeps a copy of a pair. Adding the same position again is a no-op while it is young. */
   add(main: number, sub: number, pair: StoredPair): void {
     const key = cacheKey(main, sub);
     const shard = main & (this.#shards - 1);
-    if ((this.#young[shard] as Shard).has(key)) return;
-    this.#add(shard, key, pair);
+    if (this.#fits(pair) && !(this.#young[shard] as Shard).has(key)) this.#add(shard, key, pair.unslabbed(this.#arena));
+  }
+
+  /** Keeps an uncached pair without copying it. The caller must `delete` it soon. */
+  borrow(main: number, sub: number, pair: StoredPair): void {
+    if (!this.#fits(pair)) return;
+    const key = cacheKey(main, sub);
+    this.#add(main & (this.#shards - 1), key, pair);
+    this.#borrowed.add(key);
   }
 
   /** Evicts an entry that is unlikely to be read again. */
@@ -93,18 +102,22 @@ export class ValueCache {
     if (this.bytes === 0) return;
     const key = cacheKey(main, sub);
     const shard = main & (this.#shards - 1);
-    this.#youngBytes -= forget(this.#young[shard] as Shard, key);
-    this.#oldBytes -= forget(this.#old[shard] as Shard, key);
+    this.#youngBytes -= forget(this.#young[shard] as Shard, key, this.#borrowed.delete(key));
+    this.#oldBytes -= forget(this.#old[shard] as Shard, key, false);
+  }
+
+  #fits(pair: StoredPair): boolean {
+    return pair.wireLength + CACHED_PAIR_OVERHEAD_BYTES <= this.#generationBytesMax;
   }
 
   #add(shard: number, key: number | string, pair: StoredPair): void {
     const bytes = pair.wireLength + CACHED_PAIR_OVERHEAD_BYTES;
-    if (bytes > this.#generationBytesMax) return;
     if (this.#youngBytes + bytes > this.#generationBytesMax) {
       this.#old = this.#young;
       this.#oldBytes = this.#youngBytes;
       this.#young = shards(this.#shards);
       this.#youngBytes = 0;
+      this.#borrowed.clear();
     }
     (this.#young[shard] as Shard).set(key, pair);
     this.#youngBytes += bytes;
@@ -112,9 +125,9 @@ export class ValueCache {
 }
 
 /** Returns how many bytes that frees. */
-function forget(shard: Shard, key: number | string): number {
+function forget(shard: Shard, key: number | string, isBorrowed: boolean): number {
   const pair = shard.get(key);
   if (pair === undefined) return 0;
   shard.delete(key);
-  return pair.wireLength + CACHED_PAIR_OVERHEAD_BYTES;
+  return CACHED_PAIR_OVERHEAD_BYTES + (isBorrowed || pair.wireLength > SLAB_PIECE_MAX ? pair.wireLength : 0);
 }

@@ -151,3 +151,26 @@ describe("the cache of pairs in wire form", () => {
     expect(read(index, cache, new PlaceList())).toEqual({ mains: [], gaps: 1 });
   });
 });
+
+test("stale entries do not grow the range cache, and deleted keys release it and the index", () => {
+  const index = new TreeIndex();
+  const cache = new WireCache(16 << 20, index);
+  let main = 1;
+  const put = (key: string, valueBytes: number): void => {
+    index.put(key as KeyString, ++main, 0);
+    index.placed(cache.replace(index.place, wireOf(key, main, valueBytes), main));
+  };
+  put("cold", 100);
+  for (let i = 0; i < 1000; i++) put("hot", 20_000 + i);
+  expect([cache.hasRoom, read(index, cache, new PlaceList())]).toEqual([true, { mains: [2, main], gaps: 0 }]);
+  const keys = Array.from({ length: 8000 }, (_, i) => `key/${i}` as KeyString);
+  for (const key of keys) put(key, 2500);
+  cache.trim();
+  expect(cache.hasRoom).toBe(false);
+  const { columnBytes } = index;
+  for (const key of keys) index.remove(key, ++main, 0);
+  for (const key of keys) index.prune(key, main + 1);
+  cache.trim();
+  expect([cache.hasRoom, index.keyBytes]).toEqual([true, "coldhot".length]);
+  expect(index.columnBytes).toBeLessThan(columnBytes);
+});

@@ -11,6 +11,9 @@
  * Updates. A change of a key first removes its place from the index. A new entry of the same length
  * overwrites the old one, which keeps entries that were written in key order contiguous.
  *
+ * Size. The cache follows the live data. While most entries are stale, it reuses its oldest slab
+ * instead of growing, and it releases slabs after many keys were deleted.
+ *
  * Invariants:
  * - A slab is never overwritten while a response that references it is being sent. Updates then get
  *   new memory, and a slab due for reuse is left to the response and replaced.
@@ -46,6 +49,8 @@ const ADMITTED_SHARE = 8;
 const LONG_STRETCH_PAIRS = 64;
 /** The most slabs recycled in one call; the last one is emptied. Scanning a slab takes a few ms. */
 const TRIES_MAX = 4;
+/** With this many entries per live key the cache stops growing, and with twice as many it shrinks. */
+const ENTRIES_PER_KEY_MAX = 3;
 
 /**
  * The entry number within the slab. Uses a mask because `%` on doubles is slow. The low bits are
@@ -60,6 +65,8 @@ export interface PlaceKeeper {
   isPlacedAt(key: KeyString, place: number): boolean;
   readonly cellColumns: Float64Array;
   readonly cell: number;
+  /** The number of live keys. */
+  readonly live: number;
 }
 
 export class WireCache {
@@ -69,7 +76,10 @@ export class WireCache {
   readonly #slabs: (WireSlab | undefined)[];
   /** The slab that is being filled, counted from 1, so that 0 is no place. */
   #newest = 0;
+  #oldest = 1;
   #floor = SLAB_PLACES;
+  /** The entries in all slabs but the newest. */
+  #entries = 0;
   /** Register: the length of what `copyOne` copied. */
   copied = 0;
   /** Slabs that were replaced but are still referenced by responses. */
@@ -97,7 +107,12 @@ export class WireCache {
 
   /** True if the next entry needs no eviction. */
   get hasRoom(): boolean {
-    return this.#newest < this.#slabs.length;
+    return this.#newest - this.#oldest + 1 < this.#slabs.length;
+  }
+
+  /** Releases the oldest slabs if nearly all entries are stale. */
+  trim(): void {
+    while (this.#exceeds(2 * ENTRIES_PER_KEY_MAX)) this.#takeOldest();
   }
 
   /**
@@ -264,18 +279,32 @@ export class WireCache {
     const slabs = this.#slabs;
     let slab = this.#newest === 0 ? undefined : slabs[this.#newest % slabs.length];
     for (let tries = 1; slab === undefined || !this.#fit(slab.end + size, slab.count + pairs); tries += 1) {
+      this.#entries += slab?.count ?? 0;
+      const isCleaning = this.hasRoom && tries < TRIES_MAX && this.#exceeds(ENTRIES_PER_KEY_MAX);
+      const former = isCleaning || !this.hasRoom ? this.#takeOldest() : undefined;
       this.#newest += 1;
-      const at = this.#newest % slabs.length;
-      const former = slabs[at];
-      slab = former === undefined || former.answers > 0 ? new WireSlab(this.#slabBytes) : former;
-      slabs[at] = slab;
-      if (former !== undefined && slab !== former) {
-        former.isLeft = true;
-        this.#left += 1;
-      }
-      if (former !== undefined && 2 * former.readBytes >= former.end && tries < TRIES_MAX) this.#keepGood(former, slab);
+      slab = former === undefined || former.isLeft ? new WireSlab(this.#slabBytes) : former;
+      slabs[this.#newest % slabs.length] = slab;
+      if (former !== undefined && (isCleaning || 2 * former.readBytes >= former.end) && tries < TRIES_MAX) this.#keepGood(former, slab);
       else slab.clear();
-      this.#floor = Math.max(1, this.#newest - slabs.length + 1) * SLAB_PLACES;
+    }
+    return slab;
+  }
+
+  #exceeds(entriesPerKey: number): boolean {
+    return this.#newest - this.#oldest >= SLABS_MIN && this.#entries > entriesPerKey * this.#index.live;
+  }
+
+  /** Removes the oldest slab, which invalidates its places. */
+  #takeOldest(): WireSlab {
+    const slab = this.#slabAt(this.#floor);
+    this.#slabs[this.#oldest % this.#slabs.length] = undefined;
+    this.#oldest += 1;
+    this.#floor += SLAB_PLACES;
+    this.#entries -= slab.count;
+    if (slab.answers > 0) {
+      slab.isLeft = true;
+      this.#left += 1;
     }
     return slab;
   }
@@ -286,7 +315,7 @@ export class WireCache {
    */
   #keepGood(former: WireSlab, slab: WireSlab): void {
     const index = this.#index;
-    const formerPlace = (this.#newest - this.#slabs.length) * SLAB_PLACES;
+    const formerPlace = this.#floor - SLAB_PLACES;
     const place = this.#newest * SLAB_PLACES;
     const { bytes, count } = former;
     let from = 0;
