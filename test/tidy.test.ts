@@ -237,7 +237,7 @@ const PACKAGES: Readonly<Record<string, RegExp>> = {
   "msgpackr/pack": /^src\/client\/msgpack\.ts$/,
   croner: /^src\/client\/concurrency\/schedule\/timetable\.ts$/,
   fastify: /^src\/(fastify\/|serving\/(http|profiling)\/|proxy\/http\.ts$)/,
-  koffi: /^src\/cli\/systemd\/datagram\.ts$/,
+  koffi: /^src\/base\/system\/koffi\.ts$/,
   preact: /^src\/console\//,
   "preact/hooks": /^src\/console\//,
   "@preact/signals": /^src\/console\//,

@@ -1,5 +1,11 @@
+export interface MemoryAmount {
+  readonly heapBytes: number;
+  /** Outside the JavaScript heap. */
+  readonly bufferBytes: number;
+}
+
 export interface MemoryReading {
-  /** Memory that survived the last full garbage collection. */
+  /** Memory that survived the last full garbage collection, plus the reserve. */
   readonly usedBytes: number;
   /** The most that can be in use while the process still has headroom to work and to restart. */
   readonly limitBytes: number;
@@ -13,7 +19,8 @@ export interface MemoryReading {
 export interface MemoryGauge {
   /** True if the program that embeds the member runs on the same heap. */
   readonly isShared: boolean;
-  read(): MemoryReading;
+  /** `reserve` counts as used. */
+  read(reserve: MemoryAmount): MemoryReading;
   /** Runs a full garbage collection, which blocks the thread. Never rejects. */
   collect(): Promise<void>;
 }

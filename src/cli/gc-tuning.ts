@@ -17,7 +17,9 @@ const ROOM_SHARE = 16;
 const HEAP_BYTES_MIN = 8 * 1024 * 1024;
 /** Below this V8 needs no help: it lets a heap grow by about as much. */
 const PERCENT_MIN = 60;
-const LOOK_MS = 10_000;
+const LOOK_MS = 2000;
+/** A member that uses less of a CPU can afford frequent collections, and stays smaller with them. */
+const QUIET = { cpuShare: 0.15, percent: 10 };
 
 /** How much a heap may grow between two collections, in percent; 0 leaves it to V8. */
 export function growingPercent(heapBytes: number, memory: number): number {
@@ -37,8 +39,12 @@ export function collectRarely(): void {
   v8.setFlagsFromString("--no-parallel-scavenge");
   const memory = memoryBytes();
   let set = 0;
+  let cpu: NodeJS.CpuUsage | undefined;
   const look = (): void => {
-    const percent = growingPercent(v8.getHeapStatistics().used_heap_size, memory);
+    const { user, system } = process.cpuUsage(cpu);
+    cpu = process.cpuUsage();
+    const busyPercent = growingPercent(v8.getHeapStatistics().used_heap_size, memory);
+    const percent = (user + system) / 1000 < LOOK_MS * QUIET.cpuShare ? Math.min(QUIET.percent, busyPercent) : busyPercent;
     // V8 reads it when it has collected. Small changes are not worth a call.
     if (percent === set || Math.abs(percent - set) < set / 10) return;
     set = percent;

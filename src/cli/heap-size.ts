@@ -4,8 +4,8 @@
  */
 import { statSync } from "node:fs";
 import { largerHeapMiB } from "../base/system/heap-size.ts";
+import { loadKoffi } from "../base/system/koffi.ts";
 import type { EtcdConfig } from "../config/index.ts";
-import { loadKoffi } from "./systemd/datagram.ts";
 
 const F_SETFD = 2;
 const DESCRIPTOR_PATH = /\/dev\/(fd\/|stdin)|\/proc\/self\/fd\//;

@@ -3,7 +3,7 @@ import { silentLogger } from "../base/logger.ts";
 import { memoryBytes } from "../base/system/memory.ts";
 import { localAddressOf } from "./addresses.ts";
 import { ConfigError, type EtcdConfig, resolveConfig, withBoundPorts } from "./config.ts";
-import { rangeCacheBytesFor } from "./memory-limit.ts";
+import { memoryBudget } from "./memory-budget.ts";
 
 const options = { workingDirectory: "/w", defaultHost: () => undefined };
 
@@ -65,7 +65,8 @@ describe("defaults", () => {
       authTokenTtlMs: 300_000,
       clientCertAuth: false,
       valueCacheBytes: 67_108_864,
-      rangeCacheBytes: rangeCacheBytesFor(memoryBytes()),
+      rangeCacheBytes: memoryBudget(memoryBytes()).rangeCacheBytes,
+      limits: memoryBudget(memoryBytes()).limits,
       unhealthyWhileDefragmenting: false,
       unsafeNoFsync: false,
       urgentRevocations: false,

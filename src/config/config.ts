@@ -35,7 +35,7 @@ import { ConfigError, type ConfigProblem } from "./config-error.ts";
 import type { Discovery } from "./discovery.ts";
 import { type FeatureGates, resolveFeatureGates } from "./feature-gates.ts";
 import { ValueError } from "./go-values.ts";
-import { rangeCacheBytesFor, valueCacheBytesFor } from "./memory-limit.ts";
+import { memoryBudget } from "./memory-budget.ts";
 import {
   type AuthTokens,
   type ConfigNotice,
@@ -300,6 +300,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const dataDirectoryName = values["data-dir"] === "" ? `${values.name}.etcd` : values["data-dir"];
   if (values["data-dir"] === "" && !inMemory) warn("'data-dir' was empty; using default", { "data-dir": dataDirectoryName });
   noteSettings(values, given, notices);
+  const budget = memoryBudget(memoryBytes());
 
   const all = [...problems, ...(options.problems ?? [])];
   if (all.length > 0) throw new ConfigError(all.map((one) => ({ ...one, message: withoutCredentials(one.message) })));
@@ -356,10 +357,9 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
         authTokenTtlMs: (values["auth-token-ttl"] === 0 ? AUTH_TOKEN_TTL_SECONDS_DEFAULT : values["auth-token-ttl"]) * 1000,
         clientCertAuth: values["client-cert-auth"],
         walInlineSyncMs,
-        valueCacheBytes: isGiven("value-cache-bytes")
-          ? values["value-cache-bytes"]
-          : valueCacheBytesFor(memoryBytes(), values["value-cache-bytes"]),
-        rangeCacheBytes: values["range-cache-bytes"] === 0 ? rangeCacheBytesFor(memoryBytes()) : values["range-cache-bytes"],
+        valueCacheBytes: isGiven("value-cache-bytes") ? values["value-cache-bytes"] : budget.valueCacheBytes,
+        rangeCacheBytes: values["range-cache-bytes"] === 0 ? budget.rangeCacheBytes : values["range-cache-bytes"],
+        limits: budget.limits,
         unsafeNoFsync: values["unsafe-no-fsync"],
       },
       listen: {

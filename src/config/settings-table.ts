@@ -96,7 +96,7 @@ export const SETTINGS = {
     type: "uint64",
     default: 5000,
     section: "Features and tuning",
-    help: "Number of log entries before a snapshot that are kept for slow followers.",
+    help: "Number of log entries before a snapshot that are kept for slow followers, at most. The memory budget also limits their bytes.",
   },
   "heartbeat-interval": {
     kind: "integer",
@@ -758,7 +758,7 @@ export const SETTINGS = {
     type: "uint",
     default: 0,
     section: "Holdfast's own",
-    help: "Size of the additional cache for large ranges, in bytes (0: 1/16 of the machine's or container's memory, between 16 and 256 MiB).",
+    help: "Size of the additional cache for large ranges, in bytes (0: 1/16 of the machine's or container's memory, at most 256 MiB).",
   },
 
   "wal-inline-sync-duration": {

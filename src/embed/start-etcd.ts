@@ -13,6 +13,7 @@ import { EtcdError, GrpcCode } from "../base/errors.ts";
 import { hexId, type MemberId } from "../base/ids.ts";
 import { silentLogger } from "../base/logger.ts";
 import { systemClock } from "../base/system/clock.ts";
+import { reclaimMemory } from "../base/system/memory-reclaimer.ts";
 import { systemRandom } from "../base/system/random.ts";
 import { type EtcdClient, localClient } from "../client/index.ts";
 import { type EtcdConfig, type ResolvedConfig, resolveConfig, withBoundPorts } from "../config/config.ts";
@@ -237,6 +238,7 @@ class EmbeddedMember implements EtcdServer {
   async start(options: InternalStartOptions): Promise<void> {
     const { clock, logger } = this.#context;
     this.#options = options;
+    reclaimMemory(() => this.#supervisor.instance?.state.sizeInUse ?? 0, this.#abort.signal);
     for (const notice of this.#context.config.notices) logger[notice.level](notice.fields, notice.message);
     this.#tokens = await openTokens(this.#context.config.authTokens, clock);
     if (this.#context.config.tls.client !== undefined || this.#context.config.tls.peer !== undefined) {

@@ -54,12 +54,27 @@ export class MemoryStorage implements RaftStorage {
 
   /** The payload of the entries up to `index`. Takes time in proportion to their number. */
   payloadBytesUpTo(index: LogIndex): number {
-    const packed = this.#packedCount;
     let bytes = 0;
-    for (let at = 0; at < index - this.#baseIndex; at++) {
-      bytes += at < packed ? this.#packed.dataBytes(this.#packedBefore + at) : (this.#entries[at - packed] as Entry).data.length;
-    }
+    for (let at = 0; at < index - this.#baseIndex; at++) bytes += this.#dataBytes(at);
     return bytes;
+  }
+
+  /**
+   * The lowest compaction index that leaves at most `bytesMax` of payload up to `index`, or 0 if no
+   * compaction is needed. Takes time in proportion to the entries that stay.
+   */
+  floorWithin(index: LogIndex, bytesMax: number): LogIndex {
+    let bytes = 0;
+    for (let floor = Math.min(index, this.lastIndex()); floor > this.#baseIndex; floor--) {
+      bytes += this.#dataBytes(floor - this.#baseIndex - 1);
+      if (bytes > bytesMax) return floor;
+    }
+    return 0;
+  }
+
+  #dataBytes(at: number): number {
+    const packed = this.#packedCount;
+    return at < packed ? this.#packed.dataBytes(this.#packedBefore + at) : (this.#entries[at - packed] as Entry).data.length;
   }
 
   /** Packed, and not compacted. */
@@ -154,6 +169,7 @@ export class MemoryStorage implements RaftStorage {
     const whole = Math.floor(this.#packedBefore / PACK_ENTRIES);
     this.#packed.dropFirst(whole);
     this.#packedBefore -= whole * PACK_ENTRIES;
+    this.#packed.releaseBefore(this.#packedBefore);
     this.#entries.splice(0, dropped - packed);
     this.#baseIndex = index;
     this.#baseTerm = term;

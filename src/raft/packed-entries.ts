@@ -9,8 +9,9 @@ export const PACK_ENTRIES = 512;
  * object.
  */
 const LARGE_BYTES = 4096;
-/** The most packs that are kept for reuse. */
+/** The most packs that are kept for reuse, and about the most bytes in them. */
 const SPARE_MAX = 32;
+const SPARE_BYTES_MAX = 2 * 1024 * 1024;
 
 interface Pack {
   /** The concatenated data of all entries, except the large ones. */
@@ -85,6 +86,12 @@ export class PackedEntries {
     this.#drop(this.#packs.splice(0, packs));
   }
 
+  /** Releases the large data of the entries before `at` in the oldest pack. */
+  releaseBefore(at: number): void {
+    const large = this.#packs[0]?.large;
+    if (large !== undefined) for (const i of large.keys()) if (i < at) large.delete(i);
+  }
+
   /** Drops the pack that holds the entry `at`, and all later packs. */
   dropFrom(at: number): void {
     this.#drop(this.#packs.splice(Math.floor(at / PACK_ENTRIES)));
@@ -97,7 +104,7 @@ export class PackedEntries {
   #drop(packs: readonly Pack[]): void {
     for (const pack of packs) {
       pack.large.clear();
-      if (this.#spare.length < SPARE_MAX) this.#spare.push(pack);
+      if (this.#spare.length < Math.min(SPARE_MAX, SPARE_BYTES_MAX / pack.bytes.length)) this.#spare.push(pack);
     }
   }
 }

@@ -105,7 +105,7 @@ export interface ServerConfig {
    */
   readonly walInlineSyncMs?: number | undefined;
   readonly unsafeNoFsync: boolean;
-  /** Overrides the built-in limits so that tests reach them cheaply. Undefined in production. */
+  /** From the memory budget. Tests lower them to reach them cheaply. */
   readonly limits?: Partial<ServerLimits> | undefined;
 }
 
@@ -123,6 +123,13 @@ export interface ServerLimits {
   readonly savedIndexKeysMin: number;
   /** The apply loop waits while the store has more unwritten bytes than this. */
   readonly pendingBytesMax: number;
+  /** Applied entries in memory, and the WAL between two checkpoints. */
+  readonly logBytesMax: number;
+  /** Entries that a follower has received and not yet applied. */
+  readonly unappliedBytesMax: number;
+  /** All watchers together, and again the events of one revision. */
+  readonly watcherBytesMax: number;
+  readonly responseBytesMax: number;
 }
 
 /** The member's injected dependencies. */

@@ -89,6 +89,12 @@ export class Replay implements ItemVisitor {
       const own = this.#entries[snapshot.index - this.#base - 1];
       if (own !== undefined && own.term !== snapshot.term)
         throw new MalformedError(`snapshot marker ${snapshot.index} and its entry have different terms`);
+      if (own !== undefined) {
+        // A segment can hold more entries than fit into memory.
+        this.#entries.splice(0, snapshot.index - this.#base);
+        this.#base = snapshot.index;
+        this.#baseTerm = snapshot.term;
+      }
     }
     this.snapshot = snapshot;
     this.hardState = atLeast(this.hardState, snapshot.index);

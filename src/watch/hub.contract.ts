@@ -21,6 +21,8 @@ export interface WatchHubOptions {
   /** Distinct revisions per catch-up response: 1000. */
   readonly catchUpRevisionsMax: number;
   readonly watchersPerStreamMax: number;
+  /** The memory for all watchers, and again for the events of one revision. Default: no limit. */
+  readonly watcherBytesMax?: number | undefined;
   /** Resolves in a later event-loop iteration. */
   readonly yieldNow: () => Promise<void>;
   /** Resolves after a few milliseconds. Without it, catching up is never throttled. */

@@ -64,6 +64,8 @@ const SLICE_WORK = 2000;
  * batch.
  */
 const PREVIOUS_NOW_MAX = 32;
+/** The heap that a watcher takes in the index and its stream, besides its keys. */
+const WATCHER_BYTES = 700;
 
 export class WatchHub implements WatchHubInterface {
   readonly taps: Taps;
@@ -76,6 +78,8 @@ export class WatchHub implements WatchHubInterface {
   /** The lagging watchers, in the order in which they will be served. */
   readonly #lagging = new Set<Watcher>();
   #stalledCount = 0;
+  /** The memory of the watchers in `#index`. */
+  #watcherBytes = 0;
   /** All revisions up to here were notified. Invariant: at most the source's revision. */
   #notified: Revision;
   readonly #recent: RecentRevisions;
@@ -272,6 +276,7 @@ export class WatchHub implements WatchHubInterface {
       stalled += stream.stalled.size;
     }
     assert(this.#index.size === indexed && this.#lagging.size === lagging && this.#stalledCount === stalled, "a watcher count is wrong");
+    assert(indexed > 0 || this.#watcherBytes === 0, "memory is counted for watchers that have ended");
     this.#index.check();
   }
 
@@ -354,13 +359,14 @@ export class WatchHub implements WatchHubInterface {
     return undefined;
   }
 
-  /** Reads a batch of history. Returns undefined if it was compacted meanwhile. */
+  /** Reads a batch of history. Returns undefined if it is oversized or was compacted meanwhile. */
   async #read(from: Revision, roomBytes: number, isThrottled: boolean): Promise<HistoryBatch | undefined> {
     const source = this.#source;
     const generation = this.#generation;
     const upTo = this.#notified;
     try {
-      const { events, next } = await source.history(from, upTo, {
+      const { events, next, isOversized } = await source.history(from, upTo, {
+        revisionBytesMax: this.#options.watcherBytesMax,
         revisionsMax: Math.min(this.#options.catchUpRevisionsMax, isThrottled ? THROTTLED.revisionsMax : Number.POSITIVE_INFINITY),
         bytesMax: Math.min(
           isThrottled ? THROTTLED.bytesMax : HISTORY_BYTES,
@@ -368,6 +374,10 @@ export class WatchHub implements WatchHubInterface {
         ),
       });
       assert(next <= upTo + 1, "a history read went past its last revision", { next, upTo });
+      if (isOversized === true && next === from) {
+        if (this.#generation === generation) this.#cancelAt(from);
+        return undefined;
+      }
       const changes = await inSteps(watchEventsOf(events), this.#options.yieldNow);
       return this.#generation === generation ? new HistoryBatch(changes, from, next) : undefined;
     } catch (error) {
@@ -593,11 +603,21 @@ export class WatchHub implements WatchHubInterface {
     this.#stalledCount += 1;
   }
 
-  #cancelCompacted(watcher: Watcher): void {
+  /**
+   * A revision is delivered as a whole, and this one does not fit into memory. Its watchers would end
+   * the process each time they resume. "Compacted" is the response that makes clients list again.
+   */
+  #cancelAt(revision: Revision): void {
+    for (const watcher of this.#lagging) if (watcher.next === revision) this.#cancelCompacted(watcher, revision + 1);
+    this.#flush();
+  }
+
+  #cancelCompacted(watcher: Watcher, compactRevision = this.#source.compactRevision): void {
     this.#lagging.delete(watcher);
     this.#index.remove(watcher);
+    this.#watcherBytes -= bytesOf(watcher);
     watcher.state = "compacted";
-    watcher.stream.pushCompacted(watcher, this.#source.compactRevision);
+    watcher.stream.pushCompacted(watcher, compactRevision);
   }
 
   #makeHost(): StreamHost {
@@ -606,12 +626,14 @@ export class WatchHub implements WatchHubInterface {
       streamBytesMax,
       fragmentBytes,
       watchersPerStreamMax,
+      isFull: () => this.#watcherBytes >= (this.#options.watcherBytesMax ?? Number.POSITIVE_INFINITY),
       notified: () => this.#notified,
       isHandingOut: () => this.#isHandingOut,
       askLater: (stream) => this.#progressAsked.add(stream),
       current: () => this.#source.revision,
       add: (watcher) => {
         this.#index.add(watcher, watcher.start, watcher.end);
+        this.#watcherBytes += bytesOf(watcher);
         if (watcher.next < this.#source.compactRevision) {
           watcher.stream.unsynced += 1;
           this.#cancelCompacted(watcher);
@@ -619,6 +641,7 @@ export class WatchHub implements WatchHubInterface {
       },
       remove: (watcher) => {
         this.#index.remove(watcher);
+        if (watcher.state !== "compacted") this.#watcherBytes -= bytesOf(watcher);
         if (watcher.state !== "synced") watcher.stream.unsynced -= 1;
         this.#lagging.delete(watcher);
         if (watcher.stream.stalled.delete(watcher)) this.#stalledCount -= 1;
@@ -656,6 +679,10 @@ export class WatchHub implements WatchHubInterface {
       for (const stream of streams) stream.tell();
     }
   }
+}
+
+function bytesOf({ start, end }: Watcher): number {
+  return WATCHER_BYTES + start.length + (end?.length ?? 0);
 }
 
 function* watchEventsOf(events: readonly MvccEvent[]): Steps<WatchEvent[]> {

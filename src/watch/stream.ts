@@ -42,6 +42,8 @@ export interface StreamHost {
   readonly streamBytesMax: number;
   readonly fragmentBytes: number;
   readonly watchersPerStreamMax: number;
+  /** True if the watchers of all streams have used up their memory. */
+  isFull(): boolean;
   /** The last notified revision: everything up to it was queued for the synced watchers. */
   notified(): Revision;
   /**
@@ -338,7 +340,7 @@ export class WatchStream implements WatchStreamInterface {
   #reasonAgainst(start: KeyString, end: KeyString | undefined, startRevision: Revision, watchId: bigint): string | undefined {
     if (startRevision < 0) return COMPACTED;
     if (end !== undefined && end <= start) return EMPTY_RANGE;
-    if (this.#watchers.size >= this.#host.watchersPerStreamMax) return TOO_MANY_WATCHERS;
+    if (this.#watchers.size >= this.#host.watchersPerStreamMax || this.#host.isFull()) return TOO_MANY_WATCHERS;
     return watchId !== 0n && this.#watchers.has(watchId) ? DUPLICATE_ID : undefined;
   }
 

@@ -7,7 +7,6 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { type EtcdClient, op } from "../../src/client/index.ts";
 import { MemoryMonitor } from "../../src/server/space/memory-monitor.ts";
-import type { State } from "../../src/server/state/state.ts";
 import { inFull } from "../support/amounts.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
 import { connect } from "../support/etcd-contents.ts";
@@ -19,16 +18,21 @@ import { eventually } from "../support/waiting.ts";
 function monitored(storeBytes: number, isShared = false) {
   const clock = new ManualClock();
   const heap = { live: 0, garbage: 0, collections: 0 };
-  const store = { bytesInUse: storeBytes, rowCount: 0 };
-  const lessor = { size: 0, attachedCount: 0 };
+  const held = { heapBytes: 0, bufferBytes: storeBytes };
+  const reserve = { heapBytes: 0, bufferBytes: 0 };
   const monitor = new MemoryMonitor({
     clock,
     gauge: {
       isShared,
-      read: () => ({ kind: "heap", usedBytes: heap.live + heap.garbage, limitBytes: 1000, collections: heap.collections }),
+      read: ({ heapBytes }) => ({
+        kind: "heap",
+        usedBytes: heap.live + heap.garbage + heapBytes,
+        limitBytes: 1000,
+        collections: heap.collections,
+      }),
       collect: async () => void Object.assign(heap, { garbage: 0, collections: heap.collections + 1 }),
     },
-    state: () => ({ store, lessor }) as State,
+    footprint: () => ({ held, reserve }),
     onCollected: () => undefined,
   });
   const after = async (seconds: number): Promise<string> => {
@@ -38,7 +42,7 @@ function monitored(storeBytes: number, isShared = false) {
     }
     return monitor.verdict;
   };
-  return { heap, store, lessor, after };
+  return { heap, held, reserve, after };
 }
 
 test("garbage causes no shortage, and neither does memory that the store does not hold", async () => {
@@ -51,20 +55,28 @@ test("garbage causes no shortage, and neither does memory that the store does no
 });
 
 test("a program's own heap causes no shortage, unless keys with leases fill much of it", async () => {
-  const { heap, store, lessor, after } = monitored(5000, true);
+  const { heap, held, after } = monitored(5000, true);
   heap.live = 1100;
-  store.rowCount = 3;
+  held.heapBytes = 50;
   expect([await after(5), heap.collections]).toEqual(["enough", 0]);
-  lessor.attachedCount = 3;
+  held.heapBytes = 300;
+  expect(await after(1)).toBe("short");
+});
+
+test("the memory that deleting and restarting will take counts as used", async () => {
+  const { heap, reserve, after } = monitored(500);
+  heap.live = 700;
+  expect(await after(1)).toBe("enough");
+  reserve.heapBytes = 300;
   expect(await after(1)).toBe("short");
 });
 
 test("during a shortage collections become rare, until the store shrinks", async () => {
-  const { heap, store, after } = monitored(500);
+  const { heap, held, after } = monitored(500);
   heap.live = 1100;
   expect([await after(100), heap.collections]).toEqual(["short", 7]);
   Object.assign(heap, { live: 500, garbage: 600 });
-  store.bytesInUse = 200;
+  held.bufferBytes = 200;
   expect(await after(1)).toBe("enough");
 });
 
@@ -112,12 +124,14 @@ async function withSmallHeap(
 }
 
 inFull(
-  "a small heap does not limit the keys or their history",
+  "a small heap does not limit the keys, their history or their deletion",
   () =>
     withSmallHeap(async (client, write, output) => {
       for (let i = 0; i < 1500; i++) await write(`${i % 500}`);
       expect(await client.count("", { prefix: true })).toBe(500_000);
       expect(output()).not.toContain("memory is nearly exhausted");
+      for (let i = 0; i < 300; i++) await write(`${i}`.padEnd(200, "x"));
+      expect((await client.delete("", { prefix: true, timeoutMs: 60_000 })).deleted).toBe(800_000);
     }),
   600_000,
 );

@@ -1,4 +1,5 @@
 /** The space quota, the memory limit and compaction under pressure, on real files. */
+
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,6 +9,7 @@ import * as api from "../../src/api/index.ts";
 import { op } from "../../src/client/index.ts";
 import type { EtcdConfig } from "../../src/config/config.ts";
 import { type EtcdServer, startEtcd } from "../../src/embed/start-etcd.ts";
+import { inFull } from "../support/amounts.ts";
 import { startCluster } from "../support/cluster.ts";
 import { eventually } from "../support/waiting.ts";
 
@@ -160,3 +162,21 @@ describe("with autopilot", () => {
     expect(alarmed()).toEqual([server.server.memberId]);
   });
 });
+
+inFull(
+  "an embedded member with autopilot compacts a long history of few keys, far below its quota",
+  async () => {
+    const { client, server } = await start({ autopilot: true, quotaBackendBytes: 0, maxTxnOps: 1000 });
+    const puts = Array.from({ length: 1000 }, (_, i) => op.put(`${i}`, ""));
+    for (let round = 0; round < 210; round++) {
+      if (round === 190) expect(server.store.compactRevision).toBe(-1);
+      await client
+        .txn()
+        .do(...puts)
+        .commit();
+    }
+    await eventually(() => server.store.compactRevision > 0);
+    expect(server.store.compactRevision).toBeLessThan(120);
+  },
+  120_000,
+);

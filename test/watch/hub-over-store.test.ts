@@ -190,3 +190,24 @@ describe("the hub over the store", () => {
     expect(events.some((event) => event.kv !== undefined && keyStringOf(event.kv.key) === ("\xc3\xbe" as KeyString))).toBe(true);
   });
 });
+
+it.each([false, true])(
+  "a revision that exceeds the watchers' memory cancels them after the earlier events (written: %s)",
+  async (isWritten) => {
+    const backend = new MemoryBackend();
+    const store = await MvccStore.open({ backend, cacheBytesMax: 0, yieldNow, nowMs: () => 0 });
+    const batch = createBatch();
+    const put = (key: string): unknown => store.put(PutRequest.create({ key: utf8Bytes(key) }), NO_LEASES, batch);
+    for (const key of "abcdef") put(key);
+    store.deleteRange(DeleteRangeRequest.create({ key: utf8Bytes("a"), rangeEnd: utf8Bytes("z") }), batch);
+    put("g");
+    if (isWritten) await backend.write(batch).then(() => store.written(batch));
+    const limits = { streamBytesMax: 1e6, fragmentBytes: 1e6, catchUpRevisionsMax: 100, watchersPerStreamMax: 9, watcherBytesMax: 2000 };
+    const hub = new WatchHub({ source: store, yieldNow, ...limits });
+    const stream = new RecordedStream(hub);
+    for (const from of [6, 9]) stream.create({ key: "a", end: "z", from });
+    await hub.catchUp();
+    expect(stream.read()).toEqual(["0@9 created", "1@9 created", "0@9 e= f=", "1@9 g=", "0@0 canceled compacted=9"]);
+    hub.check();
+  },
+);

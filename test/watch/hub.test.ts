@@ -48,6 +48,16 @@ describe("creation", () => {
     expect(s.read()).toEqual(["0@2 a=1", "7@2 a=1"]);
   });
 
+  it("rejects watchers while those of all streams have used up their memory", () => {
+    const t = new HubHarness({ watcherBytesMax: 2000 });
+    const [first, second] = [t.open(), t.open()];
+    first.create({ key: "a".repeat(2000) });
+    second.create({ key: "b" });
+    first.stream.close();
+    second.create({ key: "b" });
+    expect(second.read()).toEqual(['-1@1 created canceled "etcdserver: too many requests"', "0@1 created"]);
+  });
+
   it("10.2: picks ids by a counter that skips ids in use and never goes back", () => {
     const t = new HubHarness();
     const s = t.open();

@@ -2,18 +2,16 @@
  * Measures live memory. V8's figures include garbage, which can fill half of the remaining heap, so
  * this takes the lowest figures seen since the last full collection.
  */
-import type { MemoryGauge, MemoryReading } from "../memory-gauge.ts";
+import type { MemoryAmount, MemoryGauge, MemoryReading } from "../memory-gauge.ts";
 import { lateBuiltin } from "./builtin.ts";
+import { collectGarbage } from "./collect-garbage.ts";
 import { heapBytes } from "./heap-size.ts";
-import { memoryBytes } from "./memory.ts";
-import { realTimers } from "./timers.ts";
+import { memoryBytes, usableBytes } from "./memory.ts";
 
 /** From 80 % on, V8 aborts the process after a few collections that free little. */
 const HEAP_SHARE = 0.7;
 /** The rest is for garbage, fragmentation and a second copy of the index during a snapshot. */
 const PROCESS_SHARE = 0.8;
-/** Node's code and stacks, which V8 does not report. */
-const RUNTIME_BYTES = 48 * 1024 ** 2;
 
 export class SystemMemoryGauge implements MemoryGauge {
   readonly isShared: boolean;
@@ -32,35 +30,23 @@ export class SystemMemoryGauge implements MemoryGauge {
     this.#registry.register({}, undefined);
   }
 
-  read(): MemoryReading {
+  read(reserve: MemoryAmount): MemoryReading {
     this.#sample();
     this.#limits ??= {
       heap: Math.floor(heapBytes() * HEAP_SHARE),
-      process: Math.floor(Math.max(memoryBytes() - RUNTIME_BYTES, RUNTIME_BYTES) * PROCESS_SHARE),
+      process: Math.floor(usableBytes(memoryBytes()) * PROCESS_SHARE),
     };
     const limits = this.#limits;
     const collections = this.#collections;
-    const total = this.#heapBytes + this.#externalBytes;
-    return this.#heapBytes / limits.heap >= total / limits.process
-      ? { kind: "heap", usedBytes: this.#heapBytes, limitBytes: limits.heap, collections }
+    const heap = this.#heapBytes + reserve.heapBytes;
+    const total = heap + this.#externalBytes + reserve.bufferBytes;
+    return heap / limits.heap >= total / limits.process
+      ? { kind: "heap", usedBytes: heap, limitBytes: limits.heap, collections }
       : { kind: "process", usedBytes: total, limitBytes: limits.process, collections };
   }
 
   async collect(): Promise<void> {
-    try {
-      const session = new (lateBuiltin<typeof import("node:inspector/promises")>("node:inspector/promises").Session)();
-      session.connect();
-      // V8 runs the collection as a task that does not wake or hold the event loop.
-      const waking = realTimers.setInterval(() => undefined, 1);
-      await session.post("HeapProfiler.collectGarbage").finally(() => {
-        realTimers.clearInterval(waking);
-        // Not from within the inspector's own callback.
-        realTimers.setImmediate(() => session.disconnect());
-      });
-    } catch {
-      return; // Node has no inspector here, so the figures stay those of V8's last collection.
-    }
-    this.#onCollected();
+    if (await collectGarbage()) this.#onCollected();
   }
 
   #onCollected(): void {

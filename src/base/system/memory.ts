@@ -10,3 +10,11 @@ export function memoryBytes(): number {
   const limit = process.constrainedMemory();
   return limit > 0 && limit < machine ? limit : machine;
 }
+
+/** Node's code and stacks, which V8 does not report. */
+const RUNTIME_BYTES = 48 * 1024 ** 2;
+
+/** The part of `memory` that is left for the heap and buffers. */
+export function usableBytes(memory: number): number {
+  return Math.max(memory - RUNTIME_BYTES, RUNTIME_BYTES);
+}

@@ -3,14 +3,7 @@
  * through `koffi` and then used as ordinary file descriptors. Linux only.
  */
 import { closeSync, writeSync } from "node:fs";
-import { requirePackage } from "../../base/system/require.ts";
-
-/** What is used of koffi. It is an optional package, so its types may be missing, too. */
-export interface Koffi {
-  load(library: null): { func(prototype: string): (...args: unknown[]) => number };
-  errno(): number;
-  readonly os: { readonly errno: Readonly<Record<string, number>> };
-}
+import { loadKoffi } from "../../base/system/koffi.ts";
 
 const AF_UNIX = 1;
 /** SOCK_DGRAM, and SOCK_CLOEXEC, so that no child inherits it. */
@@ -55,20 +48,6 @@ export function connectDatagram(path: string, { blocks } = { blocks: true }): Da
     send: (message) => void writeSync(fd, typeof message === "string" ? Buffer.from(message) : message),
     close: () => closeSync(fd),
   };
-}
-
-/** Prefers koffi's binary package, which holdfast depends on because it has no install script. */
-export function loadKoffi(): Koffi {
-  let cause: unknown;
-  for (const name of [`@koromix/koffi-linux-${process.arch}`, "koffi"]) {
-    try {
-      return requirePackage(name) as Koffi;
-    } catch (error) {
-      cause = error;
-    }
-  }
-  const { code } = cause as NodeJS.ErrnoException;
-  throw Object.assign(new Error("the optional package koffi is not installed", { cause }), { code });
 }
 
 /**

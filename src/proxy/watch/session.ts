@@ -204,6 +204,7 @@ export class ProxiedWatch implements WatchSession, WatcherOwner {
     const { coalescer, streamBytesMax, fragmentBytes, watchersPerStreamMax } = this.#parts;
     return {
       ...{ streamBytesMax, fragmentBytes, watchersPerStreamMax },
+      isFull: () => false,
       notified: () => this.#notified,
       isHandingOut: () => false,
       askLater: () => undefined,

@@ -60,6 +60,7 @@ export interface RaftDriverHooks {
 }
 
 export interface RaftDriverOptions {
+  readonly unappliedBytesMax?: number | undefined;
   readonly raft: RawNode;
   readonly storage: ServerStorage;
   readonly wal: WriteAheadLog;
@@ -116,6 +117,7 @@ export class RaftDriver {
   #smallAppends = 0;
   /** The appends of a follower that are not fully applied yet, oldest first. */
   readonly #unapplied: { readonly lastIndex: LogIndex; readonly bytes: number }[] = [];
+  readonly #unappliedBytesMax: number;
   #unappliedBytes = 0;
   #appliedIndex: LogIndex;
   // Made once: these are called for every message.
@@ -132,6 +134,7 @@ export class RaftDriver {
   readonly #commitAtStart: LogIndex;
 
   constructor(options: RaftDriverOptions) {
+    this.#unappliedBytesMax = options.unappliedBytesMax ?? UNAPPLIED_BYTES_MAX;
     this.#raft = options.raft;
     this.#storage = options.storage;
     this.#wal = options.wal;
@@ -235,7 +238,7 @@ export class RaftDriver {
    * therefore shrinks without any further entry, and the cluster cannot deadlock.
    */
   #isOverloadedBy(message: Message): boolean {
-    if (this.#unappliedBytes <= UNAPPLIED_BYTES_MAX || this.#commit <= this.#appliedIndex) return false;
+    if (this.#unappliedBytes <= this.#unappliedBytesMax || this.#commit <= this.#appliedIndex) return false;
     return message.type === "append-request" && message.entries.length > 0;
   }
 

@@ -15,13 +15,14 @@ import type { AuthService, CallContext } from "./services.contract.ts";
 /** The parts of the member that this service uses. */
 export type AuthCore = Pick<
   ServiceCore,
-  "access" | "state" | "byEtcdRules" | "admit" | "linearizable" | "propose" | "clock" | "logger" | "header"
+  "access" | "state" | "byEtcdRules" | "admit" | "linearizable" | "propose" | "clock" | "logger" | "header" | "space"
 >;
 
 /** Many clients may log in together, so the wait for a hash may exceed the request timeout. */
 const HASHING_TIMEOUT_MS = 120_000;
 /** The name in a failed login comes from an unauthenticated client. */
 const LOGGED_NAME_LENGTH_MAX = 256;
+const GROWING: ReadonlySet<AuthRequestKind> = new Set(["auth-user-add", "auth-role-add", "auth-role-grant-permission"]);
 
 export interface AuthDependencies {
   readonly passwords: PasswordHasher;
@@ -45,6 +46,7 @@ export function createAuthService(core: AuthCore, deps: AuthDependencies): AuthS
   /** For changes whose response has only a header. */
   async function change(request: RaftRequestOf<AuthRequestKind>, context: CallContext): Promise<{ header: api.ResponseHeader }> {
     core.admit(context);
+    if (GROWING.has(request.kind)) core.space.admitRecord();
     const { revision } = await propose(request, context);
     return { header: core.header(revision) };
   }

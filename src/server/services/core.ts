@@ -51,7 +51,7 @@ export interface ServiceCore {
   readonly leases: LeaseKeeper;
   readonly quorumClock: QuorumClock;
   readonly compaction: CompactionRunner;
-  readonly space: Pick<SpaceGuard, "admit">;
+  readonly space: Pick<SpaceGuard, "admit" | "admitRecord">;
   readonly pressure: Pressure;
   readonly autopilotActions: AutopilotActions;
   readonly requestTimeoutMs: number;

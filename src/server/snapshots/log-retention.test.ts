@@ -137,3 +137,18 @@ test("a snapshot that replaces the log while entries are being moved leaves none
   await checkpoint(20);
   expect([storage.firstIndex(), storage.term(30), storage.spilledBytes]).toEqual([101, undefined, undefined]);
 });
+
+test("large entries are kept up to a byte limit for a lagging follower, and otherwise only a tail", async () => {
+  const { storage, receiver, retention } = leader();
+  const data = new Uint8Array(2 ** 20);
+  for (let index = 1; index <= 1100; index++) storage.append([{ type: "normal", index, term: 1, data }]);
+  const keptAfter = async (match: number | undefined, storeBytes: number): Promise<number> => {
+    receiver.match = match;
+    await retention.trim(1000, storeBytes);
+    return storage.payloadBytesUpTo(1000) / data.length;
+  };
+  expect(await keptAfter(0, 0)).toBe(HELD_MEMORY_BYTES_MAX / data.length);
+  expect(await keptAfter(900, 0)).toBe(100);
+  expect(await keptAfter(1100, 2 ** 30)).toBe(16);
+  expect(await keptAfter(undefined, 0)).toBe(2);
+});

@@ -8,7 +8,7 @@
  * this member stops leading, the receiver is removed or stalls, or there is no space.
  *
  * Invariant: held entries do not accumulate in memory. Each checkpoint moves them to a temporary
- * file. If that is impossible, at most HELD_MEMORY_BYTES_MAX of them stay in memory.
+ * file. If that is impossible, at most `bytesMax` of them stay in memory.
  */
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { Disk, DiskFile } from "../../base/disk.ts";
@@ -24,6 +24,8 @@ export interface LogRetentionOptions {
   readonly disk: Disk;
   /** Where the temporary file is created. Undefined for an in-memory member. */
   readonly directory: string | undefined;
+  /** The most payload of applied entries in memory. Default: HELD_MEMORY_BYTES_MAX. */
+  readonly bytesMax?: number | undefined;
   /** Empty unless this member is the leader. */
   progress(): RaftStatus["progress"];
   /** The lowest index of a snapshot that is being prepared or waits to be sent, or infinity. */
@@ -37,6 +39,12 @@ export const HELD_MEMORY_BYTES_MAX = 256 * 1024 * 1024;
 const RESERVED_DISK_BYTES = 128 * 1024 * 1024;
 /** While entries are held, so that they are also released when no checkpoint follows. */
 const RECHECK_MS = 10_000;
+/**
+ * Every member keeps a tail of the log, for the followers that lag when it becomes the leader. The
+ * tail grows with the store, as the cost of a snapshot does.
+ */
+const TAIL_BYTES_MIN = 2 * 1024 * 1024;
+const TAIL_STORE_SHARE = 1 / 64;
 const FILE_NAME = "held-log.tmp";
 
 interface Hold {
@@ -98,6 +106,18 @@ export class LogRetention {
     return compacted;
   }
 
+  /**
+   * Limits the bytes of the entries up to `written`, which are in the store. A leader keeps more
+   * than the tail while a follower needs it.
+   */
+  async trim(written: LogIndex, storeBytes: number): Promise<void> {
+    const { storage, bytesMax = HELD_MEMORY_BYTES_MAX } = this.#options;
+    const tail = storage.floorWithin(written, Math.min(bytesMax, Math.max(TAIL_BYTES_MIN, storeBytes * TAIL_STORE_SHARE)));
+    if (tail === 0) return;
+    const needed = Math.min(tail, ...this.#options.progress().map(({ match }) => match));
+    await this.compact(needed === tail ? tail : Math.max(needed, storage.floorWithin(written, bytesMax)));
+  }
+
   async close(): Promise<void> {
     this.#closed = true;
     await this.#compacting;
@@ -107,7 +127,7 @@ export class LogRetention {
   }
 
   async #compact(floor: LogIndex): Promise<LogIndex> {
-    const { storage, clock, logger } = this.#options;
+    const { storage, clock, logger, bytesMax = HELD_MEMORY_BYTES_MAX } = this.#options;
     this.#recheck?.cancel();
     const index = this.dropUnneeded(floor);
     if (storage.spilledBytes === undefined) await this.#closeFile();
@@ -117,9 +137,9 @@ export class LogRetention {
     } catch (error) {
       logger.warn({ error: String(error) }, "could not move log entries for a lagging member to disk");
     }
-    if (storage.payloadBytesUpTo(this.#floor) > HELD_MEMORY_BYTES_MAX) {
+    if (storage.payloadBytesUpTo(this.#floor) > bytesMax) {
       logger.warn(
-        { members: [...this.#holds.keys()].map(hexId), "limit-bytes": HELD_MEMORY_BYTES_MAX },
+        { members: [...this.#holds.keys()].map(hexId), "limit-bytes": bytesMax },
         "dropped log entries that a lagging member needs, so it will get another snapshot; free disk space on this member or reduce the write load",
       );
       this.#holds.clear();

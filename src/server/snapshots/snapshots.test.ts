@@ -184,12 +184,12 @@ test.each([
   await close();
 });
 
-test("a lone member forgets large entries that it has applied, unless somebody needs them; one of several keeps them", async () => {
+test("a single node drops large applied entries unless a snapshot needs them; a cluster member keeps a tail", async () => {
   const alone = { voters: [ME], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
   for (const [confState, isOffered, first] of [
     [alone, false, 20],
     [alone, true, 6],
-    [{ ...alone, learners: [OTHER] }, false, 1],
+    [{ ...alone, learners: [OTHER] }, false, 18],
   ] as const) {
     const { snapshots, state, storage, offered, close } = await stage({ snapshotCount: 10_000 });
     state.setConfState(confState);
@@ -201,6 +201,7 @@ test("a lone member forgets large entries that it has applied, unless somebody n
       state.writer.advance(index - 1, 1);
       await state.writer.idle();
       snapshots.onApplied(index - 1);
+      await new Promise(setImmediate);
     }
     expect(storage.firstIndex()).toBe(first);
     expect(storage.lastIndex()).toBe(20);

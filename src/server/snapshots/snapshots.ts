@@ -63,7 +63,7 @@ const SINGLE_NODE_LOG_BYTES_MAX = 8 * 1024 * 1024;
 const COMPACTED_LOG_BYTES_MAX = 512 * 1024;
 /**
  * Startup loads the whole WAL since the last checkpoint into memory. Beyond LOG_BYTES_FREE, every
- * ENTRY_BYTES therefore count as one entry toward the next checkpoint.
+ * ENTRY_BYTES therefore count as one entry toward the next checkpoint. `logBytesMax` is the limit.
  */
 const LOG_BYTES_FREE = 32 * 1024 * 1024;
 const ENTRY_BYTES = 4096;
@@ -96,6 +96,7 @@ export class Snapshots {
   #preparingIndex: LogIndex | undefined;
   readonly #backoff: SendBackoff;
   #checkpointing: Promise<void> | undefined;
+  #trimming: Promise<void> | undefined;
   #lastCheckpoint: LogIndex;
   /** The WAL's `bytesWritten` when the last checkpoint began. */
   #loggedBytes = 0;
@@ -131,6 +132,7 @@ export class Snapshots {
       logger,
       disk,
       directory: place.directory,
+      bytesMax: config.limits?.logBytesMax,
       progress: () => options.driver().status().progress,
       preparedIndex: () =>
         Math.min(this.#prepared?.metadata.index ?? Number.POSITIVE_INFINITY, this.#preparingIndex ?? Number.POSITIVE_INFINITY),
@@ -157,10 +159,12 @@ export class Snapshots {
    */
   onApplied(index: LogIndex): void {
     const { storage, wal, config } = this.#options;
-    const logBytesMax = storage.firstIndex() > 1 ? COMPACTED_LOG_BYTES_MAX : SINGLE_NODE_LOG_BYTES_MAX;
-    if (storage.bytesSinceCut > logBytesMax) this.#compactIfSingleNode(index);
-    const entries = Math.max(index - this.#lastCheckpoint, (wal.bytesWritten - this.#loggedBytes - LOG_BYTES_FREE) / ENTRY_BYTES);
-    if (entries <= config.snapshotCount) return;
+    const logBytesMax = config.limits?.logBytesMax ?? Number.POSITIVE_INFINITY;
+    const cutBytes = storage.firstIndex() > 1 ? COMPACTED_LOG_BYTES_MAX : SINGLE_NODE_LOG_BYTES_MAX;
+    if (storage.bytesSinceCut > Math.min(cutBytes, logBytesMax)) this.#trimLog(index);
+    const loggedBytes = wal.bytesWritten - this.#loggedBytes;
+    const entries = Math.max(index - this.#lastCheckpoint, (loggedBytes - LOG_BYTES_FREE) / ENTRY_BYTES);
+    if (entries <= config.snapshotCount && loggedBytes <= logBytesMax) return;
     if (this.#checkpointing !== undefined || this.#closed || this.#installing !== undefined) return;
     this.#checkpointing = this.checkpoint().then(
       () => {
@@ -177,11 +181,20 @@ export class Snapshots {
    * Applied entries stay in memory for lagging followers. A single-node cluster drops them, and a
    * member that joins later gets a snapshot.
    */
-  #compactIfSingleNode(applied: LogIndex): void {
+  #trimLog(applied: LogIndex): void {
     const { storage, state } = this.#options;
     const { voters, votersOutgoing, learners, learnersNext } = state().confState;
-    if (voters.length + votersOutgoing.length + learners.length + learnersNext.length > 1) storage.bytesSinceCut = 0;
-    else this.#retention.dropUnneeded(Math.min(applied, state().writer.written.index));
+    const written = Math.min(applied, state().writer.written.index);
+    storage.bytesSinceCut = 0;
+    if (voters.length + votersOutgoing.length + learners.length + learnersNext.length <= 1) this.#retention.dropUnneeded(written);
+    else if (!this.#closed && this.#installing === undefined) {
+      this.#trimming ??= this.#retention
+        .trim(written, state().sizeInUse)
+        .catch((error: Error) => this.#options.onFatal(error))
+        .finally(() => {
+          this.#trimming = undefined;
+        });
+    }
   }
 
   /**

@@ -1,13 +1,16 @@
 /**
  * Decides whether a member is short of memory.
  *
+ * Invariant: a member can delete, compact, back up and restart on whatever it has accepted. The
+ * memory that this will take therefore counts as used (`footprint.ts`).
+ *
  * A reading may include garbage, and an idle process never collects it. So a reading above the
  * limit is only a suspicion until a forced collection confirms it, and more collections follow
  * until it falls. They block the thread, so they become rarer while the store does not shrink.
  */
 import type { Clock } from "../../base/clock.ts";
 import type { MemoryGauge, MemoryReading } from "../../base/memory-gauge.ts";
-import type { State } from "../state/state.ts";
+import type { Footprint } from "./footprint.ts";
 import { shareOf, type Usage, usageOf } from "./pressure.ts";
 
 const SAMPLE_MS = 50;
@@ -17,21 +20,18 @@ const RETRY_MS_MIN = 1000;
 const RETRY_MS_MAX = 600_000;
 /** A shortage ends below this share of the limit, and a store has shrunk below it. */
 const RELIEF_SHARE = 0.9;
-/** More than a row or a lease takes in memory, besides its key and value. */
-const ITEM_BYTES = 256;
-const ROW_HEAP_BYTES = 16;
 /**
  * Rejecting writes cannot help if the store accounts for less than this share of the limit. The
  * memory then belongs to clients' requests.
  */
 const STORE_SHARE_MIN = 0.1;
 /** A program may keep its own heap nearly full for good, and that must not stop the cluster. */
-const SHARED_STORE_SHARE_MIN = 0.5;
+const SHARED_STORE_SHARE_MIN = 0.25;
 
 export interface MemoryMonitorOptions {
   readonly clock: Pick<Clock, "monotonicMs">;
   readonly gauge: MemoryGauge;
-  state(): State;
+  footprint(): Footprint;
   /** A forced collection has ended. */
   onCollected(): void;
 }
@@ -56,7 +56,7 @@ export class MemoryMonitor {
 
   /** Takes a new sample. */
   usage(): Usage {
-    const reading = this.#options.gauge.read();
+    const reading = this.#read();
     const usage = usageOf(reading.usedBytes, reading.limitBytes);
     if (this.verdict === "short") return { ...usage, level: "full" };
     if (!this.#concernsStore(reading)) return { ...usage, level: "ok" };
@@ -79,7 +79,7 @@ export class MemoryMonitor {
 
   /** Returns true if the reading is too high. Otherwise it sets the verdict. */
   #sample(): boolean {
-    const reading = this.#options.gauge.read();
+    const reading = this.#read();
     this.#reading = this.#concernsStore(reading) ? reading : undefined;
     if (this.#reading !== undefined && shareOf(reading) >= (this.verdict === "short" ? RELIEF_SHARE : 1)) return true;
     this.verdict = "enough";
@@ -99,20 +99,18 @@ export class MemoryMonitor {
     this.#options.onCollected();
   }
 
+  #read(): MemoryReading {
+    return this.#options.gauge.read(this.#options.footprint().reserve);
+  }
+
   #concernsStore({ kind, limitBytes }: MemoryReading): boolean {
     if (!this.#options.gauge.isShared) return this.#storeBytes >= limitBytes * STORE_SHARE_MIN;
-    return (kind === "heap" ? this.#heapBytes : this.#storeBytes) >= limitBytes * SHARED_STORE_SHARE_MIN;
+    const { held, reserve } = this.#options.footprint();
+    return (kind === "heap" ? held.heapBytes + reserve.heapBytes : this.#storeBytes) >= limitBytes * SHARED_STORE_SHARE_MIN;
   }
 
-  /** An upper bound for the memory that the store's contents take. */
   get #storeBytes(): number {
-    const { store, lessor } = this.#options.state();
-    return store.bytesInUse + ITEM_BYTES * (store.rowCount + lessor.size);
-  }
-
-  /** The part of it that is on the heap: leases and their keys, and a little of the index. */
-  get #heapBytes(): number {
-    const { store, lessor } = this.#options.state();
-    return ITEM_BYTES * (lessor.size + lessor.attachedCount) + ROW_HEAP_BYTES * store.rowCount;
+    const { held, reserve } = this.#options.footprint();
+    return held.heapBytes + held.bufferBytes + reserve.heapBytes + reserve.bufferBytes;
   }
 }

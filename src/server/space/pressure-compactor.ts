@@ -1,6 +1,9 @@
 /**
  * Autopilot's compaction of the oldest history when the quota or the memory runs short.
  *
+ * A member inside a program does not wait for that, because the memory is the program's. It also
+ * compacts when its history has many times more rows than its live keys.
+ *
  * The leader starts first. A follower starts a little later, in case its limits are lower or the
  * leader has no autopilot. Either proposes an ordinary compaction, so all members apply the same.
  *
@@ -22,6 +25,9 @@ const LEADER_SHARE = 0.75;
 const FOLLOWER_SHARE = 0.78;
 /** Measurements that find nothing to compact take at most 1/20 of the time. */
 const MEASUREMENTS_APART = 20;
+/** An embedded member keeps at least half of this much history. */
+const GUEST_ROWS = 200_000;
+const GUEST_ROWS_PER_KEY = 4;
 const RETRY_MS = 1000;
 /** Well below the request timeout of the writes that may be waiting. */
 const RECLAIM_WAIT_MS = 2000;
@@ -50,6 +56,7 @@ export class PressureCompactor {
   }
 
   isPressed(memory: MemoryReading | undefined): boolean {
+    if (this.#hasExcessHistory) return true;
     return this.#member.state.sizeInUse >= this.#quotaBytes * this.#share || (memory !== undefined && shareOf(memory) >= this.#share);
   }
 
@@ -71,6 +78,14 @@ export class PressureCompactor {
       .finally(() => {
         this.#isRunning = false;
       });
+  }
+
+  get #hasExcessHistory(): boolean {
+    const { config, deps, state, consensus, watches } = this.#member;
+    const { rowCount, keyCount } = state.store;
+    if (rowCount - keyCount < Math.max(GUEST_ROWS, GUEST_ROWS_PER_KEY * keyCount)) return false;
+    const isGuest = config.replica !== undefined || deps.memory?.isShared === true;
+    return isGuest && consensus.driver.isLeader && watches.hub.stats.slowWatchers === 0;
   }
 
   get #share(): number {
@@ -138,9 +153,11 @@ export class PressureCompactor {
     const forQuota = neededBytes >= limitBytes * this.#share ? chooseForQuota(history, neededBytes, limitBytes) : undefined;
     if (forQuota !== undefined)
       return { size: forQuota, reason: `the store used ${usageText({ usedBytes: sizeInUse, limitBytes })} of its quota` };
-    if (memory === undefined || shareOf(memory) < this.#share) return undefined;
     const size = chooseForMemory(history, store.rowCount);
-    return size === undefined ? undefined : { size, reason: `the member used ${usageText(memory)} of its memory limit` };
+    if (size === undefined) return undefined;
+    if (memory !== undefined && shareOf(memory) >= this.#share)
+      return { size, reason: `the member used ${usageText(memory)} of its memory limit` };
+    return this.#hasExcessHistory ? { size, reason: `the store held ${store.rowCount} changes for ${store.keyCount} keys` } : undefined;
   }
 
   #onError(error: unknown): RoundOutcome {

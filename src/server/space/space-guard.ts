@@ -8,12 +8,14 @@
  * The quota alarm is a last resort. While a compaction is freeing space, or autopilot may start
  * one, a write that does not fit waits instead.
  */
+
 import { abortError, rpcError } from "../../api/rpc-errors.ts";
 import { addAbortListener, endingOf } from "../../base/async/abort-listeners.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Member } from "../member.ts";
 import { CallDeadline } from "../services/call-deadline.ts";
 import type { CallContext } from "../services/services.contract.ts";
+import { footprintOf } from "./footprint.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 import { NoSpaceAlarm } from "./nospace-alarm.ts";
 import { type Pressure, quotaBytes, type Usage, usageOf } from "./pressure.ts";
@@ -53,7 +55,12 @@ export class SpaceGuard {
     this.alarm = new NoSpaceAlarm(member);
     this.#memory =
       deps.memory &&
-      new MemoryMonitor({ clock: deps.clock, gauge: deps.memory, state: () => member.state, onCollected: () => this.check() });
+      new MemoryMonitor({
+        clock: deps.clock,
+        gauge: deps.memory,
+        footprint: () => footprintOf(member.state, config.inMemory),
+        onCollected: () => this.check(),
+      });
     this.#warnings = new PressureWarnings({ logger: deps.logger, autopilot, onWarning: (code, text) => observer.onWarning?.(code, text) });
     this.#compactor = autopilot ? new PressureCompactor(member, this.#quotaBytes) : undefined;
   }
@@ -72,6 +79,11 @@ export class SpaceGuard {
     if (verdict === "rejected") throw rpcError("no-space");
     if (this.#waiting.size >= WAITING_MAX) throw rpcError("too-many-requests");
     return this.#wait(costBytes, context);
+  }
+
+  /** Admits a new user, role or permission, which the quota does not limit. @throws no-space */
+  admitRecord(): void {
+    if (this.#memory?.verdict === "short") throw rpcError("no-space");
   }
 
   /** A write was applied although the quota is used up. */
@@ -149,11 +161,11 @@ export class SpaceGuard {
     }
   }
 
-  /** A member that is catching up must not stop the writes of the whole cluster. */
+  /** A learner, or a member that is catching up, must not stop the writes of the whole cluster. */
   #raiseForMemory(): void {
-    const { consensus, installer, state } = this.#member;
+    const { consensus, installer, memberId, state } = this.#member;
     const reading = this.#memory?.reading;
-    if (this.#memory?.verdict !== "short" || reading === undefined) return;
+    if (this.#memory?.verdict !== "short" || reading === undefined || state.confState.learners.includes(memberId)) return;
     if (!installer.running && consensus.driver.commit - state.appliedIndex <= CATCHING_UP_ENTRIES) this.alarm.raise("memory", reading);
   }
 

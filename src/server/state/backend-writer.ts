@@ -274,6 +274,11 @@ export class BackendWriter {
     return this.#writtenCheckpointSequence;
   }
 
+  /** The written rows that are not revisions: mostly leases, users and roles. */
+  get smallRowCount(): number {
+    return this.#options.smallRows.size;
+  }
+
   get pendingBytes(): number {
     let bytes = this.#open.bytes + (this.#inFlight?.bytes ?? 0);
     for (const { batch } of this.#sealed) bytes += batch.bytes;

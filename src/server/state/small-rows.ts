@@ -42,6 +42,10 @@ export class SmallRowHashes {
   readonly #hashes = new LargeMap<KeyString, number>(hashOfText);
   #digest = 0;
 
+  get size(): number {
+    return this.#hashes.size;
+  }
+
   get digest(): number {
     return this.#digest;
   }

@@ -40,6 +40,7 @@ export interface SavedIndexMark {
 export interface StateOptions {
   readonly backend: Backend;
   readonly valueCacheBytes: number;
+  readonly responseBytesMax?: number | undefined;
   readonly rangeCacheBytes?: number | undefined;
   /** The location of the saved key index. Without it, every row is read. */
   readonly indexPlace?: IndexPlace | undefined;
@@ -279,6 +280,7 @@ async function readStore(
     backend: options.backend,
     saved: found?.saved,
     onAttachment: (key, lease) => attachments.push([key, lease]),
+    answerBytesMax: options.responseBytesMax,
     cacheBytesMax: options.valueCacheBytes,
     rangeCacheBytesMax: options.rangeCacheBytes,
     yieldNow: options.yieldNow,

@@ -151,6 +151,7 @@ function createRaft({ config, deps, booted, electionTicks }: Member): RawNode {
 function createDriver(member: Member, raft: RawNode): RaftDriver {
   const { config, deps, booted, transport, electionTicks } = member;
   return new RaftDriver({
+    unappliedBytesMax: config.limits?.unappliedBytesMax,
     raft,
     storage: booted.storage,
     wal: booted.wal,

@@ -25,6 +25,7 @@ export function stateOptionsOf(
     // CompactHashCheck compares the hashes that compactions have computed.
     hashedBytesMax: config.compactHashCheckMs > 0 ? Number.POSITIVE_INFINITY : undefined,
     learnersMax: config.maxLearners,
+    responseBytesMax: config.limits?.responseBytesMax,
     pendingBytesMax: config.limits?.pendingBytesMax,
     yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),
     nowMs: () => deps.clock.monotonicMs(),

@@ -25,6 +25,7 @@ export function createWatches(member: Member): Watches {
     fragmentBytes: config.maxRequestBytes + MESSAGE_OVERHEAD_BYTES,
     catchUpRevisionsMax: limits.catchUpRevisionsMax ?? CATCH_UP_REVISIONS_MAX,
     watchersPerStreamMax: WATCHERS_PER_STREAM_MAX,
+    watcherBytesMax: limits.watcherBytesMax,
     yieldNow: () => new Promise<void>((resolve) => deps.defer(resolve)),
     pause: () => new Promise<void>((resolve) => member.timers.after(CATCH_UP_PAUSE_MS, resolve)),
     onLagging: () => deps.defer(() => catchUp.kick()),

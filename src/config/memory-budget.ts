@@ -1,0 +1,26 @@
+/**
+ * Divides the memory of the machine or container among a member's caches and queues. The stored
+ * data gets the rest, which `server/space/memory-monitor.ts` enforces.
+ */
+import { MESSAGE_BYTES_MAX } from "../base/net/message-limits.ts";
+import { usableBytes } from "../base/system/memory.ts";
+import type { ServerConfig } from "../server/config.ts";
+
+const MIB = 1024 ** 2;
+
+export function memoryBudget(memory: number): Pick<ServerConfig, "valueCacheBytes" | "rangeCacheBytes" | "limits"> {
+  const share = (parts: number, mebibytesMax: number): number => Math.min(mebibytesMax * MIB, Math.floor(usableBytes(memory) / parts));
+  return {
+    valueCacheBytes: share(16, 64),
+    rangeCacheBytes: share(16, 256),
+    limits: {
+      logBytesMax: share(12, 256),
+      unappliedBytesMax: share(8, 128),
+      uncommittedBytesMax: share(4, 64),
+      pendingBytesMax: share(16, 64),
+      watchStreamBytesMax: share(16, 16),
+      watcherBytesMax: share(4, 2048),
+      responseBytesMax: Math.min(MESSAGE_BYTES_MAX, share(2, 2048)),
+    },
+  };
+}
