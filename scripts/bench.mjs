@@ -18,6 +18,10 @@ const { args, options } = chooseProgram("bench", {
     about: "large stores and large values",
     args: typescript("test/bench/large/main.ts", ...server),
   },
+  everyday: {
+    about: "memory of a small cluster, before and after a burst of writes",
+    args: typescript("test/bench/everyday/main.ts", ...server),
+  },
   start: {
     about: "startup time of one member, of three, and of an embedded member",
     args: typescript("test/bench/start/main.ts", ...server, ...library),

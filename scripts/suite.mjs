@@ -22,6 +22,10 @@ const { args, options, isolated } = chooseProgram("suite", {
     about: "deploys, scales and upgrades examples/service as real processes under load",
     args: typescript("test/examples/rollouts/main.ts"),
   },
+  memory: {
+    about: "fills, restarts, backs up and empties a member within a memory limit",
+    args: typescript("test/resources/memory-run.ts", ...server),
+  },
   recipes: {
     about: "runs locks, elections, schedules and queues under simulated faults",
     args: typescript("test/client/concurrency/main.ts"),

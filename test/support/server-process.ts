@@ -149,13 +149,21 @@ function spentMs(file: string): number {
 }
 
 /** Resident memory of a process in bytes; 0 if it is gone or the system does not tell. */
-export function residentBytes(pid: number, part: "VmRSS" | "RssAnon" = "VmRSS"): number {
+export function residentBytes(pid: number, part: "VmRSS" | "VmHWM" | "RssAnon" | "RssFile" = "VmRSS"): number {
   try {
     const kilobytes = new RegExp(`^${part}:\\s+(\\d+) kB$`, "m").exec(readFileSync(`/proc/${pid}/status`, "latin1"))?.[1];
     return Number(kilobytes ?? 0) * 1024;
   } catch {
     return 0;
   }
+}
+
+/**
+ * The peak of resident memory, less the mapped program files. The kernel drops those before it ends
+ * a process for exceeding its limit.
+ */
+export function peakAnonymousBytes(pid: number): number {
+  return residentBytes(pid, "VmHWM") - residentBytes(pid, "RssFile");
 }
 
 /**
