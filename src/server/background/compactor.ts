@@ -10,6 +10,8 @@ import { formatDurationMs } from "../../base/text/go-duration.ts";
 import type { State } from "../state/state.ts";
 import { UpkeepThrottle } from "./upkeep-throttle.ts";
 
+const REMOVED_PER_WRITTEN = 3;
+
 export interface CompactionRunnerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -48,6 +50,8 @@ export class CompactionRunner {
   #wait: object | undefined;
   #startedMs = 0;
   #removedRows = 0;
+  /** The store's count of written rows at the previous slice. */
+  #appendedRows = 0;
   #waiters: { resolve: () => void; reject: (error: EtcdError) => void }[] = [];
 
   constructor(options: CompactionRunnerOptions) {
@@ -70,6 +74,7 @@ export class CompactionRunner {
     this.#running = true;
     this.#startedMs = this.#options.clock.monotonicMs();
     this.#removedRows = 0;
+    this.#appendedRows = this.#options.state().store.appended.rows;
     this.#slice();
   }
 
@@ -142,7 +147,7 @@ export class CompactionRunner {
     const { clock } = this.#options;
     const startMs = clock.monotonicMs();
     this.#current = state.store
-      .compactSlice(() => state.writer.batch, Math.floor(this.#options.batchRevisions / this.#slices))
+      .compactSlice(() => state.writer.batch, this.#sliceRows(state))
       .then(
         (done) => {
           if (this.#stopped) return;
@@ -175,6 +180,14 @@ export class CompactionRunner {
           if (!this.#stopped) this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
         },
       );
+  }
+
+  /** On a busy event loop, small slices would remove fewer rows than are written between them. */
+  #sliceRows({ store }: State): number {
+    const { batchRevisions } = this.#options;
+    const written = store.appended.rows - this.#appendedRows;
+    this.#appendedRows += written;
+    return Math.min(batchRevisions, Math.max(Math.floor(batchRevisions / this.#slices), REMOVED_PER_WRITTEN * written));
   }
 
   #sleep(leastMs: number): void {
