@@ -174,6 +174,9 @@ export function readSettings(
     io.stdout(io.versionText);
     return { status: 0 };
   }
+  // Other empty variables count as unset. These would leave the ports open.
+  const empty = ["ETCD_CLUSTER_SECRET", "ETCD_CLUSTER_SECRET_FILE"].find((name) => io.environment[name] === "");
+  if (empty !== undefined) throw new ConfigError([{ setting: "cluster-secret", message: `${empty} is empty; set it or remove it` }]);
   const file = configFileOf(line, io);
   return file === "" ? fromFlags(line, io, early) : fromFile(file, line, io, early);
 }

@@ -1,5 +1,5 @@
 /** Passes marker values wherever a secret can be given, and looks for them in all output. */
-import { execFile, spawn } from "node:child_process";
+import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -80,4 +80,10 @@ inFull("a server's log, metrics and debug pages have no secret", { timeout: 120_
     const { stderr } = await promisify(execFile)(process.execPath, [...flags, flag], { cwd }).catch((error: { stderr: string }) => error);
     expect(stderr).toMatch(new RegExp(`^(?!.*${MARK}).`, "s"));
   }
+});
+
+inFull("does not start with an empty secret in its environment", () => {
+  prepareBuild();
+  const options = { env: { ETCD_CLUSTER_SECRET: "" }, encoding: "utf8", timeout: 30_000 } as const;
+  expect(spawnSync(process.execPath, [SERVER, "--config-file=absent"], options).stderr).toContain("ETCD_CLUSTER_SECRET is empty");
 });

@@ -3,6 +3,7 @@
  * certificates on both sides.
  */
 
+import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,6 +12,7 @@ import * as api from "../../src/api/index.ts";
 import { utf8Bytes, utf8Text } from "../../src/base/bytes/bytes.ts";
 import { grpc } from "../../src/client/grpc/index.ts";
 import { type ClientTls, createClient, type EtcdClient } from "../../src/client/index.ts";
+import { issueClientCertificate } from "../../src/tls/secret/client.ts";
 import { failureOf } from "../client/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { prepareBuild, SERVER } from "../support/built.ts";
@@ -138,4 +140,15 @@ describe("proxies as processes", () => {
     await eventually("the proxy has started", () => named.output().includes("started gRPC proxy"));
     expect([named, own].map((proxy) => proxy.output().includes("--cert has a common name"))).toEqual([true, false]);
   });
+});
+
+inFull("grpc-proxy rejects a cluster secret's certificate that names a user", async () => {
+  const flagsFor = (user?: string): string[] => {
+    const { cert, key } = store(directory, "issued", issueClientCertificate(["0123456789abcdef".repeat(4)], user, undefined));
+    return ["--endpoints", "127.0.0.1:1", "--cert", cert, "--key", key];
+  };
+  const words = [SERVER, "grpc-proxy", "start", "--listen-addr", "127.0.0.1:0", ...flagsFor("root")];
+  expect(spawnSync(process.execPath, words, { encoding: "utf8", timeout: 30_000 }).stderr).toContain("--no-user");
+  await using proxy = await running(ours, "grpc-proxy", flagsFor());
+  await eventually("the proxy has started", () => proxy.output().includes("started gRPC proxy"));
 });

@@ -1,4 +1,5 @@
 /** `holdfast grpc-proxy start`. */
+import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { MESSAGE_BYTES_MAX } from "../../base/net/message-limits.ts";
 import { descriptorLimit } from "../../base/system/descriptors.ts";
@@ -163,6 +164,10 @@ async function upstreamOf(run: ProxyRun): Promise<GrpcProxyOptions["upstream"]> 
     run.refuse(`KeyFile and CertFile must both be present[key: ${given.string("key")}, cert: ${given.string("cert")}]`);
   // etcd exits here. Released versions accept such a certificate, which is harmless without users.
   const user = certificatesIn(cert ?? "")[0]?.commonName;
+  // No release had certificates from a cluster secret, so those are rejected.
+  if (user && /^O=holdfast\nCN=client CA /.test(new X509Certificate(cert ?? "").issuer)) {
+    run.refuse(`with this --cert, every client would act as the user ${user}; issue one with \`holdfastutl secret issue --no-user\``);
+  }
   if (user)
     run.log.warn({ user }, "--cert has a common name, so every client without a token acts as that user; use a certificate without one");
   const everyMs = given.durationMs("dial-keepalive-time");
