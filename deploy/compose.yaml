@@ -6,7 +6,7 @@ x-secret: &secret
 x-member: &member
   image: ${HOLDFAST_IMAGE:-holdfast:0.3.0}
   entrypoint: [/usr/local/bin/etcd, join, "https://n1:2380,https://n2:2380,https://n3:2380"]
-  # For a continuous backup, put ETCD_BACKUP_URL and the bucket's credentials into this file.
+  # For a continuous backup: ETCD_BACKUP_URL, ETCD_BACKUP_RESTORE=auto and the bucket's credentials.
   env_file: [{ path: backup.env, required: false }]
   cap_drop: [ALL]
   read_only: true

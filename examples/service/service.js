@@ -7,6 +7,7 @@
  *     PEERS_DNS=app node service.js             # one name that resolves to all replicas
  *
  * With several machines, also set CLUSTER_SECRET to the output of `holdfastutl secret generate`.
+ * With BACKUP_URL, such as s3://bucket/app, the service also survives the loss of all machines.
  */
 import rateLimit from "@fastify/rate-limit";
 import { fastify } from "fastify";
@@ -17,10 +18,15 @@ import { holdfast } from "holdfast/fastify";
 
 const { PEERS, PEERS_DNS, ADDRESS, DATA = "data", HOST = "localhost", PORT = "8080" } = process.env;
 const { CONSOLE_PASSWORD, CRON = "* * * * *", LOG_LEVEL = "warn" } = process.env;
-const { CLUSTER_SECRET, ALLOW_PLAINTEXT } = process.env;
+const { CLUSTER_SECRET, ALLOW_PLAINTEXT, BACKUP_URL } = process.env;
 const KEEP = { ttlSeconds: 3600 };
 
 const app = fastify({ logger: { level: LOG_LEVEL }, pluginTimeout: 120_000 });
+// A replica may vote before it is ready, so a signal during the start must close it too.
+let stop = async () => app.holdfastMember?.close();
+for (const signal of ["SIGINT", "SIGTERM"]) {
+  process.once(signal, () => stop().then(() => process.exit(0)));
+}
 await app.register(holdfast, {
   join: {
     peers: PEERS,
@@ -29,11 +35,13 @@ await app.register(holdfast, {
     dataDir: DATA,
     secret: CLUSTER_SECRET,
     allowPlaintext: ALLOW_PLAINTEXT, // "all" for the deploy that adds the secret
+    backupUrl: BACKUP_URL,
+    backupRestore: BACKUP_URL ? "auto" : "off",
   },
   health: true,
   console: CONSOLE_PASSWORD ? { password: CONSOLE_PASSWORD } : false,
 });
-await app.holdfastMember.ready;
+await app.holdfastMember.ready.catch((error) => stop().then(() => Promise.reject(error)));
 const store = app.holdfast.withValues(json());
 
 // Feature flags: each replica reads its own copy, which follows the cluster.
@@ -83,7 +91,5 @@ for (const name of ["sent", "reports"]) {
 
 // This hook runs before the plugin closes the member, so running jobs can finish.
 app.addHook("onClose", () => Promise.all([mailer.close(), reporter.close()]));
-for (const signal of ["SIGINT", "SIGTERM"]) {
-  process.once(signal, () => app.close().then(() => process.exit(0)));
-}
+stop = () => app.close();
 await app.listen({ host: HOST, port: Number(PORT) });

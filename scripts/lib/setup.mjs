@@ -270,7 +270,10 @@ function bundle(built) {
  */
 const INCLUDED = {
   "@aws-sdk/client-s3": "DeleteObjectCommand, GetObjectCommand, ListObjectsV2Command, PutObjectCommand, S3Client",
+  "@aws-sdk/credential-provider-node": "defaultProvider",
   "@aws-sdk/lib-storage": "Upload",
+  "https-proxy-agent": "HttpsProxyAgent",
+  "proxy-from-env": "getProxyForUrl",
   "age-encryption": "Decrypter, Encrypter, generateX25519Identity, identityToRecipient",
   fastify: "fastify",
   pino: "pino, multistream",
@@ -278,7 +281,11 @@ const INCLUDED = {
 };
 
 /** The included packages that are loaded on demand, by the name of the file that holds them. */
-const ON_DEMAND = { age: ["age-encryption"], fastify: ["fastify"], s3: ["@aws-sdk/client-s3", "@aws-sdk/lib-storage"] };
+const ON_DEMAND = {
+  age: ["age-encryption"],
+  fastify: ["fastify"],
+  s3: ["@aws-sdk/client-s3", "@aws-sdk/credential-provider-node", "@aws-sdk/lib-storage", "https-proxy-agent", "proxy-from-env"],
+};
 
 function onDemandFile(name) {
   return Object.keys(ON_DEMAND).find((file) => ON_DEMAND[file].includes(name));

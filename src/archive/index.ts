@@ -1,9 +1,12 @@
 /** Continuous backup, as a member runs it. The restore commands use `tools/`. */
+
 import { threadedCodec } from "../backend/segments/codec.ts";
 import { memoryBytes } from "../base/system/memory.ts";
 import type { BackupConfig } from "../config/backup-settings.ts";
+import type { FoundingSite } from "../server/backup.contract.ts";
 import type { ServerOptions } from "../server/index.ts";
 import { openBucket } from "./bucket/open-bucket.ts";
+import { patientBucket } from "./bucket/patient-bucket.ts";
 import { TimedBucket } from "./bucket/timed-bucket.ts";
 import { DEFAULT_LIMITS } from "./upload/context.ts";
 import { Uploader } from "./upload/uploader.ts";
@@ -12,13 +15,37 @@ import { Uploader } from "./upload/uploader.ts";
  * Prepares the backup of one server instance. It sends no request, so a member starts while its
  * bucket is down. @throws ArchiveError for an invalid recipient
  */
-export async function prepareBackup(config: BackupConfig): Promise<ServerOptions["createBackup"]> {
+export async function prepareBackup(config: BackupConfig, signal: AbortSignal): Promise<Pick<ServerOptions, "createBackup" | "restorer">> {
   const { address, recipients } = config;
   const cipher = recipients.length === 0 ? undefined : (await import("./format/encryption.ts")).encryptTo(recipients);
   const opened = await openBucket(address, "member");
   const limits = { ...DEFAULT_LIMITS, journalBytes: Math.min(DEFAULT_LIMITS.journalBytes, memoryBytes() / 16) };
-  return (member) => {
-    const bucket = new TimedBucket(opened, address.url, member.deps.clock);
-    return new Uploader({ member, config, limits, bucket, coding: { codec: threadedCodec, cipher } });
+  return {
+    createBackup(member) {
+      const bucket = new TimedBucket(opened, address.url, member.deps.clock);
+      return new Uploader({ member, config, limits, bucket, coding: { codec: threadedCodec, cipher } });
+    },
+    restorer: config.restores ? { url: address.url, signal, restore: (site) => restore(config, site, signal) } : undefined,
   };
+}
+
+const PROGRESS_MS = 2000;
+
+/** One attempt. It reads the key again, so that one that is mounted late ends the wait. */
+async function restore(config: BackupConfig, site: FoundingSite, signal: AbortSignal): Promise<boolean> {
+  const { address, identityFile } = config;
+  const { clock, logger } = site.deps;
+  let reportedMs = clock.monotonicMs();
+  const onProgress = (status: string): void => {
+    signal.throwIfAborted();
+    if (clock.monotonicMs() - reportedMs < PROGRESS_MS) return;
+    reportedMs = clock.monotonicMs();
+    site.onProgress(status);
+  };
+  const onWarning = (reason: string): void => logger.warn({ reason }, "the backup has a defect");
+  const { restoreFounder } = await import("./restore/founding.ts");
+  const cipher = identityFile === undefined ? undefined : await (await import("./format/encryption.ts")).decryptWith(identityFile);
+  const bucket = patientBucket(new TimedBucket(await openBucket(address, "member"), address.url, clock), clock, onProgress);
+  const archive = { url: address.url, bucket, coding: { codec: threadedCodec, cipher }, signal, onProgress, onWarning };
+  return restoreFounder(archive, config, site).finally(() => bucket.close());
 }

@@ -13,7 +13,7 @@ export {
   storeHashKv,
   type WalInspection,
 } from "./offline.ts";
-export { type Restored, restoreBackup } from "./restore.ts";
+export { type BackupInput, type Restored, restoreBackup, writeFounder } from "./restore.ts";
 export type { SalvageReport } from "./salvage/report.ts";
 export { NothingToSalvageError, salvage } from "./salvage/salvage.ts";
 export type { Scratch } from "./salvage/states.ts";

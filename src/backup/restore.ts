@@ -1,7 +1,7 @@
 /**
  * Restores a data directory from a holdfast or etcd backup: all revisions, leases, alarms, users
- * and roles, under a new cluster identity. The input is validated before anything is written. The
- * store is read back before the WAL is created, so a directory that results is always bootable.
+ * and roles, under a new cluster identity. The store is read back before the WAL is created, and
+ * no member starts on the directory until both are complete (server/start/restore-marker.ts).
  */
 
 import { encodeMemberChange, type MemberRecord } from "../api/member-change.ts";
@@ -23,6 +23,7 @@ import { CLUSTER_KEYS } from "../server/snapshots/etcd-records.ts";
 import { type ClusterMetadata, type NewStoreOptions, writeStore } from "../server/snapshots/new-store.ts";
 import { advertisedUrlsMismatch } from "../server/start/advertised-urls.ts";
 import { clusterIdOf, memberIdOf } from "../server/start/identity.ts";
+import { RestoreMarker } from "../server/start/restore-marker.ts";
 import { EMPTY_CONF_STATE } from "../server/state/state.ts";
 import { Wal } from "../wal/index.ts";
 import { checkDigest } from "./backup-file.ts";
@@ -53,10 +54,20 @@ export interface RestoreOptions
 
   readonly disk: Disk;
   readonly lockDirectories: ServerDependencies["lockDirectories"];
+  readonly resolveHost?: ServerDependencies["resolveHost"];
   readonly clock: Clock;
   readonly logger: Logger;
   readonly openBackend: (directory: string) => Promise<Backend>;
   readonly defer: (fn: () => void) => void;
+}
+
+type Destination = Omit<RestoreOptions, "source">;
+
+export interface BackupInput {
+  readonly source: BoltSource;
+  /** The timeline of the continuous backup that it was made from. */
+  readonly timeline?: string | undefined;
+  close?(): Promise<void>;
 }
 
 export interface Restored {
@@ -83,50 +94,73 @@ const TERM = 1;
  * and BoltCorruptError for a file that is no (intact) backup; the disk's error. Directories that it
  * made are removed again when it fails.
  */
-export async function restoreBackup(options: RestoreOptions): Promise<Restored> {
-  const founders = await checkRestore(options);
-  const { dataDirectory, walDirectory } = options;
-  if (!options.skipHashCheck) await checkDigest(options.source, { required: true });
-  const file = await BoltFile.open(options.source);
-  const contents = await contentsOf(file, options);
-  const clusterVersion = await versionToKeep(file, options.logger);
-  const lock = await options.lockDirectories({ data: dataDirectory, log: walDirectory });
-  const keyCount = await write(file, contents, { ...founders, clusterVersion }, options).finally(() => lock.close());
-  const { own, clusterId, members } = founders;
-  return { memberId: own.id, clusterId, members, revision: contents.revision, keyCount };
+export function restoreBackup(options: RestoreOptions): Promise<Restored> {
+  return restoreFrom(async () => ({ source: options.source }), options);
 }
 
-/** The checks that need no backup. @throws RestoreRefusedError */
-export async function checkRestore(options: Omit<RestoreOptions, "source">): Promise<Founders> {
+/** As {@link restoreBackup}. `open` gets a directory for temporary files. */
+export async function restoreFrom(open: (scratch: string) => Promise<BackupInput>, options: Destination): Promise<Restored> {
+  const { disk, dataDirectory, walDirectory } = options;
   const founders = await foundersOf(options);
-  const { disk, dataDirectory, walDirectory } = options;
-  await refuseUsedDirectory(disk, dataDirectory, `data-dir "${dataDirectory}" not empty or could not be read`);
-  await refuseUsedDirectory(disk, walDirectory, `wal-dir "${walDirectory}" exists`);
-  return founders;
-}
-
-/** Returns the number of live keys. */
-async function write(file: BoltFile, contents: DatabaseContents, founders: Founders, options: RestoreOptions): Promise<number> {
-  const { disk, dataDirectory, walDirectory } = options;
-  // Another process may have used the directories before the lock was taken.
-  if ((await disk.exists(snapshotDirectory(options))) || (await Wal.exists(disk, walDirectory))) {
-    throw new RestoreRefusedError(`data-dir "${dataDirectory}" not empty or could not be read`);
+  const marker = new RestoreMarker(disk, options);
+  const notEmpty = `data-dir "${dataDirectory}" not empty or could not be read`;
+  // A directory that cannot be read is reported below.
+  const isRepeated = (await marker.read().catch(() => undefined)) !== undefined;
+  if (!isRepeated) await refuseUsedDirectory(disk, dataDirectory, notEmpty);
+  if (!isRepeated || (walDirectory !== `${dataDirectory}/member/wal` && (await Wal.exists(disk, walDirectory)))) {
+    await refuseUsedDirectory(disk, walDirectory, `wal-dir "${walDirectory}" exists`);
   }
+  const directories = await Promise.all([walDirectory, dataDirectory].map(async (path) => ({ path, existed: await disk.exists(path) })));
+  const lock = await options.lockDirectories({ data: dataDirectory, log: walDirectory });
+  let mayCleanUp = false;
   try {
-    await makeDurableDirectories(disk, [snapshotDirectory(options), walDirectory]);
-    const { members, confState, clusterVersion } = founders;
-    const metadata: ClusterMetadata = { members, confState, clusterVersion, position: { index: members.length, term: TERM } };
-    const store = { ...options, directory: `${snapshotDirectory(options)}/db` };
-    await writeStore(file, contents, metadata, store);
-    const keyCount = await readBack(contents, metadata, store);
-    await writeLog(founders, options);
-    return keyCount;
+    // Another process may have used the directories before the lock was taken.
+    const isUsed = (await disk.exists(snapshotDirectory(options))) || (await Wal.exists(disk, walDirectory));
+    if (isUsed && (await marker.read()) === undefined) throw new RestoreRefusedError(notEmpty);
+    mayCleanUp = !isRepeated;
+    const input = await open(await marker.begin("tool"));
+    const restored = await write(input, founders, options).finally(() => input.close?.());
+    await marker.end();
+    return restored;
   } catch (error) {
     // The directories were empty except for the locks, so everything in them can be removed.
-    await removeContents(disk, walDirectory);
-    await removeContents(disk, dataDirectory);
+    for (const { path, existed } of mayCleanUp ? directories : []) await (existed ? removeContents(disk, path) : disk.removeTree(path));
     throw error;
+  } finally {
+    await lock.close();
   }
+}
+
+/** Restores into the directories of a starting member, which holds their lock and their marker. */
+export async function writeFounder(
+  input: BackupInput,
+  site: Omit<Destination, "skipHashCheck" | "bumpRevision" | "markCompacted">,
+): Promise<void> {
+  const options = { ...site, skipHashCheck: true, bumpRevision: 0, markCompacted: false };
+  const founders = await foundersOf(options);
+  // As in an empty cluster, a name shows that a member has started. So a late one can still join.
+  await write(input, { ...founders, members: founders.members.map((member) => ({ ...member, name: "" })) }, options);
+}
+
+async function write({ source, timeline }: BackupInput, founders: Founders, options: Destination): Promise<Restored> {
+  const { own, clusterId, members, confState } = founders;
+  if (!options.skipHashCheck) await checkDigest(source, { required: true });
+  const file = await BoltFile.open(source);
+  const contents = await contentsOf(file, options);
+  const clusterVersion = await versionToKeep(file, options.logger);
+  await makeDurableDirectories(options.disk, [snapshotDirectory(options), options.walDirectory]);
+  const metadata: ClusterMetadata = {
+    members,
+    confState,
+    clusterVersion,
+    restoredFrom: timeline,
+    position: { index: members.length, term: TERM },
+  };
+  const store = { ...options, directory: `${snapshotDirectory(options)}/db` };
+  await writeStore(file, contents, metadata, store);
+  const keyCount = await readBack(contents, metadata, store);
+  await writeLog(founders, options);
+  return { memberId: own.id, clusterId, members, revision: contents.revision, keyCount };
 }
 
 // -- validation --
@@ -137,13 +171,12 @@ interface Founders {
   readonly members: readonly MemberRecord[];
   readonly clusterId: ClusterId;
   readonly confState: ConfState;
-  readonly clusterVersion?: string | undefined;
 }
 
 /**
  * Computes the new cluster's members from the options alone, so that every member's restore agrees.
  */
-async function foundersOf(options: Omit<RestoreOptions, "source">): Promise<Founders> {
+async function foundersOf(options: Destination): Promise<Founders> {
   const { initialCluster, initialClusterToken, name } = options;
   const members = initialCluster
     .map(({ name, urls }) => {
@@ -158,7 +191,7 @@ async function foundersOf(options: Omit<RestoreOptions, "source">): Promise<Foun
     const text = initialCluster.flatMap((member) => member.urls.map((url) => `${member.name}=${url}`)).sort();
     throw new RestoreRefusedError(`initial cluster ${text.join(",")} has duplicate url`);
   }
-  const mismatch = await advertisedUrlsMismatch(options, { clock: options.clock });
+  const mismatch = await advertisedUrlsMismatch(options, options);
   if (mismatch !== undefined) throw new RestoreRefusedError(mismatch);
   const ids = members.map((member) => member.id);
   return { own, members, clusterId: clusterIdOf(ids), confState: { ...EMPTY_CONF_STATE, voters: ids } };
@@ -176,7 +209,7 @@ async function refuseUsedDirectory(disk: Disk, directory: string, refusal: strin
 }
 
 /** What is to be in the new store: bumped, and marked as compacted, if that is wanted. */
-async function contentsOf(file: BoltFile, options: RestoreOptions): Promise<DatabaseContents> {
+async function contentsOf(file: BoltFile, options: Destination): Promise<DatabaseContents> {
   const contents = await readContents(file, options);
   const revision = contents.revision + options.bumpRevision;
   if (!Number.isSafeInteger(revision)) throw new RestoreRefusedError(`revision ${revision} is too large`);
@@ -211,7 +244,7 @@ async function removeContents(disk: Disk, directory: string): Promise<void> {
 
 // -- writing --
 
-function snapshotDirectory(options: RestoreOptions): string {
+function snapshotDirectory(options: Destination): string {
   return `${options.dataDirectory}/member/snap`;
 }
 
@@ -219,7 +252,7 @@ function snapshotDirectory(options: RestoreOptions): string {
  * Writes the WAL of a newly founded cluster, with a snapshot marker because the store's data cannot
  * be replayed from entries.
  */
-async function writeLog(founders: Founders, options: RestoreOptions): Promise<void> {
+async function writeLog(founders: Founders, options: Destination): Promise<void> {
   const { disk, clock, logger, walDirectory } = options;
   const { members, own, clusterId, confState } = founders;
   const index = members.length;

@@ -6,6 +6,8 @@ import { ValueError } from "./go-values.ts";
 import type { SettingSpec } from "./settings-table.ts";
 
 const HOUR_MS = 3_600_000;
+/** `doctor` and the alert rules report a lag of twice this. */
+const INTERVAL_MS_MAX = 30_000;
 
 export const BACKUP_SETTINGS = {
   "backup-url": {
@@ -13,6 +15,26 @@ export const BACKUP_SETTINGS = {
     default: "",
     section: "Holdfast's own",
     help: "Back up continuously to file:///directory or s3://bucket/prefix. Set the same URL on all members.",
+  },
+  "backup-restore": {
+    kind: "choice",
+    default: "off",
+    choices: ["off", "auto"],
+    invalid: "quoted",
+    section: "Holdfast's own",
+    help: "With auto, a new cluster starts with the newest state of --backup-url, and waits if it cannot read it.",
+  },
+  "backup-identity-file": {
+    kind: "text",
+    default: "",
+    section: "Holdfast's own",
+    help: "File with the age secret key that --backup-restore needs for an encrypted backup.",
+  },
+  "backup-upload-interval": {
+    kind: "duration",
+    default: 500,
+    section: "Holdfast's own",
+    help: "Interval between uploads of changes, at most 30s. A longer one costs less, and loses more in a disaster.",
   },
   "backup-retention": {
     kind: "duration",
@@ -49,6 +71,11 @@ export type BucketAddress =
 
 export interface BackupConfig {
   readonly address: BucketAddress;
+  /** A new cluster starts from the backup. */
+  readonly restores: boolean;
+  readonly identityFile?: string | undefined;
+  /** Between the starts of two uploads. This plus one upload is the most that can be lost. */
+  readonly intervalMs: number;
   /** 0: nothing is deleted. */
   readonly retentionMs: number;
   readonly snapshotIntervalMs: number;
@@ -57,6 +84,9 @@ export interface BackupConfig {
 
 interface BackupValues {
   readonly "backup-url": string;
+  readonly "backup-restore": string;
+  readonly "backup-identity-file": string;
+  readonly "backup-upload-interval": number;
   readonly "backup-retention": number;
   readonly "backup-snapshot-interval": number;
   readonly "backup-recipient": readonly string[];
@@ -65,9 +95,16 @@ interface BackupValues {
 /** Undefined without `--backup-url`, or after a problem. */
 export function resolveBackup(
   values: BackupValues,
+  inMemory: boolean,
   problem: (setting: keyof BackupValues, message: string) => void,
 ): BackupConfig | undefined {
   const { "backup-retention": retentionMs, "backup-snapshot-interval": snapshotIntervalMs, "backup-recipient": recipients } = values;
+  const [intervalMs, restores] = [values["backup-upload-interval"], values["backup-restore"] === "auto"];
+  if (intervalMs < 10 || intervalMs > INTERVAL_MS_MAX)
+    problem("backup-upload-interval", "--backup-upload-interval must be from 10ms to 30s");
+  if (restores && values["backup-url"] === "") problem("backup-restore", "--backup-restore auto needs --backup-url");
+  if (restores && inMemory)
+    problem("backup-restore", "--backup-restore auto needs a data directory, so it cannot be combined with inMemory");
   if (retentionMs < 0) problem("backup-retention", "--backup-retention must not be negative");
   if (snapshotIntervalMs <= 0) problem("backup-snapshot-interval", "--backup-snapshot-interval must be greater than 0");
   // The value is not repeated, because it may be the secret key.
@@ -76,7 +113,16 @@ export function resolveBackup(
   }
   if (values["backup-url"] === "") return undefined;
   try {
-    return { address: parseBucketUrl(values["backup-url"]), retentionMs, snapshotIntervalMs, recipients };
+    const identityFile = values["backup-identity-file"] || undefined;
+    return {
+      address: parseBucketUrl(values["backup-url"]),
+      restores,
+      identityFile,
+      intervalMs,
+      retentionMs,
+      snapshotIntervalMs,
+      recipients,
+    };
   } catch (error) {
     if (!(error instanceof ValueError)) throw error;
     problem("backup-url", `--backup-url: ${error.message}`);

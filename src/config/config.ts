@@ -277,7 +277,7 @@ export function resolveConfig(input: EtcdConfig = {}, options: ResolveOptions = 
   const bcryptCost = resolveBcryptCost(values, notices);
   if (values["enable-pprof"]) notices.push({ level: "info", message: "pprof is enabled", fields: { path: "/debug/pprof" } });
   const tracing = resolveTracing(values, problem);
-  const backup = resolveBackup(values, problem);
+  const backup = resolveBackup(values, input.inMemory === true, problem);
   if (values["socket-reuse-port"] && !canReusePort()) warn("SO_REUSEPORT needs Node 22.12 or newer; listening without it");
 
   const threads = resolveThreads(values.threads, canReusePort(), problem, notices);

@@ -203,6 +203,8 @@ export const texts = {
   restoreCount: (keys: number) => `Restore ${plural(keys, "key")}`,
   restoring: (through: number) => `Restoring: ${count(through)} done …`,
   restored: (keys: number) => `${plural(keys, "key")} restored.`,
+  restoreAllLeavesOut: "Locks, elections, schedules and finished jobs are left out.",
+  leftOut: (keys: number) => `Left out ${plural(keys, "key")} of locks, elections, schedules and finished jobs.`,
   skippedExisting: (keys: number) => `Skipped ${plural(keys, "key")} that had been recreated.`,
   nothingDeleted: (revision: string) => (revision === "-1" ? "No deleted keys." : `No keys deleted since revision ${count(revision)}.`),
   previous: "Previous",

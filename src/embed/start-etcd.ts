@@ -58,10 +58,10 @@ import type { WorkerAccess } from "./worker-port.ts";
 
 export type { EtcdServer, EtcdStatus } from "./etcd-server.ts";
 
-/** See `start.ts`, which loads this file with all that it needs. */
 const SPACE_RETRY_MS = 1000;
 const SPACE_RETRY_MS_MAX = 10_000;
 
+/** See `start.ts`, which loads this file with all that it needs. */
 export async function startEtcd(config: EtcdConfig = {}, options: InternalStartOptions = {}): Promise<EtcdServer> {
   const { signal, lockTimeoutMs = 0, readyTimeoutMs = 0, ownsHeap = false } = options;
   signal?.throwIfAborted();
@@ -335,8 +335,8 @@ class EmbeddedMember implements EtcdServer {
     if (this.#hasStarted && !(await holdsMember(config, { disk, logger }))) {
       throw new DirectoryLostError(config.dataDirectory, "the member's data was removed while it was running");
     }
-    const createBackup = backup === undefined ? undefined : await (await import("../archive/index.ts")).prepareBackup(backup);
     const { join: joining, onWarning = warn, onWaiting } = this.#options;
+    const backupOptions = backup && (await (await import("../archive/index.ts")).prepareBackup(backup, this.#context.signal));
     const hasOpenPeerPort = !this.#context.config.insecure && peerExposure(this.#context) !== undefined;
     const transport = await this.#transports.take();
     try {
@@ -347,7 +347,7 @@ class EmbeddedMember implements EtcdServer {
         fetchMembers: this.#transports.membersFetcher(transport),
         joinNetwork: this.#transports.joinNetwork(joining?.access),
         discoverCluster: this.#discovery(),
-        createBackup,
+        ...backupOptions,
         observer: {
           ...metricsObserver(this.metrics, () => this.#memberId, clock),
           // Later, so that an exception in the program's callback cannot stop the member.

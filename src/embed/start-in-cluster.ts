@@ -2,11 +2,11 @@
  * Starts a replica: a member that finds its cluster by the join protocol
  * (docs/internals/adr/0017-joining.md). `holdfast join` and `joinCluster` both run on it.
  */
-import { createHash } from "node:crypto";
+
 import type { Credentials } from "../client/index.ts";
 import { ConfigError, type EtcdConfig, resolveConfig } from "../config/config.ts";
 import { parseUrl } from "../config/urls.ts";
-import { MAX_VOTERS_DEFAULT, MEMBERS_MAX, type ReplicaConfig } from "../server/index.ts";
+import { MAX_VOTERS_DEFAULT, MEMBERS_MAX, type ReplicaConfig, tokenDigest } from "../server/index.ts";
 import type { InternalStartOptions } from "./etcd-server.ts";
 import { podNamespace } from "./joining/stateful-set.ts";
 import { type EtcdServer, startEtcd } from "./start-etcd.ts";
@@ -37,7 +37,7 @@ export async function startInCluster(config: EtcdConfig, options: InternalStartO
   const { bootstrap = true, maxVoters = MAX_VOTERS_DEFAULT, isStandalone = false } = cluster;
   const hosts = (dns === undefined ? founders : [dns.url]).map((url) => parseUrl(url).host);
   const service = {
-    token: createHash("sha256").update(initialClusterToken).digest("hex").slice(0, 32),
+    token: tokenDigest(initialClusterToken),
     names: serviceNames ?? (dns === undefined ? [] : hosts),
     peers: founders,
     // A longer name includes the namespace, or is not one of Kubernetes.

@@ -5,7 +5,11 @@ import { Family, Gauge, InfoFamily, type MetricFamily } from "./text.ts";
 const NUMBERS: readonly (readonly [name: string, help: string, read: (status: BackupStatus) => number])[] = [
   ["holdfast_backup_lag_seconds", "Age of the oldest change that cannot be restored from the backup yet.", ({ lagMs }) => lagMs / 1000],
   ["holdfast_backup_uploading", "1 on the member that uploads the backup.", ({ uploading }) => (uploading ? 1 : 0)],
-  ["holdfast_backup_revision", "The newest revision that this member has seen in the backup.", ({ archivedRevision }) => archivedRevision],
+  [
+    "holdfast_backup_revision",
+    "The newest restorable revision. Only the member that uploads checks it.",
+    ({ archivedRevision }) => archivedRevision,
+  ],
   [
     "holdfast_backup_last_snapshot_timestamp_seconds",
     "Time of the backup's newest snapshot; 0 on members that do not upload.",

@@ -24,6 +24,7 @@ export {
   parseResponse,
   type ReplicaConfig,
 } from "./joining/protocol.ts";
+export { tokenDigest } from "./joining/service.ts";
 export { fromStandbyResponse, toStandbyRequest } from "./joining/standby-request.ts";
 export type { ServerObserver } from "./observer.ts";
 export { Server, type ServerOptions } from "./server.ts";

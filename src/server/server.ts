@@ -15,7 +15,7 @@ import type { WatchHub } from "../watch/index.ts";
 import { AutopilotActions } from "./autopilot/actions.ts";
 import { Autopilot } from "./autopilot/autopilot.ts";
 import { ClusterVersionDecider } from "./background/cluster-version.ts";
-import type { BackupStatus, ContinuousBackup } from "./backup.contract.ts";
+import type { BackupRestorer, BackupStatus, ContinuousBackup } from "./backup.contract.ts";
 import type { ServerConfig, ServerDependencies } from "./config.ts";
 import { Peers } from "./consensus/peers.ts";
 import { RequestIdGenerator } from "./consensus/request-id.ts";
@@ -59,6 +59,8 @@ export interface ServerOptions {
   readonly observer?: ServerObserver | undefined;
   /** Default: there is no continuous backup. */
   readonly createBackup?: ((member: Member) => ContinuousBackup) | undefined;
+  /** Default: a new cluster starts empty. */
+  readonly restorer?: BackupRestorer | undefined;
   /** Called once, when the IDs are known and before any peer is contacted. */
   readonly onIdentity?: ((identity: { memberId: MemberId; clusterId: ClusterId }) => void) | undefined;
 }
@@ -135,6 +137,7 @@ export class Server {
       fetchMembers: options.fetchMembers,
       joinClient,
       transport: options.transport,
+      restorer: options.restorer,
       discoverCluster: options.discoverCluster,
       walHooks: {
         // In a cluster, a hung fsync must leave the event loop free to hand over and to forward

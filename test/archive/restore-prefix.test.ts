@@ -2,8 +2,11 @@ import { expect, it } from "vitest";
 import * as api from "../../src/api/index.ts";
 import { runTool } from "../../src/cli/cobra/command.ts";
 import { ctlTool } from "../../src/cli/ctl/tool.ts";
+import { openSession, WorkQueue } from "../../src/client/concurrency/index.ts";
 import { recordingIo } from "../cli/ctl/support.ts";
+import { inFull } from "../support/amounts.ts";
 import { get, put, text } from "../support/cluster.ts";
+import { eventually } from "../support/waiting.ts";
 import { archived, Site } from "./support.ts";
 
 it("restore-prefix brings deleted keys back after a compaction, and touches others only when asked", async () => {
@@ -74,4 +77,45 @@ it("restore-prefix brings deleted keys back after a compaction, and touches othe
   await member.client.leases.revoke((await member.client.get("ttl/code"))?.lease ?? 0n);
   expect(await run(["--yes", "--grant-leases"], undefined, "ttl/")).toMatchObject({ status: 0 });
   expect(api.deadlineOf((await member.client.get("ttl/code"))?.lease ?? 0n)).toBeDefined();
+});
+
+inFull("restore-prefix brings back waiting and running jobs, but no finished job and no lock", async () => {
+  await using site = new Site();
+  const member = await site.start("data", { listenClientUrls: ["http://127.0.0.1:0"] });
+  const { client } = member;
+  await using session = await openSession(client);
+  await session.mutex("holdfast/lock").lock();
+  const queue = new WorkQueue(client, "mails", { onError: () => undefined });
+  for (const name of ["finished", "running", "waiting"]) await queue.add(name);
+  const gates = new Map<string, () => void>();
+  const first = queue.work(({ value }) => new Promise<void>((resolve) => gates.set(value, resolve)), { concurrency: 2 });
+  await eventually("two jobs run", () => gates.size === 2);
+  const { revision } = member.server.store;
+  const closed = first.close();
+  gates.get("finished")?.();
+  await eventually("one has finished", async () => (await queue.counts()).active === 1);
+  await client.delete("holdfast/", { prefix: true });
+  gates.get("running")?.();
+  await closed;
+  await archived(member);
+
+  const { io, stdout } = recordingIo();
+  const words = [
+    `--endpoints=${member.clientUrls}`,
+    "restore-prefix",
+    "holdfast/",
+    "--from",
+    site.url,
+    `--to-revision=${revision}`,
+    "--yes",
+  ];
+  for (const _ of ["first", "again"]) expect(await runTool(ctlTool, words, io, io)).toBe(0);
+  expect(stdout().toString()).toMatch(/skip +"holdfast\/lock\/\w+" \(a lock.*needs --rerun-jobs/s);
+  expect(await client.count("holdfast/lock", { prefix: true })).toBe(0);
+  expect(await queue.counts()).toMatchObject({ waiting: 2, active: 0, workers: 0 });
+  const ran: string[] = [];
+  const second = queue.work(({ value }) => void ran.push(value));
+  await eventually("both have run", () => ran.length === 2);
+  await second.close();
+  expect(ran).toEqual(["running", "waiting"]);
 });

@@ -1,5 +1,5 @@
 /** Enough of S3 on loopback to show that a build of holdfast can load and use the SDK. */
-import { createServer } from "node:http";
+import { createServer, type IncomingMessage } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { listening } from "../support/free-ports.ts";
 
@@ -13,6 +13,8 @@ export const S3_ENVIRONMENT = {
 export interface S3Stub extends Disposable {
   readonly url: string;
   readonly objects: ReadonlyMap<string, Buffer>;
+  /** Returns the status with which a request fails. */
+  reject?: (request: IncomingMessage, body: Buffer) => number | undefined;
 }
 
 export async function startS3Stub(): Promise<S3Stub> {
@@ -22,6 +24,8 @@ export async function startS3Stub(): Promise<S3Stub> {
     const key = decodeURIComponent(pathname).slice("/bucket/".length);
     const prefix = searchParams.get("prefix");
     const body = await buffer(request);
+    const status = stub.reject?.(request, body);
+    if (status !== undefined) return response.writeHead(status).end();
     if (request.method === "PUT") objects.set(key, body);
     if (prefix === null) return response.end(request.method === "GET" ? objects.get(key) : undefined);
     const names = new Set(
@@ -34,9 +38,10 @@ export async function startS3Stub(): Promise<S3Stub> {
     return response.end(`<ListBucketResult>${[...names].map(entry).join("")}</ListBucketResult>`);
   });
   const port = await listening(server);
-  return {
+  const stub: S3Stub = {
     url: `s3://bucket/prefix?endpoint=http://127.0.0.1:${port}`,
     objects,
     [Symbol.dispose]: () => server.close().closeAllConnections(),
   };
+  return stub;
 }

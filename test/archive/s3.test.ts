@@ -36,9 +36,11 @@ describe("a backup in S3", { timeout: 300_000 }, () => {
     await unprotected.close();
     const member = await site.start("large", { backupUrl, backupRecipient: [recipient] });
     await eventually("the snapshot is uploaded", () => member.server.backupStatus?.lastSnapshotMs, 120_000);
+    await eventually("all tasks have succeeded", () => member.server.backupStatus?.failing === false, 120_000);
     s3.process.signal("SIGSTOP");
     await put(member, "during", "the outage");
-    await eventually("the timeout is reported", () => member.server.backupStatus?.lastError?.message.includes("no response within"));
+    await eventually("the timeout is reported", () => member.server.backupStatus?.failing);
+    expect(member.server.backupStatus?.lastError?.message).toContain("no response within");
     expect(member.server.backupStatus?.lagMs).toBeGreaterThan(5000);
     s3.process.signal("SIGCONT");
     await archived(member);

@@ -93,6 +93,9 @@ export class Site implements AsyncDisposable {
   readonly directory: string = mkdtempSync(join(tmpdir(), "holdfast-archive-"));
   readonly bucket: string = this.path("bucket");
   readonly url: string = pathToFileURL(this.bucket).href;
+  /** The members' process warnings, and their reasons to wait. */
+  readonly reports: string[] = [];
+  readonly #abort = new AbortController();
   readonly #members: EtcdServer[] = [];
 
   path(name: string): string {
@@ -101,19 +104,33 @@ export class Site implements AsyncDisposable {
 
   /** The member has the name and the peer URL that a restore uses by default. */
   async start(dataDir: string, config: EtcdConfig = {}): Promise<EtcdServer> {
-    const member = await startEtcd({
-      dataDir: this.path(dataDir),
-      listenClientUrls: [],
-      listenPeerUrls: [],
-      heartbeatInterval: 20,
-      electionTimeout: 200,
-      bcryptCost: 4,
-      backupUrl: this.url,
-      ...config,
-    });
+    const member = await startEtcd(
+      {
+        dataDir: this.path(dataDir),
+        listenClientUrls: [],
+        listenPeerUrls: [],
+        heartbeatInterval: 20,
+        electionTimeout: 200,
+        bcryptCost: 4,
+        backupUrl: this.url,
+        ...config,
+      },
+      {
+        signal: this.#abort.signal,
+        onWarning: (_, text) => this.reports.push(text),
+        onWaiting: (reason) => this.reports.push(reason ?? ""),
+      },
+    );
     this.#members.push(member);
     await member.ready;
     return member;
+  }
+
+  async reported(text: string): Promise<void> {
+    await eventually(
+      () => this.reports.some((report) => report.includes(text)),
+      () => `"${text}" is among ${JSON.stringify(this.reports)}`,
+    );
   }
 
   /** Relative to the bucket. */
@@ -130,6 +147,7 @@ export class Site implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#abort.abort();
     await Promise.all(this.#members.map((member) => member.close()));
     rmSync(this.directory, { recursive: true, force: true });
   }

@@ -5,11 +5,13 @@
  *
  * Without a port, the replicas get host names, which needs `unshare -rnm`.
  */
+
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import cluster from "node:cluster";
+import { randomBytes, randomInt } from "node:crypto";
 import { once } from "node:events";
-import { openSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, openSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { eventually, sleep } from "../support/waiting.ts";
 import { loopbackMachines, namedMachines } from "./machines.ts";
@@ -157,6 +159,39 @@ async function withDns(): Promise<void> {
   await check("all restarted at new addresses", 3);
 }
 
+/** Destroys all processes and disks, and deploys the same settings again. `BACKUP_URL` is inherited. */
+async function withDisasters(): Promise<void> {
+  const all = [0, 1, 2];
+  const settings = { PEERS: all.map(machines.peer).join(","), CLUSTER_SECRET: randomBytes(32).toString("hex") };
+  for (const at of all) await start(at, settings);
+  await check("three replicas", 3);
+  for (let round = 1; round <= Number(process.env.DISASTERS ?? 1); round++) {
+    const last: { id: string; atMs: number }[] = [];
+    for (const endMs = performance.now() + 3000 + randomInt(500); performance.now() < endMs; await sleep(20)) {
+      const { id } = await eventually("a mail is accepted", () => call<{ id: string }>(`${urls()[0]}/mails`, "POST", {}));
+      last.push({ id, atMs: performance.now() });
+    }
+    const destroyedMs = performance.now();
+    await Promise.all(all.map((at) => stop(at, "SIGKILL")));
+    for (const at of all) rmSync(dataOf(at), { recursive: true });
+    for (const at of all) await start(at, settings);
+    await eventually("the restore has begun", () => existsSync(join(dataOf(0), "member/restore-by-member")), PATIENCE_MS);
+    await stop(0, "SIGKILL");
+    if (round % 2 === 0) rmSync(dataOf(0), { recursive: true });
+    await start(0, settings);
+    await check(`disaster ${round}`, 3);
+    await until("no job is left", async () => {
+      const { waiting, active } = (await call<{ value: Record<string, number> }[]>(`${urls()[0]}/reports`)).at(-1)?.value ?? {};
+      return waiting === 0 && active === 0;
+    });
+    const sent = new Set((await call<Stored[]>(`${urls()[0]}/sent`)).map(({ key }) => key));
+    const lost = last.filter(({ id }) => !sent.has(id));
+    assert.deepEqual(lost, last.slice(last.length - lost.length), "only the last writes may be lost");
+    accepted.push(...last.flatMap(({ id }) => (sent.has(id) ? id : [])));
+    console.log(`lost the writes of ${Math.round(destroyedMs - (lost[0]?.atMs ?? destroyedMs))} ms`);
+  }
+}
+
 async function withWorkers(): Promise<void> {
   const url = `http://127.0.0.1:${firstPort}`;
   const log = openSync(join(directory, "0.log"), "a");
@@ -183,7 +218,7 @@ process.once("exit", () => {
   for (const { child } of replicas.values()) child.kill("SIGKILL");
   for (const worker of Object.values(cluster.workers ?? {})) worker?.process.kill("SIGKILL");
 });
-const run = { peers: withPeers, dns: withDns, workers: withWorkers }[scenario];
+const run = { peers: withPeers, dns: withDns, workers: withWorkers, disasters: withDisasters }[scenario];
 assert(run !== undefined, `there is no scenario ${scenario}`);
 await run();
 await Promise.all([...replicas.keys()].map((at) => stop(at, "SIGTERM")));

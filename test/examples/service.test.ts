@@ -3,12 +3,16 @@
  * are in `service-run.ts`. HOLDFAST_SERVICE names a copy of the service in another project, and
  * HOLDFAST_SERVICE_NODE the Node binary to run it with.
  */
+
 import { execFile } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
+import { S3_ENVIRONMENT } from "../archive/s3-stub.ts";
+import { SEAWEEDFS, SEAWEEDFS_MISSING, startSeaweedfs } from "../archive/seaweedfs.ts";
+import { Site } from "../archive/support.ts";
 import { inFull } from "../support/amounts.ts";
 import { prepareBuild, programOf, ROOT } from "../support/built.ts";
 import { freePorts } from "../support/free-ports.ts";
@@ -19,13 +23,13 @@ const { HOLDFAST_SERVICE: SERVICE = join(ROOT, "examples/service/service.js"), H
 const TIMEOUT_MS = 900_000;
 const LOG_TAIL = 3000;
 
-async function run(scenario: string, network: "loopback" | "named"): Promise<string> {
+async function run(scenario: string, network: "loopback" | "named", env: NodeJS.ProcessEnv = process.env): Promise<string> {
   if (process.env.HOLDFAST_SERVICE === undefined) prepareBuild();
   const directory = mkdtempSync(join(tmpdir(), "holdfast-service-"));
   const words = [NODE, (await programOf("test/examples/service-run.ts")).path, scenario, SERVICE, directory];
   const [program = "", ...rest] = network === "named" ? ["unshare", "-rnm", ...words] : [...words, String(await freePorts(10))];
   try {
-    return (await promisify(execFile)(program, rest, { timeout: TIMEOUT_MS - 30_000 })).stdout;
+    return (await promisify(execFile)(program, rest, { env, timeout: TIMEOUT_MS - 30_000 })).stdout;
   } catch (error) {
     const logs = readdirSync(directory).filter((name) => name.endsWith(".log"));
     const tails = logs.map(
@@ -60,6 +64,15 @@ describe("the service loses no job and commits none twice", { concurrent: true, 
     const words = ["--import", "tsx", "test/examples/rollouts/main.ts", "--only", "short"];
     const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: ROOT, timeout: TIMEOUT_MS - 30_000 });
     expect(stdout).toContain("1 passed, 0 failed");
+  });
+
+  inFull("when it loses all its machines and restores itself from S3", async ({ skip }) => {
+    if (SEAWEEDFS === undefined) return skip(SEAWEEDFS_MISSING);
+    await using site = new Site();
+    await using s3 = await startSeaweedfs(SEAWEEDFS, site.path("s3"));
+    const output = await run("disasters", "loopback", { ...process.env, ...S3_ENVIRONMENT, BACKUP_URL: s3.url("service") });
+    expect(output).toContain("disaster 1");
+    if (process.env.DISASTERS !== undefined) process.stdout.write(output);
   });
 
   inFull("as four workers of node:cluster whose host dies", async () => {

@@ -50,7 +50,9 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
   {
     name: "deploy-each-restore-founds",
     breaks: "replicas that were restored from one backup form one cluster",
-    edits: [{ file: "src/server/start/restart.ts", from: "await untilPlaced(options, history.origin)", to: '{ outcome: "found" }' }],
+    edits: [
+      { file: "src/server/start/restart.ts", from: "await untilPlaced(options, { restored: history.origin })", to: '{ outcome: "found" }' },
+    ],
   },
   {
     name: "deploy-majority-discards-data",

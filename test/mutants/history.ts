@@ -17,7 +17,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
   {
     name: "join-reuses-cluster-id",
     breaks: "a cluster that join founds a second time has another id than the first",
-    edits: [{ file: "src/server/joining/applicant.ts", from: "{deps.random.bits64().toString(16)}", to: '{"same"}' }],
+    edits: [{ file: "src/server/start/initial-cluster.ts", from: "{random.bits64().toString(16)}", to: '{"same"}' }],
   },
   {
     name: "restore-not-noticed",

@@ -1,4 +1,4 @@
-# A nightly backup, which replaces the previous one when it is complete. Keep copies elsewhere.
+# A nightly backup, which replaces the same cluster's previous one. Keep copies elsewhere.
 # With a continuous backup (the secret holdfast-backup), this file can be left out.
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -41,6 +41,7 @@ spec:
                 - --command-timeout=30m
                 - snapshot
                 - save
+                - --keep-unrelated
                 - /backup/holdfast.db
               env:
                 - name: NAMESPACE

@@ -57,7 +57,7 @@ spec:
             - --peer-trusted-ca-file=/etc/holdfast/tls/ca.crt
             - --peer-cert-file=/etc/holdfast/tls/tls.crt
             - --peer-key-file=/etc/holdfast/tls/tls.key
-          # ETCD_BACKUP_URL and the bucket's credentials: see docs/operations/kubernetes.md.
+          # ETCD_BACKUP_URL, ETCD_BACKUP_RESTORE=auto and credentials: docs/operations/kubernetes.md.
           envFrom:
             - secretRef: { name: holdfast-backup, optional: true }
           env:

@@ -97,9 +97,11 @@ export class FileBucket implements Bucket {
     return this.#call(signal, async () => {
       await rm(target, { force: true });
       // As in S3, a folder disappears with its last object.
-      await rmdir(dirname(target)).catch((error: unknown) => {
+      try {
+        for (let folder = dirname(path); folder !== "."; folder = dirname(folder)) await rmdir(join(this.#directory, folder));
+      } catch (error) {
         if (!hasCode(error, "ENOTEMPTY", "EEXIST", "ENOENT")) throw error;
-      });
+      }
     });
   }
 

@@ -1,58 +1,43 @@
 /** A bucket of S3 or a compatible server. The AWS SDK finds credentials and retries. */
 import { Readable } from "node:stream";
-import {
-  DeleteObjectCommand,
-  GetObjectCommand,
-  ListObjectsV2Command,
-  PutObjectCommand,
-  S3Client,
-  type S3ClientConfig,
-} from "@aws-sdk/client-s3";
+import { DeleteObjectCommand, GetObjectCommand, ListObjectsV2Command, PutObjectCommand, type S3Client } from "@aws-sdk/client-s3";
 import { Upload } from "@aws-sdk/lib-storage";
 import { addAbortListener, removeAbortListener } from "../../base/async/abort-listeners.ts";
 import { concatBytes } from "../../base/bytes/bytes.ts";
-import type { BucketAddress } from "../../config/backup-settings.ts";
-import { DamagedObjectError } from "../errors.ts";
+import { DamagedObjectError, httpStatusOf } from "../errors.ts";
 import type { Bucket } from "./bucket.ts";
-
-type S3Address = Extract<BucketAddress, { kind: "s3" }>;
+import { type S3Address, type S3Clients, s3Clients } from "./s3-client.ts";
 
 /** S3 allows 10,000 parts, so an object may have 78 GiB. */
 const PART_BYTES = 8 * 1024 * 1024;
 const CONCURRENT_PARTS = 2;
 
 export async function openS3Bucket(address: S3Address): Promise<Bucket> {
-  const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env;
-  const isCustom = Boolean(address.endpoint ?? (AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL));
-  const config: S3ClientConfig = {
-    ...(address.endpoint === undefined ? {} : { endpoint: address.endpoint }),
-    forcePathStyle: address.pathStyle ?? isCustom,
-    followRegionRedirects: true,
-    // Many compatible servers reject the SDK's checksum headers. Each object has its own SHA-256.
-    requestChecksumCalculation: isCustom ? "WHEN_REQUIRED" : "WHEN_SUPPORTED",
-    responseChecksumValidation: "WHEN_REQUIRED",
-    // Closes the sockets of parts, which an aborted multipart upload leaves running.
-    requestHandler: { connectionTimeout: 5000, socketTimeout: 60_000 },
-  };
-  // A custom server has no use for the region of an EC2 instance.
-  const region = address.region ?? (isCustom ? process.env.AWS_REGION || DEFAULT_REGION : await configuredRegion());
-  return new S3Bucket(address, new S3Client({ ...config, region }));
-}
-
-/** AWS redirects from here to the bucket's region. */
-const DEFAULT_REGION = "us-east-1";
-
-function configuredRegion(): Promise<string> {
-  return new S3Client({}).config.region().catch(() => DEFAULT_REGION);
+  return new S3Bucket(address, await s3Clients(address));
 }
 
 class S3Bucket implements Bucket {
   readonly #address: S3Address;
-  readonly #client: S3Client;
+  readonly #clients: S3Clients;
+  #client: S3Client;
 
-  constructor(address: S3Address, client: S3Client) {
+  constructor(address: S3Address, clients: S3Clients) {
     this.#address = address;
-    this.#client = client;
+    this.#clients = clients;
+    this.#client = this.#createClient();
+  }
+
+  /** The SDK keeps the keys from a file forever, so a client whose keys are rejected is replaced. */
+  #createClient(): S3Client {
+    const client = this.#clients.create();
+    client.middlewareStack.add(
+      (next) => (args) =>
+        next(args).catch((error: unknown) => {
+          if (this.#client === client && [400, 401, 403].includes(httpStatusOf(error) ?? 0)) this.#client = this.#createClient();
+          throw error;
+        }),
+    );
+    return client;
   }
 
   async put(path: string, chunks: AsyncIterable<Uint8Array>, abortSignal: AbortSignal): Promise<void> {
@@ -115,7 +100,7 @@ class S3Bucket implements Bucket {
   }
 
   close(): void {
-    this.#client.destroy();
+    this.#clients.close();
   }
 
   #object(path: string): { Bucket: string; Key: string } {

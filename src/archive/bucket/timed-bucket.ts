@@ -117,7 +117,8 @@ class Request {
   /** Moves the deadline to `ms` from now. */
   allow(ms: number): void {
     this.#timer?.cancel();
-    this.#timer = this.#clock.timer(ms, () => this.#abort.abort(new Error(`no response within ${Math.round(ms / 1000)} s`)));
+    const timeout = (): Error => Object.assign(new Error(`no response within ${Math.round(ms / 1000)} s`), { code: "ETIMEDOUT" });
+    this.#timer = this.#clock.timer(ms, () => this.#abort.abort(timeout()));
   }
 
   end(): void {

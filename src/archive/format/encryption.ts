@@ -1,10 +1,16 @@
 /** Encryption to public keys in the age format. Import this file only when it is needed. */
+import { readFile } from "node:fs/promises";
 import { Decrypter, Encrypter, generateX25519Identity, identityToRecipient } from "age-encryption";
 import { ArchiveError, messageOf } from "../errors.ts";
 import type { Cipher } from "./object.ts";
 
 /** @throws ArchiveError for an invalid key */
 export function encryptTo(recipients: readonly string[]): Cipher {
+  if (recipients.every((recipient) => /^age1tag(pq)?1[^1]+$/.test(recipient))) {
+    throw new ArchiveError(
+      "--backup-recipient has only hardware keys, which a restore cannot use: add a key from `holdfastutl backup keygen`",
+    );
+  }
   const encrypter = new Encrypter();
   for (const recipient of recipients) {
     try {
@@ -18,11 +24,12 @@ export function encryptTo(recipients: readonly string[]): Cipher {
   };
 }
 
-/** `text` is an identity file, as `age-keygen` writes it. @throws ArchiveError if it is none */
-export function decryptWith(text: string, file: string): Cipher {
+/** `file` is an identity file, as `age-keygen` writes it. @throws ArchiveError if it is none */
+export async function decryptWith(file: string): Promise<Cipher> {
+  const text = await readFile(file, "utf8");
   const decrypter = new Decrypter();
   const lines = text.split("\n").map((line) => line.trim());
-  const identities = lines.filter((line) => line !== "" && !line.startsWith("#"));
+  const identities = lines.filter((line) => line !== "" && !/^(#|AGE-PLUGIN-)/.test(line));
   try {
     for (const identity of identities.length === 0 ? [""] : identities) decrypter.addIdentity(identity);
   } catch {

@@ -19,6 +19,12 @@ export async function listObjects(bucket: Bucket, folder: string, signal: AbortS
   return (await bucket.list(folder, signal)).sort().flatMap((name) => parsePath(folder + name) ?? []);
 }
 
+/** The last folder may be empty, or hold only late objects of an earlier leader, so this lists two. */
+export async function listLastObjects(bucket: Bucket, timeline: string, signal: AbortSignal): Promise<ArchiveObject[]> {
+  const folders = (await listChangesFolders(bucket, timeline, signal)).slice(-2);
+  return (await Promise.all(folders.map((folder) => listObjects(bucket, folder, signal)))).flat();
+}
+
 export interface Snapshots {
   /** By ascending sequence, without those that are being deleted. */
   readonly snapshots: readonly ArchiveObject[];

@@ -2,7 +2,8 @@
  * The names of an archive's objects (docs/internals/formats.md, "Continuous backup"). They hold the
  * whole structure of a timeline, so that a listing is enough to plan a restore.
  */
-import type { LogIndex, Revision } from "../../base/ids.ts";
+import { createHash } from "node:crypto";
+import { type ClusterId, hexId, type LogIndex, type Revision } from "../../base/ids.ts";
 
 /** A state of the cluster that the archive has reached. */
 export interface Point {
@@ -10,7 +11,7 @@ export interface Point {
   readonly sequence: number;
   readonly index: LogIndex;
   readonly revision: Revision;
-  /** In ms since 1970. Never less than the parent's. */
+  /** In ms since 1970. Less than the parent's only if a clock was wrong. */
   readonly timeMs: number;
   /** 8 hexadecimal digits that identify the uploader, and 8 that count its objects. */
   readonly id: string;
@@ -43,6 +44,10 @@ function timeText(ms: number): string {
   return new Date(ms).toISOString().replace(/[-:]/g, "");
 }
 
+function parseTime(text: string): number {
+  return Date.parse(text.replace(/^(....)(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:"));
+}
+
 /** Timelines sort by the time of their creation. `history` and `uploader` have 8 digits each. */
 export function timelineName(timeMs: number, history: string, uploader: string): string {
   return `${timeText(timeMs)}-${history}-${uploader}`;
@@ -54,6 +59,33 @@ export function isTimeline(name: string): boolean {
 
 export function historyOfTimeline(timeline: string): string | undefined {
   return timeline.split("-")[1];
+}
+
+export function creationTimeOf(timeline: string): number {
+  return parseTime(timeline.slice(0, timeline.indexOf("-")));
+}
+
+export function originPath(timeline: string): string {
+  return `${timeline}/origin`;
+}
+
+/** An empty object, which shows that a cluster may have served revisions from this one on. */
+export function reservationPath(revision: Revision): string {
+  return `r${revision}.reserved`;
+}
+
+/** 0 for any other name. */
+export function reservedRevisionOf(name: string): Revision {
+  return Number(/^r(\d{1,15})\.reserved$/.exec(name)?.[1] ?? 0);
+}
+
+/** The id itself stays out of the archive (see `upload/evidence.ts`). */
+export function clusterDigest(clusterId: ClusterId): string {
+  return shortDigest(hexId(clusterId));
+}
+
+export function shortDigest(text: string): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, 8);
 }
 
 export function timelineOf({ path }: ArchiveObject): string {
@@ -83,7 +115,7 @@ export function parsePath(path: string): ArchiveObject | undefined {
   const match = NAME.exec(path.slice(path.lastIndexOf("/") + 1));
   if (match === null) return undefined;
   const [, sequence, index, revision, time = "", id = "", parent = "", kind] = match;
-  const timeMs = Date.parse(time.replace(/^(....)(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:"));
+  const timeMs = parseTime(time);
   if (Number.isNaN(timeMs)) return undefined;
   return { sequence: Number(sequence), index: Number(index), revision: Number(revision), timeMs, id, parent, kind: kind as Kind, path };
 }

@@ -2,11 +2,13 @@
  * Encodes and decodes one object of an archive (docs/internals/formats.md, "Continuous backup"):
  * a header, compressed blocks that may be encrypted, and a SHA-256 of everything before it.
  */
+
 import { createHash } from "node:crypto";
 import type { BlockCodec } from "../../backend/segments/codec.ts";
 import { readUint32, writeUint32 } from "../../base/bytes/big-endian.ts";
 import { concatBytes, crc32, EMPTY_BYTES, equalBytes, utf8Bytes, utf8Text } from "../../base/bytes/bytes.ts";
 import type { Fingerprint } from "../../server/history/history.ts";
+import type { Bucket } from "../bucket/bucket.ts";
 import { ArchiveError, BucketError, DamagedObjectError, messageOf } from "../errors.ts";
 import { ChunkReader } from "./chunk-reader.ts";
 
@@ -29,6 +31,20 @@ export interface Header {
   readonly entry?: Fingerprint | undefined;
   /** A keyed hash of the first row of the point's revision. */
   readonly row?: string | undefined;
+  /** A digest of the public keys. */
+  readonly recipients?: string | undefined;
+  /** A digest of the cluster id, and the voters' peer URLs. */
+  readonly cluster?: { readonly digest: string; readonly peerUrls: readonly string[] } | undefined;
+  /** Only in a timeline's `origin` object. */
+  readonly origin?: Origin;
+}
+
+/** See `lineage.ts`. */
+export interface Origin {
+  /** The timelines whose data this one continues, beginning with its parent. */
+  readonly ancestors: readonly string[];
+  /** The timelines in whose place it began, each with its last sequence at that time. */
+  readonly replaces: Readonly<Record<string, number>>;
 }
 
 /** Encrypts or decrypts a stream. */
@@ -132,6 +148,14 @@ export async function decodeObject(path: string, chunks: AsyncIterable<Uint8Arra
   if (!check.matches) throw new DamagedObjectError(path, "is truncated or altered: its SHA-256 does not match");
   if ("error" in outcome) throw outcome.error;
   return outcome.header;
+}
+
+/** Reads a whole object. Undefined if it is missing or damaged. */
+export function intactHeader(bucket: Bucket, path: string, signal: AbortSignal): Promise<Header | undefined> {
+  return decodeObject(path, bucket.get(path, signal)).catch((error: unknown) => {
+    if (error instanceof DamagedObjectError) return undefined;
+    throw error;
+  });
 }
 
 class DigestCheck {

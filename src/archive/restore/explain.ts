@@ -1,7 +1,7 @@
 /** Says why a target cannot be restored, and which points can. */
-import { DamagedObjectError } from "../errors.ts";
+import type { DamagedObjectError } from "../errors.ts";
 import { type ArchiveObject, objectAt } from "../format/names.ts";
-import { decodeObject, type Header } from "../format/object.ts";
+import { intactHeader } from "../format/object.ts";
 import type { Archive } from "./archive.ts";
 import { isPast, pointText, type Target } from "./plan.ts";
 import type { Timeline } from "./timeline.ts";
@@ -46,19 +46,12 @@ async function reasonFor(archive: Archive, timeline: Timeline, target: Target): 
   let first = last;
   while (first.kind === "changes" && timeline.point(first.parent) !== undefined) first = timeline.point(first.parent) as ArchiveObject;
   if (first.kind === "changes" || (first.kind === "snapshot" && first.sequence > timeline.prunedUpTo)) {
-    const header = await headerOf(archive, first);
+    const header = await intactHeader(archive.bucket, first.path, archive.signal);
     const missing = first.sequence - 1 === timeline.prunedUpTo ? (header?.snapshot ?? header?.nextSnapshot) : header?.previous;
     return `${missing ?? `the object before ${first.path}`} is missing`;
   }
   if (isPast(target, first)) return first.sequence === timeline.first.sequence ? `it begins at ${pointText(first)}` : "it has a gap there";
-  const snapshot = (await headerOf(archive, last))?.snapshot;
+  const snapshot = (await intactHeader(archive.bucket, last.path, archive.signal))?.snapshot;
   if (snapshot !== undefined) return `${snapshot} is missing`;
   return `${objectAt(timeline.name, first, "snapshot").path} is missing, or its upload has not finished`;
-}
-
-async function headerOf({ bucket, signal }: Archive, { path }: ArchiveObject): Promise<Header | undefined> {
-  return decodeObject(path, bucket.get(path, signal)).catch((error: unknown) => {
-    if (error instanceof DamagedObjectError) return undefined;
-    throw error;
-  });
 }

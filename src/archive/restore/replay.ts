@@ -11,15 +11,16 @@ import { hashOfText, LargeMap } from "../../base/collections/large-map.ts";
 import type { Revision } from "../../base/ids.ts";
 import { mainOf } from "../../mvcc/revision.ts";
 import { ArchiveError, DamagedObjectError } from "../errors.ts";
-import type { ArchiveObject } from "../format/names.ts";
+import type { Summary } from "../format/lineage.ts";
+import { type ArchiveObject, parsePath } from "../format/names.ts";
 import { decodeObject } from "../format/object.ts";
 import { type Mark, RecordKind, RecordReader } from "../format/records.ts";
 import type { Archive } from "./archive.ts";
 import { downloads } from "./downloads.ts";
 import { explainUnrestorable } from "./explain.ts";
-import { isPast, planRestore, pointText, type Target } from "./plan.ts";
+import { isPast, placeTime, planRestore, pointText, type Target } from "./plan.ts";
 import { timeDoubt } from "./time-doubt.ts";
-import type { Timeline } from "./timeline.ts";
+import { readTimeline, type Timeline } from "./timeline.ts";
 
 /** Receives the revisions of a restore, which do not fit in memory. */
 export interface RevisionSink {
@@ -41,15 +42,40 @@ export interface Replayed {
   readonly mayBeEarlier: boolean;
 }
 
+/** As {@link replay}. If it can, it lists only the objects after the snapshot that it needs. */
+export async function replayFrom(archive: Archive, { name, snapshots }: Summary, target: Target, sink: RevisionSink): Promise<Replayed> {
+  const read = async (from?: number): Promise<Timeline> => {
+    const timeline = await readTimeline(archive, name, from);
+    if (timeline === undefined) throw new ArchiveError(`timeline ${name} was deleted during the restore`);
+    return timeline;
+  };
+  const snapshot = target.timeMs === undefined ? snapshots.findLast((one) => !isPast(target, one)) : undefined;
+  const timeline = await read(snapshot?.sequence);
+  return replay(archive, timeline, placeTime(timeline, target), sink, read);
+}
+
 /**
- * Uses an older snapshot or another branch if an object is damaged.
+ * Uses an older snapshot or another branch if an object is damaged. `readAll` lists the whole
+ * timeline again, for the case that `listed` is not enough.
  * @throws ArchiveError that names the damage and the last good point; BucketError
  */
-export async function replay(archive: Archive, timeline: Timeline, target: Target, sink: RevisionSink): Promise<Replayed> {
+export async function replay(
+  archive: Archive,
+  listed: Timeline,
+  target: Target,
+  sink: RevisionSink,
+  readAll?: () => Promise<Timeline>,
+): Promise<Replayed> {
   const damage: DamagedObjectError[] = [];
-  for (;;) {
+  for (let timeline = listed; ; ) {
     const plan = planRestore(timeline, target);
-    if (plan === undefined) throw new ArchiveError(await explainUnrestorable(archive, timeline, target, damage));
+    if (plan === undefined) {
+      if (readAll === undefined || timeline !== listed)
+        throw new ArchiveError(await explainUnrestorable(archive, timeline, target, damage));
+      timeline = await readAll();
+      for (const { path } of damage) timeline.exclude(parsePath(path) as ArchiveObject);
+      continue;
+    }
     await sink.reset();
     try {
       const replayed = await replayPlan(archive, plan, target, sink);

@@ -1,8 +1,8 @@
 /** Writes a restored state as a snapshot file in etcd's format. */
 import { createHash } from "node:crypto";
-import type { FileHandle } from "node:fs/promises";
 import { type BackendRow, RowSpace } from "../../backend/index.ts";
 import { bytesOfKey, compareBytes, EMPTY_BYTES, keyStringOf } from "../../base/bytes/bytes.ts";
+import type { DiskFile } from "../../base/disk.ts";
 import type { Revision } from "../../base/ids.ts";
 import { bumpMark, compactionMarks } from "../../mvcc/index.ts";
 import { blobsOf } from "../../server/snapshots/backup.ts";
@@ -19,7 +19,7 @@ export interface SnapshotFileOptions {
 }
 
 /** The file has no members and no alarms. It is not fsynced. */
-export async function writeSnapshotFile(file: FileHandle, replayed: Replayed, spool: Spool, options: SnapshotFileOptions): Promise<void> {
+export async function writeSnapshotFile(file: DiskFile, replayed: Replayed, spool: Spool, options: SnapshotFileOptions): Promise<void> {
   const state = await stateOf(replayed, spool, options);
   const writer = await beginContents(state);
   const digest = createHash("sha256");

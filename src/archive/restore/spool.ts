@@ -1,19 +1,22 @@
 /** Keeps the revisions of a restore in a temporary file, because they are read several times. */
-import { randomUUID } from "node:crypto";
-import { type FileHandle, open, rm } from "node:fs/promises";
-import { join } from "node:path";
+
 import type { BackendRow } from "../../backend/index.ts";
+import type { BackupInput } from "../../backup/index.ts";
 import { assert } from "../../base/assert.ts";
 import { plainBytes } from "../../base/bytes/bytes.ts";
+import type { Disk, DiskFile } from "../../base/disk.ts";
 import { RecordReader } from "../format/records.ts";
 import { isRevision, type RevisionSink } from "./replay.ts";
 
 /** The file has no name, so it disappears even if the process is killed. */
-export async function openTemporaryFile(directory: string): Promise<FileHandle> {
-  const path = join(directory, `restore-${randomUUID()}.tmp`);
-  const file = await open(path, "wx+", 0o600);
-  await rm(path);
+export async function openTemporaryFile(disk: Disk, path: string): Promise<DiskFile> {
+  const file = await disk.open(path, { create: true });
+  await disk.remove(path);
   return file;
+}
+
+export async function sourceOf(file: DiskFile): Promise<BackupInput["source"]> {
+  return { sizeBytes: await file.sizeBytes(), read: (position, length) => file.read(position, length), readNow: file.readNow?.bind(file) };
 }
 
 const PIECE_BYTES = 2 * 1024 * 1024;
@@ -22,13 +25,13 @@ const PIECE_BYTES = 2 * 1024 * 1024;
 export class FileAppender {
   /** The lengths of the written pieces. Each consists of whole chunks. */
   readonly pieces: number[] = [];
-  readonly #file: FileHandle;
+  readonly #file: DiskFile;
   #chunks: Uint8Array[] = [];
   #bytes = 0;
   #position = 0;
   #writing: Promise<unknown> = Promise.resolve();
 
-  constructor(file: FileHandle) {
+  constructor(file: DiskFile) {
     this.#file = file;
   }
 
@@ -45,7 +48,7 @@ export class FileAppender {
 
   async #startWrite(): Promise<void> {
     await this.#writing;
-    this.#writing = this.#write(Buffer.concat(this.#chunks), this.#position);
+    this.#writing = this.#file.write(this.#position, Buffer.concat(this.#chunks));
     // The next wait reports a failure.
     this.#writing.catch(() => undefined);
     this.pieces.push(this.#bytes);
@@ -53,20 +56,16 @@ export class FileAppender {
     this.#chunks = [];
     this.#bytes = 0;
   }
-
-  async #write(bytes: Uint8Array, position: number): Promise<void> {
-    for (let at = 0; at < bytes.length; ) at += (await this.#file.write(bytes, at, bytes.length - at, position + at)).bytesWritten;
-  }
 }
 
 export class Spool implements RevisionSink {
   rows = 0;
   /** The size of the rows' values. */
   bytes = 0;
-  readonly #file: FileHandle;
+  readonly #file: DiskFile;
   #appender: FileAppender;
 
-  constructor(file: FileHandle) {
+  constructor(file: DiskFile) {
     this.#file = file;
     this.#appender = new FileAppender(file);
   }
@@ -91,8 +90,8 @@ export class Spool implements RevisionSink {
     await this.#appender.flush();
     let position = 0;
     for (const length of this.#appender.pieces) {
-      const { buffer, bytesRead } = await this.#file.read(Buffer.allocUnsafeSlow(length), 0, length, position);
-      assert(bytesRead === length, "a temporary file is shorter than what was written", { position });
+      const buffer = await this.#file.read(position, length);
+      assert(buffer.length === length, "a temporary file is shorter than what was written", { position });
       position += length;
       yield revisionsIn(plainBytes(buffer));
     }

@@ -4,9 +4,10 @@
  * Its points form a tree. A point is restorable if it has a snapshot, or if a `changes` object
  * leads to it from a restorable parent. A restore follows parents only, so it never mixes two branches.
  */
-import type { Bucket } from "../bucket/bucket.ts";
+
 import { listChangesFolders, listObjects, listSnapshots, listTimelines } from "../format/listing.ts";
-import { type ArchiveObject, compareAge, newestOf, type Point } from "../format/names.ts";
+import { type ArchiveObject, changesFolder, compareAge, newestOf, type Point } from "../format/names.ts";
+import type { Archive } from "./archive.ts";
 
 /** All states from one point to another are restorable. */
 export interface Range {
@@ -14,7 +15,7 @@ export interface Range {
   readonly to: Point;
 }
 
-const CONCURRENT_LISTINGS = 16;
+const CONCURRENT_LISTINGS = 4;
 
 export class Timeline {
   readonly name: string;
@@ -80,23 +81,25 @@ export class Timeline {
   }
 }
 
-/** Oldest first. */
-export async function readTimelines(bucket: Bucket, signal: AbortSignal, onObjects?: (count: number) => void): Promise<Timeline[]> {
-  const timelines: Timeline[] = [];
-  let count = 0;
-  for (const name of await listTimelines(bucket, signal)) {
-    const folders = await listChangesFolders(bucket, name, signal);
-    const pages: ArchiveObject[][] = [];
-    for (let at = 0; at < folders.length; at += CONCURRENT_LISTINGS) {
-      const listed = await Promise.all(folders.slice(at, at + CONCURRENT_LISTINGS).map((folder) => listObjects(bucket, folder, signal)));
-      pages.push(...listed);
-      for (const page of listed) count += page.length;
-      onObjects?.(count);
-    }
-    // Last, so that it covers the snapshots and deletions that the listed objects rely on.
-    const { snapshots, prunedUpTo } = await listSnapshots(bucket, name, signal);
-    const objects = [...pages.flat().filter(({ sequence }) => sequence > prunedUpTo), ...snapshots];
-    if (objects.length > 0) timelines.push(new Timeline(name, objects, prunedUpTo));
+/** Lists the objects from a sequence on. Undefined if there are none. */
+export async function readTimeline({ bucket, signal, onProgress }: Archive, name: string, from = 0): Promise<Timeline | undefined> {
+  const folders = (await listChangesFolders(bucket, name, signal)).filter((folder) => folder >= changesFolder(name, from));
+  const pages: ArchiveObject[][] = [];
+  for (let at = 0; at < folders.length; at += CONCURRENT_LISTINGS) {
+    onProgress(`listing timeline ${name}, ${Math.floor((100 * at) / folders.length)}%`);
+    pages.push(...(await Promise.all(folders.slice(at, at + CONCURRENT_LISTINGS).map((folder) => listObjects(bucket, folder, signal)))));
   }
-  return timelines;
+  // Last, so that it covers the snapshots and deletions that the listed objects rely on.
+  const { snapshots, prunedUpTo } = await listSnapshots(bucket, name, signal);
+  const objects = [...pages.flat().filter(({ sequence }) => sequence > prunedUpTo), ...snapshots].filter(
+    ({ sequence }) => sequence >= from,
+  );
+  return objects.length === 0 ? undefined : new Timeline(name, objects, prunedUpTo);
+}
+
+/** Oldest first. */
+export async function readTimelines(archive: Archive): Promise<Timeline[]> {
+  const timelines: (Timeline | undefined)[] = [];
+  for (const name of await listTimelines(archive.bucket, archive.signal)) timelines.push(await readTimeline(archive, name));
+  return timelines.filter((timeline) => timeline !== undefined);
 }

@@ -1,6 +1,8 @@
 /** Reads every object of a timeline, and finds those that are damaged or missing. */
+
 import { EtcdRows } from "../../mvcc/index.ts";
 import { DamagedObjectError } from "../errors.ts";
+import { listSnapshots } from "../format/listing.ts";
 import { type ArchiveObject, parsePath } from "../format/names.ts";
 import { decodeObject, type Header } from "../format/object.ts";
 import { RecordReader } from "../format/records.ts";
@@ -19,7 +21,8 @@ export interface Verified {
 
 /** Excludes the damaged objects from `timeline`, so that its ranges are the verified ones. */
 export async function verifyTimeline(archive: Archive, timeline: Timeline): Promise<Verified> {
-  const problems = new Set<string>();
+  /** By path. */
+  const found = new Map<string, string>();
   const paths = new Set(timeline.objects.map(({ path }) => path));
   const damaged: ArchiveObject[] = [];
   let undecrypted = 0;
@@ -28,20 +31,25 @@ export async function verifyTimeline(archive: Archive, timeline: Timeline): Prom
       const header = await verifyObject(archive, timeline, object, chunks);
       if (header.encrypted === true && archive.coding.cipher === undefined) undecrypted += 1;
       for (const path of [header.previous, header.snapshot]) {
-        if (path !== undefined && !paths.has(path) && !isPruned(timeline, path)) problems.add(`${path} is missing`);
+        if (path !== undefined && !paths.has(path)) found.set(path, `${path} is missing`);
       }
     } catch (error) {
       if (!(error instanceof DamagedObjectError)) throw error;
-      problems.add(error.message);
+      found.set(error.path, error.message);
       damaged.push(object);
     }
   }
   for (const object of damaged) timeline.exclude(object);
-  if (problems.size === 0 && planRestore(timeline, {}) === undefined) problems.add(await explainUnrestorable(archive, timeline, {}, []));
-  return { problems: [...problems], undecrypted };
+  // The retention may have deleted objects since they were listed.
+  const { prunedUpTo } = await listSnapshots(archive.bucket, timeline.name, archive.signal);
+  const problems = [...found].flatMap(([path, problem]) => (isPruned(prunedUpTo, path) ? [] : problem));
+  if (problems.length === 0 && prunedUpTo === timeline.prunedUpTo && planRestore(timeline, {}) === undefined) {
+    problems.push(await explainUnrestorable(archive, timeline, {}, []));
+  }
+  return { problems, undecrypted };
 }
 
-function isPruned({ prunedUpTo }: Timeline, path: string): boolean {
+function isPruned(prunedUpTo: number, path: string): boolean {
   const object = parsePath(path);
   return object !== undefined && object.sequence < prunedUpTo + (object.kind === "snapshot" ? 0 : 1);
 }

@@ -1,11 +1,15 @@
 /** `backup list`, `verify` and `keygen`. */
+
+import type { Summary } from "../format/lineage.ts";
 import { chooseTimeline } from "../restore/plan.ts";
-import type { Range, Timeline } from "../restore/timeline.ts";
+import { type Range, readTimeline, type Timeline } from "../restore/timeline.ts";
 import { type Verified, verifyTimeline } from "../restore/verify.ts";
 import { type ArchiveOptions, withArchive } from "./open-archive.ts";
 
 export interface ListedTimeline {
   readonly name: string;
+  /** The timeline whose data it continues. */
+  readonly parent: string | undefined;
   /** Oldest first. Between two ranges is a gap. */
   readonly ranges: readonly Range[];
   readonly objects: number;
@@ -21,28 +25,41 @@ export interface Verification {
   readonly undecrypted: number;
 }
 
-function listed(timeline: Timeline): ListedTimeline {
+function listed(timeline: Timeline, { origin }: Summary): ListedTimeline {
   const ranges = timeline.ranges();
   return {
     name: timeline.name,
+    parent: origin?.ancestors[0],
     ranges,
     objects: timeline.objects.length,
     isRestorableToEnd: ranges.at(-1)?.to.index === timeline.newest.index,
   };
 }
 
-/** Reads only the objects' names. */
-export function listArchive(options: ArchiveOptions): Promise<ListedTimeline[]> {
-  return withArchive(options, async (_, timelines) => timelines.map(listed));
+/** Reads the objects' names. `latest`: only those since each timeline's newest snapshot. */
+export function listArchive(options: ArchiveOptions & { readonly latest?: boolean }): Promise<ListedTimeline[]> {
+  return withArchive(options, async (archive, summaries) => {
+    const timelines: ListedTimeline[] = [];
+    for (const summary of summaries) {
+      const timeline = await readTimeline(archive, summary.name, options.latest === true ? summary.snapshots.at(-1)?.sequence : 0);
+      if (timeline !== undefined) timelines.push(listed(timeline, summary));
+    }
+    return timelines;
+  });
 }
 
 export function verifyArchive(options: ArchiveOptions & { readonly timeline?: string | undefined }): Promise<Verification> {
   return withArchive(options, async (archive, all) => {
-    const timelines = options.timeline === undefined ? all : [chooseTimeline(all, {}, options.timeline)];
+    const timelines: ListedTimeline[] = [];
     const results: Verified[] = [];
-    for (const timeline of timelines) results.push(await verifyTimeline(archive, timeline));
+    for (const summary of options.timeline === undefined ? all : [chooseTimeline(all, {}, options.timeline)]) {
+      const timeline = await readTimeline(archive, summary.name);
+      if (timeline === undefined) continue;
+      results.push(await verifyTimeline(archive, timeline));
+      timelines.push(listed(timeline, summary));
+    }
     const undecrypted = results.reduce((sum, result) => sum + result.undecrypted, 0);
-    return { timelines: timelines.map(listed), problems: results.flatMap(({ problems }) => problems), undecrypted };
+    return { timelines, problems: results.flatMap(({ problems }) => problems), undecrypted };
   });
 }
 

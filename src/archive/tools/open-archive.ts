@@ -1,15 +1,15 @@
 /** Opens an archive for the commands. */
-import { readFile } from "node:fs/promises";
+
 import { threadedCodec } from "../../backend/segments/codec.ts";
 import { systemClock } from "../../base/system/clock.ts";
 import { type BucketAddress, parseBucketUrl } from "../../config/backup-settings.ts";
 import { openBucket } from "../bucket/open-bucket.ts";
+import { patientBucket } from "../bucket/patient-bucket.ts";
 import { TimedBucket } from "../bucket/timed-bucket.ts";
 import { ArchiveError, messageOf } from "../errors.ts";
-import type { Cipher } from "../format/object.ts";
+import { readSummaries, type Summary } from "../format/lineage.ts";
 import type { Archive } from "../restore/archive.ts";
 import { chooseTimeline, type Target } from "../restore/plan.ts";
-import { readTimelines, type Timeline } from "../restore/timeline.ts";
 
 export interface ArchiveOptions extends Pick<Archive, "url" | "onProgress" | "onWarning"> {
   /** A file with age secret keys. */
@@ -18,23 +18,23 @@ export interface ArchiveOptions extends Pick<Archive, "url" | "onProgress" | "on
 
 export interface PointOptions extends ArchiveOptions {
   readonly target: Target;
-  /** Default: the newest timeline that has the target. */
+  /** Default: the only current timeline that has the target. */
   readonly timeline?: string | undefined;
 }
 
 /** `timelines` is oldest first. @throws ArchiveError for a bad URL, or one without a backup */
 export async function withArchive<T>(
   options: ArchiveOptions,
-  work: (archive: Archive, timelines: readonly Timeline[]) => Promise<T>,
+  work: (archive: Archive, timelines: readonly Summary[]) => Promise<T>,
 ): Promise<T> {
   const { url, identityFile, onProgress, onWarning } = options;
   const address = addressOf(url);
-  const cipher = identityFile === undefined ? undefined : await decrypterOf(identityFile);
-  const bucket = new TimedBucket(await openBucket(address, "tool"), url, systemClock());
+  const cipher = identityFile === undefined ? undefined : await (await import("../format/encryption.ts")).decryptWith(identityFile);
+  const bucket = patientBucket(new TimedBucket(await openBucket(address, "tool"), url, systemClock()), systemClock(), onProgress);
   const abort = new AbortController();
   const { signal } = abort;
   try {
-    const timelines = await readTimelines(bucket, signal, (count) => onProgress(`listing the backup, ${count} objects so far`));
+    const timelines = await readSummaries(bucket, signal);
     if (timelines.length === 0) throw new ArchiveError(`there is no backup at ${url}: compare the URL with the members' --backup-url`);
     return await work({ url, bucket, coding: { codec: threadedCodec, cipher }, signal, onProgress, onWarning }, timelines);
   } finally {
@@ -51,11 +51,7 @@ function addressOf(url: string): BucketAddress {
   }
 }
 
-async function decrypterOf(file: string): Promise<Cipher> {
-  return (await import("../format/encryption.ts")).decryptWith(await readFile(file, "utf8"), file);
-}
-
-export function timelineFor(timelines: readonly Timeline[], { target, timeline: name, onWarning }: PointOptions): Timeline {
+export function timelineFor(timelines: readonly Summary[], { target, timeline: name, onWarning }: PointOptions): Summary {
   const timeline = chooseTimeline(timelines, target, name);
   if (name === undefined && timelines.length > 1) {
     onWarning(`the backup has ${timelines.length} timelines, and this is ${timeline.name}: choose another one with --timeline`);

@@ -6,12 +6,12 @@
  * identity, and a cluster with etcd members has none. So each object also records the log entry and
  * one row of its point, which a member compares with its own.
  */
-import { createHash, createHmac } from "node:crypto";
+import { createHmac } from "node:crypto";
 import { hexId, type Revision } from "../../base/ids.ts";
 import { rowKey, tombstoneKey } from "../../mvcc/revision.ts";
 import { entryAt, fingerprintOf, historyText, sameFingerprint } from "../../server/history/history.ts";
 import type { Member } from "../../server/member.ts";
-import type { Point } from "../format/names.ts";
+import { clusterDigest, type Point, shortDigest } from "../format/names.ts";
 import type { Header } from "../format/object.ts";
 
 export type Evidence = Pick<Header, "entry" | "row">;
@@ -25,7 +25,13 @@ function identityOf({ clusterId, consensus }: Member): string {
 
 /** The part of a timeline's name that stands for the cluster id and the history identity. */
 export function historyDigest(member: Member): string {
-  return createHash("sha256").update(identityOf(member)).digest("hex").slice(0, 8);
+  return shortDigest(identityOf(member));
+}
+
+/** Tells a later founder where this cluster would respond if it still ran. */
+export function clusterOf({ clusterId, state }: Member): Header["cluster"] {
+  const voters = state.membership.list().filter(({ isLearner }) => !isLearner);
+  return { digest: clusterDigest(clusterId), peerUrls: voters.flatMap(({ peerUrls }) => peerUrls).sort() };
 }
 
 /** For a point that the member has applied. */

@@ -2,26 +2,34 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { BackupStatus } from "../../server/backup.contract.ts";
-import { messageOf } from "../errors.ts";
+import { ArchiveError, messageOf } from "../errors.ts";
 
-export type Task = "changes" | "snapshot" | "retention";
+export type Task = "changes" | "snapshot" | "retention" | "check";
 
 const RETRY_MS: Readonly<Record<Task, readonly [first: number, max: number]>> = {
   changes: [100, 2000],
   // Each attempt reads the store again.
   snapshot: [500, 60_000],
   retention: [5000, 600_000],
+  check: [60_000, 60_000],
 };
 const LOG_MS = 60_000;
+/** A failure that lasts longer also becomes a process warning, because most programs pass no logger. */
+const WARN_MS = 10_000;
 
 export class Failures {
   total = 0;
   last: BackupStatus["lastError"];
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #failing = new Map<Task, { readonly count: number; readonly retryMs: number; readonly loggedMs: number }>();
+  readonly #failing = new Map<
+    Task,
+    { readonly count: number; readonly retryMs: number; readonly loggedMs: number; readonly warnMs: number }
+  >();
+  readonly #onWarning: (text: string) => void;
 
-  constructor(clock: Clock, logger: Logger) {
+  constructor(clock: Clock, logger: Logger, onWarning: (text: string) => void) {
+    this.#onWarning = onWarning;
     this.#clock = clock;
     this.#logger = logger;
   }
@@ -46,7 +54,11 @@ export class Failures {
     const isLogged = before === undefined || now - before.loggedMs >= LOG_MS;
     const count = this.count(task);
     const [first, max] = RETRY_MS[task];
+    // An ArchiveError does not pass by itself.
+    const warnMs = before?.warnMs ?? (error instanceof ArchiveError ? now : now + WARN_MS);
+    if (now >= warnMs) this.#onWarning(`the continuous backup is failing: ${messageOf(error)}`);
     this.#failing.set(task, {
+      warnMs: now >= warnMs ? Number.POSITIVE_INFINITY : warnMs,
       count: count + 1,
       retryMs: now + Math.min(max, first * 2 ** count),
       loggedMs: isLogged ? now : before.loggedMs,

@@ -1,7 +1,7 @@
 /** Finds the point of the archive from which this member continues. */
 import { ArchiveError, DamagedObjectError } from "../errors.ts";
-import { listChangesFolders, listObjects, listSnapshots, listTimelines } from "../format/listing.ts";
-import { type ArchiveObject, compareAge, historyOfTimeline, newestOf, timelineOf } from "../format/names.ts";
+import { listLastObjects, listObjects, listSnapshots, listTimelines } from "../format/listing.ts";
+import { type ArchiveObject, changesFolder, compareAge, historyOfTimeline, newestOf, timelineOf } from "../format/names.ts";
 import { decodeObject, type Header } from "../format/object.ts";
 import type { UploadContext } from "./context.ts";
 import { historyDigest, judge } from "./evidence.ts";
@@ -14,7 +14,7 @@ export interface Tail {
   /** The newest snapshot from which the point can be reached. */
   readonly snapshot: ArchiveObject | undefined;
   readonly changedBytes: number;
-  readonly isEncrypted: boolean;
+  readonly header: Header | undefined;
 }
 
 /** The newest objects of each timeline with this member's history, oldest timeline first. */
@@ -23,9 +23,7 @@ export async function listRecent({ member, bucket, signal }: UploadContext): Pro
   const recent: ArchiveObject[][] = [];
   for (const timeline of await listTimelines(bucket, signal)) {
     if (historyOfTimeline(timeline) !== history) continue;
-    // The last folder may be empty, or hold only late objects of an earlier leader.
-    const folders = (await listChangesFolders(bucket, timeline, signal)).slice(-2);
-    const objects = (await Promise.all(folders.map((folder) => listObjects(bucket, folder, signal)))).flat();
+    const objects = await listLastObjects(bucket, timeline, signal);
     if (objects.length > 0) recent.push(objects);
   }
   return recent;
@@ -53,17 +51,31 @@ export async function chooseTail(
     const snapshot = snapshots.findLast(({ id, path }) => id === object.id || paths.includes(path));
     const isOwn = verdict === "own" && header !== undefined && object.sequence >= prunedUpTo;
     const changedBytes = snapshot?.id === object.id ? 0 : (header?.changedBytes ?? 0);
-    tails.push({ object, isOwn, snapshot, changedBytes, isEncrypted: header?.encrypted === true });
+    tails.push({ object, isOwn, snapshot, changedBytes, header });
   }
   const own = tails.filter(({ isOwn }) => isOwn).sort((a, b) => compareAge(a.object, b.object));
   const tail = own.at(-1) ?? tails.at(-1);
-  if (tail?.isEncrypted === true && context.coding.cipher === undefined) {
-    throw new ArchiveError(
-      `the backup at ${context.config.address.url} is encrypted, and this member has no public key: ` +
-        "set --backup-recipient on all members, or choose a new --backup-url to back up without encryption",
-    );
-  }
+  rejectPlainText(context, tail?.header);
   return tail;
+}
+
+/** @throws ArchiveError if the member would upload in plain text what this object encrypts */
+export function rejectPlainText({ coding, config }: UploadContext, header: Header | undefined): void {
+  if (header?.encrypted !== true || coding.cipher !== undefined) return;
+  throw new ArchiveError(
+    `the backup at ${config.address.url} is encrypted, and this member has no public key: ` +
+      "set --backup-recipient on all members, or choose a new --backup-url to back up without encryption",
+  );
+}
+
+/** The newest object of this member's history. While `known` has successors, that takes one request. */
+export async function findNewest(context: UploadContext, known: ArchiveObject | undefined): Promise<ArchiveObject | undefined> {
+  if (known !== undefined) {
+    const folderAfter = ({ sequence }: ArchiveObject): string => changesFolder(timelineOf(known), sequence + 1);
+    const newest = newestOf(await listObjects(context.bucket, folderAfter(known), context.signal));
+    if (newest !== undefined && newest.index > known.index && folderAfter(newest) === folderAfter(known)) return newest;
+  }
+  return newestOf((await listRecent(context)).at(-1) ?? []);
 }
 
 /** Undefined for a damaged object, which nothing may be built on. */

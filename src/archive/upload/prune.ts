@@ -3,33 +3,65 @@
  *
  * Invariant: every point within the retention stays restorable. The new oldest snapshot is older
  * than the retention, is an ancestor of the tail, and has passed its checksum. A marker then hides
- * everything before it in one step, so an interrupted deletion leaves no broken range.
+ * everything before it in one step, so an interrupted deletion leaves no broken range. Another
+ * timeline is deleted only if it is a replaced ancestor, and this one covers the whole retention.
  */
-import { listChangesFolders, listObjects, listSnapshots } from "../format/listing.ts";
-import { type ArchiveObject, changesFolder, objectAt, snapshotsFolder, timelineOf } from "../format/names.ts";
+import { readSummaries, replaces } from "../format/lineage.ts";
+import { listChangesFolders, listObjects, listSnapshots, listTimelines } from "../format/listing.ts";
+import { type ArchiveObject, changesFolder, objectAt, originPath, snapshotsFolder, timelineOf } from "../format/names.ts";
 import { encodeObject } from "../format/object.ts";
 import type { UploadContext } from "./context.ts";
+import type { Expiry } from "./expiry.ts";
 import { readHeader } from "./locate.ts";
 
 const CONCURRENT_DELETIONS = 8;
+const SEQUENCE_MAX = 10 ** 12 - 1;
 
 /** Returns the number of deleted objects. */
-export async function prune(context: UploadContext, tail: ArchiveObject): Promise<number> {
-  const { member, config, bucket, coding, signal } = context;
+export async function prune(context: UploadContext, tail: ArchiveObject, expiry: Expiry): Promise<number> {
+  const { bucket, signal } = context;
   const timeline = timelineOf(tail);
   const { snapshots, prunedUpTo } = await listSnapshots(bucket, timeline, signal);
-  const cutoffMs = member.deps.clock.wallMs() - config.retentionMs;
-  const expired = snapshots.filter(({ timeMs }) => timeMs <= cutoffMs);
+  const expired = expiry.expired(snapshots);
   let upTo = prunedUpTo;
   const oldest = expired.length < 2 ? undefined : await newestAncestor(context, tail, expired.slice(1));
   if (oldest !== undefined && (await readHeader(context, oldest)) !== undefined) {
-    // A member that is cut off from the cluster may have an outdated tail.
-    await member.consensus.barrier.wait(signal);
-    const { path } = objectAt(timeline, oldest, "oldest");
-    await bucket.put(path, encodeObject({ path }, [], { codec: coding.codec }), signal);
+    await hideBefore(context, oldest);
     upTo = oldest.sequence;
   }
-  if (upTo < 0) return 0;
+  const deleted = upTo < 0 ? 0 : await deleteHidden(context, timeline, upTo);
+  return deleted + (expired.length === 0 ? 0 : await deleteAncestors(context, snapshots.at(-1) as ArchiveObject));
+}
+
+async function hideBefore({ member, bucket, coding, signal }: UploadContext, oldest: ArchiveObject): Promise<void> {
+  // A member that is cut off from the cluster may have an outdated tail.
+  await member.consensus.barrier.wait(signal);
+  const { path } = objectAt(timelineOf(oldest), oldest, "oldest");
+  await bucket.put(path, encodeObject({ path }, [], { codec: coding.codec }), signal);
+}
+
+async function deleteAncestors(context: UploadContext, snapshot: ArchiveObject): Promise<number> {
+  const { bucket, signal } = context;
+  const names = await listTimelines(bucket, signal);
+  const all = names.length === 1 ? [] : await readSummaries(bucket, signal);
+  const own = all.find(({ name }) => name === timelineOf(snapshot));
+  if (own?.origin === undefined) return 0;
+  let deleted = 0;
+  for (const name of own.origin.ancestors.filter((ancestor) => names.includes(ancestor))) {
+    // It has no summary if an earlier deletion was interrupted.
+    const ancestor = all.find((one) => one.name === name);
+    if (ancestor !== undefined) {
+      if (!replaces(own, ancestor) || (await readHeader(context, snapshot)) === undefined) continue;
+      await hideBefore(context, { ...ancestor.newest, sequence: SEQUENCE_MAX });
+    }
+    await bucket.remove(originPath(name), signal);
+    deleted += (await deleteHidden(context, name, SEQUENCE_MAX)) + (await deleteBefore(context, snapshotsFolder(name), SEQUENCE_MAX + 1));
+  }
+  return deleted;
+}
+
+async function deleteHidden(context: UploadContext, timeline: string, upTo: number): Promise<number> {
+  const { bucket, signal } = context;
   let deleted = 0;
   for (const folder of await listChangesFolders(bucket, timeline, signal)) {
     if (folder <= changesFolder(timeline, upTo)) deleted += await deleteBefore(context, folder, upTo + 1);

@@ -6,17 +6,20 @@
  * its point. A name never gets two different contents, so a concurrent uploader can only add a
  * branch.
  */
+
 import { assert } from "../../base/assert.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { StateCopy } from "../../server/snapshots/state-copy.ts";
-import { type ArchiveObject, NO_PARENT, objectAt, timelineName, timelineOf, uploaderOf } from "../format/names.ts";
+import { readSummaries } from "../format/lineage.ts";
+import { type ArchiveObject, NO_PARENT, objectAt, originPath, shortDigest, timelineName, timelineOf, uploaderOf } from "../format/names.ts";
 import { type Blocks, encodeObject, type Header } from "../format/object.ts";
 import type { Mark } from "../format/records.ts";
 import { bridgeBlocks, snapshotBlocks } from "./contents.ts";
 import type { UploadContext } from "./context.ts";
-import { evidenceOf, historyDigest } from "./evidence.ts";
+import { clusterOf, evidenceOf, historyDigest } from "./evidence.ts";
 import type { Journal } from "./journal.ts";
-import type { Tail } from "./locate.ts";
+import { rejectPlainText, type Tail } from "./locate.ts";
+import { originOf } from "./origin.ts";
 
 /** A sequence of connected points. Replaced when the writer moves to another one. */
 interface Chain {
@@ -25,7 +28,15 @@ interface Chain {
   snapshot: ArchiveObject | undefined;
   nextSnapshot?: ArchiveObject | undefined;
   changedBytes: number;
+  /** The {@link Facts} of the tail, as JSON. Undefined if a new point is wanted regardless. */
+  facts: string | undefined;
 }
+
+/** What a header says about the uploader's cluster and settings. */
+type Facts = Pick<Header, "cluster" | "recipients">;
+
+/** Up to this, a step back in time is hidden, as the difference between two members' clocks. */
+const CLOCK_SKEW_MS = 2000;
 
 export class TimelineWriter {
   uploadedBytes = 0;
@@ -35,6 +46,10 @@ export class TimelineWriter {
   readonly #name: string;
   #objects = 0;
   #chain: Chain | undefined;
+  /** The name of a timeline that is being started. Retries reuse it. */
+  #newTimeline: string | undefined;
+  /** The path of the last snapshot from which the tail turned out to be unreachable. */
+  #abandoned: string | undefined;
 
   constructor(context: UploadContext, journal: Journal) {
     this.#context = context;
@@ -62,7 +77,31 @@ export class TimelineWriter {
     if (tail === undefined || snapshot === undefined) return tail !== undefined;
     const { config, limits, member } = this.#context;
     const bytesMax = Math.max(limits.changedBytesMin, 2 * member.state.sizeInUse);
-    return tail.timeMs - snapshot.timeMs >= config.snapshotIntervalMs || (this.#chain as Chain).changedBytes > bytesMax;
+    return Math.abs(tail.timeMs - snapshot.timeMs) >= config.snapshotIntervalMs || (this.#chain as Chain).changedBytes > bytesMax;
+  }
+
+  /** True if the timeline needs a new point even without changes. */
+  get isMarkDue(): boolean {
+    return this.#chain?.facts !== JSON.stringify(this.#facts);
+  }
+
+  get #facts(): Facts {
+    const { recipients } = this.#context.config;
+    return {
+      cluster: clusterOf(this.#context.member),
+      recipients: recipients.length === 0 ? undefined : shortDigest(recipients.toSorted().join()),
+    };
+  }
+
+  requestMark(): void {
+    if (this.#chain !== undefined) this.#chain.facts = undefined;
+  }
+
+  /** Makes a snapshot due, at a new point, so that it overwrites none. */
+  abandonSnapshot(): void {
+    if (this.#chain === undefined) return;
+    this.#abandoned = this.#chain.snapshot?.path;
+    Object.assign(this.#chain, { snapshot: undefined, nextSnapshot: undefined, facts: undefined });
   }
 
   wrote(object: ArchiveObject): boolean {
@@ -75,12 +114,16 @@ export class TimelineWriter {
    */
   moveTo(found: Tail | undefined, expected?: ArchiveObject): void {
     const chain = this.#chain;
+    const { cluster, recipients } = found?.header ?? {};
+    // The current keys alone must be able to restore the newest state.
+    const snapshot = recipients === this.#facts.recipients && found?.snapshot?.path !== this.#abandoned ? found?.snapshot : undefined;
     if (found?.isOwn === true && chain?.tail.path === found.object.path) {
       // The listing may have missed a snapshot that was completed meanwhile.
-      if (chain.snapshot === expected && expected?.path !== found.snapshot?.path) chain.snapshot = found.snapshot;
+      if (chain.snapshot === expected && expected?.path !== snapshot?.path) chain.snapshot = snapshot;
       return;
     }
-    this.#chain = found && { tail: found.object, isOwn: found.isOwn, snapshot: found.snapshot, changedBytes: found.changedBytes };
+    const facts = JSON.stringify({ cluster, recipients });
+    this.#chain = found && { tail: found.object, isOwn: found.isOwn, snapshot, changedBytes: found.changedBytes, facts };
   }
 
   /** Uploads one object from the journal. False if there are no changes up to `upTo`. */
@@ -88,7 +131,14 @@ export class TimelineWriter {
     const chain = this.#chain;
     if (chain === undefined || !this.canAppend) return false;
     const changes = this.#journal.read(chain.tail.index, upTo, this.#context.limits.objectBytes);
-    if (changes === undefined) return false;
+    if (changes === undefined) {
+      const timeMs = Math.ceil(this.#context.member.deps.clock.wallMs());
+      // Later changes have earlier times than a mark would.
+      const isAtEnd = (this.#journal.last?.index ?? 0) <= chain.tail.index;
+      if (this.isMarkDue)
+        await this.#extend(chain, isAtEnd ? { ...chain.tail, timeMs } : chain.tail, [], { changedBytes: chain.changedBytes });
+      return false;
+    }
     await this.#extend(chain, changes.last, changes.blocks(), { changedBytes: chain.changedBytes + changes.bytes });
     return true;
   }
@@ -126,12 +176,24 @@ export class TimelineWriter {
   async #start(mark: Mark): Promise<ArchiveObject> {
     const { member } = this.#context;
     const parent = this.#chain?.tail;
-    const timeline =
-      parent === undefined ? timelineName(member.deps.clock.wallMs(), historyDigest(member), this.#name) : timelineOf(parent);
+    const timeline = parent === undefined ? await this.#putOrigin() : timelineOf(parent);
+    const facts = this.#facts;
     const tail = this.#objectAfter(timeline, parent, mark, "start");
-    await this.#put({ path: tail.path, ...(await evidenceOf(member, mark)) }, []);
-    this.#chain = { tail, isOwn: true, snapshot: undefined, changedBytes: 0 };
+    await this.#put({ path: tail.path, ...facts, ...(await evidenceOf(member, mark)) }, []);
+    this.#chain = { tail, isOwn: true, snapshot: undefined, changedBytes: 0, facts: JSON.stringify(facts) };
+    this.#newTimeline = undefined;
     return tail;
+  }
+
+  /** Returns the name of the new timeline. */
+  async #putOrigin(): Promise<string> {
+    const { member, bucket, signal } = this.#context;
+    const name = this.#newTimeline ?? timelineName(member.deps.clock.wallMs(), historyDigest(member), this.#name);
+    this.#newTimeline = name;
+    const others = (await readSummaries(bucket, signal)).filter((other) => other.name !== name);
+    for (const { header } of others) rejectPlainText(this.#context, header);
+    await this.#put({ path: originPath(name), origin: await originOf(member, others) }, []);
+    return name;
   }
 
   /** The tail must be at the state of the copy. Changes may be appended meanwhile. */
@@ -147,7 +209,8 @@ export class TimelineWriter {
     const snapshot = objectAt(timelineOf(tail), tail, "snapshot");
     chain.nextSnapshot = snapshot;
     await this.#put({ path: snapshot.path, previous: tail.path }, blocks);
-    chain.snapshot = snapshot;
+    // Damage that was found meanwhile may come after this snapshot.
+    if (chain.nextSnapshot === snapshot) chain.snapshot = snapshot;
     chain.changedBytes -= changedBytes;
     return snapshot;
   }
@@ -160,15 +223,18 @@ export class TimelineWriter {
       snapshot: snapshot?.path,
       nextSnapshot: nextSnapshot?.path === snapshot?.path ? undefined : nextSnapshot?.path,
     };
-    await this.#put({ path: object.path, ...links, ...more, ...(await evidenceOf(this.#context.member, end)) }, blocks);
+    const facts = this.#facts;
+    await this.#put({ path: object.path, ...facts, ...links, ...more, ...(await evidenceOf(this.#context.member, end)) }, blocks);
     chain.tail = object;
+    chain.facts = JSON.stringify(facts);
     chain.changedBytes += more.changedBytes - changedBytes;
   }
 
   #objectAfter(timeline: string, parent: ArchiveObject | undefined, end: Mark, kind: "changes" | "start"): ArchiveObject {
     this.#objects += 1;
     const sequence = (parent?.sequence ?? -1) + 1;
-    const timeMs = Math.max(end.timeMs, parent?.timeMs ?? 0);
+    const parentMs = parent?.timeMs ?? 0;
+    const timeMs = parentMs - end.timeMs > CLOCK_SKEW_MS ? end.timeMs : Math.max(end.timeMs, parentMs);
     return objectAt(timeline, { ...end, sequence, timeMs, id: this.#name + hex32(this.#objects), parent: parent?.id ?? NO_PARENT }, kind);
   }
 

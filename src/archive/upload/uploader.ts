@@ -5,6 +5,7 @@
  * stops growing: the leader may be etcd, or lack the setting or the credentials. Nothing here is
  * awaited by a write, and it is safe for several members to upload at the same time.
  */
+
 import type { BackendBatch } from "../../backend/index.ts";
 import { InvariantError } from "../../base/assert.ts";
 import { pauseUnlessAborted, settlesWithin, unlessAborted } from "../../base/async/waiting.ts";
@@ -14,17 +15,18 @@ import type { BackupStatus, ContinuousBackup } from "../../server/backup.contrac
 import type { Member } from "../../server/member.ts";
 import { damageIn } from "../../server/store-damage.ts";
 import { type ArchiveObject, newestOf, timelineOf } from "../format/names.ts";
+import { Audit } from "./audit.ts";
 import type { UploadContext } from "./context.ts";
+import { Expiry } from "./expiry.ts";
 import { Failures, type Task } from "./failures.ts";
 import { type HeldCopy, holdCopy } from "./held-copy.ts";
 import { Journal } from "./journal.ts";
-import { chooseTail, listRecent } from "./locate.ts";
+import { chooseTail, findNewest, listRecent } from "./locate.ts";
 import { prune } from "./prune.ts";
 import { TimelineWriter } from "./timeline-writer.ts";
 import { Waiters } from "./waiters.ts";
 
-/** Between the starts of two uploads. This plus one upload is the most that can be lost. */
-const UPLOAD_INTERVAL_MS = 500;
+const LEADER_POLL_MS = 500;
 /** After a quiet time, this many uploads start without a pause. */
 const BURST_UPLOADS = 4;
 /** A healthy archive has every change that is older. */
@@ -34,8 +36,6 @@ const FLUSH_MS = 3000;
 const STANDBY_MS = 10_000;
 /** Each follower waits this much longer than the one before it in the member list. */
 const TAKEOVER_STEP_MS = 5000;
-const IDLE_MS = 3_600_000;
-const PRUNE_INTERVAL_MS_MAX = 3_600_000;
 
 export class Uploader implements ContinuousBackup {
   readonly #context: UploadContext;
@@ -46,19 +46,23 @@ export class Uploader implements ContinuousBackup {
   readonly #writer: TimelineWriter;
   readonly #failures: Failures;
   readonly #waiters: Waiters;
-  /** The main loop, and the snapshot and the pruning that run beside it. They never reject. */
+  readonly #audit: Audit;
+  readonly #expiry: Expiry;
+  /** The main loop, and the tasks that run beside it. They never reject. */
   readonly #running = new Map<Task, Promise<void>>();
   #uploading = false;
   /** Set while this member uploads as a follower. */
   #takeover: { readonly term: Term; readonly index: LogIndex } | undefined;
   /** When the uploader last looked for the tail, in monotonic ms. */
   #locatedMs = Number.NEGATIVE_INFINITY;
-  #prunedMs = Number.NEGATIVE_INFINITY;
+  #isCheckDue = false;
   /** When the next upload may start, in monotonic ms. */
   #nextUploadMs = Number.NEGATIVE_INFINITY;
   #flushes = 0;
   /** The newest point that this member has written or listed. */
   #archived: ArchiveObject | undefined;
+  /** The last such point that had a snapshot to build on. Undefined after damage. */
+  #restorable: ArchiveObject | undefined;
   /** The time of the oldest change that is not known to be archived, in ms since 1970. */
   #pendingSinceMs: number | undefined;
   /** The time since which the uploader has no snapshot to build on. */
@@ -73,7 +77,9 @@ export class Uploader implements ContinuousBackup {
     this.#clock = member.deps.clock;
     this.#journal = new Journal(member.state.appliedIndex, limits.journalBytes);
     this.#writer = new TimelineWriter(this.#context, this.#journal);
-    this.#failures = new Failures(this.#clock, member.deps.logger);
+    this.#failures = new Failures(this.#clock, member.deps.logger, (text) => this.#warn(text));
+    this.#audit = new Audit(this.#context, this.#writer);
+    this.#expiry = new Expiry(this.#clock, context.config);
     this.#waiters = new Waiters(this.#clock);
     this.#pendingSinceMs = this.#clock.wallMs();
     this.#running.set("changes", this.#run());
@@ -86,7 +92,7 @@ export class Uploader implements ContinuousBackup {
       url: this.#context.config.address.url,
       uploading: this.#uploading,
       lagMs: this.#uploading || this.#seemsLate ? now - sinceMs : 0,
-      archivedRevision: this.#archived?.revision ?? 0,
+      archivedRevision: this.#restorable?.revision ?? 0,
       lastSnapshotMs: this.#uploading ? this.#writer.snapshot?.timeMs : undefined,
       lastError: this.#failures.last,
       failing: this.#failures.any,
@@ -118,6 +124,12 @@ export class Uploader implements ContinuousBackup {
     const index = this.#journal.last?.index ?? 0;
     const isDone = (): boolean => this.#writer.snapshot !== undefined && this.#writer.canAppend && (this.#archived?.index ?? 0) >= index;
     await this.#hurry(() => isDone() || this.#failures.count("changes") > 1, FLUSH_MS);
+    if (!isDone() && this.#isResponsible)
+      this.#warn(`the member stops before its last changes are in the backup: ${this.#failures.last?.message ?? "the upload is too slow"}`);
+  }
+
+  #warn(text: string): void {
+    this.#member.observer.onWarning?.("HOLDFAST_BACKUP_FAILING", text);
   }
 
   /** Uploads without pauses until the condition holds. */
@@ -181,7 +193,7 @@ export class Uploader implements ContinuousBackup {
 
   get #hasChanges(): boolean {
     const { tail, canAppend } = this.#writer;
-    return tail === undefined || !canAppend || (this.#journal.last?.index ?? 0) > tail.index;
+    return tail === undefined || !canAppend || (this.#journal.last?.index ?? 0) > tail.index || this.#writer.isMarkDue;
   }
 
   get #wantsSnapshot(): boolean {
@@ -192,10 +204,10 @@ export class Uploader implements ContinuousBackup {
   async #upload(): Promise<void> {
     const startMs = this.#clock.monotonicMs();
     const startWallMs = this.#clock.wallMs();
-    const isOutdated = !this.#uploading || startMs - this.#locatedMs >= this.#context.limits.recheckMs;
-    if (!this.#uploading) this.#locatedMs = Number.NEGATIVE_INFINITY;
-    this.#uploading = true;
-    if (isOutdated && !(await this.#locate())) return;
+    const { config, limits } = this.#context;
+    const untilRecheckMs = (): number => this.#locatedMs + limits.recheckMs - this.#clock.monotonicMs();
+    if (!this.#uploading) await this.#beginUploading();
+    if (untilRecheckMs() <= 0 && !(await this.#locate())) return;
     const before = this.#writer.uploadedBytes;
     try {
       await this.#writer.append();
@@ -206,14 +218,46 @@ export class Uploader implements ContinuousBackup {
     this.#failures.succeeded("changes");
     if (!this.#writer.isSnapshotDue) this.#failures.forget("snapshot");
     this.#pruneIfDue(before);
+    if (this.#wantsCheck) this.#startBeside("check", () => this.#check());
     const isUrgent = (): boolean => this.#flushes > 0 && this.#hasChanges;
-    const earliestMs = startMs - (BURST_UPLOADS - 1) * UPLOAD_INTERVAL_MS;
-    this.#nextUploadMs = Math.min(startMs, Math.max(this.#nextUploadMs, earliestMs)) + UPLOAD_INTERVAL_MS;
+    const earliestMs = startMs - (BURST_UPLOADS - 1) * config.intervalMs;
+    this.#nextUploadMs = Math.min(startMs, Math.max(this.#nextUploadMs, earliestMs)) + config.intervalMs;
     // A backlog of several objects is uploaded without pauses.
     const isLate = (this.#pendingSinceMs ?? Number.POSITIVE_INFINITY) < startWallMs && this.#writer.uploadedBytes > before;
     if (!isLate) await this.#waiters.until(isUrgent, this.#nextUploadMs - this.#clock.monotonicMs());
-    const hasWork = (): boolean => this.#hasChanges || this.#wantsSnapshot || !this.#isResponsible;
-    while (!hasWork() && !this.#isStopped) await this.#waiters.until(hasWork, this.#failures.waitMs("snapshot") || IDLE_MS);
+    const hasWork = (): boolean =>
+      this.#hasChanges || this.#wantsSnapshot || this.#wantsCheck || !this.#isResponsible || untilRecheckMs() <= 0;
+    const isBackingOff = (): boolean => this.#failures.waitMs("snapshot") > 0;
+    while (!hasWork() && !this.#isStopped) {
+      if (isBackingOff()) await this.#waiters.until(hasWork, this.#failures.waitMs("snapshot"));
+      else await this.#waiters.until(() => hasWork() || isBackingOff(), untilRecheckMs());
+    }
+  }
+
+  /** After a restart only the store has the missing revisions, so a copy keeps them from a compaction. */
+  async #beginUploading(): Promise<void> {
+    this.#uploading = true;
+    this.#locatedMs = Number.NEGATIVE_INFINITY;
+    if (this.#journal.covers(this.#archived?.index ?? 0, this.#member.state.appliedIndex)) return;
+    const { copy, release } = await holdCopy(this.#member);
+    try {
+      const tail = (await this.#locate()) && !this.#writer.canAppend ? this.#writer.tail : undefined;
+      if (tail !== undefined && tail.index < copy.position.index && tail.revision >= copy.compactRevision)
+        await this.#writer.advanceTo(copy);
+    } finally {
+      release();
+    }
+  }
+
+  get #wantsCheck(): boolean {
+    return this.#isCheckDue && this.#writer.snapshot !== undefined && !this.#running.has("check");
+  }
+
+  async #check(): Promise<void> {
+    this.#isCheckDue = false;
+    if (await this.#audit.checkChain()) return this.#audit.checkLineage();
+    this.#restorable = undefined;
+    this.#onArchived(undefined);
   }
 
   /**
@@ -233,6 +277,8 @@ export class Uploader implements ContinuousBackup {
     if (!isOwnTail && !(await this.#isCurrent())) return false;
     this.#writer.moveTo(await chooseTail(this.#context, recent, tail), snapshot);
     this.#locatedMs = this.#clock.monotonicMs();
+    this.#isCheckDue = true;
+    if (this.#writer.snapshot === undefined) this.#restorable = undefined;
     return true;
   }
 
@@ -268,16 +314,14 @@ export class Uploader implements ContinuousBackup {
     });
   }
 
-  /** Only after an upload, so that an idle cluster sends no requests. */
+  /** Only after an upload, so that an idle cluster changes nothing in the bucket. */
   #pruneIfDue(uploadedBefore: number): void {
-    const { retentionMs, address } = this.#context.config;
-    const { tail, uploadedBytes } = this.#writer;
-    const now = this.#clock.monotonicMs();
-    if (retentionMs === 0 || tail === undefined || uploadedBytes === uploadedBefore || this.#running.has("retention")) return;
-    if (now - this.#prunedMs < Math.min(retentionMs / 10, PRUNE_INTERVAL_MS_MAX) || this.#failures.waitMs("retention") > 0) return;
+    const { address } = this.#context.config;
+    const { tail, snapshot, uploadedBytes } = this.#writer;
+    if (tail === undefined || snapshot === undefined || uploadedBytes === uploadedBefore || this.#running.has("retention")) return;
+    if (!this.#expiry.isDue || this.#failures.waitMs("retention") > 0) return;
     this.#startBeside("retention", async () => {
-      const objects = await prune(this.#context, tail);
-      this.#prunedMs = now;
+      const objects = await prune(this.#context, tail, this.#expiry);
       if (objects > 0) this.#member.deps.logger.info({ url: address.url, objects }, "deleted expired objects from the backup");
     });
   }
@@ -287,6 +331,7 @@ export class Uploader implements ContinuousBackup {
     this.#unrestorableSinceMs = isRestorable ? undefined : (this.#unrestorableSinceMs ?? this.#pendingSinceMs ?? this.#clock.wallMs());
     if (point === undefined) return;
     this.#archived = point;
+    if (isRestorable) this.#restorable = point;
     const { appliedIndex, store } = this.#member.state;
     // The journal may lack the oldest of the pending changes.
     if (this.#journal.covers(point.index, appliedIndex) || point.revision >= store.revision) {
@@ -308,23 +353,22 @@ export class Uploader implements ContinuousBackup {
       this.#writer.moveTo(undefined);
       this.#failures.forget("changes");
     }
-    this.#failures.forget("snapshot");
-    this.#failures.forget("retention");
+    for (const task of ["snapshot", "retention", "check"] as const) this.#failures.forget(task);
     const { term } = driver;
     await this.#waiters.until(() => driver.isLeader, STANDBY_MS);
     if (driver.isLeader || this.#isStopped || this.#pendingSinceMs === undefined) return;
     const before = this.#archived;
     const wasLate = this.#seemsLate && this.#failures.count("changes") === 0;
-    const listing = listRecent(this.#context);
+    const listing = findNewest(this.#context, before);
     // A hanging bucket must not delay this member when it becomes the leader.
-    while (!(await settlesWithin(this.#clock, UPLOAD_INTERVAL_MS, listing))) if (driver.isLeader) return;
+    while (!(await settlesWithin(this.#clock, LEADER_POLL_MS, listing))) if (driver.isLeader) return;
     this.#seemsLate = true;
-    const tail = newestOf((await listing).at(-1) ?? []);
+    const tail = await listing;
     // A point past the committed log belongs to an earlier cluster with the same identity.
     const isAhead = (): boolean => (tail?.index ?? 0) > this.#member.state.appliedIndex;
     const isForeign = isAhead() && (await this.#isCurrent()) && isAhead();
     if (!isForeign) this.#onArchived(tail);
-    const lagMs = this.#clock.wallMs() - (this.#pendingSinceMs ?? Number.POSITIVE_INFINITY);
+    const lagMs = this.#clock.wallMs() - (this.#pendingSinceMs ?? Number.POSITIVE_INFINITY) - this.#context.config.intervalMs;
     this.#seemsLate = lagMs > 2 * HEALTHY_LAG_MS;
     const rank = this.#member.state.membership.list().findIndex(({ id }) => id === this.#member.memberId);
     const isStill = isForeign || tail?.path === before?.path;

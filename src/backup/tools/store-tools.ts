@@ -41,7 +41,7 @@ import {
   type WalInspection,
 } from "../index.ts";
 import { rejectForked } from "../offline.ts";
-import { checkRestore, type RestoreOptions } from "../restore.ts";
+import { type BackupInput, type RestoreOptions, restoreFrom } from "../restore.ts";
 import { keepingOwner } from "./keep-owner.ts";
 
 /** Another process held the store's lock beyond the timeout. */
@@ -103,14 +103,12 @@ export function restoreSnapshot(path: string, settings: RestoreSettings, patienc
 }
 
 /** As `restoreSnapshot`. It checks the settings and directories before it calls `generate`. */
-export async function restoreGenerated(
-  generate: () => Promise<FileHandle>,
+export function restoreGenerated(
+  generate: (scratch: string) => Promise<BackupInput>,
   settings: RestoreSettings,
   patience: Patience,
 ): Promise<Restored> {
-  const options = restoreOptions(settings, patience);
-  await checkRestore(options);
-  return restoreBackup({ ...options, source: await sourceOf(await generate()) });
+  return restoreFrom(generate, restoreOptions(settings, patience));
 }
 
 function restoreOptions(settings: RestoreSettings, patience: Patience): Omit<RestoreOptions, "source"> {

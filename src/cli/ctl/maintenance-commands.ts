@@ -15,6 +15,7 @@ import { badArguments, type Call, type Ctl, logLine, Status, withClient, withCtl
 import { endpointsOf } from "./endpoint-commands.ts";
 import { goJson } from "./go-json.ts";
 import { GrpcError } from "./grpc-error.ts";
+import { keepUnrelated } from "./keep-unrelated.ts";
 import type { Printer } from "./printer.ts";
 
 // -- alarm --
@@ -179,6 +180,13 @@ const PROGRESS_MS = 3000;
 const save: Command<ToolIo> = {
   use: "save <filename>",
   short: "Stores an etcd node backend snapshot to a given file",
+  flags: [
+    {
+      name: "keep-unrelated",
+      kind: "bool",
+      help: "Rename an existing file instead of replacing it, unless it is an earlier snapshot of this cluster",
+    },
+  ],
   run: async (call) => {
     const [path] = call.args;
     if (path === undefined || call.args.length > 1) throw badArguments("snapshot save expects one argument <filename>");
@@ -192,6 +200,8 @@ const save: Command<ToolIo> = {
       const timeoutMs = ctl.flags.has("command-timeout") ? ctl.timeoutMs : undefined;
       let version: string;
       try {
+        const kept = ctl.flags.bool("keep-unrelated") ? await keepUnrelated(client, path, ctl.timeoutMs) : undefined;
+        if (kept !== undefined) logLine(ctl.io, "warn", "kept a snapshot that may be of another cluster", { path: kept });
         version = await download(client, path, timeoutMs, ctl);
       } catch (error) {
         if (error instanceof ExitError) throw error;

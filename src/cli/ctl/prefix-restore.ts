@@ -4,9 +4,11 @@
  * Invariant: a key is written only if it is still as the comparison saw it. Each key gets its own
  * revision, because Kubernetes takes a revision as the version of one object.
  */
+
 import * as api from "../../api/index.ts";
 import type { ArchivedPrefix } from "../../archive/tools/read-prefix.ts";
-import { concatBytes, copyBytes, equalBytes, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
+import { bytesOfKey, concatBytes, copyBytes, equalBytes, type KeyString, keyStringOf, utf8Text } from "../../base/bytes/bytes.ts";
+import { jobKeyOf, type LeftOut, ownedAs, restoredKey, scopeOf } from "../../base/undo-rule.ts";
 import { ExitError } from "../cobra/command.ts";
 import type { Client } from "./client.ts";
 import { Status } from "./context.ts";
@@ -23,6 +25,7 @@ export interface Difference {
   readonly archived: api.KeyValue | undefined;
   /** 0 if the key does not exist now. */
   readonly modRevision: number;
+  readonly leftOut?: LeftOut | undefined;
 }
 
 const PAGE_KEYS = 200;
@@ -32,12 +35,14 @@ export class PrefixRestore {
   readonly #client: Client;
   readonly #options: { readonly timeoutMs: number };
   readonly #range: KeyRange;
+  readonly #prefix: string;
   readonly #match: RegExp;
 
   constructor(client: Client, timeoutMs: number, prefix: Uint8Array, match: RegExp) {
     this.#client = client;
     this.#options = { timeoutMs };
-    this.#range = prefixRange(prefix);
+    this.#prefix = keyStringOf(prefix);
+    this.#range = prefixRange(prefix.subarray(0, scopeOf(this.#prefix).length));
     this.#match = match;
   }
 
@@ -47,22 +52,25 @@ export class PrefixRestore {
   }
 
   /** The differences are in key order. */
-  async compare({ kvs }: ArchivedPrefix): Promise<{ readonly differences: Difference[]; readonly equal: number }> {
+  async compare({ kvs, jobs }: ArchivedPrefix): Promise<{ readonly differences: Difference[]; readonly equal: number }> {
     const left = new Map(kvs.filter(({ key }) => this.#matches(key)).map((kv) => [keyStringOf(kv.key), kv]));
     const alive = new Map([[0n, true]]);
     for (const { lease } of left.values()) if (!alive.has(lease)) alive.set(lease, await this.#isAlive(lease));
     const differences: Difference[] = [];
     let equal = 0;
     for await (const { key, value, lease, modRevision } of this.#current()) {
+      const name = keyStringOf(key);
+      jobs.onExisting(name);
       if (!this.#matches(key)) continue;
-      const archived = left.get(keyStringOf(key));
-      left.delete(keyStringOf(key));
+      const archived = left.get(name);
+      left.delete(name);
       const kind = archived === undefined ? "created" : alive.get(archived.lease) === true ? "changed" : "changed-expired";
       if (archived?.lease === lease && equalBytes(archived.value, value)) equal += 1;
-      else differences.push({ kind, key: copyBytes(key), archived, modRevision });
+      else differences.push({ kind, key: copyBytes(key), archived, modRevision, leftOut: ownedAs(name, lease) ?? jobs.leftOut(name) });
     }
-    for (const archived of left.values()) {
-      differences.push({ kind: alive.get(archived.lease) === true ? "deleted" : "expired", key: archived.key, archived, modRevision: 0 });
+    for (const [name, archived] of left) {
+      const [key, leftOut] = [bytesOfKey(restoredKey(name) as KeyString), ownedAs(name, archived.lease) ?? jobs.leftOut(name)];
+      differences.push({ kind: alive.get(archived.lease) === true ? "deleted" : "expired", key, archived, modRevision: 0, leftOut });
     }
     return { differences: differences.sort((a, b) => Buffer.compare(a.key, b.key)), equal };
   }
@@ -76,9 +84,11 @@ export class PrefixRestore {
       if (lease !== 0n && !grants.has(lease)) grants.set(lease, this.#grant(lease, ttlOf(lease)));
       if (!(await this.#write(difference, await grants.get(lease)))) conflicts.push(difference);
     };
-    for (let at = 0; at < differences.length; at += CONCURRENT_WRITES) {
+    for (let at = 0; at < differences.length; ) {
       onDone(at);
-      const outcomes = await Promise.allSettled(differences.slice(at, at + CONCURRENT_WRITES).map(write));
+      const batch = batchAt(differences, at);
+      at += batch.length;
+      const outcomes = await Promise.allSettled(batch.map(write));
       const error: unknown = outcomes.find((outcome) => outcome.status === "rejected")?.reason;
       if (error === undefined) continue;
       if (!(error instanceof GrpcError)) throw error;
@@ -88,7 +98,7 @@ export class PrefixRestore {
   }
 
   #matches(key: Uint8Array): boolean {
-    return this.#match.test(utf8Text(key));
+    return keyStringOf(key).startsWith(this.#prefix) && this.#match.test(utf8Text(key));
   }
 
   /** Each page is read at the newest revision, so a compaction cannot interrupt the comparison. */
@@ -137,6 +147,14 @@ export class PrefixRestore {
       throw error;
     }
   }
+}
+
+/** A job's payload sorts before its `ready` key, and must exist before a worker sees that key. */
+function batchAt(differences: readonly Difference[], at: number): readonly Difference[] {
+  const batch = differences.slice(at, at + CONCURRENT_WRITES);
+  const folders = batch.map(({ key }) => jobKeyOf(keyStringOf(key))?.folder);
+  const end = folders.findIndex((folder) => folder !== folders[0]);
+  return end < 0 ? batch : batch.slice(0, end);
 }
 
 function isError(error: unknown, reason: keyof typeof api.RPC_ERRORS): boolean {

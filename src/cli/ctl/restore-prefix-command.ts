@@ -1,5 +1,7 @@
 /** restore-prefix: writes keys from a continuous backup into the running cluster. */
+
 import { EtcdError } from "../../base/errors.ts";
+import { LEFT_OUT } from "../../base/undo-rule.ts";
 import { POINT_FLAGS, pointOptions, timeText } from "../backup-flags.ts";
 import { type Command, ExitError } from "../cobra/command.ts";
 import { quoted } from "../cobra/go-format.ts";
@@ -28,6 +30,7 @@ export const restorePrefix: Command<ToolIo> = {
     { name: "overwrite", kind: "bool", help: "Also overwrite keys that have changed since then" },
     { name: "delete-new", kind: "bool", help: "Also delete keys that were created since then" },
     { name: "grant-leases", kind: "bool", help: "Also restore keys whose lease is gone, by granting it again with its TTL" },
+    { name: "rerun-jobs", kind: "bool", help: "Also restore jobs that may have finished since then" },
     { name: "dry-run", kind: "bool", help: "Only show what would change" },
     { name: "yes", short: "y", kind: "bool", help: "Do not ask for confirmation" },
   ],
@@ -53,19 +56,21 @@ async function run(call: Call, ctl: Ctl, prefix: Uint8Array): Promise<void> {
     throw isExpected ? new ExitError(Status.error, (error as Error).message) : error;
   });
   const { differences, equal } = await restore.compare(archived);
-  const missingFlags = ({ kind }: Difference): string[] =>
-    [KINDS[kind].flag, ...(kind === "changed-expired" ? ["grant-leases"] : [])].flatMap((flag) =>
-      flag === undefined || flags.bool(flag) ? [] : [`--${flag}`],
-    );
+  const whySkipped = ({ kind, leftOut }: Difference): string | undefined => {
+    if (leftOut !== undefined && leftOut !== "finished") return LEFT_OUT[leftOut];
+    const needed = [KINDS[kind].flag, kind === "changed-expired" ? "grant-leases" : undefined, leftOut && "rerun-jobs"];
+    const missing = needed.flatMap((flag) => (flag === undefined || flags.bool(flag) ? [] : `--${flag}`));
+    return missing.length === 0
+      ? undefined
+      : `${leftOut === undefined ? KINDS[kind].reason : LEFT_OUT[leftOut]}; needs ${missing.join(" ")}`;
+  };
   context.stdout(`Comparing with revision ${archived.revision} (${timeText(archived.timeMs)}) of the backup:\n`);
   for (const difference of differences) {
     const { action, reason } = KINDS[difference.kind];
-    const needed = missingFlags(difference).join(" ");
-    context.stdout(
-      `${(needed === "" ? action : "skip").padEnd(9)} ${quoted(difference.key)} (${reason}${needed === "" ? "" : `; needs ${needed}`})\n`,
-    );
+    const skipped = whySkipped(difference);
+    context.stdout(`${(skipped === undefined ? action : "skip").padEnd(9)} ${quoted(difference.key)} (${skipped ?? reason})\n`);
   }
-  const chosen = differences.filter((difference) => missingFlags(difference).length === 0);
+  const chosen = differences.filter((difference) => whySkipped(difference) === undefined);
   context.stdout(`${chosen.length} to restore, ${differences.length - chosen.length} skipped, ${equal} unchanged\n`);
   if (chosen.length === 0 || flags.bool("dry-run")) return;
   if (archived.mayBeEarlier && chosen.some(({ modRevision }) => modRevision !== 0)) {

@@ -13,8 +13,9 @@ const HEADINGS = ["TIMELINE", "FROM REVISION", "FROM TIME", "TO REVISION", "TO T
 
 function rangesAnswer(timelines: readonly ListedTimeline[]): Answer {
   const lines: string[] = [];
-  for (const { name, ranges, isRestorableToEnd } of timelines) {
+  for (const { name, parent, ranges, isRestorableToEnd } of timelines) {
     lines.push(`timeline ${name}`);
+    if (parent !== undefined) lines.push(`  continues ${parent}`);
     for (const [at, { from, to }] of ranges.entries()) {
       const before = ranges[at - 1]?.to;
       if (before !== undefined && before.index < from.index)
@@ -44,10 +45,12 @@ function rangesAnswer(timelines: readonly ListedTimeline[]): Answer {
 const list: Command<ToolIo> = {
   use: "list <url>",
   short: "Shows the restorable ranges of a continuous backup",
+  flags: [{ name: "latest", kind: "bool", help: "Only what follows the newest snapshot of each timeline, which is much faster" }],
   checkArgs: exactly(1),
   run: async (call) => {
     formatOf(call);
-    show(call, rangesAnswer(await orFail("open", () => listArchive(archiveOptions(call, call.args[0] as string, "")))));
+    const options = { ...archiveOptions(call, call.args[0] as string, ""), latest: call.flags.bool("latest") };
+    show(call, rangesAnswer(await orFail("open", () => listArchive(options))));
   },
 };
 

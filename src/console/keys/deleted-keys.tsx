@@ -1,4 +1,5 @@
 /** Lists the deleted keys under a prefix that are not yet compacted, and restores them. */
+
 import { useState } from "preact/hooks";
 import { count, moment, plural } from "../bytes/amounts.ts";
 import { type ByteText, fromBase64, toBase64 } from "../bytes/byte-text.ts";
@@ -7,13 +8,13 @@ import { memberNow } from "../member/about.ts";
 import type { CallError } from "../member/calls.ts";
 import { useFullPage } from "../member/full-pages.ts";
 import { go } from "../member/route.ts";
-import { type Restored, restore } from "../member/writes.ts";
+import type { Restored } from "../member/writes.ts";
 import { ConfirmDialog } from "../parts/confirm-dialog.tsx";
 import { ErrorMessage, Loading, Size } from "../parts/error-message.tsx";
 import { KeyName } from "../parts/key-name.tsx";
 import { allowWriting, whenUnlocked } from "../parts/write-lock.tsx";
 import { texts } from "../texts.ts";
-import { restoreAll } from "./restore.ts";
+import { restoreAll, restoreData } from "./restore.ts";
 
 const SHOWN = 200;
 
@@ -41,7 +42,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
     setProgress(0);
     setFailure(undefined);
     try {
-      setOutcome(await (which === "picked" ? restore([...picked.values()], setProgress) : restoreAll(prefix, { leased }, setProgress)));
+      setOutcome(await (which === "picked" ? restoreData([...picked.values()], setProgress) : restoreAll(prefix, { leased }, setProgress)));
       setPicked(new Map());
       setAt([]);
     } catch (reason) {
@@ -73,6 +74,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
       {outcome !== undefined && (
         <p class="good" role="status">
           ✓ {texts.restored(outcome.restored)} {outcome.kept > 0 && texts.skippedExisting(outcome.kept)}
+          {outcome.leftOut > 0 && ` ${texts.leftOut(outcome.leftOut)}`}
         </p>
       )}
       <div class="tools">
@@ -170,6 +172,7 @@ export function DeletedKeys({ prefix, generation }: { readonly prefix: ByteText;
           close={() => setConfirming(false)}
         >
           <p>{texts.restoreAllEffect(more ? undefined : keys.length)}</p>
+          <p>{texts.restoreAllLeavesOut}</p>
         </ConfirmDialog>
       )}
     </section>

@@ -14,16 +14,35 @@ export async function* deletedBelow(prefix: ByteText, leased: boolean): AsyncGen
   } while (from !== undefined);
 }
 
+/** Restores the chosen keys, except those that the undo rule leaves out. */
+export async function restoreData(
+  chosen: readonly DeletedKey[],
+  onProgress: (through: number) => void,
+  all?: readonly DeletedKey[],
+): Promise<Restored> {
+  const { planUndo, targetOf } = await import("./undo-plan.ts");
+  const keys = planUndo(chosen, all);
+  return { ...(await restore(keys, targetOf, onProgress)), leftOut: chosen.length - keys.length };
+}
+
+/** Lists all keys first, because restoring removes keys from the list and would shift its pages. */
+async function allDeleted(prefix: ByteText, isWanted: (key: DeletedKey) => boolean): Promise<DeletedKey[]> {
+  const keys: DeletedKey[] = [];
+  for await (const page of deletedBelow(prefix, true)) keys.push(...page.filter(isWanted));
+  return keys;
+}
+
 export async function restoreAll(
   prefix: ByteText,
-  options: { readonly leased: boolean; readonly only?: (key: DeletedKey) => boolean },
+  { leased }: { readonly leased: boolean },
   onProgress: (through: number) => void,
 ): Promise<Restored> {
-  // List all keys first: restoring removes keys from the list and would shift its pages.
-  const keys: DeletedKey[] = [];
-  for await (const page of deletedBelow(prefix, options.leased))
-    keys.push(...(options.only === undefined ? page : page.filter(options.only)));
-  return restore(keys, onProgress);
+  const all = await allDeleted(prefix, () => true);
+  return restoreData(
+    all.filter((key) => leased || !key.leaseGone),
+    onProgress,
+    all,
+  );
 }
 
 /**
@@ -31,6 +50,6 @@ export async function restoreAll(
  * been recreated.
  */
 export async function restoreDeletion(prefix: ByteText, revision: string): Promise<boolean> {
-  const { kept } = await restoreAll(prefix, { leased: true, only: (key) => key.revision === revision }, () => undefined);
+  const { kept } = await restoreData(await allDeleted(prefix, (key) => key.revision === revision), () => undefined);
   return kept === 0;
 }

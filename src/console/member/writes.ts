@@ -3,6 +3,7 @@
  * nothing is written if another client changed the key first. A write can be undone until the
  * previous state is compacted.
  */
+
 import { signal } from "@preact/signals";
 import { type ByteText, fromBase64, rangeEndOf, toBase64 } from "../bytes/byte-text.ts";
 import type { DeletedKey } from "../contract.ts";
@@ -197,15 +198,21 @@ export interface Restored {
   readonly restored: number;
   /** The number of keys skipped because they had been recreated. */
   readonly kept: number;
+  /** The number of keys that the undo rule has left out. */
+  readonly leftOut: number;
 }
 
 /** Restores deleted keys to their last values, in batches. Reports the number processed so far. */
-export async function restore(keys: readonly DeletedKey[], onProgress: (through: number) => void): Promise<Restored> {
+export async function restore(
+  keys: readonly DeletedKey[],
+  targetOf: (key: string) => ByteText,
+  onProgress: (through: number) => void,
+): Promise<Omit<Restored, "leftOut">> {
   let [restored, kept] = [0, 0];
   for (const step of steps(keys)) {
     const reads = step.map(({ revision, last }) => ({ request_range: { key: last.key, revision: String(BigInt(revision) - 1n) } }));
     const values = ((await txn({ success: reads })).responses ?? []).flatMap(({ response_range: range }) => range?.kvs ?? []);
-    const puts = values.map((raw) => ({ key: fromBase64(raw.key), value: fromBase64(raw.value ?? "") }));
+    const puts = values.map((raw) => ({ key: targetOf(raw.key), value: fromBase64(raw.value ?? "") }));
     const all = await txn({
       compare: puts.map(({ key }) => ({ key: toBase64(key), result: "EQUAL", ...absent })),
       success: puts.map(({ key, value }) => putNew(key, value)),

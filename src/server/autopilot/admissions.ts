@@ -19,7 +19,7 @@ import {
   type MemberResponse,
   type RequestingMember,
 } from "../joining/protocol.ts";
-import { serviceMismatch } from "../joining/service.ts";
+import { serviceMismatch, tokenDigest } from "../joining/service.ts";
 import type { Member } from "../member.ts";
 import { settledHistory } from "../start/heal.ts";
 import { memberIdOf } from "../start/identity.ts";
@@ -81,7 +81,8 @@ export class Admissions {
     // Data proves more than a name, so a service with volumes can be renamed. A member that an
     // operator has configured has no service, and relies on the replica that has named its cluster.
     const isProven = isOwnCluster && ((member !== undefined && !isForked) || config.replica === undefined);
-    const mismatch = isProven || service === undefined ? undefined : serviceMismatch(service, config.replica?.service, peers.runningUrls());
+    const own = config.replica?.service ?? { token: tokenDigest(config.initialClusterToken) };
+    const mismatch = isProven || service === undefined ? undefined : serviceMismatch(service, own, peers.runningUrls());
     if (mismatch !== undefined) return { outcome: "other-service", reason: mismatch };
     if (request.clusterId !== undefined && !isOwnCluster)
       return { outcome: "other-cluster", reason: `it is in cluster ${hexId(clusterId)}` };

@@ -1,19 +1,23 @@
 /** Runs `applicantStep` for a replica or a standby until it may found or join a cluster. */
+
 import { pause } from "../../base/async/waiting.ts";
 import { hexId } from "../../base/ids.ts";
 import type { Announcement } from "../../peer/index.ts";
 import type { BootstrapOptions } from "../start/booted.ts";
 import { BootstrapError } from "../start/bootstrap-error.ts";
+import { clusterIdOf, memberIdOf } from "../start/identity.ts";
+import { newClusterToken } from "../start/initial-cluster.ts";
 import { type ApplicantStep, applicantStep, founderOf } from "./applicant-step.ts";
 import { type Decision, fromMembers, hasPeers, type JoinRequest, type JoinResponse, type Responses, serveJoin } from "./protocol.ts";
 import { RecentUrls } from "./recent-urls.ts";
 import { type ReplicaRecord, writeRecord } from "./replica-record.ts";
-import { serviceMismatch } from "./service.ts";
+import { hasAddress, serviceMismatch } from "./service.ts";
 
 /** How long a founder listens first. Members contact an address at least every 1.2 s. */
 export const LISTEN_MS = 1500;
 /** How long an address counts after it was last in DNS or last made contact. */
 const KEEP_MS = 10_000;
+const DEFAULT_TOKEN = "etcd-cluster";
 const PAUSE_MIN_MS = 25;
 const PAUSE_MAX_MS = 500;
 /** The steps of an ordinary start take less, and are not worth a warning. */
@@ -21,17 +25,30 @@ const QUIET_MS = 1000;
 
 export type Placement = Extract<Decision, { outcome: "join" }> | { readonly outcome: "found"; readonly token: string };
 
+interface Founding {
+  /** See `JoinRequest.restored`. */
+  readonly restored?: string | undefined;
+  /**
+   * Must return true before this process founds. It runs before the pledges, because it may take
+   * long, and a founder that is lost after them blocks the others.
+   */
+  readonly prepare?: (() => Promise<boolean>) | undefined;
+}
+
 /**
- * Waits without a time limit and reports the reason. `restored`: see `JoinRequest.restored`.
+ * Waits without a time limit and reports the reason.
  * @throws BootstrapError if the leader rejects the process; the reason why the start was canceled
  */
-export function untilPlaced(options: BootstrapOptions, restored?: string): Promise<Placement> {
-  return new Applicant(options, restored).run();
+export async function untilPlaced(options: BootstrapOptions, founding: Founding): Promise<Placement> {
+  const placement = await new Applicant(options, founding).run();
+  while (placement.outcome === "found" && (await founding.prepare?.()) === false);
+  return placement;
 }
 
 class Applicant {
   readonly #options: BootstrapOptions;
   readonly #restored: string | undefined;
+  readonly #prepare: Founding["prepare"];
   #record: ReplicaRecord;
   /** With DNS: its addresses, and those of other founders, whose DNS responses may differ. */
   readonly #founders: RecentUrls;
@@ -41,11 +58,12 @@ class Applicant {
   readonly #announcers: RecentUrls;
   #contactedBy: string | undefined;
 
-  constructor(options: BootstrapOptions, restored: string | undefined) {
+  constructor(options: BootstrapOptions, { restored, prepare }: Founding) {
     const { config, deps, record = { id: "", clusters: [] } } = options;
     const known = config.replica?.knownCluster;
     this.#options = options;
     this.#restored = restored;
+    this.#prepare = prepare;
     this.#record = known === undefined ? record : { id: record.id, clusters: [known] };
     this.#founders = new RecentUrls(deps.clock, KEEP_MS);
     this.#leads = new RecentUrls(deps.clock, KEEP_MS);
@@ -68,6 +86,7 @@ class Applicant {
     for (;;) {
       step = await this.#round(step?.applyTo, deps.clock.monotonicMs() - startedMs >= LISTEN_MS);
       const { record, action } = step;
+      if (record.pledge?.to === record.id && this.#record.pledge === undefined && (await this.#prepare?.()) === false) continue;
       if (await this.#store(record)) progressMs = deps.clock.monotonicMs();
       if (action.outcome === "join") return action;
       if (action.outcome === "found") return this.#found();
@@ -111,11 +130,19 @@ class Applicant {
     const isAnnounced = this.#announcers.urls().includes(url);
     const isOwn =
       this.#options.config.replica?.dns === undefined
-        ? seeds.includes(url) || seeds.every((seed) => peerUrls.includes(seed))
+        ? seeds.every((seed) => peerUrls.includes(seed)) || (seeds.includes(url) && this.#isListed(id, peerUrls, seeds))
         : isAnnounced && 2 * unchecked.voterUrls.filter((voter) => seeds.includes(voter)).length > unchecked.voterUrls.length;
     if (isOwn) return response;
     const reason = `it runs etcd or an earlier release, and has not shown that its cluster ${id} is this service's`;
     return { outcome: isAnnounced ? "silent" : "other-service", reason };
+  }
+
+  /** A few entries of a list may be reused addresses, so the token must not speak against them. */
+  #isListed(clusterId: string, peerUrls: readonly string[], seeds: readonly string[]): boolean {
+    const { initialClusterToken: token, replica } = this.#options.config;
+    if (2 * seeds.filter((seed) => hasAddress(peerUrls, seed)).length >= seeds.length) return true;
+    if (replica?.service.names.length !== 0) return false;
+    return token === DEFAULT_TOKEN || hexId(clusterIdOf(peerUrls.map((url) => memberIdOf([url], token)))) === clusterId;
   }
 
   #respond({ service, peerUrls, clusterId, member }: JoinRequest): JoinResponse {
@@ -154,8 +181,7 @@ class Applicant {
 
   async #found(): Promise<Placement> {
     const { config, deps } = this.#options;
-    // A cluster that is founded a second time must not have the ids of the first.
-    const token = `${config.initialClusterToken}-${deps.random.bits64().toString(16)}`;
+    const token = newClusterToken(config, deps);
     await this.#store({ ...this.#record, founding: token });
     deps.logger.info({}, "no founder belongs to a cluster; creating a new cluster");
     return { outcome: "found", token };

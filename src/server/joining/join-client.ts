@@ -79,14 +79,14 @@ export class JoinClient {
   }
 
   /** Logs a new reason immediately, and the same one once a minute. Undefined: the wait is over. */
-  report(reason: string | undefined): void {
+  report(reason: string | undefined, message?: string): void {
     const { config, deps, onWaiting } = this.#options;
     const atMs = deps.clock.monotonicMs();
     if (this.#reported !== undefined && this.#reported.reason === reason && atMs - this.#reported.atMs < LOG_EVERY_MS) return;
     this.#reported = { reason, atMs };
     onWaiting(reason);
     if (reason === undefined) return;
-    if (config.replica === undefined) deps.logger.warn({ reason }, "waiting to join the cluster as a standby");
-    else deps.logger.warn({ reason }, "this replica is waiting for its cluster");
+    const usual = config.replica === undefined ? "waiting to join the cluster as a standby" : "this replica is waiting for its cluster";
+    deps.logger.warn({ reason }, message ?? usual);
   }
 }

@@ -22,6 +22,9 @@ it.each<[string, boolean, Service, Service | undefined]>([
   ["a DNS name, at a cluster with a list", false, named("app"), listed("123")],
   ["a DNS name, at an operator's cluster", false, named("app"), undefined],
   ["a list that names an operator's member", true, listed("145"), undefined],
+  ["another token and one address of an operator's member", false, listed("145", { token: "u" }), undefined],
+  ["a name and one address of an operator's member", false, listed("145", { names: ["app"] }), undefined],
+  ["another token and the list of an operator's cluster", true, listed("1234", { token: "u" }), undefined],
 ])("a replica with %s belongs to the service: %s", (_, belongs, applicant, own) => {
-  expect(serviceMismatch(applicant, own, ["1", "2", "3"]) === undefined).toBe(belongs);
+  expect(serviceMismatch(applicant, own ?? { token: "t" }, ["1", "2", "3"]) === undefined).toBe(belongs);
 });

@@ -1,4 +1,5 @@
 /** Decides whether two replicas belong to one service. An address alone never shows that. */
+import { createHash } from "node:crypto";
 
 export interface Service {
   /** A digest of `--initial-cluster-token`. */
@@ -12,11 +13,15 @@ export interface Service {
 }
 
 /**
- * Why `applicant` does not belong to `own`, or undefined if it does. `own` is undefined for a member
- * that an operator has configured. `runningUrls` are those of the members of `own` that run now.
+ * Why `applicant` does not belong to `own`, or undefined if it does. A member that an operator has
+ * configured has only a token. `runningUrls` are those of the members of `own` that run now.
  */
-export function serviceMismatch(applicant: Service, own: Service | undefined, runningUrls: readonly string[]): string | undefined {
-  if (own !== undefined) {
+export function serviceMismatch(
+  applicant: Service,
+  own: Service | Pick<Service, "token">,
+  runningUrls: readonly string[],
+): string | undefined {
+  if ("names" in own) {
     if (applicant.token !== own.token) return "its cluster token differs";
     if (applicant.names.length > 0 && own.names.length > 0) {
       if (!applicant.names.some((name) => own.names.includes(name))) return `its service is ${own.names}, not ${applicant.names}`;
@@ -26,8 +31,15 @@ export function serviceMismatch(applicant: Service, own: Service | undefined, ru
     if (contains(applicant.peers, own.peers) || contains(own.peers, applicant.peers)) return namespaceMismatch(applicant, own);
   }
   const named = applicant.peers.filter((url) => hasAddress(runningUrls, url)).length;
-  if (named > 0 && (own === undefined || 2 * named >= applicant.peers.length)) return undefined;
-  return own === undefined ? "it is not a replica" : `it is configured for ${[...own.names, ...own.peers]}`;
+  if (named > 0 && 2 * named >= applicant.peers.length) return undefined;
+  if ("names" in own) return `it is configured for ${[...own.names, ...own.peers]}`;
+  // A single server grows by a list that names it, but so does a list with a reused address.
+  if (named === 0 || applicant.names.length > 0) return "it is not a replica";
+  return applicant.token === own.token ? undefined : "its cluster token differs";
+}
+
+export function tokenDigest(token: string): string {
+  return createHash("sha256").update(token).digest("hex").slice(0, 32);
 }
 
 /** Ignores the scheme, which changes when a cluster moves to TLS. */

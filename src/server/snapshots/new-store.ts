@@ -14,7 +14,7 @@ import { Alarms } from "../state/alarms.ts";
 import { putFirstLink } from "../state/backend-writer.ts";
 import { sealRow } from "../state/checked-row.ts";
 import { Membership } from "../state/membership.ts";
-import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY } from "../state/meta-rows.ts";
+import { CLUSTER_VERSION_KEY, CONF_STATE_KEY, DOWNGRADE_KEY, RESTORED_FROM_KEY } from "../state/meta-rows.ts";
 import { type DowngradeInfo, ETCD_RULES_ROW, encodeConfState } from "../state/state.ts";
 import { BackupRefusedError, RowCounter, type RowTotals, type SmallBuckets, slicesOf } from "./database-contents.ts";
 
@@ -27,6 +27,7 @@ export interface ClusterMetadata {
   readonly position: { readonly index: LogIndex; readonly term: Term };
   /** Undefined: the first leader decides it, as in every new cluster. */
   readonly clusterVersion?: string | undefined;
+  readonly restoredFrom?: string | undefined;
   readonly downgrade?: DowngradeInfo | undefined;
   /** Its cluster has etcd members. */
   readonly etcdRules?: boolean | undefined;
@@ -141,6 +142,7 @@ async function* batchesOf(
   batch.put(CONF_STATE_KEY, encodeConfState(metadata.confState));
   const text = (key: Uint8Array, value: string): void => batch.put(key, sealRow(key, utf8Bytes(value)));
   if (metadata.clusterVersion !== undefined) text(CLUSTER_VERSION_KEY, metadata.clusterVersion);
+  if (metadata.restoredFrom !== undefined) text(RESTORED_FROM_KEY, metadata.restoredFrom);
   if (metadata.downgrade !== undefined) text(DOWNGRADE_KEY, JSON.stringify(metadata.downgrade));
   if (metadata.etcdRules === true) batch.put(...ETCD_RULES_ROW);
   putFirstLink(batch, metadata.position.index, metadata.position.term);

@@ -4,6 +4,7 @@ import type { Backend, DirectoryLock } from "../../backend/index.ts";
 import type { ClusterId, LogIndex, MemberId } from "../../base/ids.ts";
 import type { PeerAddress, PeerTransport } from "../../peer/index.ts";
 import type { WalOptions, WriteAheadLog } from "../../wal/index.ts";
+import type { BackupRestorer } from "../backup.contract.ts";
 import type { ServerConfig, ServerDependencies } from "../config.ts";
 import type { ServerStorage } from "../consensus/raft-storage.ts";
 import type { History } from "../history/history.ts";
@@ -24,6 +25,7 @@ export interface BootstrapOptions {
   readonly record?: ReplicaRecord | undefined;
   /** Finds the members of a new cluster that the configuration does not name. */
   readonly discoverCluster?: (() => Promise<ServerConfig["initialCluster"]>) | undefined;
+  readonly restorer?: BackupRestorer | undefined;
   readonly walHooks: Partial<Pick<WalOptions, "onSyncMs" | "onWriteMs" | "mayBlock">>;
 }
 

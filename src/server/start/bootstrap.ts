@@ -18,11 +18,12 @@ import { readIdentity } from "./identity-file.ts";
 import { replicaFlags } from "./initial-cluster.ts";
 import { lockGuarded } from "./lock-guarded-io.ts";
 import { restart } from "./restart.ts";
+import { RestoreMarker } from "./restore-marker.ts";
 import { otherHistoryText } from "./start-checks.ts";
 
 export async function bootstrap(options: BootstrapOptions): Promise<Booted> {
   const { config, deps } = options;
-  if (config.inMemory) return { ...(await firstStart(options)), lock: NO_LOCK, deps };
+  if (config.inMemory) return { ...(await startWithoutData(options)), lock: NO_LOCK, deps };
   // Lock before reading, creating or repairing anything, so that a second process stops here.
   const lock = await deps.lockDirectories({ data: config.dataDirectory, log: config.walDirectory });
   try {
@@ -41,8 +42,26 @@ export async function bootstrap(options: BootstrapOptions): Promise<Booted> {
 
 const NO_LOCK: DirectoryLock = { confirm: () => undefined, close: () => Promise.resolve() };
 
+async function startWithoutData(options: BootstrapOptions): Promise<MemberData> {
+  const started = await firstStart(options);
+  if (started !== "restored") return started;
+  return restart({ ...options, record: options.record && (await readRecord(options)) }, undefined);
+}
+
+async function discardInterruptedRestore({ config, deps, restorer }: BootstrapOptions): Promise<void> {
+  const marker = new RestoreMarker(deps.disk, config);
+  const by = await marker.read();
+  if (by === undefined) return;
+  if (by === "tool" || restorer === undefined) {
+    throw new BootstrapError(`the store in ${config.dataDirectory} is incomplete, because its restore was interrupted. Restore it again`);
+  }
+  await marker.discardData();
+  await marker.end();
+}
+
 async function bootFromDirectory(options: BootstrapOptions): Promise<MemberData> {
   const { config, deps } = options;
+  await discardInterruptedRestore(options);
   const marker = await readHealMarker(deps.disk, memberDirectory(config));
   const known = await readIdentity(deps.disk, memberDirectory(config), deps.logger);
   if (marker !== undefined) return resumeHealing(options, marker, known);
@@ -51,7 +70,7 @@ async function bootFromDirectory(options: BootstrapOptions): Promise<MemberData>
   if (!hasLog && known === undefined) {
     // The setting may be in a unit file from the first start, when there is nothing to force.
     if (config.forceNewCluster) deps.logger.warn({}, "--force-new-cluster is set, but there is no data yet; ignoring it");
-    return firstStart(options);
+    return startWithoutData(options);
   }
   try {
     if (!hasLog) throw new DataDamagedError(`the write-ahead log is missing in ${config.walDirectory} (if it is elsewhere, set --wal-dir)`);

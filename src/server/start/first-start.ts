@@ -15,10 +15,11 @@ import { advertisedUrlsMismatch } from "./advertised-urls.ts";
 import type { BootstrapOptions, MemberData } from "./booted.ts";
 import { BootstrapError } from "./bootstrap-error.ts";
 import { bootedToHeal } from "./damaged-start.ts";
+import { FoundingRestore } from "./founding-restore.ts";
 import { isHealable } from "./heal.ts";
 import { clusterIdOf } from "./identity.ts";
 import { type Identity, identityFromJson } from "./identity-file.ts";
-import { configuredMembers, matchMembers, ownEntry, peersOf, replicaFlags } from "./initial-cluster.ts";
+import { configuredMembers, matchMembers, newClusterToken, ownEntry, peersOf, replicaFlags } from "./initial-cluster.ts";
 import { appendToWal, createWal, openFresh, writeIdentity } from "./open-data.ts";
 import { type FetchMembers, hasFormed, hasStarted, newestMembers, type RemoteMembers } from "./running-members.ts";
 import { alreadyBootstrapped } from "./start-checks.ts";
@@ -27,8 +28,11 @@ import { alreadyBootstrapped } from "./start-checks.ts";
 const PROBE_MS = 1000;
 const JOIN_MS = 10_000;
 
+/** "restored": the directories now hold a founder with the data of the backup. */
+type FirstStart = MemberData | "restored";
+
 /** Creates a new cluster or joins a running one, when there is no WAL yet. */
-export async function firstStart(options: BootstrapOptions): Promise<MemberData> {
+export async function firstStart(options: BootstrapOptions): Promise<FirstStart> {
   const { config, discoverCluster } = options;
   if (config.standby === true || config.replica !== undefined) return startAsApplicant(options);
   const initialCluster = discoverCluster === undefined ? config.initialCluster : await discoverCluster();
@@ -37,11 +41,17 @@ export async function firstStart(options: BootstrapOptions): Promise<MemberData>
 }
 
 /** A replica or a standby finds its place by the join protocol. */
-async function startAsApplicant(options: BootstrapOptions): Promise<MemberData> {
+async function startAsApplicant(options: BootstrapOptions): Promise<FirstStart> {
+  const { config, deps, restorer } = options;
   // This rejects a store without a log, before the cluster is changed.
   await (await openFresh(options)).state.close();
-  const placement = await untilPlaced(options);
-  if (placement.outcome === "found") return createNew({ ...options, config: replicaFlags(options.config, placement.token) });
+  const restore = restorer && new FoundingRestore(options, replicaFlags(config, newClusterToken(config, deps)), restorer);
+  const placement = await untilPlaced(options, { prepare: restore && (() => restore.prepare()) });
+  if (placement.outcome === "found") {
+    if ((await restore?.commit()) === true) return "restored";
+    return createNew({ ...options, config: replicaFlags(config, placement.token), restorer: undefined });
+  }
+  await restore?.discard();
   const identity = identityFromJson(placement.identity);
   if (placement.byLog === true) return startAdded(options, identity);
   const { backend, state } = await openFresh(options);
@@ -54,7 +64,7 @@ async function startAsApplicant(options: BootstrapOptions): Promise<MemberData> 
   }
 }
 
-async function createNew(options: BootstrapOptions): Promise<MemberData> {
+async function createNew(options: BootstrapOptions): Promise<FirstStart> {
   const { config, deps } = options;
   const members = configuredMembers(config);
   const own = ownEntry(config, members);
@@ -62,7 +72,8 @@ async function createNew(options: BootstrapOptions): Promise<MemberData> {
   if (mismatch !== undefined) throw new BootstrapError(mismatch);
   const clusterId = clusterIdOf(members.map((member) => member.id));
   const others = members.filter((member) => member.id !== own.id).flatMap((member) => member.peerUrls);
-  const remote = await runningCluster(options, others);
+  const remote = (await runningCluster(options, others)) ?? (await restoreUnlessRunning(options, others));
+  if (remote === "restored") return remote;
   if (remote?.members.some((member) => member.id === own.id && hasStarted(member, remote))) return rejoinEmpty(options, own.id, remote);
   // Replaced founders that lose their disks must not found the cluster a second time.
   const isReplaced = remote?.clusterId === clusterId && !remote.members.some((member) => member.id === own.id);
@@ -75,6 +86,8 @@ async function createNew(options: BootstrapOptions): Promise<MemberData> {
     );
   }
   const metadata = { memberId: own.id, clusterId };
+  // The other founders may have restored the backup, so this one must not claim an empty history.
+  if (remote !== undefined && options.restorer !== undefined) return startAdded(options, { ...metadata, members });
   const { backend, state } = await openFresh(options);
   let wal: WriteAheadLog | undefined;
   try {
@@ -89,6 +102,20 @@ async function createNew(options: BootstrapOptions): Promise<MemberData> {
     await wal?.close();
     await backend.close();
     throw error;
+  }
+}
+
+/** Each founder restores the same state, unless the others form the cluster first. */
+async function restoreUnlessRunning(options: BootstrapOptions, others: readonly string[]): Promise<RemoteMembers | "restored" | undefined> {
+  if (options.restorer === undefined) return undefined;
+  // This rejects a store without a log, which the restore would overwrite.
+  await (await openFresh(options)).state.close();
+  const restore = new FoundingRestore(options, options.config, options.restorer);
+  for (;;) {
+    const isPrepared = await restore.prepare();
+    const remote = await runningCluster(options, others);
+    if (remote !== undefined) return restore.discard().then(() => remote);
+    if (isPrepared) return (await restore.commit()) ? "restored" : undefined;
   }
 }
 
@@ -143,7 +170,7 @@ async function beginLog(wal: WriteAheadLog, members: readonly MemberRecord[]): P
   return storage;
 }
 
-async function joinExisting(options: BootstrapOptions): Promise<MemberData> {
+async function joinExisting(options: BootstrapOptions): Promise<FirstStart> {
   const { config, deps } = options;
   const members = configuredMembers(config);
   const own = ownEntry(config, members);
@@ -214,7 +241,7 @@ export function runningCluster(
  * An empty directory is more often the wrong one. Autopilot waits for its threshold, and then
  * replaces the member.
  */
-async function rejoinEmpty(options: BootstrapOptions, memberId: MemberId, { clusterId, members }: RemoteMembers): Promise<MemberData> {
+async function rejoinEmpty(options: BootstrapOptions, memberId: MemberId, { clusterId, members }: RemoteMembers): Promise<FirstStart> {
   const identity: Identity = { memberId, clusterId, members };
   const { inMemory, autopilot } = options.config;
   if (!inMemory && autopilot === true && options.joinClient.hasNetwork && isHealable(identity)) return startAsApplicant(options);

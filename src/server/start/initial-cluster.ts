@@ -3,7 +3,7 @@
 import type { MemberRecord } from "../../api/member-change.ts";
 import { hexId, type MemberId } from "../../base/ids.ts";
 import type { PeerAddress } from "../../peer/index.ts";
-import type { ServerConfig } from "../config.ts";
+import type { ServerConfig, ServerDependencies } from "../config.ts";
 import { inOneSpelling } from "./advertised-urls.ts";
 import { BootstrapError } from "./bootstrap-error.ts";
 import { memberIdOf } from "./identity.ts";
@@ -71,4 +71,9 @@ export function replicaFlags(config: ServerConfig, token: string | undefined): S
   const initialCluster = [{ name: config.name, urls: config.initialAdvertisePeerUrls }];
   if (token === undefined) return { ...config, initialCluster, initialClusterState: "existing" };
   return { ...config, initialCluster, initialClusterState: "new", initialClusterToken: token };
+}
+
+/** A cluster that is founded a second time must not have the ids of the first. */
+export function newClusterToken(config: ServerConfig, { random }: Pick<ServerDependencies, "random">): string {
+  return `${config.initialClusterToken}-${random.bits64().toString(16)}`;
 }

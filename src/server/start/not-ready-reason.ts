@@ -26,7 +26,7 @@ export function notReadyReason({ memberId, leader, healing, isNew, members, peer
       ? [...members]
       : [{ id: memberId, urls: [] }, ...peers].map(({ id, urls }) => ({ id, name: "", peerUrls: urls, isLearner: false }));
   const isConnected = ({ id }: { id: MemberId }): boolean => id === memberId || transport.activeSince(id) !== undefined;
-  const silent = known.filter((member) => !isConnected(member));
+  const silent = known.filter((member) => !isConnected(member) && !member.isLearner);
   const names = silent.map(({ id, name, peerUrls }) => {
     const initial = initialCluster.find(({ urls }) => urls.some((url) => peerUrls.includes(url)));
     return `${name || initial?.name || hexId(id)} (${peerUrls.join(", ")})`;

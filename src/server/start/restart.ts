@@ -79,7 +79,7 @@ export async function restart(options: BootstrapOptions, known: Identity | undef
     else if (isFounder) history = await foundedOn(state);
     // Each replica may have been restored as the only member, and only one of them may found.
     if (config.replica !== undefined && isFounder && members.length === 1 && history?.settled === false) {
-      const placement = await untilPlaced(options, history.origin);
+      const placement = await untilPlaced(options, { restored: history.origin });
       if (placement.outcome === "join") {
         const admitted = await markAdmitted(options, identityFromJson(placement.identity), "kept");
         await wal.close();

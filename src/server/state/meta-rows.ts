@@ -13,3 +13,5 @@ export const CLUSTER_VERSION_KEY = metaKey("cluster-version");
 export const DOWNGRADE_KEY = metaKey("downgrade");
 /** Present if this cluster has had etcd members. */
 export const ETCD_RULES_KEY = metaKey("etcd-rules");
+/** The timeline of the continuous backup from which this cluster was restored. */
+export const RESTORED_FROM_KEY = metaKey("restored-from");

@@ -1,5 +1,7 @@
 /** Deploys one service again and again. Each deploy begins as soon as the previous one is ready. */
+
 import type { JoinConfig } from "../../../src/embed/start.ts";
+import { totalLoss } from "./scenarios/disaster.ts";
 import { crashDuringUpdate, crashLoop, loseVolumes, partition, reschedule } from "./scenarios/faults.ts";
 import { blueGreen, dnsOutage, evict, rollback, rollingUpdate, scale, stopAll } from "./scenarios/graceful.ts";
 import { forcedMinority, forgottenCluster, founding, neighbour, partialDns, restoreEach, wipedFounder } from "./scenarios/identity.ts";
@@ -41,6 +43,7 @@ const SCENARIOS = {
   "wiped-founder": { weight: 1, run: wipedFounder },
   "restore-each": { weight: 1, run: restoreEach },
   "forced-minority": { weight: 1, run: forcedMinority },
+  "total-loss": { weight: 1, run: totalLoss },
 } satisfies Record<string, Scenario>;
 
 export type ScenarioName = keyof typeof SCENARIOS;

@@ -1,6 +1,8 @@
 /** What all services of a run share: time, chance, the network, DNS and the verdict. */
+
 import { Dice, seedFor } from "../sim/dice.ts";
 import type { ExclusionName } from "../sim/exclusions.ts";
+import type { FaultyBucket } from "../sim/faulty-bucket.ts";
 import { Scheduler } from "../sim/scheduler.ts";
 import { TraceHash } from "../sim/trace.ts";
 import { Violation } from "../sim/violation.ts";
@@ -23,6 +25,8 @@ export class World {
   deploy = { number: 0, scenario: "first deployment" };
   /** The slowest read or write during graceful operations. */
   longestPause = { ms: 0, deploy: 0 };
+  /** Every backup URL names this one. */
+  bucket: FaultyBucket | undefined;
   violation: Violation | undefined;
   readonly #traceFrom: number | undefined;
 

@@ -45,11 +45,13 @@ export class BackupTrial {
     const isFaulty = kind === "faulty";
     this.#world = world;
     this.#dice = dice;
-    this.#bucket = new FaultyBucket(world, dice, isFaulty ? dice.pick([2, 10, 30]) : 0);
+    this.#bucket = new FaultyBucket(world, dice, isFaulty ? dice.pick([2, 10, 30]) : 0, () => world.calm);
     this.#settings = {
       config: {
         address: ADDRESS,
         recipients: [],
+        restores: false,
+        intervalMs: 500,
         retentionMs: isFaulty ? dice.pick([0, 3000, 20_000]) : 0,
         snapshotIntervalMs: dice.pick([2000, 10_000, 1e9]),
       },
@@ -98,7 +100,7 @@ export class BackupTrial {
     await this.#checkIdle();
     const archive = this.#archive(() => undefined);
     let newest = 0;
-    for (const timeline of await readTimelines(archive.bucket, archive.signal)) {
+    for (const timeline of await readTimelines(archive)) {
       const ranges = timeline.ranges();
       world.count("backup timeline");
       for (const _ of ranges.slice(1)) world.count("backup gap");

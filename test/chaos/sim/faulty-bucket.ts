@@ -3,9 +3,13 @@ import type { Bucket } from "../../../src/archive/bucket/bucket.ts";
 import { DamagedObjectError } from "../../../src/archive/errors.ts";
 import { concatBytes } from "../../../src/base/bytes/bytes.ts";
 import type { Dice } from "./dice.ts";
-import type { Life, Machine } from "./machine.ts";
-import { Phase } from "./scheduler.ts";
-import type { World } from "./world.ts";
+import type { Machine } from "./machine.ts";
+import { Phase, type Process, type Scheduler } from "./scheduler.ts";
+
+interface World {
+  readonly scheduler: Scheduler;
+  count(what: string): unknown;
+}
 
 export interface StoredObject {
   readonly bytes: Uint8Array;
@@ -19,31 +23,38 @@ export class FaultyBucket {
   readonly objects = new Map<string, StoredObject>();
   /** Requests that change something. */
   writes = 0;
+  snapshotReads = 0;
   readonly #world: World;
   readonly #dice: Dice;
   readonly #faultPercent: number;
+  readonly #isCalm: () => boolean;
   #downUntil = 0;
 
-  constructor(world: World, dice: Dice, faultPercent: number) {
+  constructor(world: World, dice: Dice, faultPercent: number, isCalm: () => boolean) {
+    this.#isCalm = isCalm;
     this.#world = world;
     this.#dice = dice;
     this.#faultPercent = faultPercent;
   }
 
   /** The bucket as one process sees it. Without a process, it responds immediately. */
-  view(owner?: { readonly machine: Machine; readonly life: Life }): Bucket {
+  view(owner?: { readonly machine?: Machine; readonly life: Process }): Bucket {
     const { objects } = this;
     const request = async <T>(effect: () => T): Promise<T> => (owner === undefined ? effect() : this.#request(owner.life, effect));
+    const read = (path: string): StoredObject | undefined => {
+      if (path.endsWith(".snapshot")) this.snapshotReads += 1;
+      return objects.get(path);
+    };
     return {
       put: async (path, chunks) => {
         const pieces: Uint8Array[] = [];
         for await (const chunk of chunks) pieces.push(chunk);
-        const byOutsider = owner?.machine.isOutsider === true;
+        const byOutsider = owner?.machine?.isOutsider === true;
         this.writes += 1;
         await request(() => objects.set(path, { bytes: concatBytes(pieces), byOutsider }));
       },
       async *get(path, _signal, offset = 0) {
-        const object = await request(() => objects.get(path));
+        const object = await request(() => read(path));
         if (object === undefined) throw new DamagedObjectError(path, "is missing");
         yield object.bytes.subarray(offset);
       },
@@ -61,7 +72,7 @@ export class FaultyBucket {
   }
 
   /** A request takes effect even if its process dies meanwhile. */
-  #request<T>(life: Life, effect: () => T): Promise<T> {
+  #request<T>(life: Process, effect: () => T): Promise<T> {
     const world = this.#world;
     const dice = this.#dice;
     const fate = life.dead ? "hung" : this.#fate();
@@ -71,7 +82,7 @@ export class FaultyBucket {
       const fail = (): void => respond(() => reject(new Error("the bucket is unavailable")));
       if (fate === "rejected" || fate === "late") fail();
       if (fate === "rejected" || fate === "hung") return;
-      world.after(fate === "late" ? dice.between(100, 15_000) : dice.between(1, 20), () => {
+      world.scheduler.after(fate === "late" ? dice.between(100, 15_000) : dice.between(1, 20), () => {
         const result = effect();
         if (fate === "done") respond(() => resolve(result));
         else if (fate === "response-lost") fail();
@@ -80,9 +91,9 @@ export class FaultyBucket {
   }
 
   #fate(): Fate {
-    const { calm, now } = this.#world;
+    const { now } = this.#world.scheduler;
     const dice = this.#dice;
-    if (calm || this.#faultPercent === 0) return "done";
+    if (this.#isCalm() || this.#faultPercent === 0) return "done";
     if (now < this.#downUntil) return "rejected";
     if (!dice.percent(this.#faultPercent)) return "done";
     if (dice.percent(10)) this.#downUntil = now + dice.between(1000, 20_000);

@@ -10,7 +10,7 @@ import { Service, type Shape } from "../service.ts";
 import { crashRepeatedly, DEATHS, dispensable } from "./faults.ts";
 import { rollingUpdate, scaleTo } from "./graceful.ts";
 
-function secondService({ world }: Service, shape: Partial<Shape> = {}): Service {
+export function secondService({ world }: Service, shape: Partial<Shape> = {}): Service {
   const { dice } = world;
   const name = `other${world.deploy.number}`;
   const options = dice.percent(50) ? { initialClusterToken: name } : {};

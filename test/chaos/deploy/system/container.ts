@@ -37,6 +37,7 @@ export class Container implements Process {
   readonly index: number;
   readonly world: World;
   readonly host: Host;
+  readonly machineClock: MachineClock;
   readonly clock: ProcessClock;
   readonly random: Random;
   readonly logger: Logger;
@@ -55,6 +56,7 @@ export class Container implements Process {
     const startMs = this.random.below(1_000_000);
     const clock = new MachineClock(world.scheduler, { startMs, rate: 1 });
     clock.jumpWall(world.now - startMs);
+    this.machineClock = clock;
     this.clock = new ProcessClock(world.scheduler, clock, this, this.random);
     this.logger = machineLogger(world.isTraced ? (line) => world.trace(host.name, line) : undefined);
   }

@@ -1,5 +1,7 @@
 /** What the product calls in place of the operating system. build.ts lists where each is used. */
+
 import { type BrotliOptions, brotliCompressSync, brotliDecompressSync } from "node:zlib";
+import type { Bucket } from "../../../../src/archive/bucket/bucket.ts";
 import type { Clock } from "../../../../src/base/clock.ts";
 import type { Disk } from "../../../../src/base/disk.ts";
 import type { Random } from "../../../../src/base/random.ts";
@@ -9,6 +11,7 @@ import type { ServerDependencies } from "../../../../src/server/config.ts";
 import { EscapeError } from "../../sim/sandbox.ts";
 import { currentContainer } from "./current.ts";
 
+export { inThreadCodec as threadedCodec } from "../../../../src/backend/segments/codec.ts";
 export { createServer, request } from "./http.ts";
 
 export const systemClock = (): Clock => currentContainer().clock;
@@ -22,6 +25,12 @@ export const warnOfOpenDirectories = async (): Promise<void> => undefined;
 export const readlinkSync = (): string => `pid:[${currentContainer().index}]`;
 /** It only distinguishes the workers and threads of one container, which has one of each. */
 export const randomUUID = (): string => "00000000-0000-4000-8000-000000000000";
+
+export async function openBucket(): Promise<Bucket> {
+  const life = currentContainer();
+  if (life.world.bucket === undefined) throw new EscapeError("a bucket");
+  return life.world.bucket.view({ life });
+}
 
 /** Replicas call a client port only to join etcd or an earlier release. */
 export function grpc(): never {

@@ -1,0 +1,64 @@
+/** The uploader's periodic checks that a restore would reach its tail, and would choose it. */
+import { ArchiveError, DamagedObjectError } from "../errors.ts";
+import { currentTimelines, readSummaries, replaces, timelinesText } from "../format/lineage.ts";
+import { listTimelines } from "../format/listing.ts";
+import { timelineOf } from "../format/names.ts";
+import { ChainCheck } from "./chain-check.ts";
+import type { UploadContext } from "./context.ts";
+import type { TimelineWriter } from "./timeline-writer.ts";
+
+/** Other timelines are read when one appears, and otherwise in every tenth check. */
+const LINEAGE_EVERY = 10;
+
+export class Audit {
+  readonly #context: UploadContext;
+  readonly #writer: TimelineWriter;
+  readonly #chain: ChainCheck;
+  #runs = 0;
+  /** The timelines of the last check, unless it found a rival. */
+  #harmless: string | undefined;
+
+  constructor(context: UploadContext, writer: TimelineWriter) {
+    this.#context = context;
+    this.#writer = writer;
+    this.#chain = new ChainCheck(context);
+  }
+
+  /** Returns false after it has found damage, and made a new snapshot due. */
+  async checkChain(): Promise<boolean> {
+    const { tail, snapshot } = this.#writer;
+    try {
+      if (tail !== undefined && snapshot !== undefined) await this.#chain.run(snapshot, tail);
+      return true;
+    } catch (error) {
+      if (!(error instanceof DamagedObjectError)) throw error;
+      // The retention may have deleted the objects before a newer snapshot.
+      if (this.#writer.snapshot !== snapshot) return true;
+      this.#context.member.deps.logger.warn({ error: error.message }, "the backup is damaged; uploading a new snapshot");
+      this.#writer.abandonSnapshot();
+      return false;
+    }
+  }
+
+  /** @throws ArchiveError if a restore could not choose this cluster's timeline by itself */
+  async checkLineage(): Promise<void> {
+    const { bucket, signal, config } = this.#context;
+    const { tail, snapshot } = this.#writer;
+    if (tail === undefined || snapshot === undefined) return;
+    const names = await listTimelines(bucket, signal);
+    this.#runs += 1;
+    if (names.length === 1 || (names.join() === this.#harmless && this.#runs % LINEAGE_EVERY !== 0)) return;
+    const all = await readSummaries(bucket, signal);
+    const own = all.find(({ name }) => name === timelineOf(tail));
+    // A drill looks like this cluster's successor until this timeline grows.
+    if (own !== undefined && all.some((other) => other.origin !== undefined && replaces(other, own))) this.#writer.requestMark();
+    const rivals = currentTimelines(all).filter((one) => one !== own && one.newest.revision > 1);
+    this.#harmless = rivals.length === 0 ? names.join() : undefined;
+    if (rivals.length === 0) return;
+    throw new ArchiveError(
+      `${config.address.url} also has data that this cluster was not restored from: timeline ${timelinesText(rivals)}. ` +
+        "If this cluster should have that data, restore it with `holdfastutl backup restore --timeline`, and set --backup-restore auto " +
+        "for the future. Otherwise move that folder away, because a restore does not choose between the two",
+    );
+  }
+}

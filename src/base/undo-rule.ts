@@ -1,0 +1,84 @@
+/**
+ * What `restore-prefix` and the console bring back: data, but neither ownership nor finished work.
+ * Keys have one character per byte, and may begin with a client's namespace. The keys of a job are
+ * described in client/concurrency/jobs/layout.ts.
+ */
+
+export const LEFT_OUT = {
+  ownership: "a lock, an election or a worker",
+  schedule: "the state of a schedule",
+  finished: "a job that may have finished",
+  queued: "a job that is in its queue",
+} as const;
+
+export type LeftOut = keyof typeof LEFT_OUT;
+
+const QUEUE = /^.*holdfast\/queues\/[^/]+\//s;
+const JOB_KEY = /^(.*holdfast\/queues\/[^/]+\/)(jobs|ready|active|dead)\/(?:([^/]+)\/)?([^/]+)$/s;
+
+interface JobKey {
+  readonly queue: string;
+  readonly folder: string;
+  readonly worker: string;
+  readonly id: string;
+  readonly payload: string;
+}
+
+export function jobKeyOf(key: string): JobKey | undefined {
+  const [, queue, folder = "", worker = "", id = ""] = JOB_KEY.exec(key) ?? [];
+  return queue === undefined ? undefined : { queue, folder, worker, id, payload: `${queue}jobs/${id}` };
+}
+
+/** The prefix whose keys {@link JobFates} must see: part of a queue is widened to all of it. */
+export function scopeOf(prefix: string): string {
+  return QUEUE.exec(prefix)?.[0] ?? prefix;
+}
+
+/** Why an undo must neither write nor delete this key. etcd's recipes name a key after its lease. */
+export function ownedAs(key: string, lease: bigint): LeftOut | undefined {
+  const name = key.slice(key.lastIndexOf("/") + 1);
+  if (lease !== 0n && (name === lease.toString(16) || name === String(lease))) return "ownership";
+  return /holdfast\/schedules\/[^/]+\//.test(key) ? "schedule" : undefined;
+}
+
+/** A job that was running returns to the front of its queue, because no worker has it any more. */
+export function restoredKey(key: string): string {
+  const job = jobKeyOf(key);
+  return job?.folder === "active" ? `${job.queue}ready/${"0".repeat(15)}-0000/${job.id}` : key;
+}
+
+/** Tells the jobs that were deleted by mistake from those that their workers have finished. */
+export class JobFates {
+  readonly #deletedAt = new Map<string, number>();
+  /** These three are by the key of the payload. */
+  readonly #lastClaims = new Map<string, { readonly worker: string; readonly endedAt: number }>();
+  readonly #withPayload = new Set<string>();
+  readonly #withState = new Set<string>();
+
+  onDeleted(key: string, revision: number): void {
+    const job = jobKeyOf(key);
+    if (job === undefined ? QUEUE.test(key) : job.folder === "jobs") {
+      this.#deletedAt.set(key, Math.max(revision, this.#deletedAt.get(key) ?? 0));
+    } else if (job?.folder === "active" && revision > (this.#lastClaims.get(job.payload)?.endedAt ?? 0)) {
+      this.#lastClaims.set(job.payload, { worker: `${job.queue}workers/${job.worker}`, endedAt: revision });
+    }
+  }
+
+  onExisting(key: string): void {
+    const job = jobKeyOf(key);
+    if (job !== undefined) (job.folder === "jobs" ? this.#withPayload : this.#withState).add(job.payload);
+  }
+
+  /** With `deletedAt`, the key is one of all that its job ever had, and only the last one counts. */
+  leftOut(key: string, deletedAt?: number): LeftOut | undefined {
+    const job = jobKeyOf(key);
+    if (job === undefined) return undefined;
+    const [hasPayload, hasState] = [this.#withPayload.has(job.payload), this.#withState.has(job.payload)];
+    if (hasPayload || hasState) return (job.folder === "jobs" ? hasPayload : hasState) ? "queued" : undefined;
+    const endedAt = this.#deletedAt.get(job.payload);
+    if (endedAt === undefined || endedAt !== (deletedAt ?? endedAt)) return "finished";
+    // A worker deletes the payload with its claim. A deletion of the queue takes the worker's key too.
+    const claim = this.#lastClaims.get(job.payload);
+    return claim?.endedAt === endedAt && this.#deletedAt.get(claim.worker) !== endedAt ? "finished" : undefined;
+  }
+}
