@@ -1,6 +1,6 @@
 /**
- * `npm run suite -- soak [--short]` checks that a member's resources stop growing when its live
- * data does. Each mean of the run's last third may exceed that of the middle third by 10 %.
+ * `npm run suite -- soak [--short] [--compactions N]` checks that a member's resources stop growing
+ * when its live data does. Each mean of the last third may exceed that of the middle third by 10 %.
  *
  * A restart would hide a leak, so the member runs throughout. Restarts are timed on copies of its
  * data directory. Needs Linux.
@@ -17,11 +17,13 @@ import { holdfastKind, processorMs, residentBytes } from "../support/server-proc
 import { SoakLoad } from "./load.ts";
 
 const { values: options } = parseArgs({
-  options: { short: { type: "boolean", default: false }, server: { type: "string", default: SERVER } },
+  options: { short: { type: "boolean", default: false }, compactions: { type: "string" }, server: { type: "string", default: SERVER } },
 });
-const COMPACTIONS = options.short ? 240 : 10_000;
+const COMPACTIONS = Number(options.compactions ?? (options.short ? 240 : 10_000));
 const REQUESTS_PER_COMPACTION = 1000;
 const RESTARTS = options.short ? 3 : 60;
+if (!Number.isInteger(COMPACTIONS) || COMPACTIONS < RESTARTS)
+  throw new Error(`--compactions must be a whole number of at least ${RESTARTS}`);
 const GROWTH_MAX = 1.1;
 /** The short form ends before the WAL has its full size, and has too few restarts to time them. */
 const FULL_ONLY = /^(data directory|restart)/;
@@ -55,8 +57,7 @@ async function timeRestart(cluster: ProcessCluster): Promise<Record<string, numb
   return { "restart, s": seconds, "restart, CPU s": processorMs(copy.first.process?.pid ?? 0) / 1000 };
 }
 
-async function soak(): Promise<void> {
-  await using cluster = new ProcessCluster({ kind, flags: FLAGS, portBase: await freePorts(2) });
+async function soak(cluster: ProcessCluster): Promise<void> {
   await cluster.startAll();
   const { dataDir, clientUrl } = cluster.first.spec;
   const pid = cluster.first.process?.pid ?? 0;
@@ -77,7 +78,15 @@ async function soak(): Promise<void> {
   await load.verify();
 }
 
-await soak();
+const member = new ProcessCluster({ kind, flags: FLAGS, portBase: await freePorts(2) });
+try {
+  await soak(member);
+} catch (error) {
+  console.error(`the end of the member's log:\n${member.first.process?.output().slice(-4000)}`);
+  throw error;
+} finally {
+  await member.close();
+}
 const counts = { ok: 0, FAILED: 0, "not judged": 0 };
 for (const [name, thirds] of samples) {
   const means = thirds.map((values) => values.reduce((sum, value) => sum + value, 0) / values.length);
