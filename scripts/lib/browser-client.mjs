@@ -7,6 +7,8 @@ import { join } from "node:path";
 
 const JSON_ONLY =
   'const jsonOnly = () => { throw new Error("the client for browsers has no binary messages: use holdfast/client for Node"); };\n';
+const NO_SECRET =
+  'import { InvalidUseError } from "./errors.js";\nexport function withSecret() { throw new InvalidUseError("secret needs Node"); }\n';
 
 /** `built` is the compiler's output directory. */
 export function buildBrowserClient(buildSync, settings, built) {
@@ -25,6 +27,7 @@ export function buildBrowserClient(buildSync, settings, built) {
       if (found !== types) throw new Error(`${file}: ${types} message types, of which ${found} look as this expects`);
       writeFileSync(file, types === 0 ? text : JSON_ONLY + lean);
     }
+    writeFileSync(join(parts, "client/with-secret.js"), NO_SECRET);
     writeFileSync(
       join(parts, "package.json"),
       JSON.stringify({

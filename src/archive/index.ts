@@ -1,5 +1,7 @@
 /** Continuous backup, as a member runs it. The restore commands use `tools/`. */
 
+import { dirname } from "node:path";
+import { Readable } from "node:stream";
 import { threadedCodec } from "../backend/segments/codec.ts";
 import { memoryBytes } from "../base/system/memory.ts";
 import type { BackupConfig } from "../config/backup-settings.ts";
@@ -8,6 +10,8 @@ import type { ServerOptions } from "../server/index.ts";
 import { openBucket } from "./bucket/open-bucket.ts";
 import { patientBucket } from "./bucket/patient-bucket.ts";
 import { TimedBucket } from "./bucket/timed-bucket.ts";
+import { ArchiveError, messageOf } from "./errors.ts";
+import type { Cipher } from "./format/object.ts";
 import { DEFAULT_LIMITS } from "./upload/context.ts";
 import { Uploader } from "./upload/uploader.ts";
 
@@ -18,10 +22,15 @@ import { Uploader } from "./upload/uploader.ts";
 export async function prepareBackup(config: BackupConfig, signal: AbortSignal): Promise<Pick<ServerOptions, "createBackup" | "restorer">> {
   const { address, recipients } = config;
   const cipher = recipients.length === 0 ? undefined : (await import("./format/encryption.ts")).encryptTo(recipients);
+  const keyProblem = cipher !== undefined && config.restores ? await tryKey(cipher, config.identityFile) : undefined;
   const opened = await openBucket(address, "member");
   const limits = { ...DEFAULT_LIMITS, journalBytes: Math.min(DEFAULT_LIMITS.journalBytes, memoryBytes() / 16) };
   return {
     createBackup(member) {
+      if (keyProblem !== undefined) {
+        member.deps.logger.warn({ reason: keyProblem }, "an automatic restore would fail");
+        member.observer.onWarning?.("HOLDFAST_BACKUP_FAILING", `an automatic restore would fail: ${keyProblem}`);
+      }
       const bucket = new TimedBucket(opened, address.url, member.deps.clock);
       return new Uploader({ member, config, limits, bucket, coding: { codec: threadedCodec, cipher } });
     },
@@ -29,12 +38,24 @@ export async function prepareBackup(config: BackupConfig, signal: AbortSignal): 
   };
 }
 
+/** Returns why the identity does not decrypt. A disaster is too late to learn that. */
+async function tryKey(encrypt: Cipher, identityFile: string | undefined): Promise<string | undefined> {
+  if (identityFile === undefined) return "--backup-identity-file is not set";
+  try {
+    const decrypt = await (await import("./format/encryption.ts")).decryptWith(identityFile);
+    for await (const _ of decrypt(encrypt(Readable.from([Uint8Array.of(0)]))));
+    return undefined;
+  } catch (error) {
+    return messageOf(error);
+  }
+}
+
 const PROGRESS_MS = 2000;
 
 /** One attempt. It reads the key again, so that one that is mounted late ends the wait. */
 async function restore(config: BackupConfig, site: FoundingSite, signal: AbortSignal): Promise<boolean> {
   const { address, identityFile } = config;
-  const { clock, logger } = site.deps;
+  const { clock, disk, logger } = site.deps;
   let reportedMs = clock.monotonicMs();
   const onProgress = (status: string): void => {
     signal.throwIfAborted();
@@ -43,6 +64,9 @@ async function restore(config: BackupConfig, site: FoundingSite, signal: AbortSi
     site.onProgress(status);
   };
   const onWarning = (reason: string): void => logger.warn({ reason }, "the backup has a defect");
+  if (address.kind === "file" && !(await disk.exists(dirname(address.directory)))) {
+    throw new ArchiveError(`${dirname(address.directory)} does not exist: mount it, or create it for a first deployment`);
+  }
   const { restoreFounder } = await import("./restore/founding.ts");
   const cipher = identityFile === undefined ? undefined : await (await import("./format/encryption.ts")).decryptWith(identityFile);
   const bucket = patientBucket(new TimedBucket(await openBucket(address, "member"), address.url, clock), clock, onProgress);

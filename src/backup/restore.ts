@@ -65,8 +65,8 @@ type Destination = Omit<RestoreOptions, "source">;
 
 export interface BackupInput {
   readonly source: BoltSource;
-  /** The timeline of the continuous backup that it was made from. */
-  readonly timeline?: string | undefined;
+  /** The value of the row `Ms/restored-from` (docs/internals/formats.md). */
+  readonly restoredFrom?: string | undefined;
   close?(): Promise<void>;
 }
 
@@ -142,7 +142,7 @@ export async function writeFounder(
   await write(input, { ...founders, members: founders.members.map((member) => ({ ...member, name: "" })) }, options);
 }
 
-async function write({ source, timeline }: BackupInput, founders: Founders, options: Destination): Promise<Restored> {
+async function write({ source, restoredFrom }: BackupInput, founders: Founders, options: Destination): Promise<Restored> {
   const { own, clusterId, members, confState } = founders;
   if (!options.skipHashCheck) await checkDigest(source, { required: true });
   const file = await BoltFile.open(source);
@@ -153,7 +153,7 @@ async function write({ source, timeline }: BackupInput, founders: Founders, opti
     members,
     confState,
     clusterVersion,
-    restoredFrom: timeline,
+    restoredFrom,
     position: { index: members.length, term: TERM },
   };
   const store = { ...options, directory: `${snapshotDirectory(options)}/db` };

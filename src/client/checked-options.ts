@@ -3,7 +3,6 @@
  * anything. Errors name the invalid option and are thrown before anything is sent.
  */
 
-import { readSecrets } from "../base/net/cluster-secret.ts";
 import { InvalidUseError } from "./errors.ts";
 import { describe } from "./ids.ts";
 import { OptionNames } from "./option-names.ts";
@@ -47,21 +46,6 @@ export function checkOptions(options: object): void {
   checkMilliseconds("timeoutMs", timeoutMs);
   checkMilliseconds("watchSilenceMs", watchSilenceMs);
   if (credentials !== undefined) checkCredentials(credentials);
-}
-
-interface Destination {
-  readonly endpoints: readonly string[];
-  readonly tls?: ClientTls | undefined;
-}
-
-/** A client with a secret never sends plaintext over the network. @throws InvalidUseError */
-export function withSecret({ endpoints, tls = {} }: Destination, secret: unknown): Destination {
-  const secrets = readSecrets(secret);
-  const { serverName, ...others } = tls;
-  if (typeof secrets === "string") throw new InvalidUseError(`secret ${secrets}`);
-  if (Object.values(others).some((value) => value !== undefined))
-    throw new InvalidUseError("secret provides the certificates, so tls can only have serverName");
-  return { endpoints: endpoints.map((url) => url.replace(/^(http:\/\/|(?!\w+:\/))/i, "https://")), tls: { secrets, serverName } };
 }
 
 function checkMilliseconds(name: string, value: unknown): void {

@@ -1,12 +1,14 @@
 /** `holdfast/client`: a client for any etcd v3 cluster. It does not depend on Node. */
+
 import type { Clock } from "../base/clock.ts";
-import { checkOptions, TLS_OPTIONS, withSecret } from "./checked-options.ts";
+import { checkOptions, TLS_OPTIONS } from "./checked-options.ts";
 import { clientOver, type EtcdClient } from "./client.ts";
 import type { CallOptions } from "./deadline.ts";
 import { httpJson } from "./http.ts";
 import type { ClientTls } from "./tls.ts";
 import type { Credentials } from "./tokens.ts";
 import type { Transport } from "./transport.ts";
+import { withSecret } from "./with-secret.ts";
 
 export { CompactedError, RpcError, type RpcErrorReason } from "../api/index.ts";
 export type { Clock, Timer } from "../base/clock.ts";

@@ -1,5 +1,5 @@
 /** A cluster that has lost all its disks is started again beside its backup. */
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { restoreGenerated } from "../../src/backup/tools/store-tools.ts";
 import { silentLogger } from "../../src/base/logger.ts";
@@ -41,6 +41,7 @@ describe.concurrent("--backup-restore auto", { timeout: 180_000 }, () => {
     await using site = new Site();
     const backupRecipient = [(await backup("keygen", site.path("elsewhere"))).stdout.trim()];
     await (await saved(site, "old", { ...AUTO, backupRecipient })).close();
+    await site.reported("an automatic restore would fail");
     renameSync(site.bucket, site.path("away"));
     writeFileSync(site.bucket, "");
     await backup("keygen", site.path("key"));
@@ -52,7 +53,18 @@ describe.concurrent("--backup-restore auto", { timeout: 180_000 }, () => {
     const member = await started;
     expect([await get(member, "old"), member.server.store.revision]).toEqual(["saved", 1e9 + 2]);
     await member.close();
-    expect((await site.start("new", { ...AUTO, backupRecipient })).server.store.revision).toBe(1e9 + 2);
+    site.reports.length = 0;
+    expect((await site.start("new", { ...AUTO, backupRecipient, backupIdentityFile: site.path("key") })).server.store.revision).toBe(
+      1e9 + 2,
+    );
+    expect(site.reports.join()).not.toContain("would fail");
+  });
+
+  inFull("waits for a directory that is not mounted", async () => {
+    await using site = new Site();
+    const { started } = await waiting(site, "mount it", { backupUrl: `${site.url}/cluster` });
+    mkdirSync(site.bucket);
+    expect((await started).server.store.revision).toBe(1);
   });
 
   inFull("waits while the old cluster responds, even if it is idle", async () => {
@@ -98,6 +110,26 @@ it("warns about an empty redeployment, and lets only an operator choose between 
   await saved(site, "new");
   expect((await backup("list", site.url, "--latest")).stdout).toContain(`continues ${timeline}`);
   expect((await site.restored()).contents).toMatch(/^2 keys/);
+});
+
+inFull("does not let a stale copy of a data directory replace its newer timeline", async () => {
+  await using site = new Site();
+  await (await saved(site, "old")).close();
+  await backup("restore", site.url, "--data-dir", site.path("data"));
+  await (await saved(site, "data")).close();
+  cpSync(site.path("data"), site.path("stale"), { recursive: true });
+  await (await saved(site, "data")).close();
+  await site.start("stale");
+  await site.reported("also has data");
+  await expect(site.restored()).rejects.toThrow("--timeline");
+});
+
+inFull("does not let a drill replace what production wrote after the drill's restore", async () => {
+  await using site = new Site();
+  await (await saved(site, "production")).close();
+  await backup("restore", site.url, "--data-dir", site.path("drill"));
+  for (const name of ["production", "drill"]) await (await saved(site, name)).close();
+  await expect(site.restored()).rejects.toThrow("--timeline");
 });
 
 inFull("does not take a drill for the successor of an idle cluster", async () => {

@@ -55,6 +55,16 @@ export const DEPLOY_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: "deploy-founds-without-backup",
+    breaks: "a service that has lost all its disks restores its backup",
+    edits: [{ file: "src/archive/restore/founding.ts", from: "newest.revision <= 1 && snapshots.length === 0", to: "true" }],
+  },
+  {
+    name: "deploy-backup-keeps-hole",
+    breaks: "a backup with a missing object gets a new snapshot",
+    edits: [{ file: "src/archive/upload/audit.ts", from: "this.#writer.abandonSnapshot();", to: "" }],
+  },
+  {
     name: "deploy-majority-discards-data",
     breaks: "a member gives up its data only for a cluster that has the same history",
     edits: [

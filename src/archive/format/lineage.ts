@@ -51,7 +51,8 @@ export function endsUnfinished({ header }: Summary): boolean {
 export function replaces(successor: Summary, { name, newest }: Summary): boolean {
   const { origin, first } = successor;
   const createdMs = creationTimeOf(successor.name);
-  if (origin === undefined) return successor.name > name && newest.timeMs <= createdMs && first.revision >= newest.revision;
+  const beganWithData = first.revision >= newest.revision || (first.revision > 1 && successor.prunedUpTo < 0);
+  if (origin === undefined) return successor.name > name && newest.timeMs <= createdMs && beganWithData;
   const end = origin.replaces[name];
   // The last request of a dead cluster may take effect late.
   return end !== undefined && (newest.sequence <= end || (newest.sequence === end + 1 && newest.timeMs < createdMs));

@@ -9,7 +9,7 @@ import { pause } from "../../base/async/waiting.ts";
 import type { BackupConfig } from "../../config/backup-settings.ts";
 import type { FoundingSite } from "../../server/backup.contract.ts";
 import { ArchiveError } from "../errors.ts";
-import { currentTimelines, endsUnfinished, readSummaries, type Summary, timelinesText } from "../format/lineage.ts";
+import { currentTimelines, endsUnfinished, readSummaries, replaces, type Summary, timelinesText } from "../format/lineage.ts";
 import { clusterDigest, reservationPath } from "../format/names.ts";
 import { encodeObject } from "../format/object.ts";
 import type { Archive } from "./archive.ts";
@@ -28,7 +28,10 @@ export async function restoreFounder(archive: Archive, config: BackupConfig, sit
   const { bucket, signal, coding } = archive;
   const { clock, disk, logger } = site.deps;
   const timelines = await readSummaries(bucket, signal);
-  if (timelines.every(({ newest, snapshots }) => newest.revision <= 1 && snapshots.length === 0)) return false;
+  if (timelines.every(({ newest, snapshots }) => newest.revision <= 1 && snapshots.length === 0)) {
+    logger.warn({ url: archive.url }, "there is no backup to restore; a new cluster starts empty");
+    return false;
+  }
   const timeline = onlyCurrent(timelines);
   if (timeline.header?.encrypted === true && coding.cipher === undefined) {
     throw new ArchiveError("it is encrypted: set --backup-identity-file to the file with its secret key");
@@ -38,13 +41,16 @@ export async function restoreFounder(archive: Archive, config: BackupConfig, sit
   await pause(clock, quietMs + config.intervalMs, signal);
   await rejectIfGrown(archive, timelines);
 
+  const unfinished = timelines.filter((one) => replaces(one, timeline));
+  if (unfinished.length > 0)
+    archive.onWarning(`the changes in ${timelinesText(unfinished)} are lost, because their snapshot was never completed`);
   const choice = { timelines, timeline, target: await newestTarget(archive, timeline), bump: "safe" } as const;
   const scratch = await site.begin();
   const file = await openTemporaryFile(disk, `${scratch}/snapshot`);
   try {
     const point = await writePoint(archive, choice, file, await openTemporaryFile(disk, `${scratch}/revisions`));
     const onRows = (rows: number): void => archive.onProgress(`writing the store, ${rows} rows so far`);
-    await writeFounder({ source: await sourceOf(file), timeline: timeline.name }, { ...site.config, ...site.deps, onRows });
+    await writeFounder({ source: await sourceOf(file), restoredFrom: timeline.name }, { ...site.config, ...site.deps, onRows });
     await rejectIfGrown(archive, timelines);
     // This cluster may serve and be lost before its first upload. The next one must not repeat its
     // revisions. Several founders reserve nothing, because they must all get the same bump.

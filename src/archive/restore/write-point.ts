@@ -20,6 +20,8 @@ export interface Choice {
 
 export interface RestoredPoint {
   readonly timeline: string;
+  /** The newest revision of that timeline. */
+  readonly endedAt: Revision;
   /** Before the bump. */
   readonly revision: Revision;
   readonly timeMs: number;
@@ -40,7 +42,7 @@ export async function writePoint(archive: Archive, choice: Choice, file: DiskFil
     const bump = choice.bump === "safe" ? safeBump : choice.bump;
     if (!Number.isSafeInteger(revision + bump)) throw new ArchiveError(`revision ${revision + bump} is too large`);
     await writeSnapshotFile(file, replayed, spool, { bumpTo: bump === 0 ? undefined : revision + bump, onProgress: archive.onProgress });
-    return { timeline: timeline.name, revision, timeMs, bump, safeBump };
+    return { timeline: timeline.name, endedAt: timeline.newest.revision, revision, timeMs, bump, safeBump };
   } finally {
     await scratch.close();
   }

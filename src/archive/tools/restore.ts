@@ -41,7 +41,7 @@ export async function restoreToDirectory(
     const file = await openTemporaryFile(systemDisk(), `${scratch}/snapshot`);
     try {
       point = await download(file, `${scratch}/revisions`, options);
-      return { source: await sourceOf(file), timeline: point.timeline, close: () => file.close() };
+      return { source: await sourceOf(file), restoredFrom: `${point.timeline} ${point.endedAt}`, close: () => file.close() };
     } catch (error) {
       await file.close();
       throw error;

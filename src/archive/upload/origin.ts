@@ -12,23 +12,29 @@ import { historyDigest } from "./evidence.ts";
 
 export async function originOf(member: Member, timelines: readonly Summary[]): Promise<Origin> {
   const row = await member.state.backend.get(RESTORED_FROM_KEY);
-  const restoredFrom = row && utf8Text(openRow(RESTORED_FROM_KEY, row, "restored timeline"));
-  const continued = timelines.findLast((timeline) => sharesLog(member, timeline));
-  const parent = continued ?? timelines.find(({ name }) => name === restoredFrom);
-  // A restore has chosen among all timelines. Any other successor only takes its parent's place.
-  const isRestored = continued === undefined && (parent !== undefined || isBumpedPast(member, timelines));
-  const replaced = timelines.filter((one) => isRestored || one === parent || (parent !== undefined && replaces(parent, one)));
+  const [restoredFrom, endedAt] = row === undefined ? [] : utf8Text(openRow(RESTORED_FROM_KEY, row, "restored timeline")).split(" ");
+  const { history } = member.consensus.guard;
+  const fork = timelines.findLast(({ name }) => history !== undefined && historyOfTimeline(name) === historyDigest(member));
+  const continued = timelines.findLast((timeline) => hasLastEntry(member, timeline));
+  // The row outlives the restore. A forced history begins at index 0.
+  const isFirst = fork === undefined && continued === undefined && history?.first?.index !== 0;
+  const parent = isFirst ? timelines.find(({ name }) => name === restoredFrom) : continued;
+  // A restore has chosen among all timelines. Any other successor takes the place of one.
+  const isRestored = isFirst && (parent !== undefined || isBumpedPast(member, timelines));
+  // A data directory that was rolled back lacks changes of its fork, which is thus never deleted.
+  const former = parent ?? (fork !== undefined && member.state.store.revision >= fork.newest.revision ? fork : undefined);
+  const replaced = timelines.filter((one) => isRestored || one === former || (former !== undefined && replaces(former, one)));
+  // A parent that has grown since the restore belongs to a cluster that kept running.
+  const isDrill = isFirst && parent !== undefined && endedAt !== undefined && parent.newest.revision > Number(endedAt);
   const earlier = parent?.origin?.ancestors.filter((ancestor) => timelines.some(({ name }) => name === ancestor)) ?? [];
   return {
     ancestors: parent === undefined ? [] : [parent.name, ...earlier],
-    replaces: Object.fromEntries(replaced.map(({ name, newest }) => [name, newest.sequence])),
+    replaces: isDrill ? {} : Object.fromEntries(replaced.map(({ name, newest }) => [name, newest.sequence])),
   };
 }
 
-/** True after a rollback of the data directory, `--force-new-cluster`, or a first history identity. */
-function sharesLog(member: Member, { name, header }: Summary): boolean {
-  const { guard, log } = member.consensus;
-  if (guard.history !== undefined && historyOfTimeline(name) === historyDigest(member)) return true;
+/** True after `--force-new-cluster` on a current member, and after a first history identity. */
+function hasLastEntry({ consensus: { log } }: Member, { header }: Summary): boolean {
   const entry = header?.entry && entryAt(log, header.entry.index);
   return entry !== undefined && header?.entry?.nonce !== "0" && sameFingerprint(fingerprintOf(entry), header?.entry);
 }

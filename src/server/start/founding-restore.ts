@@ -52,6 +52,7 @@ export class FoundingRestore {
       joinClient.report(undefined);
       return true;
     } catch (error) {
+      await this.discard();
       signal.throwIfAborted();
       if (error instanceof InvariantError) throw error;
       report(`cannot restore the backup at ${url}: ${(error as Error).message}`);

@@ -16,6 +16,7 @@ const SEAMS: Readonly<Record<string, readonly Substitute[]>> = {
   "src/backend/segments/codec.ts": ["threadedCodec"],
   "src/base/system/clock.ts": ["systemClock"],
   "src/base/system/descriptors.ts": ["descriptorLimit"],
+  "src/base/system/memory-reclaimer.ts": ["reclaimMemory"],
   "src/base/system/random.ts": ["systemRandom"],
   "src/client/grpc/index.ts": ["grpc"],
   "src/embed/client-listeners.ts": ["ClientListeners"],

@@ -58,6 +58,8 @@ const HUNTS: readonly Hunt[] = [
   { name: "deploy-founder-ignores-members", deploy: deploying(2, "partial-dns") },
   { name: "deploy-forgets-seen-cluster", deploy: deploying(2, "forgotten-cluster") },
   { name: "deploy-wiped-founder-serves", deploy: deploying(3, "wiped-founder") },
+  { name: "deploy-founds-without-backup", deploy: deploying(1, "total-loss") },
+  { name: "deploy-backup-keeps-hole", deploy: deploying(10, "total-loss") },
   { name: "deploy-each-restore-founds", deploy: deploying(2, "restore-each") },
   { name: "deploy-majority-discards-data", deploy: deploying(2, "forced-minority") },
   { name: "lease-checkpoint-not-cleared", deploy: deploying(50, "rolling-update", "evict") },

@@ -16,7 +16,7 @@ const CHECKED_MS = 75_000;
 export async function totalLoss(main: Service): Promise<void> {
   const { dice } = main.world;
   const options = {
-    backupUrl: "file:///backup",
+    backupUrl: "s3://backup",
     backupRestore: "auto",
     backupRetention: dice.pick([5000, DAY_MS]),
     backupSnapshotInterval: dice.pick([2000, DAY_MS]),
