@@ -33,7 +33,7 @@ export function buildBrowserClient(buildSync, settings, built) {
       JSON.stringify({
         type: "module",
         sideEffects: false,
-        browser: { "./tls/connect.js": false, "./tls/secret/client.js": "./tls/secret/client-browser.js" },
+        browser: { "./tls/connect.js": false, "./tls/secret/client.js": false },
       }),
     );
     buildSync({

@@ -44,8 +44,9 @@ describe("deploy", () => {
 
     const { services } = parse(read("compose.yaml"), { merge: true });
     for (const [name, { command, environment, entrypoint }] of Object.entries<ComposeService>(services)) {
+      expect(environment).toHaveProperty("ETCD_CLUSTER_SECRET");
       const line = parseCommandLine(command);
-      const variables = readEnvironment(environment, line.values);
+      const variables = readEnvironment({ ...environment, ETCD_CLUSTER_SECRET: "as Compose fills it in ".repeat(2) }, line.values);
       expect({ ...variables, values: undefined, used: undefined }).toMatchObject({ unknown: [], conflicts: [], problems: [] });
       const resolved = resolveConfig(toConfig(new Map([...line.values, ...variables.values])));
       expect(resolved.server.name).toBe(name);

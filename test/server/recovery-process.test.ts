@@ -215,7 +215,10 @@ describe("three processes", () => {
       await call(member, "maintenance/defragment", {});
       await processOf(member).kill();
       const store = join(member.dataDir, "member", "snap", "db");
-      const table = join(store, "format-2/00000001.seg");
+      const table = readdirSync(join(store, "format-2"))
+        .filter((name) => name.endsWith(".seg"))
+        .map((name) => join(store, "format-2", name))
+        .find((path) => readFileSync(path).length > 10_000) as string;
       writeFileSync(table, readFileSync(table).fill(0, 9000, 9512));
       const again = launch(member);
       await untilServing(again, member.clientUrl);

@@ -165,7 +165,7 @@ async function upstreamOf(run: ProxyRun): Promise<GrpcProxyOptions["upstream"]> 
   // etcd exits here. Released versions accept such a certificate, which is harmless without users.
   const user = certificatesIn(cert ?? "")[0]?.commonName;
   // No release had certificates from a cluster secret, so those are rejected.
-  if (user && /^O=holdfast\nCN=client CA /.test(new X509Certificate(cert ?? "").issuer)) {
+  if (user && /^O=holdfast\nCN=client issuer /.test(new X509Certificate(cert ?? "").issuer)) {
     run.refuse(`with this --cert, every client would act as the user ${user}; issue one with \`holdfastutl secret issue --no-user\``);
   }
   if (user)

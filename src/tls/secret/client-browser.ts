@@ -1,4 +1,4 @@
-/** Stands for client.ts in the build for browsers, and in its type check. */
+/** Stands for client.ts in the type check for browsers. */
 import type { TlsOptions } from "../../base/net/tls-options.ts";
 
 export function withCertificates(_tls: TlsOptions): TlsOptions {

@@ -33,7 +33,8 @@ describe("a crash and a power loss at points of a workload", () => {
   });
 
   inFull("K5, K11, BW11, BS4, BS5: three members, all down at once, also in the middle of a snapshot's installation", async () => {
-    const report = await sweepCrashPoints({ ...thin, members: 3, every: IS_FULL ? 97 : 211 });
+    // The follower misses a third of the operations, which must span a checkpoint.
+    const report = await sweepCrashPoints({ ...thin, operations: 90, members: 3, every: IS_FULL ? 97 : 211 });
     expect(report.violations).toEqual([]);
     expect(report.checked).toBeGreaterThan(10);
     expect(report.snapshotsInstalled).toBeGreaterThan(0);

@@ -290,6 +290,6 @@ describe("a restore refuses", () => {
       },
     });
     await expect(failing).rejects.toThrow("no space left");
-    expect(await readdir(bench.dataDirectory("new", "b1"))).toEqual([]);
+    expect(existsSync(bench.dataDirectory("new", "b1"))).toBe(false);
   });
 });
