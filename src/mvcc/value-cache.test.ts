@@ -25,7 +25,7 @@ describe("ValueCache", () => {
     expect(cache.get(8, 0)).toBeUndefined();
   });
 
-  it("forgets what it is told to, young or old, but counts the slab bytes that it leaves", () => {
+  it("deletes young and old entries, but still counts their slab bytes", () => {
     const cache = new ValueCache(20 * (CACHED_PAIR_OVERHEAD_BYTES + 60));
     for (let main = 1; main <= 15; main += 1) cache.add(main, 0, pair(main, 0));
     for (let main = 0; main <= 14; main += 1) cache.delete(main, 0);

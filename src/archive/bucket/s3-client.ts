@@ -13,7 +13,7 @@ export type S3Address = Extract<BucketAddress, { kind: "s3" }>;
 
 /** Its clients share their connections. */
 export interface S3Clients {
-  /** Each client reads the credentials anew. */
+  /** Each client reads the credentials again. */
   create(): S3Client;
   close(): void;
 }
