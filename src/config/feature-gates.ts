@@ -4,20 +4,22 @@ import { parseBoolean, ValueError } from "./go-values.ts";
 interface GateSpec {
   readonly stage: "ALPHA" | "BETA";
   readonly default: boolean;
+  /** The gate is accepted for compatibility, and its value changes no behaviour. */
+  readonly noEffect?: true;
 }
 
 const GATES = {
   AllAlpha: { stage: "ALPHA", default: false },
   AllBeta: { stage: "BETA", default: false },
   CompactHashCheck: { stage: "ALPHA", default: false },
-  FastLeaseKeepAlive: { stage: "BETA", default: true },
+  FastLeaseKeepAlive: { stage: "BETA", default: true, noEffect: true },
   InitialCorruptCheck: { stage: "ALPHA", default: false },
   LeaseCheckpoint: { stage: "ALPHA", default: false },
-  LeaseCheckpointPersist: { stage: "ALPHA", default: false },
+  LeaseCheckpointPersist: { stage: "ALPHA", default: false, noEffect: true },
   PriorityRequest: { stage: "ALPHA", default: false },
   SetMemberLocalAddr: { stage: "ALPHA", default: false },
   StopGRPCServiceOnDefrag: { stage: "ALPHA", default: false },
-  TxnModeWriteWithSharedBuffer: { stage: "BETA", default: true },
+  TxnModeWriteWithSharedBuffer: { stage: "BETA", default: true, noEffect: true },
 } as const satisfies Record<string, GateSpec>;
 
 export type FeatureGate = keyof typeof GATES;
@@ -74,6 +76,6 @@ export function listFeatures(
 export function describeFeatureGates(): string[] {
   return NAMES.map((name) => {
     const spec: GateSpec = GATES[name];
-    return `${name}=true|false (${spec.stage} - default=${spec.default})`;
+    return `${name}=true|false (${spec.stage} - default=${spec.default})${spec.noEffect ? " (no effect)" : ""}`;
   });
 }

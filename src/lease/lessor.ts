@@ -25,7 +25,7 @@ import type { LeaseCheckpointItem, LessorInterface } from "./lessor.contract.ts"
 
 /** With at least this many leases, a new leader spreads out their expiries. */
 const SPREAD_FROM_LEASES = 1000;
-/** Three quarters of the leader's revocation rate, so that a backlog never uses all of it. */
+/** The rate to which etcd spreads expiries: three quarters of its revocation limit. */
 const EXPIRIES_PER_SECOND_MAX = 750;
 
 /** Checking fewer keys is cheaper than caching the result. */
