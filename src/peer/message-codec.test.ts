@@ -152,7 +152,7 @@ function fieldsOf(one: Message): object {
   return fields;
 }
 
-/** As docs/internals/formats.md lists them. */
+/** As docs/internals/peer-protocol.md lists them. */
 const MESSAGE_FIELDS: readonly (readonly string[])[] = [
   ["from", "to", "term", "pre", "lastIndex", "lastTerm", "commit", "commitTerm", "transfer"],
   ["from", "to", "term", "pre", "granted", "commit", "commitTerm"],

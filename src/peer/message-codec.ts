@@ -1,7 +1,7 @@
 /**
  * Raft messages and the other contents of peer frames as MessagePack records. The records' fields
  * and numbers are fixed by the protocol version and never negotiated inside the stream, so both
- * sides decode without state. Layout: docs/internals/formats.md, "Peer frames".
+ * sides decode without state. Layout: docs/internals/peer-protocol.md, "Peer frames".
  *
  * Decoding checks every type and range (see pack-reader.ts), so that a malformed message ends as a
  * {@link PeerFrameError} and never reaches raft (failure catalogue BR22, I14).
@@ -17,7 +17,9 @@ import { PackReader } from "./pack-reader.ts";
 import { PackWriter } from "./pack-writer.ts";
 import type { PeerRequestKind, SnapshotInfo } from "./transport.ts";
 
-/** Record numbers of protocol version 1; their fields are listed in docs/internals/formats.md. */
+/**
+ * Record numbers of protocol version 1; their fields are listed in docs/internals/peer-protocol.md.
+ */
 const Wire = {
   voteRequest: 0,
   voteResponse: 1,

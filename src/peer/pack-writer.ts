@@ -6,7 +6,7 @@ const SLAB_BYTES = 16 << 10;
 
 /**
  * Writes the part of MessagePack that peer frames use, each value in the one form that PackReader
- * takes (docs/internals/formats.md, "Records"). `start` says how long the result can become,
+ * takes (docs/internals/peer-protocol.md, "Records"). `start` says how long the result can become,
  * `finish` gives it; what it gave is never written to again. Ranges are the caller's business.
  */
 export class PackWriter {

@@ -1,6 +1,6 @@
 /**
- * Encodes and decodes WAL records. docs/internals/formats.md documents the layout byte by byte, so
- * update both together.
+ * Encodes and decodes WAL records. docs/internals/wal-format.md documents the layout byte by byte,
+ * so update both together.
  *
  * A record is a 64-byte header, a payload, and 1 to 8 bytes of padding whose last byte is not zero.
  * The header holds its own position (segment and offset), the checksum of the previous record (the

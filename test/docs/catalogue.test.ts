@@ -1,6 +1,6 @@
 /**
- * docs/internals/failure-catalogue.md against the files: every row is there, with a test or a
- * reason, and every test that it names exists.
+ * Checks failure-catalogue.md and guarantees.md in docs/internals: every row is there, with a test
+ * or a reason, and every test that a row names exists.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const table = readFileSync(join(ROOT, "docs/internals/failure-catalogue.md"), "utf8");
+const table = ["failure-catalogue", "guarantees"].map((page) => readFileSync(join(ROOT, `docs/internals/${page}.md`), "utf8")).join("\n");
 
 /** How many rows each part has; they are numbered from 1. */
 const COUNTS = {

@@ -1,7 +1,7 @@
 /**
- * The HTTP endpoints that etcd members call (docs/internals/formats.md, "Peers that run etcd"). The
- * checks, their order and their texts are etcd's, with one exception: 403 and 410 make an etcd
- * member shut down permanently, so only removed members receive them.
+ * The HTTP endpoints that etcd members call (docs/internals/peer-protocol.md, "Peers that run
+ * etcd"). The checks, their order and their texts are etcd's, with one exception: 403 and 410 make
+ * an etcd member shut down permanently, so only removed members receive them.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { hexId } from "../../base/ids.ts";

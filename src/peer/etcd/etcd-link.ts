@@ -1,7 +1,7 @@
 /**
- * The link to a member that runs etcd (docs/internals/formats.md, "Peers that run etcd"). In etcd's
- * protocol the receiver dials. This member dials two streams to receive, and sends on two streams
- * that the peer dials. Until those exist, it sends messages by POST.
+ * The link to a member that runs etcd (docs/internals/peer-protocol.md, "Peers that run etcd"). In
+ * etcd's protocol the receiver dials. This member dials two streams to receive, and sends on two
+ * streams that the peer dials. Until those exist, it sends messages by POST.
  */
 import type { ServerResponse } from "node:http";
 import { hexId, type MemberId } from "../../base/ids.ts";

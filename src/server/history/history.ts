@@ -1,6 +1,6 @@
 /**
  * The identity of a history, and the stamp in which a member states it to its peers. Rules and
- * reasons: docs/internals/adr/0006-history-identity.md. Format: docs/internals/formats.md.
+ * reasons: docs/internals/adr/0006-history-identity.md. Format: docs/internals/peer-protocol.md.
  */
 import type { LogIndex, Term } from "../../base/ids.ts";
 import type { Entry, LogView } from "../../raft/index.ts";

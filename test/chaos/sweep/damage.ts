@@ -59,8 +59,8 @@ export interface DamageCount {
   /** Came up, or was read, with everything. */
   readonly whole: number;
   /**
-   * Came up without the newest operations, where docs/internals/formats.md says that nothing could
-   * tell.
+   * Came up without the newest operations, where docs/internals/wal-format.md says that nothing
+   * could tell.
    */
   readonly hidden: number;
 }
