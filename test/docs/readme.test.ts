@@ -1,9 +1,13 @@
 /** What the README and the tour print is what happens. */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type EtcdServer, startEtcd } from "../../src/index.ts";
+import { inFull } from "../support/amounts.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const readme = readFileSync(new URL("../../README.md", import.meta.url), "utf8");
@@ -80,12 +84,34 @@ describe("the tour", () => {
   });
 });
 
-describe("the README", () => {
-  it("embeds as printed, from the package as users import it", () => {
-    const program = /```js\n([\s\S]*?)```/.exec(readme)?.[1] ?? "";
-    const { status, stdout, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", program], { cwd: ROOT, encoding: "utf8" });
+describe("the README's embedding example", () => {
+  /** A project outside the checkout, with the example as `app.mjs`. */
+  function createProject(): string {
+    const project = mkdtempSync(join(tmpdir(), "holdfast-readme-"));
+    onTestFinished(() => rmSync(project, { recursive: true, force: true }));
+    mkdirSync(join(project, "node_modules"));
+    symlinkSync(ROOT, join(project, "node_modules/holdfast"), "junction");
+    writeFileSync(join(project, "app.mjs"), /```js\n([\s\S]*?)```/.exec(readme)?.[1] ?? "");
+    return project;
+  }
+
+  function expectToRun(cwd: string, env: NodeJS.ProcessEnv): void {
+    const { status, stdout, stderr } = spawnSync(process.execPath, ["app.mjs"], { cwd, env, encoding: "utf8", timeout: 60_000 });
     expect([status, stderr]).toEqual([0, ""]);
-    expect(stdout).toMatch(/value: 'green'[\s\S]*\nput config\/color\nput config\/size\n$/);
+    expect(stdout).toMatch(/^green\n(put report\/last\n)+$/);
+  }
+
+  it("runs as printed, without variables", () => {
+    expectToRun(createProject(), {});
+  });
+
+  inFull("runs and restarts with a secret and a backup", () => {
+    const project = createProject();
+    const backup = join(project, "backup");
+    const env = { CLUSTER_SECRET: randomBytes(32).toString("base64"), BACKUP_URL: pathToFileURL(backup).href };
+    expectToRun(project, env);
+    expect(readdirSync(backup)).not.toEqual([]);
+    expectToRun(project, env);
   });
 });
 
