@@ -5,7 +5,7 @@
  * "The paper" is "In Search of an Understandable Consensus Algorithm". "The thesis" is "Consensus:
  * Bridging Theory and Practice". Where both leave a choice, we follow etcd/raft. ADRs 4 and 9 to 12
  * list the departures. References such as BR7 or I3 are rows of
- * docs/internals/failure-catalogue.md.
+ * failure-catalogue.md and guarantees.md in docs/internals.
  *
  * This class is synchronous and deterministic. Its inputs are ticks, messages, proposals and two
  * notifications: entries are durable, and entries are applied. Its outputs accumulate until
