@@ -8,7 +8,15 @@ import { ROOT } from "../support/built.ts";
 const MANUAL = readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" })
   .filter((path) => path.endsWith(".md"))
   .map((path) => `docs/${path}`);
-const PAGES = [...MANUAL, "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "examples/README.md", "test/conformance/README.md"];
+const PAGES = [
+  ...MANUAL,
+  "README.md",
+  "CHANGELOG.md",
+  "CONTRIBUTING.md",
+  "SECURITY.md",
+  "examples/README.md",
+  "test/conformance/README.md",
+];
 
 function proseOf(page: string): string {
   return readFileSync(join(ROOT, page), "utf8").replace(/^ *```.*?^ *```$/gms, "");
