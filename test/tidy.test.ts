@@ -325,13 +325,13 @@ function uses(paths: readonly string[], pattern: RegExp): string[] {
 }
 
 describe("sources", () => {
-  it("of the pure roots and of base touch no clock, chance, timer or process", () => {
+  it("of the pure modules and of base use no clock, randomness, timer or process", () => {
     const pure = code.filter((path) => PURE_ROOTS.has(rootOf(path)) || (rootOf(path) === "base" && !PLATFORM_FILES.test(path)));
     expect(pure.length).toBeGreaterThan(10);
     expect(uses(pure, GLOBALS)).toEqual([]);
   });
 
-  it("of the server take time and chance as arguments", () => {
+  it("of the server take time and randomness as arguments", () => {
     // Certificates expire by the wall clock.
     const server = code.filter(
       (path) =>
@@ -357,18 +357,18 @@ describe("sources", () => {
     );
   });
 
-  it("listen to abort signals in the way that Node takes for no leak", () => {
+  it("listen to abort signals without causing Node's leak warning", () => {
     const others = code.filter((path) => path !== "src/base/async/abort-listeners.ts" && rootOf(path) !== "console");
     expect(uses(others, /\b(?:add|remove)EventListener\(/g)).toEqual([]);
   });
 
-  it("export by name, and swallow nothing", () => {
+  it("have no default export and no empty catch block", () => {
     expect(uses(code, /\bexport default\b/g)).toEqual([]);
     const silent = sources.filter((path) => /\bcatch\s*(\([^)]*\)\s*)?\{\s*\}|\.catch\(\(\w*\)\s*=>\s*\{\s*\}\)/.test(bare(textOf(path))));
     expect(silent).toEqual([]);
   });
 
-  it("say what they are for", () => {
+  it("have a comment if they exceed 20 lines", () => {
     const mute = code.filter(
       (path) => !isForeign(path) && !/\/\*\*|^(?:#!.*\n)?\s*\/\//.test(textOf(path)) && textOf(path).split("\n").length > 20,
     );
@@ -425,7 +425,7 @@ describe("texts", () => {
     expect(lines(["package-lock.json"], /"resolved": "http/)).toEqual([]);
   });
 
-  it("of tests run all tests", () => {
+  it("of tests have no focused or skipped test", () => {
     const tests = files.filter((path) => isTest(path) && path !== "test/tidy.test.ts");
     expect(tests.length).toBeGreaterThan(10);
     expect(uses(tests, /\b(?:it|test|describe)\.(?:only|skip|todo|skipIf|runIf)\b|(?<![.\w])(?:xit|xdescribe|fit|fdescribe)\(/g)).toEqual(
@@ -433,7 +433,7 @@ describe("texts", () => {
     );
   });
 
-  it("that mutants replace stand in their files, each once", async () => {
+  it("that mutants replace occur exactly once in their files", async () => {
     const outcomes = await Promise.allSettled(MUTANTS.map((mutant) => plant([mutant])));
     const problems = outcomes.flatMap((outcome) => (outcome.status === "rejected" ? [(outcome.reason as Error).message] : []));
     if (problems.length > 0) throw new Error(problems.join("\n\n"));
@@ -467,7 +467,7 @@ describe("the package", () => {
       .replace(/^dist\//, "src/")
       .replace(/\.d\.ts$|\.c?js$/, ".ts");
 
-  it("is what it says", () => {
+  it("has the expected manifest fields and top-level files", () => {
     expect(manifest).toMatchObject({ type: "module", license: "Apache-2.0", sideEffects: false, engines: { node: ">=20.19.0" } });
     expect(
       ["README.md", "LICENSE", "CONTRIBUTING.md", "cluster.config.json", ".ci/run"].filter((path) => !existsSync(join(ROOT, path))),

@@ -193,7 +193,7 @@ describe("stored pairs in wire form", () => {
   });
 });
 
-describe("what is not a message", () => {
+describe("malformed input", () => {
   // Asked of etcd 3.7.1: which of these its library refuses, and how.
   test.each([
     ["field number 0", "00 01", "invalid-wire-format"],
@@ -220,7 +220,7 @@ describe("what is not a message", () => {
     expect(reasonOf(RangeRequest, hex(bytes))).toBe(expected);
   });
 
-  test("texts and code", () => {
+  test("fails with the expected error text and gRPC code", () => {
     const errorOf = (reason: "invalid-wire-format" | "invalid-utf8" | "recursion-depth"): string => new ProtoDecodeError(reason).message;
     expect(errorOf("invalid-wire-format")).toBe("proto: cannot parse invalid wire-format data");
     expect(errorOf("invalid-utf8")).toBe("string field contains invalid UTF-8");
@@ -244,7 +244,7 @@ describe("what is not a message", () => {
     expect(reasonOf(RangeResponse, hex("12 03 0a 05 61 62 63 64 65"))).toBe("invalid-wire-format");
   });
 
-  test("no prefix of a message makes trouble other than a typed error", () => {
+  test("a truncated message throws only typed errors", () => {
     const random = seededRandom(11);
     for (const type of ALL_TYPES) {
       const encoded = type.encode(randomMessage(type, random, 4));
@@ -252,7 +252,7 @@ describe("what is not a message", () => {
     }
   });
 
-  test("no noise makes trouble other than a typed error, and what decodes encodes to what decodes the same", () => {
+  test("random bytes throw a typed error, or decode to a message that round-trips", () => {
     const random = seededRandom(12);
     let accepted = 0;
     for (let round = 0; round < amount(20_000); round += 1) {
@@ -309,7 +309,7 @@ describe("writer", () => {
     }
   });
 
-  test("puts in front of what is there", () => {
+  test("prepends to the bytes already written", () => {
     const writer = new Writer();
     RangeRequest.encodeTo(writer, RangeRequest.create({ key: ascii("a") }));
     writer.uint32(writer.length);
@@ -321,7 +321,7 @@ describe("writer", () => {
     expect(hexOf(writer.copy())).toBe("01");
   });
 
-  test("what was taken stays as it is, whatever is written afterwards", () => {
+  test("later writes do not change bytes that were taken", () => {
     const writer = new Writer(256);
     const taken: [Uint8Array, number, number][] = [];
     for (let i = 0; i < 200; i += 1) {
@@ -365,7 +365,7 @@ describe("services", () => {
   });
 });
 
-test("numbers side by side count as fields", () => {
+test("packed numbers count towards the field limit", () => {
   const create = (filters: number): Uint8Array =>
     WatchCreateRequest.encode(WatchCreateRequest.create({ filters: new Array<number>(filters).fill(0) }));
   expect(WatchCreateRequest.decode(create(90), 100).filters).toHaveLength(90);

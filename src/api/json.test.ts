@@ -106,7 +106,7 @@ describe("reading", () => {
     expect(parseJson(LeaseGrantRequest, `{"ID":${text}}`).id).toBe(expected);
   });
 
-  test("uint64 to its end, and not below 0", () => {
+  test("uint64 accepts its maximum and rejects negative values", () => {
     expect(parseJson(MemberPromoteRequest, '{"ID":18446744073709551615}').id).toBe(2n ** 64n - 1n);
     expect(parseJson(MemberPromoteRequest, '{"ID":"12428976124636271536"}').id).toBe(12428976124636271536n);
     expect(errorOf(MemberPromoteRequest, '{"ID":18446744073709551616}')).toBe(
@@ -205,7 +205,7 @@ describe("reading", () => {
     for (const empty of ["", " \n\t\r"]) expect(parseJson(TxnRequest, empty)).toEqual(TxnRequest.create());
   });
 
-  test("plain JSON comes first, wherever its error is", () => {
+  test("a JSON syntax error takes precedence over other errors", () => {
     expect(errorOf(RangeRequest, '{"key":123')).toBe("unexpected EOF");
     expect(errorOf(RangeRequest, '{"key":123,}')).toBe("invalid character '}' looking for beginning of object key string");
     expect(errorOf(RangeRequest, '{"key":123}')).toBe("proto: (line 1:8): invalid value for bytes field key: 123");
@@ -258,7 +258,7 @@ describe("size and depth", () => {
     expect(printJson(TxnRequest, deep)).toBe(nested(499));
   });
 
-  test("ten megabytes there and back", () => {
+  test("ten megabytes round-trip", () => {
     const value = new Uint8Array(10 << 20).fill(0xa7);
     const request = PutRequest.create({ key: ascii("k"), value });
     expect(Buffer.compare(parseJson(PutRequest, printJson(PutRequest, request)).value, value)).toBe(0);
@@ -469,7 +469,7 @@ describe("printing", () => {
   });
 });
 
-describe("printing and reading against the twin", () => {
+describe("printing and parsing, compared with a reference implementation", () => {
   test.each(ALL_TYPES.map((type) => [type.typeName, type] as const))("%s", (name, type) => {
     const random = seededRandom(BigInt(name.length * 104729));
     const twin = twinOf(type);

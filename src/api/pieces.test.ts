@@ -7,8 +7,8 @@ import { encodePieces, isLarge, printPieces } from "./pieces.ts";
 const pairs = (count: number): KeyValue[] =>
   Array.from({ length: count }, (_, n) => KeyValue.create({ key: Buffer.from(`${n}`), version: n }));
 
-describe("pieces", () => {
-  test("are the message, of whatever type, however small they are", async () => {
+describe("encoding in chunks", () => {
+  test("gives the same message for every type and chunk size", async () => {
     const random = seededRandom(1);
     const pause = async (): Promise<void> => undefined;
     for (const type of ALL_TYPES) {
@@ -23,7 +23,7 @@ describe("pieces", () => {
     }
   });
 
-  test("others run between them, and no piece grows with the message", async () => {
+  test("yields between chunks, whose size does not grow with the message", async () => {
     const requestOf = (count: number): TxnResponse => {
       const responseRange = RangeResponse.create({ kvs: pairs(count), count });
       return TxnResponse.create({ succeeded: true, responses: [ResponseOp.create({ responseRange })] });

@@ -24,7 +24,7 @@ import {
 
 const reasons = Object.keys(RPC_ERRORS) as RpcErrorReason[];
 
-describe("the table", () => {
+describe("the RPC error table", () => {
   test("every reason makes an error with its code and text", () => {
     for (const reason of reasons) {
       const error = rpcError(reason);
@@ -43,7 +43,7 @@ describe("the table", () => {
   });
 });
 
-test("errors with facts", () => {
+test("errors carry their details, such as revisions, as properties", () => {
   const compacted = new CompactedError({ requested: 3, compacted: 9 });
   expect(compacted).toMatchObject({ requested: 3, compacted: 9, grpcCode: 11, reason: "compacted" });
   expect(compacted.message).toBe("etcdserver: mvcc: required revision has been compacted");
@@ -55,7 +55,7 @@ test("errors with facts", () => {
   expect(new RequestTooLargeError({ size: 9, limit: 3 })).toMatchObject({ size: 9, limit: 3, message: "etcdserver: request is too large" });
 });
 
-test("texts with something in them", () => {
+test("parameterized error texts include their values", () => {
   const said = [
     messageTooLarge(700007, 554288),
     undecodableRequest(new ProtoDecodeError("invalid-wire-format")),

@@ -197,7 +197,7 @@ describe("roles", () => {
   });
 });
 
-describe("the switch", () => {
+describe("enabling authentication", () => {
   it("needs a root with the role root, and protects both while it is on", () => {
     const { store, rows } = start();
     expect(refusal(() => store.enable(rows))).toBe("root-user-not-exist");
@@ -237,11 +237,11 @@ describe("the switch", () => {
   });
 });
 
-describe("rights", () => {
+describe("permissions", () => {
   const reads = (store: AuthStore, name: string, revision: number, key = "a"): string =>
     refusal(() => store.userPermissions(name, revision).requireRead(latin1Bytes(key), new Uint8Array(0)));
 
-  it("fail in etcd's order: nobody, outdated, unknown, not granted", () => {
+  it("are checked in etcd's order: no user, old revision, unknown user, not granted", () => {
     const { store, rows } = withRoot();
     store.addUser(add("u"), rows);
     const now = store.revision;

@@ -83,7 +83,7 @@ describe("JWT tokens", () => {
     for (const options of bad) await expect(create(options), options.method).rejects.toThrow(JwtKeyError);
   });
 
-  it("end, and begin, to the second", async () => {
+  it("expire and become valid at the exact second", async () => {
     let nowMs = NOW_MS;
     const tokens = await create({ wallMs: () => nowMs });
     const token = await tokens.issue({ username: "u", revision: 1, replicated: "", index: 1 });
@@ -98,7 +98,7 @@ describe("JWT tokens", () => {
     expect(await who(tokens, later)).toEqual({ username: "u", revision: 1 });
   });
 
-  it("that were verified once are known at once", async () => {
+  it("are cached once verified", async () => {
     const tokens = await create();
     const token = signed({ username: "u", revision: 1 });
     expect(tokens.identify(token)).toBeInstanceOf(Promise);
@@ -108,7 +108,7 @@ describe("JWT tokens", () => {
     expect(tokens.identify(token)).toBeInstanceOf(Promise);
   });
 
-  it("say who and at which revision, or are invalid", async () => {
+  it("are invalid without a user name and an auth revision", async () => {
     const tokens = await create();
     const good = { username: "u", revision: 4, exp: NOW + 60 };
     const takes: [object, number][] = [

@@ -39,7 +39,7 @@ const REFERENCE: readonly (readonly [password: string, hash: string])[] = [
 ];
 
 describe("salts", () => {
-  it("are bcrypt's, of the wanted cost, and each another", async () => {
+  it("have bcrypt's format and the requested cost, and are unique", async () => {
     const salts = Array.from({ length: 100 }, () => newSalt(random, 4));
     for (const salt of salts) expect(salt).toMatch(/^\$2a\$04\$[./A-Za-z0-9]{22}$/);
     expect(new Set(salts).size).toBe(100);
@@ -107,7 +107,7 @@ describe("the worker", () => {
     expect(outcomes.slice(101)).toEqual(Array.from({ length: 9 }, () => "too-many-requests"));
   });
 
-  it("drops jobs that nobody waits for, also the one at work", async () => {
+  it("drops abandoned jobs, including the running one", async () => {
     const hasher = worker({ threadsMax: 1 });
     const [first, second] = [new AbortController(), new AbortController()];
     const gone = new EtcdError("canceled", 1, "gone");

@@ -73,7 +73,7 @@ describe("simple tokens", () => {
     ]);
   });
 
-  it("name their user at the auth revision of now", () => {
+  it("resolve to their user at the current auth revision", () => {
     const member = new Member();
     const token = member.login("u", 3);
     expect(member.who(token)).toEqual({ username: "u", revision: 5 });

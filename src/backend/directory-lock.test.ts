@@ -24,7 +24,7 @@ test("there are file locks for this machine", () => {
   expect(files).toBeDefined();
 });
 
-test("who comes behind one whose lock was deleted lets its time of grace go by", async () => {
+test("after a lock file was deleted, the next holder waits for the grace period", async () => {
   const first = await lock("a");
   first.confirm();
   const order: string[] = [];
@@ -75,8 +75,8 @@ describe.each([
   });
 });
 
-describe("the hold on the directories", () => {
-  test("is one, by whatever mount they are reached", async ({ skip }) => {
+describe("the directory lock", () => {
+  test("excludes a second holder that uses a bind mount", async ({ skip }) => {
     for (const name of ["a/member/wal", "mounted"]) mkdirSync(join(root, name), { recursive: true });
     if (spawnSync("mount", ["--bind", join(root, "a/member/wal"), join(root, "mounted")]).status !== 0) skip("nothing can be mounted here");
     const held = await lock("a");
@@ -98,7 +98,7 @@ describe("the hold on the directories", () => {
     }
   });
 
-  test("is LevelDB's where the system does not know the other kind", async () => {
+  test("falls back to LevelDB's lock where the native lock is unsupported", async () => {
     const unknown = {
       tryLock: (): boolean => {
         throw Object.assign(new Error("invalid argument"), { code: "EINVAL" });
@@ -119,7 +119,7 @@ describe("the hold on the directories", () => {
     await held.close();
   });
 
-  test("is lost with the lock's name, and never found again", async () => {
+  test("is lost for good once its file is unlinked", async () => {
     const held = await lock("a");
     const path = join(root, "a/member/wal/lock/LOCK");
     linkSync(path, `${path}-kept`);
@@ -146,7 +146,7 @@ describe("the hold on the directories", () => {
 });
 
 describe("directories within directories", () => {
-  test("a log in another member's data directory shuts its owner out, but not other guests", async () => {
+  test("a WAL in another member's data directory locks out that member, but not other WALs", async () => {
     await (await lock("a")).close();
     const guests = [await lock("b", "a/log-b"), await lock("c", "a/member/wal/log-c")];
     await expect(lock("a")).rejects.toThrow(DataDirectoryLockedError);

@@ -78,7 +78,7 @@ describe("memory storage", () => {
     expect(left).toContain(150);
   });
 
-  test("a copy goes its own way, and the same loss leaves both the same tree", async () => {
+  test("copies are independent, and the same power loss gives each the same contents", async () => {
     const storage = new MemoryStorage();
     const backend = new MemoryBackend(storage);
     for (let i = 1; i <= 10; i++) await write(backend, i);

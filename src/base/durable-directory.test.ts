@@ -22,7 +22,7 @@ describe("a directory that must not vanish (BW5)", () => {
     expect(await synced("a/b")).toEqual(["a", "."]);
   });
 
-  test("directories of others may refuse to be synced, but a disk that fails is told", async () => {
+  test("tolerates a denied fsync of another user's directory, but reports a disk failure", async () => {
     for (const code of ["EACCES", "EPERM", "EROFS", "EINVAL"]) await makeDurableDirectories(recording([], code), ["/a/b"]);
     await expect(makeDurableDirectories(recording([], "EIO"), ["/a/b"])).rejects.toMatchObject({ code: "EIO" });
   });

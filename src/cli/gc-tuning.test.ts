@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { growingPercent } from "./gc-tuning.ts";
 
-test("a small heap may grow by 64 MB between two collections, a large one by what V8 thinks", () => {
+test("a small heap may grow by 64 MB between collections, and a large one uses V8's default", () => {
   const MB = 1024 * 1024;
   const GB = 1024 * MB;
   for (const heap of [8, 16, 20, 64, 100]) {

@@ -18,7 +18,7 @@ test.each([
   expect(withOwnProcessDefaults({}, { ...LARGE, ...machine })).toEqual({ threads, console: "auto", walInlineSyncDuration: 1 });
 });
 
-test("what is switched off stays so", () => {
+test("the standalone defaults do not override settings that are turned off", () => {
   const off = { threads: 0, console: "off", walInlineSyncDuration: 0 } as const;
   expect(withOwnProcessDefaults(off, LARGE)).toEqual(off);
 });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import { ownerText } from "./owner-text.ts";
 
-it("names the nearest place that is there, its owner and who asks", () => {
+it("names the nearest existing directory, its owner and the process's user", () => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-owner-"));
   try {
     const user = process.getuid?.();

@@ -93,7 +93,7 @@ describe("defaults", () => {
     expect(resolved({ name: "n1", inMemory: true, listenClientUrls: [] }).notices).toEqual([]);
   });
 
-  it("are frozen, to the bottom, but not what was injected", () => {
+  it("are deeply frozen, except for injected objects", () => {
     const config = resolved({ logger: silentLogger });
     expect(Object.isFrozen(config.server)).toBe(true);
     expect(Object.isFrozen(config.server.initialCluster[0])).toBe(true);
@@ -393,7 +393,7 @@ describe("problems", () => {
     expect(notices).toContainEqual({ level: "warn", message: "unknown JWT options", fields: { keys: ["foo"] } });
   });
 
-  it("replaces costs that bcrypt has not, and no lifetime of tokens", () => {
+  it("replaces an invalid bcrypt cost and a zero token TTL with defaults", () => {
     for (const bcryptCost of [0, 3, 32]) {
       const { server, notices } = resolved({ bcryptCost });
       expect(server.bcryptCost).toBe(10);

@@ -23,7 +23,7 @@ describe("parseInteger", () => {
     expect([parseInteger("-5", "int"), parseInteger("+5", "int64"), parseInteger("-0x10", "int")]).toEqual([-5, 5, -16]);
   });
 
-  it("tells what is too large from what is no number", () => {
+  it("distinguishes an out-of-range number from a syntax error", () => {
     expect(() => parseInteger("99999999999999999999", "uint")).toThrow(/^value out of range$/);
     expect(() => parseInteger("4294967296", "uint32")).toThrow('strconv.ParseUint: parsing "4294967296": value out of range');
     expect(() => parseInteger("x", "uint32")).toThrow('strconv.ParseUint: parsing "x": invalid syntax');

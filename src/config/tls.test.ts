@@ -100,7 +100,7 @@ describe("TLS settings that cannot work", () => {
     );
   });
 
-  it("never show what a program gave as contents", () => {
+  it("never print inline certificates or keys", () => {
     const [problem] = problems({ ...secure, certFile: authority.issue().cert, keyFile: authority.issue().key });
     expect(problem?.message).toBe("tls: private key does not match public key (--cert-file, --key-file)");
   });

@@ -33,7 +33,7 @@ function lone(load: () => Promise<PeerTransport>): { transport: PeersOnDemand; e
   return { transport: new PeersOnDemand({ load, onError: (error) => errors.push(error) }), errors };
 }
 
-it("loads nothing for a member without others, and talks to the first one that comes", async () => {
+it("loads no peer transport for a single node until the first peer is added", async () => {
   const network = new MemoryNetwork({ clock: systemClock() });
   const other = network.transport();
   const received = new Promise<Message>((resolve) => void other.start(handlers(B, resolve)));
@@ -56,7 +56,7 @@ it("loads nothing for a member without others, and talks to the first one that c
   await Promise.all([transport.close(), other.close()]);
 });
 
-it("has the transport from the start where there are others, and tells when it cannot be had", async () => {
+it("loads the transport at startup if there are peers, and reports a failure to load it", async () => {
   const missing = new Error("not installed");
   const { transport, errors } = lone(() => Promise.reject(missing));
   transport.setPeers([addressOfB]);

@@ -51,8 +51,8 @@ function stage(startInstance?: () => Promise<StubInstance>) {
   return { clock, instances, outages, supervisor };
 }
 
-describe("a supervisor of lives", () => {
-  test("begins another one when the last ended by something that passes, later each time, up to ten seconds", async () => {
+describe("the supervisor", () => {
+  test("restarts the server after a recoverable failure, with a backoff of up to ten seconds", async () => {
     const { clock, instances, outages, supervisor } = stage();
     await supervisor.start();
     const waits: number[] = [];
@@ -76,7 +76,7 @@ describe("a supervisor of lives", () => {
     expect(await clock.fire()).toBe(1000);
   });
 
-  test("ends for good with what does not pass", async () => {
+  test("stops for good after a fatal failure", async () => {
     const { clock, instances, supervisor } = stage();
     await supervisor.start();
     instances[0]?.fail(BROKEN);
@@ -90,7 +90,7 @@ describe("a supervisor of lives", () => {
     expect(instances[0]?.closed).toHaveLength(1);
   });
 
-  test("tries again as long as a life cannot be begun for the same reason, and gives up with another one", async () => {
+  test("retries a restart that fails for the same reason, and gives up on another error", async () => {
     const errors: unknown[] = [undefined, SPACE, SPACE, BROKEN];
     const first = new StubInstance();
     const { clock, supervisor } = stage(() => {
@@ -108,13 +108,13 @@ describe("a supervisor of lives", () => {
     expect(errors).toEqual([]);
   });
 
-  test("that the first cannot be begun is the caller's to hear", async () => {
+  test("reports a failure of the first start to the caller", async () => {
     const { supervisor } = stage(() => Promise.reject(SPACE));
     await expect(supervisor.start()).rejects.toBe(SPACE);
     await supervisor.close();
   });
 
-  test("is closed at once while it waits, and begins nothing any more", async () => {
+  test("closes immediately during the backoff, and starts no further instance", async () => {
     const { clock, instances, supervisor } = stage();
     await supervisor.start();
     instances[0]?.fail(SPACE);
@@ -125,7 +125,7 @@ describe("a supervisor of lives", () => {
     await expect(supervisor.ready).rejects.toMatchObject({ reason: "server-stopped" });
   });
 
-  test("a life that was being begun when it was closed is ended, too", async () => {
+  test("closes an instance that was still starting when close was called", async () => {
     const begun: ((instance: StubInstance) => void)[] = [];
     const { clock, supervisor } = stage(() => new Promise((resolve) => begun.push(resolve)));
     const [first, second] = [new StubInstance(), new StubInstance()];
@@ -161,7 +161,7 @@ describe("a supervisor of lives", () => {
     expect(last.closed).toHaveLength(1);
   });
 
-  test("a life that cannot be ended has no successor", async () => {
+  test("does not restart after an instance fails to close", async () => {
     const instance = new StubInstance();
     instance.close = () => Promise.reject(BROKEN);
     const { clock, supervisor } = stage(() => Promise.resolve(instance));

@@ -6,7 +6,7 @@ import { rejectingServices, switchingServices } from "./switching-services.ts";
 
 const versions = (): { server: string; cluster: string; storage: string } => ({ server: "1", cluster: "2", storage: "3" });
 
-test("what was taken from the services once leads to the present life", async () => {
+test("a service reference from before a restart calls the current instance", async () => {
   const lives = [stubServices(), stubServices()];
   let now: Services = lives[0] as Services;
   const services = switchingServices(() => now);
@@ -24,7 +24,7 @@ test("what was taken from the services once leads to the present life", async ()
   ]);
 });
 
-test("every method of every service refuses, each in its way", async () => {
+test("every method of every service rejects calls while no instance serves", async () => {
   const error = rpcError("server-stopped");
   const services = switchingServices(() => rejectingServices(error, versions));
   let refused = 0;

@@ -4,7 +4,7 @@ import { Approvals } from "./approvals.ts";
 
 const below = (end: string) => ({ mayWriteKey: (key: KeyString) => key < end });
 
-test("an approval holds until a key comes that it does not cover", () => {
+test("a cached permission check stays valid until a key outside the permission is attached", () => {
   const approvals = new Approvals();
   const guard = below("m");
   approvals.begin(guard).isOver = true;
@@ -14,7 +14,7 @@ test("an approval holds until a key comes that it does not cover", () => {
   expect(approvals.has(guard)).toBe(false);
 });
 
-test("what comes during a look counts, whoever else looks", () => {
+test("a key attached during a permission check invalidates that check, but not a later one", () => {
   const approvals = new Approvals();
   const guard = below("m");
   const first = approvals.begin(guard);

@@ -193,7 +193,7 @@ function run(seed: number, operations: number, Tried = Lessor): number {
 
 verifying();
 
-describe("the lessor and its twin", () => {
+describe("the lessor and its reference model", () => {
   it("BL6: agree on random operations, ten thousand for each seed", () => {
     let done = 0;
     for (const seed of seeds(20)) done += run(seed, 10_000);
@@ -201,7 +201,7 @@ describe("the lessor and its twin", () => {
   });
 
   // The twin has no stalls and no autopilot. The simulator catches those mutants.
-  it.each(["expire-leases-on-follower", "keep-old-leaders-expiry", "renew-without-recheck"])("the twin notices %s", async (name) => {
+  it.each(["expire-leases-on-follower", "keep-old-leaders-expiry", "renew-without-recheck"])("the model detects %s", async (name) => {
     const faulty = await importFaulty<typeof import("./lessor.ts")>([name], "src/lease/lessor.ts");
     expect(() => {
       for (let seed = 1; seed <= 20; seed += 1) run(seed, 10_000, faulty.Lessor);

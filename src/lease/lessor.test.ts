@@ -71,7 +71,7 @@ describe("grant", () => {
 });
 
 describe("attachments", () => {
-  it("a key hangs on one lease, the last one it was attached to", () => {
+  it("a key belongs only to the lease that it was last attached to", () => {
     const leases = lessor();
     leases.grant(id(1), 10, 0);
     leases.grant(id(2), 10, 0);
@@ -155,7 +155,7 @@ describe("expiry", () => {
     expect(leases.renew(id(1), 10_002)).toEqual({ outcome: "unknown" });
   });
 
-  it("BL4: a member that is not primary counts nothing and says so", () => {
+  it("BL4: a member that is not primary tracks no expiry, and reports that it is not primary", () => {
     const leases = lessor();
     leases.grant(id(1), 2, 0);
     expect(leases.expired(1e9, 10, 7000)).toEqual([]);

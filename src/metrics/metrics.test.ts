@@ -164,7 +164,7 @@ describe("grpc", () => {
 });
 
 describe("labels that clients choose", () => {
-  test("odd versions count as unknown, and there is an end to the others", async () => {
+  test("malformed versions count as unknown, and the number of version labels is bounded", async () => {
     const metrics = new ServerMetrics();
     for (const odd of ["", "3.7\n", 'x"', "latest", "3", "1".repeat(50)]) metrics.clientRequest(false, odd);
     metrics.clientRequest(false, "3.7");
@@ -388,7 +388,7 @@ promhttp_metric_handler_requests_in_flight gauge
 promhttp_metric_handler_requests_total counter
 `;
 
-test("what the ways in count in another thread is counted as if it were here", async () => {
+test("counts from transports in worker threads appear in the member's metrics", async () => {
   const [here, there, member] = [1, 2, 3].map(() => new ServerMetrics({ extensive: true })) as [
     ServerMetrics,
     ServerMetrics,

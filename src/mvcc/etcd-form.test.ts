@@ -14,7 +14,7 @@ describe("rows in etcd's form", () => {
     expect(parseRevisionKey(revisionKey(2 ** 52 + 1, 7, true))).toEqual({ main: 2 ** 52 + 1, sub: 7, tombstone: true });
   });
 
-  it("go there and back", () => {
+  it("round-trip", () => {
     const { row } = encodePut(arena, utf8Bytes("key"), 3, 5, 4, 2, utf8Bytes("value"), -7n);
     const rows = new EtcdRows();
     const [key, value] = rows.toEtcd(rowKey(5, 4), encodePut(arena, utf8Bytes("key"), 3, 5, 4, 2, utf8Bytes("value"), -7n).row.slice());

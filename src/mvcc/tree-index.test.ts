@@ -190,7 +190,7 @@ describe("TreeIndex against its naive twin", () => {
 });
 
 describe("TreeIndex", () => {
-  it("keeps its shape while a multitude of keys comes in order, out of order, and goes again", () => {
+  it("keeps its invariants through many ordered inserts, random inserts and deletes", () => {
     const count = amount(200_000);
     for (const order of ["ascending", "descending", "shuffled"] as const) {
       const random = seededRandom(11);

@@ -58,7 +58,7 @@ describe("the cache of pairs in wire form", () => {
     index.check();
   });
 
-  test("counts what it notes beside each pair against its bound", () => {
+  test("counts per-entry overhead against its size limit", () => {
     const index = new TreeIndex();
     const cache = new WireCache(BYTES, index);
     for (let main = 1000; main < 9000; main += 1) {
@@ -87,7 +87,7 @@ describe("the cache of pairs in wire form", () => {
     }
   });
 
-  test("what an answer lies in stays as it is until it has left, whatever is written meanwhile", () => {
+  test("does not reuse a response's memory until the response is sent", () => {
     const random = seededRandom(3);
     const index = new TreeIndex();
     const cache = new WireCache(1_000_000, index);
@@ -121,7 +121,7 @@ describe("the cache of pairs in wire form", () => {
     index.check();
   });
 
-  test("a place that holds another change than the index says stops the member", () => {
+  test("stops the member if a slot holds another revision than the index expects", () => {
     const index = new TreeIndex();
     const cache = new WireCache(BYTES, index);
     index.put("a" as KeyString, 5, 0);
@@ -129,7 +129,7 @@ describe("the cache of pairs in wire form", () => {
     expect(() => read(index, cache, new PlaceList())).toThrow("different revision than the index");
   });
 
-  test("a walk over keys that are not there gives way", () => {
+  test("yields to the event loop while it scans absent keys", () => {
     const index = new TreeIndex();
     const cache = new WireCache(BYTES, index);
     const list = new PlaceList();

@@ -105,7 +105,7 @@ describe("frames", () => {
     expect(decodeAll(cutInto(smallFrame(9, content), [1]))).toEqual([{ kind: 9, content: Buffer.from(content) }]);
   });
 
-  test("nothing is handed out after the handler said no", () => {
+  test("are not delivered after the handler asks to stop", () => {
     const seen: number[] = [];
     const decoder = new FrameDecoder(100, (kind) => {
       seen.push(kind);

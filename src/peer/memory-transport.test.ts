@@ -73,7 +73,7 @@ describe("the network inside a process", () => {
     expect(rounds(b).slice(1)).toEqual([1, 2]);
   });
 
-  test("what has no delay may take a faster way, in order all the same", async () => {
+  test("keeps undelayed messages in order on the fast path", async () => {
     const deferred: (() => void)[] = [];
     const network = new MemoryNetwork({ clock: new ManualClock(), defer: (fn) => void deferred.push(fn) });
     const [a, b] = [await join(network, A), await join(network, B)];
@@ -126,7 +126,7 @@ describe("the network inside a process", () => {
     expect(a.transport.activeSince(C)).toBe(20);
   });
 
-  test("that a member has ended is told to those who reach it, not that it is cut off", async () => {
+  test("reports a member's exit to connected peers, but does not report a partition as an exit", async () => {
     const clock = new ManualClock();
     const network = new MemoryNetwork({ clock });
     const [a, b, c] = [await join(network, A), await join(network, B), await join(network, C)];
@@ -140,7 +140,7 @@ describe("the network inside a process", () => {
     expect([a.ended, b.ended]).toEqual([[C], []]);
   });
 
-  test("a member that is gone is unreachable until it is back; old copies of itself are out", async () => {
+  test("a stopped member is unreachable until it restarts, and its old instances stay disconnected", async () => {
     const clock = new ManualClock();
     const network = new MemoryNetwork({ clock });
     const [a, b] = [await join(network, A), await join(network, B)];

@@ -238,7 +238,7 @@ describe("raft messages", () => {
     expect(decoded?.type === "append-request" && "context" in (decoded.entries[0] ?? {})).toBe(false);
   });
 
-  test("a gap in an append never leaves, nor an impossible number", () => {
+  test("encoding rejects an append with a gap, and an out-of-range number", () => {
     const base = { from: 1n as MemberId, to: 2n as MemberId, term: 1 };
     const entry = { term: 1, index: 3, type: "normal" as const, data: new Uint8Array(0) };
     expect(() => encodeMessages([{ type: "append-request", ...base, prevIndex: 1, prevTerm: 1, commit: 0, entries: [entry] }])).toThrow(
@@ -334,7 +334,7 @@ describe("raft messages", () => {
 });
 
 describe("requests, errors and offers", () => {
-  test("survive", () => {
+  test("round-trip", () => {
     fc.assert(
       fc.property(counter, data, (sequence, body) => {
         expect(plain(decodeRequest(encodeRequest(sequence, "hash-kv", body)))).toEqual(plain({ sequence, kind: "hash-kv", body }));

@@ -54,7 +54,7 @@ test("a conflict within what is committed is a broken invariant", () => {
   expect(() => log.append(entries(2, 3))).toThrow("a committed entry conflicts with the leader's");
 });
 
-test("a commit index beyond the log is one, too (BR23)", () => {
+test("a commit index past the end of the log violates an invariant (BR23)", () => {
   const { log } = make([1, 1]);
   expect(() => log.commitTo(3)).toThrow("acknowledged are missing");
   expect(log.commitTo(2)).toBe(true);
@@ -149,7 +149,7 @@ test("paging committed entries by tiny sizes loses none (BR19), and none is hand
   }
 });
 
-test("a state machine that does not apply is not given more and more", () => {
+test("bounds the entries handed to a state machine that does not apply them", () => {
   const { log } = make([], {});
   for (let i = 1; i <= 10; i++) log.push(entry(i, 1, 10));
   const storage = new MemoryStorage();
@@ -180,7 +180,7 @@ test("a snapshot replaces the log; nothing is handed out until it is installed",
   expect(log.slice(5, 8, 100)).toBeUndefined();
 });
 
-test("storage that does not hold what is reported durable is found out", () => {
+test("detects storage that lacks entries reported as durable", () => {
   const { log } = make([1, 1], { stored: 1 });
   const { record } = log.unstable.handOut(1, NO_MEMBER);
   expect(() => log.completeAppend(record.sequence)).toThrow("reported durable but is not in the storage");

@@ -29,7 +29,7 @@ test("a later round confirms the earlier ones, oldest first", () => {
   expect(reads.roundInFlight).toBe(true);
 });
 
-test("it is bounded, and clearing says how many go unanswered", () => {
+test("pending reads are bounded, and clearing returns the number dropped", () => {
   const reads = new ReadOnly(2);
   expect([reads.add(A, 1n), reads.add(A, 2n), reads.add(A, 3n)]).toEqual([true, true, false]);
   reads.start(1, 1);
@@ -39,6 +39,6 @@ test("it is bounded, and clearing says how many go unanswered", () => {
   expect(reads.start(2, 1)?.requests).toHaveLength(1);
 });
 
-test("nothing waiting starts nothing", () => {
+test("no round starts without a pending read", () => {
   expect(new ReadOnly(1).start(1, 1)).toBeUndefined();
 });

@@ -52,19 +52,19 @@ function processWith(limit: number, others: number) {
 }
 
 describe("file descriptors", () => {
-  it("are left to the member by its clients: 150, as with etcd", async () => {
+  it("are reserved for the member: 150, as in etcd", async () => {
     expect(await processWith(300, 45).fill()).toBe(150);
     expect(await processWith(1024, 45).fill()).toBe(874);
   });
 
-  it("are found for clients where there are hardly any, and it is said that there are too few", async () => {
+  it("are still given to clients under a very low limit, with a warning", async () => {
     const small = processWith(100, 45);
     expect(await small.fill()).toBe(25);
     expect(small.warnings[0]).toBe("file descriptor limit of etcd process is too low; please set higher");
     expect(await processWith(40, 39).fill()).toBe(1);
   });
 
-  it("that the program around the member has taken are not counted on, until it gives them back", async () => {
+  it("that the embedding program holds are unavailable until it closes them", async () => {
     const busy = processWith(1024, 700);
     expect(await busy.fill()).toBe(1024 - 700 - 64);
     busy.system.others = 45;
@@ -78,7 +78,7 @@ describe("file descriptors", () => {
     expect(open).toBeLessThanOrEqual(1024 - 600 - 64 + 20);
   });
 
-  it("that are all gone let nobody in, and one warning a minute says that clients wait", async () => {
+  it("that are exhausted block new clients, with one warning per minute", async () => {
     const out = processWith(1024, 45);
     out.system.none = true;
     expect(await out.fill()).toBe(1);

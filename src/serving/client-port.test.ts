@@ -58,7 +58,7 @@ it("connections over TLS count with the others, and for as long as they last", a
   await third.served;
 });
 
-it("tells from the first bytes what a client speaks, however few of them come at a time", async () => {
+it("detects the client's protocol from its first bytes, however they are split", async () => {
   const served: string[] = [];
   const serve = (what: string) => (socket: Socket) => {
     socket.on("error", () => undefined);

@@ -41,7 +41,7 @@ async function serve(address: ListenAddress, onAccepted: (socket: Socket) => voi
 const ANY_PORT: ListenAddress = { kind: "tcp", host: "127.0.0.1", port: 0 };
 
 describe("a listener", () => {
-  it("takes the socket file of a process that was killed, and of nobody who listens", async () => {
+  it("reuses the socket file of a killed process, but not one that is in use", async () => {
     const directory = mkdtempSync(join(tmpdir(), "holdfast-listener-"));
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
     const left = join(directory, "left.sock");
@@ -57,7 +57,7 @@ describe("a listener", () => {
     await after.listener.close();
   });
 
-  it("that pauses in the middle of a rush accepts nobody more, and the others wait", async () => {
+  it("accepts no more connections once it pauses during a burst, and the rest wait", async () => {
     const directory = mkdtempSync(join(tmpdir(), "holdfast-listener-"));
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
     for (const address of [ANY_PORT, { kind: "unix", path: join(directory, "a.sock") }] as const) {
@@ -88,7 +88,7 @@ describe("a listener", () => {
     }
   });
 
-  it("tells as Node does why an address cannot be had", async () => {
+  it("reports a bind failure with Node's error", async () => {
     const first = createServer();
     await new Promise<void>((resolve) => void first.listen(0, "127.0.0.1", resolve));
     onTestFinished(() => void first.close());
@@ -103,7 +103,7 @@ describe("a listener", () => {
 });
 
 describe("a limit of connections", () => {
-  it("holds over all doors, and who leaves lets others in", async () => {
+  it("applies across all listeners, and a closed connection admits a waiting one", async () => {
     const limit = new ConnectionLimit(4);
     const doors = await Promise.all([serve(ANY_PORT, (socket) => limit.enter(socket)), serve(ANY_PORT, (socket) => limit.enter(socket))]);
     for (const { listener } of doors) limit.add(listener);

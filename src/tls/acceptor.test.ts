@@ -42,7 +42,7 @@ async function closed(socket: Socket): Promise<void> {
 }
 
 describe("handshakes", () => {
-  it("end when they take too long, whether something was said or nothing", async () => {
+  it("time out whether or not the client has sent data", async () => {
     await using door = await accepting({ handshakeMs: 50 });
     for (const beginning of ["", "\x16\x03\x01"]) {
       const socket = connect(door.port, "127.0.0.1").resume();
@@ -57,7 +57,7 @@ describe("handshakes", () => {
     await eventually(async () => expect(await door.welcome()).toBe("welcome"));
   });
 
-  it("give way, the oldest first, when there are too many", async () => {
+  it("are dropped, oldest first, when there are too many", async () => {
     await using door = await accepting({ handshakesMax: 3 });
     const ended: number[] = [];
     const silent = [];

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { makeAuthority, makeOdd } from "../../test/support/odd-certificates.ts";
 import { isSignedBy } from "./signatures.ts";
 
-test("a good signature is verified once, and speaks for no other certificate and no other issuer", () => {
+test("a verified signature is cached only for that certificate and issuer", () => {
   const verify = vi.spyOn(X509Certificate.prototype, "verify");
   onTestFinished(() => verify.mockRestore());
   const [root, namesake] = [makeAuthority("root"), makeAuthority("root")];

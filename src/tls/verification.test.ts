@@ -148,7 +148,7 @@ describe("names", () => {
       expect(judge({ shown, trusted: [root], usage: "server", host })).toMatch(/^x509: (certificate is|cannot validate)/);
   });
 
-  it("are only good if every authority above may speak for them, whether somebody asks for them or not", () => {
+  it("must satisfy the name constraints of every CA in the chain, even if no name is requested", () => {
     const by = makeAuthority("by", { permittedHosts: ["example"], excludedHosts: ["secret.example"] });
     const answer = (...hosts: string[]): string => judge({ shown: [leafBy(by, { hosts })], trusted: [by] });
     expect([answer("a.example"), answer("example", "A.EXAMPLE"), answer()]).toEqual(["accepted", "accepted", "accepted"]);
@@ -187,7 +187,7 @@ it("policy identifiers may be UUIDs, and are compared to the last bit", () => {
   expect(answer(uuid + 1n)).toMatch(/invalid policies/);
 });
 
-it("whoever shows many authorities with one name is not listened to for long", () => {
+it("verification work is bounded for a chain with many CAs of the same name", () => {
   const crowd = Array.from({ length: 150 }, () => makeAuthority("crowd"));
   const last = makeAuthority("crowd", { by: root });
   const shown = leafBy(last);

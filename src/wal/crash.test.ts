@@ -136,7 +136,7 @@ describe("a crash at every disk event", () => {
     }
   });
 
-  test("BW4: a torn tail stays one while it is cleared, wherever that is interrupted", async () => {
+  test("BW4: a torn tail is still recognized if clearing it is interrupted at any point", async () => {
     const disk = new ModelDisk();
     const wal = await Wal.create({ ...options, disk, metadata: TEST_METADATA });
     const append = (index: number): Promise<void> =>
@@ -190,7 +190,7 @@ describe("a crash at every disk event", () => {
   });
 });
 
-test("random workloads, several lives, kill and power loss, against a plain array", async () => {
+test("random workloads with restarts, kills and power losses match a plain array", async () => {
   for (const seed of seeds(200)) {
     const random = seededRandom(seed * 1000);
     const generator = new WorkloadGenerator(random, 1 + random.below(600));
@@ -392,7 +392,7 @@ describe("planted faults: the sweep finds each of them", () => {
     expect(await violations(faulty.Wal)).toBeGreaterThan(0);
   });
 
-  test("none of them without a fault", async () => {
+  test("the sweep passes without a planted fault", async () => {
     expect(await violations()).toBe(0);
   });
 });

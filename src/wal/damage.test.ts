@@ -151,7 +151,7 @@ describe("BW20: damage before the last synced position", () => {
     }
   });
 
-  test("a log without claims is found: there a flipped bit in the newest records passes for a torn tail", async () => {
+  test("detects the mutant without claims, which takes a flipped bit for a torn tail", async () => {
     const faulty = await importFaulty<typeof import("./index.ts")>(["wal-skip-claims"], "src/wal/index.ts");
     const { disk, states, segments } = await sample({ appends: 70, Log: faulty.Wal });
     const path = `${directory}/${last(segments)}`;
@@ -295,7 +295,7 @@ describe("the last record, not acknowledged", () => {
     }
   });
 
-  test("a bit flipped in it: the same, a refusal, or only that record dropped; most flips are noticed by their shape", async () => {
+  test("a flipped bit is harmless, is rejected or drops only that record, and most flips are detected", async () => {
     const { disk, before, after, from, to, path } = await unacknowledged(100);
     const counts = { same: 0, refused: 0, dropped: 0 };
     for (let at = from; at < to; at++) {

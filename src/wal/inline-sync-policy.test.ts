@@ -51,13 +51,13 @@ test("small groups are synced inline once the disk has shown that it is quick", 
 test.each([
   ["nobody asked for it", 0, 0],
   ["the disk is slow", 1, 1.5],
-])("nothing is where %s", async (_, limitMs, syncMs) => {
+])("no fsync runs inline where %s", async (_, limitMs, syncMs) => {
   const { syncs, append } = await walWithTimedSyncs(limitMs);
   syncs.ms = syncMs;
   expect(await append(100)).toBe(0);
 });
 
-test("a disk that stalls holds up the thread once, and is trusted again when it has made up for it", async () => {
+test("a stalling disk blocks the thread once, and inline fsyncs resume after enough fast ones", async () => {
   const { syncs, append } = await walWithTimedSyncs(1);
   await append(300);
   syncs.ms = 50;
@@ -75,7 +75,7 @@ test("a long time of slow syncs is soon forgotten", async () => {
   expect(await append(30)).toBeGreaterThan(0);
 });
 
-test("where only some syncs are quick, the thread waits for no more than those have earned", async () => {
+test("if only some fsyncs are fast, blocking is limited to the budget that they earned", async () => {
   const { syncs, append } = await walWithTimedSyncs(1);
   let waitedMs = 0;
   for (let n = 0; n < 400; n += 1) {

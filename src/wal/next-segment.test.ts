@@ -107,7 +107,7 @@ test("on a disk that is short of room, no segment is kept that the log can do wi
   await again.close();
 });
 
-test("no block is written in part for the first time, which would have to be read before", async () => {
+test("the first write to a block fills it, so the kernel need not read it", async () => {
   const ends: number[] = [];
   const disk = new ModelDisk({
     onEvent: ({ path, kind, position = 0, bytes }: DiskEvent) => {

@@ -41,7 +41,7 @@ async function indexesIn(disk: ModelDisk, owner: typeof TEST_METADATA | undefine
 
 const ALL = Array.from({ length: COUNT }, (_, i) => i + 1);
 
-test("an undamaged log is one piece without holes, also for who does not know whose it is", async () => {
+test("an undamaged log is read as one piece, even without knowing its member", async () => {
   const disk = new ModelDisk();
   await writeLog(disk);
   expect(segmentsOf(disk).length).toBeGreaterThan(1);

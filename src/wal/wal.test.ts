@@ -29,7 +29,7 @@ describe("create and open", () => {
     await again.close();
   });
 
-  test("what was appended comes back, in a second and a third life too", async () => {
+  test("appended entries survive repeated reopening", async () => {
     const { disk, wal } = await created();
     await appended(wal, { hardState: { term: 1, vote: member(1), commit: 0 } });
     await appended(wal, { entries: entries(1, 3, 1) });
@@ -196,7 +196,7 @@ describe("appending", () => {
     await again.close();
   });
 
-  test("a marker inside the log keeps what is behind it, one from a leader replaces the log", async () => {
+  test("a snapshot marker inside the log keeps later entries, and one from a leader replaces the log", async () => {
     const { disk, wal } = await created();
     await appended(wal, { entries: entries(1, 10, 1), hardState: { term: 1, vote: NO_MEMBER, commit: 8 } });
     await appended(wal, { snapshot: { index: 6, term: 1, confState: confState(1, 2, 3) } });
@@ -457,7 +457,7 @@ describe("purge", () => {
     await again.close();
   });
 
-  test("segments that are gone although they are needed are missed, also the last one", async () => {
+  test("a missing segment that is still needed is detected, including the last one", async () => {
     const { disk, wal } = await filled();
     await appended(wal, { snapshot: { index: 20, term: 1, confState: confState(1) } });
     await wal.close();

@@ -20,7 +20,7 @@ function watcher(start: string, end: string | undefined, next: number, options =
 }
 
 describe("a stretch of history", () => {
-  it("gives each watcher what a look at every event gives, in order, by scanning and by its order of keys", () => {
+  it("gives each watcher the same events as a naive filter, by scan and by key index", () => {
     const random = seededRandom(3);
     for (let round = 0; round < 30; round += 1) {
       const events: WatchEvent[] = [];

@@ -12,21 +12,21 @@ function selectionAt(modRevision: number, responses: number): Selection {
 
 const revisionsOf = ({ events }: Selection): number[] => events.map(({ kv }) => kv.modRevision);
 
-test("what one response alone has grows where it is", () => {
+test("an event list that one response owns is extended in place", () => {
   const [first, next] = [selectionAt(1, 1), selectionAt(2, 0)];
   const bytes = first.bytes + next.bytes;
   expect(first.with(next)).toBe(first);
   expect([revisionsOf(first), first.bytes]).toEqual([[1, 2], bytes]);
 });
 
-test("what several responses have stays as it is, and those that grow alike share one list again", () => {
+test("a shared event list is not modified, and responses that grow alike share the new list", () => {
   const [first, next] = [selectionAt(1, 3), selectionAt(2, 0)];
   const both = first.with(next);
   expect(first.with(next)).toBe(both);
   expect([revisionsOf(first), revisionsOf(both)]).toEqual([[1], [1, 2]]);
 });
 
-test("what was joined to a lone response does not grow for another one", () => {
+test("a list that was appended to one response is not extended in place for another", () => {
   const next = selectionAt(2, 0);
   selectionAt(1, 1).with(next);
   next.use();

@@ -128,7 +128,7 @@ describe("the checker of histories", () => {
     expect(rules(told)).toContain("K1-total-order");
   });
 
-  it("K1: a revision that nobody made", () => {
+  it("K1: detects a revision that no operation created", () => {
     const told = story();
     const one = pick(told, isPut);
     told.operations.splice(told.operations.indexOf(one), 1);
@@ -224,7 +224,7 @@ describe("the checker of histories", () => {
     expect(rules(back)).toEqual(["K8-serializable"]);
   });
 
-  it("K9: a wrong past, a compacted past, a future that is not one", () => {
+  it("K9: detects wrong results for past, compacted and future revisions", () => {
     const isPast = (operation: Operation): boolean => isRead(operation, ({ revision }, { kvs }) => revision > 1 && kvs.length > 0);
     const told = story();
     const read = pick(told, isPast);
@@ -292,7 +292,7 @@ describe("the checker of histories", () => {
     expect(rules(told)).toEqual(["K9-historic"]);
   });
 
-  it("K11: members that say different things", () => {
+  it("K11: detects members that disagree", () => {
     const same = { hash: 7, compactRevision: 3 };
     expect(
       checkHashes(9, [
@@ -339,7 +339,7 @@ describe("the checker of histories", () => {
     expect(violations[0]).toMatch(/^K11-same-everywhere: n2 says of /);
   });
 
-  it("K12: what was refused is there all the same", () => {
+  it("K12: detects a rejected write that took effect", () => {
     const told = story();
     const one = pick(told, isPut);
     forget(one);
@@ -374,7 +374,7 @@ describe("the checker of histories", () => {
   });
 });
 
-describe("the judge of leases", () => {
+describe("the lease checker", () => {
   /** Granted at 0 for five seconds, renewed at 4000, seen to end at 9100. */
   const held: Held = {
     key: "lease/1",

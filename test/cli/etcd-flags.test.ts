@@ -13,7 +13,7 @@ const FLAGS = read("test/golden/etcd-flags.txt").trim().split("\n");
 /** In the help of etcd 3.7.1, which refuses them itself. */
 const GONE = ["discovery", "discovery-proxy"];
 
-it("is a setting, and one without effect is told", () => {
+it("etcd's flags are accepted, and those without effect are documented", () => {
   expect(FLAGS.length).toBeGreaterThan(100);
   expect(FLAGS.filter((name) => !isSettingName(name))).toEqual(GONE);
   const told = read("docs/reference/differences-from-etcd.md");
@@ -22,7 +22,7 @@ it("is a setting, and one without effect is told", () => {
   expect(idle.filter((name) => !told.includes(`\`--${name}\``))).toEqual([]);
 });
 
-it("has a successor if it is an old one, in variables and files, too; today's name goes before", async () => {
+it("old flag names map to their successors, also in variables and files, and the current name wins", async () => {
   const environment = {
     ETCD_EXPERIMENTAL_MAX_LEARNERS: "3",
     ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK: "true",

@@ -41,7 +41,7 @@ function problems(member: Member): unknown[] {
 }
 
 describe("the command", { timeout: 120_000 }, () => {
-  it("prints four lines about itself, of which programs read the first", async () => {
+  it("prints four lines of version information, with a parsable first line", async () => {
     const member = run(["--version"]);
     expect(await member.ended).toEqual({ code: 0, signal: null });
     expect(member.stdout()).toMatch(/^etcd Version: 3\.7\.1\nGit SHA: .+\nNode Version: v\d+\..+\nNode OS\/Arch: \w+\/\w+\n$/);
@@ -78,7 +78,7 @@ describe("the command", { timeout: 120_000 }, () => {
     await reader?.cancel().catch(() => "the connection is gone");
   });
 
-  it("gives the disk's calls more threads than Node does by itself", async () => {
+  it("enlarges Node's thread pool for disk I/O", async () => {
     const member = run(flags("threads", 24_342));
     await ready(member);
     if (process.platform === "linux") expect(readdirSync(`/proc/${member.child.pid}/task`).length).toBeGreaterThanOrEqual(16);

@@ -119,7 +119,7 @@ describe("variables", () => {
     expect(JSON.stringify(log())).not.toContain("HIDDEN");
   });
 
-  it("must not say what a flag says, too", async () => {
+  it("are rejected if a flag sets the same setting", async () => {
     const { status, log } = await refused(["--name", "bar"], { environment: { ETCD_NAME: "bar" } });
     expect(status).toBe(1);
     expect(log()).toEqual([
@@ -185,7 +185,7 @@ describe("a configuration file", () => {
   });
 });
 
-describe("what is started", () => {
+describe("the resulting configuration", () => {
   it("follows Go's syntax: one dash or two, last one counts, booleans with =, forgotten flags", async () => {
     const stage = perform([
       ...["-name", "a", "--name=n1", "-pre-vote=F", "--strict-reconfig-check", "--force", "--snapshot=old", "-v"],
@@ -235,7 +235,7 @@ describe("what is started", () => {
 });
 
 describe("--help and --version", () => {
-  it("print to stdout and end well", async () => {
+  it("print to stdout and exit with status 0", async () => {
     const help = perform(["--help", "--nope"]);
     expect(await help.ending).toEqual({ status: 0 });
     expect(help.stdout()).toMatch(/--listen-client-urls 'http:\/\/localhost:2379'/);
@@ -299,7 +299,7 @@ describe("a running server", () => {
     },
   );
 
-  it("leaves at once at a second signal, but not at the echo of the first", async () => {
+  it("exits immediately on a second signal, unless it closely follows the first", async () => {
     const stage = perform(ALONE);
     stage.server.closing = new Promise(() => undefined);
     await stage.listening;
@@ -313,7 +313,7 @@ describe("a running server", () => {
     expect(stage.ended).toEqual([{ signal: "SIGTERM" }]);
   });
 
-  it("does not wait for ever for the orderly end", async () => {
+  it("limits the time for a graceful shutdown", async () => {
     const stage = perform([...ALONE, "--election-timeout", "2000"]);
     stage.server.closing = new Promise(() => undefined);
     await stage.listening;
@@ -390,7 +390,7 @@ describe("a server that cannot start", () => {
   });
 });
 
-describe("a server whose registry is used up", () => {
+describe("a server whose discovery token is already used", () => {
   it("says what to do about it", async () => {
     const startFails = new EtcdError(
       "discovery",
@@ -437,7 +437,7 @@ describe("logs", () => {
     expect(stage.stderr()).toBe('{"level":"warn","ts":"2026-01-02T03:04:05.123000Z","msg":"yes","z":1,"a":["2"]}\n');
   });
 
-  it("of fatal level keep only the last words", async () => {
+  it("at level fatal contain only the fatal message", async () => {
     const stage = perform([...ALONE, "--log-level", "dpanic"], { startFails: new Error("x") });
     await stage.ending;
     expect(stage.log().map((line) => line.level)).toEqual(["fatal"]);

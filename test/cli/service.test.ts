@@ -58,7 +58,7 @@ it("keeps its files to its user, warns of a directory that is open to others, an
   expect(member.lines().filter(({ caller }) => typeof caller !== "string")).toEqual([]);
 });
 
-it("ends with etcd's words where there is no journal to log to", async (context) => {
+it("exits with etcd's error if there is no journal to log to", async (context) => {
   if (existsSync("/run/systemd/journal/socket")) return context.skip("there is a journal here");
   const member = commands.run(flags("journal", "--log-outputs", "systemd/journal"));
   expect(await member.ended).toEqual({ code: 1, signal: null });

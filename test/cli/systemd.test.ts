@@ -5,7 +5,7 @@ import { perform } from "./stage.ts";
 const ALONE = ["--name", "n1", "--data-dir", "/d"];
 const WATCHED = { NOTIFY_SOCKET: "@manager", WATCHDOG_USEC: "10000000", WATCHDOG_PID: "42" };
 
-it("is told when the server serves, that it lives, and that it stops", async () => {
+it("systemd receives ready, watchdog and stopping notifications", async () => {
   const stage = perform(ALONE, { environment: WATCHED });
   await stage.listening;
   expect(stage.told).toEqual([]);
@@ -23,7 +23,7 @@ it("is told when the server serves, that it lives, and that it stops", async () 
   expect(stage.clock.pending).toBe(0);
 });
 
-it("is asked to wait longer whenever a takeover makes progress", async () => {
+it("systemd's start timeout is extended whenever a takeover makes progress", async () => {
   const stage = perform(ALONE, {
     environment: { NOTIFY_SOCKET: "@manager" },
     whileStarting: (onStatus, clock) => {
@@ -45,7 +45,7 @@ it("is asked to wait longer whenever a takeover makes progress", async () => {
   await stage.ending;
 });
 
-it("hears of an end that nobody asked for, and of no start after it", async () => {
+it("systemd receives STOPPING after a failure, and no READY afterwards", async () => {
   const stage = perform(ALONE, { environment: WATCHED });
   await stage.listening;
   stage.server.fail(new Error("broken disk"));
@@ -59,7 +59,7 @@ it.each([
   ["of another process", { WATCHDOG_PID: "43" }],
   ["that is none", { WATCHDOG_USEC: "" }],
   ["that is no number", { WATCHDOG_USEC: "often" }],
-])("is given no signs of life for a watchdog %s", async (_, environment) => {
+])("systemd receives no pings for a watchdog %s", async (_, environment) => {
   const stage = perform(ALONE, { environment: { ...WATCHED, ...environment } });
   await stage.listening;
   stage.server.becomeReady();
@@ -70,7 +70,7 @@ it.each([
   await stage.ending;
 });
 
-it("does not stop the server by being away", async () => {
+it("an unreachable systemd does not stop the server", async () => {
   const stage = perform(ALONE, { environment: { NOTIFY_SOCKET: "/nowhere/notify" } });
   await stage.listening;
   stage.server.becomeReady();

@@ -21,7 +21,7 @@ const root = { username: "root", password: "root's" };
 const jane = { username: "jane", password: "jane's" };
 
 describe.each(WAYS)("users, $name", ({ connect }) => {
-  it("see and change what they may, and outlive their tokens", async () => {
+  it("can access only permitted keys, and keep working after their tokens expire", async () => {
     await using etcd = await startTestEtcd({ listen: true, onDisk: true, config: { bcryptCost: 4 } });
     const proxy = await TcpProxy.to(() => etcd.endpoints[0]);
     // Configured before authentication is turned on.

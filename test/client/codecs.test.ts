@@ -50,7 +50,7 @@ describe("msgpack", () => {
     expect(codec.decode(first)).toBe("first");
   });
 
-  it("leaves text to be text: longer numbers are refused, not cut to bytes", async () => {
+  it("is not used by the text codec, which rejects a Uint16Array instead of truncating it", async () => {
     await expect(fresh().put("a", new Uint16Array([300]) as unknown as string)).rejects.toMatchObject({ reason: "invalid-use" });
   });
 
@@ -83,7 +83,7 @@ describe("schemas", () => {
     expect((await jobs.get("1"))?.value.tries).toBe(1);
   });
 
-  it("refuse a validator that answers later", async () => {
+  it("reject an asynchronous validator", async () => {
     const later: StandardSchema<unknown, string> = {
       "~standard": { version: 1, vendor: "slow", validate: async (value) => ({ value: String(value) }) },
     };

@@ -6,7 +6,7 @@ import { GrpcCall } from "../../src/grpc/call.ts";
 import type { Failure } from "../../src/grpc/failure.ts";
 import { frameOf } from "../../src/grpc/framing.ts";
 
-it("a call keeps what Node hands over before it tells of the head of the answer", async () => {
+it("a call keeps data that Node emits before the response headers", async () => {
   const stream = new PassThrough();
   const failed = ({ kind }: Failure): Error => new Error(kind);
   const parts = { response: KvService.range.response, messageBytesMax: 1000, signal: undefined, failed };

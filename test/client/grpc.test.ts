@@ -35,7 +35,7 @@ describe("gRPC", () => {
     await proxy.close();
   });
 
-  it("goes on elsewhere when a connection is there but says nothing any more", async () => {
+  it("fails over when an open connection stops responding", async () => {
     const proxy = await TcpProxy.to(endpoint());
     const client = createClient({ endpoints: [proxy.url, endpoint()], watchSilenceMs: 400, timeoutMs: 10_000, transport: grpc() });
     const watches = [client.watch("frozen/", { prefix: true }), client.watch("frozen/", { prefix: true })];
@@ -49,7 +49,7 @@ describe("gRPC", () => {
     await proxy.close();
   });
 
-  it("gives up a connection at whose other end nobody is, and finds back when somebody is", async () => {
+  it("drops a dead connection, and reconnects when the server returns", async () => {
     const proxy = await TcpProxy.to(endpoint());
     const client = createClient({ endpoints: [proxy.url], transport: grpc() });
     await client.put("k", "1");
@@ -98,7 +98,7 @@ describe("gRPC", () => {
     nobody.close();
   });
 
-  it("does not wait for ever for one that takes connections and says nothing", async () => {
+  it("times out on a server that accepts connections but never responds", async () => {
     const mute = createSocketServer((socket) => socket.on("error", () => socket.destroy()).resume());
     await new Promise<void>((resolve) => mute.listen(0, "127.0.0.1", resolve));
     const url = `http://127.0.0.1:${(mute.address() as AddressInfo).port}`;
@@ -115,7 +115,7 @@ describe("gRPC", () => {
     await new Promise((resolve) => mute.close(resolve));
   });
 
-  it("lets no call wait for one that is starting, or hangs, when another answers", async () => {
+  it("does not wait for a starting or hung endpoint if another one responds", async () => {
     const silent = createSocketServer();
     await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
     const endpoints = [`http://127.0.0.1:${(silent.address() as AddressInfo).port}`, endpoint()];
@@ -130,7 +130,7 @@ describe("gRPC", () => {
     silent.close();
   });
 
-  it("says what is wrong when something else answers", async () => {
+  it("reports a clear error if the endpoint is not etcd", async () => {
     let handler: StubHandler = () => undefined;
     const other = await GrpcStub.start((stream, headers) => handler(stream, headers));
     const client = createClient({ endpoints: [other.url], transport: grpc() });
@@ -179,7 +179,7 @@ describe("gRPC", () => {
     await other.close();
   });
 
-  it("finishes what is under way when a server says goodbye, and goes elsewhere with what is new", async () => {
+  it("finishes running calls after a GOAWAY, and sends new ones to another endpoint", async () => {
     let served = 0;
     const frame = frameOf(RangeResponse, RangeResponse.create({ header: { clusterId: 1n, memberId: 1n, revision: 3, raftTerm: 1 } }));
     const other = await GrpcStub.start((stream) => {
@@ -239,7 +239,7 @@ describe("gRPC over TLS", () => {
   const certificates = JSON.parse(readFileSync(new URL("../golden/tls.json", import.meta.url), "utf8")) as Record<string, string>;
   const pem = (name: string): string => certificates[name] as string;
 
-  it("trusts whom it is told to trust, and shows its certificate", async () => {
+  it("trusts the configured CAs, and presents its client certificate", async () => {
     const seen: unknown[] = [];
     const frame = frameOf(PutResponse, PutResponse.create({ header: { clusterId: 1n, memberId: 1n, revision: 3, raftTerm: 1 } }));
     const options = { key: pem("server-key"), cert: pem("server"), ca: pem("ca"), requestCert: true, rejectUnauthorized: true };

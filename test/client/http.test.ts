@@ -25,7 +25,7 @@ describe("HTTP/JSON", () => {
   const etcd = useTestEtcd({ before: beforeAll, after: afterAll }, { listen: true });
   const endpoint = (): string => etcd().endpoints[0] as string;
 
-  it("goes on elsewhere when a connection is there but says nothing any more", async () => {
+  it("fails over when an open connection stops responding", async () => {
     const proxy = await TcpProxy.to(endpoint());
     // Only one way at first, so that the watch takes it.
     const client = createClient({ endpoints: [proxy.url, endpoint()], watchSilenceMs: 400, timeoutMs: 10_000 });
@@ -76,7 +76,7 @@ describe("HTTP/JSON", () => {
     nobody.close();
   });
 
-  it("says what is wrong when something else answers", async () => {
+  it("reports a clear error if the endpoint is not etcd", async () => {
     let answer: (response: ServerResponse) => void = () => undefined;
     const paths: (string | undefined)[] = [];
     const headers: IncomingMessage["headers"][] = [];
@@ -159,7 +159,7 @@ describe("HTTP/JSON", () => {
     small.close();
   });
 
-  it("uses the fetch that it is given, and the one of now", async () => {
+  it("uses the given fetch, or else the current global one", async () => {
     const seen: string[] = [];
     const client = createClient({
       endpoints: etcd().endpoints,

@@ -125,7 +125,7 @@ describe.each(WAYS)("keys and values, $name", ({ connect }) => {
     expect((await client.txn().commit()).succeeded).toBe(true);
   });
 
-  it("is no promise before it is committed", async () => {
+  it("does not send a transaction that is awaited without commit", async () => {
     const client = fresh();
     const builder = client.txn().do(op.put("never", "sent"));
     expect("then" in builder).toBe(false);
@@ -205,7 +205,7 @@ describe.each(WAYS)("keys and values, $name", ({ connect }) => {
     expect(await client.get("a")).toBeUndefined();
   });
 
-  it("fails with the same reasons and codes on every way", async () => {
+  it("fails with the same reasons and codes on every transport", async () => {
     const client = fresh();
     const { revision } = await client.put("a", "1");
     const cases: [() => Promise<unknown>, string, number][] = [
@@ -259,7 +259,7 @@ describe.each(WAYS)("keys and values, $name", ({ connect }) => {
     expect(bytes).toBeGreaterThan(1000);
   });
 
-  it("is over once it is closed", async () => {
+  it("rejects calls after close", async () => {
     const client = connect(etcd());
     await client.put("closing", "1");
     const watch = client.watch("closing");

@@ -30,7 +30,7 @@ describe.each(WAYS)("leases, $name", ({ connect }) => {
     expect((await failureOf(client.leases.grant({ ttlSeconds: 1.5 }))).reason).toBe("invalid-use");
   });
 
-  it("are closed once, and by force of `await using`", async () => {
+  it("are closed only once, also by `await using`", async () => {
     let lost: AbortSignal;
     {
       await using lease = await client.lease({ ttlSeconds: 30 });
@@ -88,7 +88,7 @@ describe("time and leases", () => {
     expect(await etcd.client.leases.list()).toEqual([]);
   });
 
-  it("tells the loss before the cluster can end the lease, when no member answers", async () => {
+  it("reports a lease as lost before the cluster can expire it, if no member responds", async () => {
     await using etcd = await startTestEtcd();
     let away = false;
     const members = [{ name: "test", services: () => etcd.server.services }];
@@ -183,7 +183,7 @@ describe("time and leases", () => {
     await lease.close({ timeoutMs: 20_000 });
   });
 
-  it("ends with its client, without a rejection that nobody sees", async () => {
+  it("a lease ends with its client, without an unhandled rejection", async () => {
     await using etcd = await startTestEtcd();
     const client = clientOver({
       endpoints: ["test"],

@@ -32,7 +32,7 @@ describe.each(WAYS)("locks, $name", ({ connect }) => {
   };
   const session = (i: number): Session => sessions[i] as Session;
 
-  it("let one in at a time, with growing tokens", async () => {
+  it("have one holder at a time, with increasing fencing tokens", async () => {
     const name = fresh();
     let inside = 0;
     const tokens: number[] = [];
@@ -57,7 +57,7 @@ describe.each(WAYS)("locks, $name", ({ connect }) => {
     await eventually("no key is left", async () => (await keysOf(client, `${name}/`)).length === 0);
   });
 
-  it("lie where etcd's own recipe puts them, and exclude the Lock service", async () => {
+  it("use the keys of etcd's recipe, and exclude holders of the Lock service", async () => {
     const name = fresh();
     const held = await session(0).mutex(name).lock();
     expect(await keysOf(client, `${name}/`)).toEqual([`${name}/${session(0).suffix}`]);
@@ -84,7 +84,7 @@ describe.each(WAYS)("locks, $name", ({ connect }) => {
     await client.leases.revoke(id);
   });
 
-  it("can be tried, and waited for with patience or without", async () => {
+  it("can be tried, or awaited with or without a timeout", async () => {
     const name = fresh();
     const first = await session(0).mutex(name).tryLock();
     expect(first).toBeDefined();
@@ -107,7 +107,7 @@ describe.each(WAYS)("locks, $name", ({ connect }) => {
     expect((await failureOf(session(0).mutex(name).lock({ signal: AbortSignal.abort() }))).reason).toBe("canceled");
   });
 
-  it("complain about a second unlock, once", async () => {
+  it("reject a second unlock without affecting another holder", async () => {
     const held = await session(0).mutex(fresh()).lock();
     await held.unlock();
     expect(await failureOf(held.unlock())).toMatchObject({
@@ -125,7 +125,7 @@ describe.each(WAYS)("locks, $name", ({ connect }) => {
     await other.unlock();
   });
 
-  it("guard what is written when their key is gone", async () => {
+  it("reject guarded writes once their key is gone", async () => {
     const name = fresh();
     const error = await failureOf(
       session(0).withLock(name, async ({ txn }) => {
@@ -235,7 +235,7 @@ describe.each(WAYS)("locks, $name", ({ connect }) => {
 });
 
 describe("locks and time", () => {
-  it("tell their holder before somebody else can have them", async () => {
+  it("the holder is notified before another client can acquire the lock", async () => {
     await using etcd = await startTestEtcd();
     let away = false;
     const client = clientOver({
@@ -403,7 +403,7 @@ describe("locks on a cluster that fails", () => {
 });
 
 describe("what a lock cannot do", () => {
-  it("stop a holder that does not look: two write outside of the cluster, and only the token tells", async () => {
+  it("stop a holder that ignores its signal: only the fencing token orders external writes", async () => {
     await using etcd = await startTestEtcd();
     const outside: { writer: string; token: number }[] = [];
     let resume = (): void => undefined;

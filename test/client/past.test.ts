@@ -42,7 +42,7 @@ for (const way of WAYS.filter(({ name }) => name !== "HTTP/JSON")) {
   });
 }
 
-test("over HTTP/JSON it says what is needed, and the signal ends it", async () => {
+test("key history is rejected over HTTP/JSON, and can be aborted", async () => {
   const json = WAYS.find(({ name }) => name === "HTTP/JSON");
   await using client = json?.connect(etcd);
   expect(await failureOf((client as NonNullable<typeof client>).history("color"))).toMatchObject({

@@ -132,7 +132,7 @@ describe.each(someOf(WAYS))("recipes, $name", ({ connect }) => {
     expect((await failureOf(priorities.enqueue({ n: 0 }, 70_000))).reason).toBe("invalid-use");
   });
 
-  it("hold back and let through", async () => {
+  it("a barrier blocks waiters until it is released", async () => {
     const client = fresh();
     const barrier = new Barrier(client, "bar");
     await barrier.wait();
@@ -145,7 +145,7 @@ describe.each(someOf(WAYS))("recipes, $name", ({ connect }) => {
     await barrier.release();
   });
 
-  it("let a number of participants begin and end together", async () => {
+  it("a double barrier lets its participants enter and leave together", async () => {
     const client = fresh();
     const sessions = await Promise.all(Array.from({ length: 4 }, () => openSession(client, { ttlSeconds: 30 })));
     const [late, ...others] = sessions.map((session) => session.doubleBarrier("db", 4));
@@ -178,7 +178,7 @@ describe.each(someOf(WAYS))("recipes, $name", ({ connect }) => {
     expect((await failureOf(late.leave())).reason).toBe("lease-lost");
   });
 
-  it("count, and give numbers out once", async () => {
+  it("a counter adds atomically, and a sequence issues each number once", async () => {
     const client = fresh();
     const counter = new Counter(client, "n");
     expect(await counter.value()).toBe(0);
@@ -244,7 +244,7 @@ describe.each(someOf(WAYS))("recipes, $name", ({ connect }) => {
     expect(error).toMatchObject({ reason: "stm-conflict", attempts: 3 });
   });
 
-  it("read one revision, or the same again, by level", async () => {
+  it("STM reads follow the isolation level", async () => {
     const client = fresh();
     const both = async (isolation: Isolation) => {
       await client.put("x", "0");
@@ -284,7 +284,7 @@ describe.each(someOf(WAYS))("recipes, $name", ({ connect }) => {
     expect([(await client.get("x"))?.value, (await client.get("y"))?.value]).toEqual(["2", "1"]);
   });
 
-  it("announce services that are well, and find them", async () => {
+  it("register healthy services, and discover them", async () => {
     const client = fresh();
     const registry = new ServiceRegistry(client);
     let well = true;
@@ -422,7 +422,7 @@ describe("recipes used wrongly", () => {
     await eventually("and all leases", async () => (await client.leases.list()).length === 0);
   });
 
-  it("refuse what makes no sense", async () => {
+  it("reject invalid arguments", async () => {
     const { client } = etcd();
     const session = await openSession(client);
     const barrier = session.doubleBarrier("db", 1);
@@ -464,7 +464,7 @@ describe("recipes and time", () => {
     await provider.close();
   });
 
-  it("a process that is started again does not wait for the lease of its former life, and ends nobody else's", async () => {
+  it("a restarted process does not wait for its old lease, and revokes no other", async () => {
     await using etcd = await startTestEtcd({ listen: true });
     const start = (identity: string, ttlSeconds = 3600) => {
       const client = createClient({ endpoints: etcd.endpoints });

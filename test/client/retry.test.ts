@@ -6,7 +6,7 @@ import { useTestCluster, useTestEtcd } from "../../src/testing/index.ts";
 import { inFull } from "../support/amounts.ts";
 import { type Faults, failureOf, faultyMembers } from "./support.ts";
 
-describe("repetition", () => {
+describe("the retry policy", () => {
   const etcd = useTestEtcd({ before: beforeAll, after: afterAll });
   const connect = (faults: Faults) =>
     clientOver({ endpoints: ["test"], transport: faultyMembers([{ name: "test", services: () => etcd().server.services }], faults) });
@@ -41,7 +41,7 @@ describe("repetition", () => {
     client.close();
   });
 
-  it("repeats it when asked to", async () => {
+  it("retries such a write on request", async () => {
     let lose = 2;
     const client = connect({
       loseAnswer: () => {
@@ -55,7 +55,7 @@ describe("repetition", () => {
     client.close();
   });
 
-  it("repeats reads, and what never left", async () => {
+  it("retries reads and unsent requests", async () => {
     let lose = 2;
     const client = connect({
       loseAnswer: () => {

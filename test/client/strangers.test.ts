@@ -9,8 +9,8 @@ import { failureOf } from "./support.ts";
 
 const etcd = useTestEtcd({ before: beforeAll, after: afterAll });
 
-describe("keys that are no claims", () => {
-  it("hold up neither locks nor elections, and are named once", async () => {
+describe("foreign keys under a lock's prefix", () => {
+  it("block neither locks nor elections, and are reported once", async () => {
     const warnings = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
     const { client } = etcd();
     await using session = await openSession(client, { ttlSeconds: 30 });
@@ -68,8 +68,8 @@ describe("a view", () => {
   });
 });
 
-describe("endings", () => {
-  it("of the program's own making end loops over watches, and aborted calls are told by their names", async () => {
+describe("closing and aborting", () => {
+  it("end watch loops, and the errors of aborted calls are recognizable by name", async () => {
     const own = await startTestEtcd({ listen: true });
     const { client } = own;
     const loop = (async () => {
@@ -87,7 +87,7 @@ describe("endings", () => {
     await own.close();
   });
 
-  inFull("without a majority take no longer than the lease, and leave result and error of the program's function alone", async () => {
+  inFull("take at most the lease's TTL without a quorum, and keep the callback's result or error", async () => {
     const cluster = await startTestCluster();
     const { client } = cluster;
     const session = await openSession(client, { ttlSeconds: 2 });

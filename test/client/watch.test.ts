@@ -41,7 +41,7 @@ describe.each(WAYS)("watches, $name", ({ connect }) => {
     return connected.namespace(`${spaces}/`);
   };
 
-  it("give what happens from now on", async () => {
+  it("deliver new events", async () => {
     const client = fresh();
     await client.put("a", "before");
     await using watch = client.watch("a", { prefix: true, previous: true });
@@ -59,7 +59,7 @@ describe.each(WAYS)("watches, $name", ({ connect }) => {
     expect(watch.position).toBe(made.revision + 2);
   });
 
-  it("give the past, filtered, whole revisions at a time", async () => {
+  it("replay filtered history in whole revisions", async () => {
     const client = fresh();
     const { revision } = await client.put("k", "1");
     const { op } = await import("../../src/client/index.ts");
@@ -253,7 +253,7 @@ describe("a watch that is cut again and again", () => {
     client.close();
   });
 
-  it("survives compaction with a typed signal, a view with a new reading", async () => {
+  it("reports a compaction as a typed error, and a view reloads", async () => {
     await using etcd = await startTestEtcd();
     const faults: Faults = {};
     let cut = false;
@@ -337,7 +337,7 @@ describe("a watch on a cluster", () => {
     client.close();
   });
 
-  it("asks what must be answered when progress cannot be told", async () => {
+  it("probes the stream in another way when progress requests get no response", async () => {
     const opened: string[] = [];
     const members = cluster().names.map((name) => ({ name, services: () => cluster().member(name).services }));
     const client = clientOver({

@@ -28,7 +28,7 @@ beforeAll(async () => {
 
 afterAll(() => etcd.close());
 
-test("about says who answers", async () => {
+test("`about` identifies the responding member", async () => {
   const about = await ask("about", {});
   expect(about).toMatchObject({ auth: { enabled: false, isRoot: true }, alarms: [], compactRevision: "-1", limits: { txnOps: 128 } });
   expect(about.leader?.id).toBe(about.member.id);
@@ -50,7 +50,7 @@ describe("tree", () => {
     expect(await folders({ prefix: b64("\xff") })).toEqual(["\xff/ 1"]);
   });
 
-  test("finds a folder that comes among keys where none was", async () => {
+  test("finds a new folder among keys that had none", async () => {
     await using own = await startTestEtcd();
     const below = async (prefix: string): Promise<string[]> =>
       (await consoleOf(own.server)("tree", { prefix: b64(prefix) })).folders.map((folder) => text(folder.prefix));
@@ -61,7 +61,7 @@ describe("tree", () => {
     expect(await below("flat/")).toEqual(["flat/2/"]);
   });
 
-  test("splits at other texts, and shows the past", async () => {
+  test("supports other separators and past revisions", async () => {
     expect(await folders({ separator: b64("l") })).toEqual(["config/col 1", "config/l 1", "pl 1", "\xff/l 1"]);
     expect(await folders({ revision: earlier })).toEqual(["a/ 2 key", "config/ 2 key", "many/ 700", "\xff/ 1"]);
     expect(await refusal(ask("tree", { separator: "" }))).toBe("console-wrong-request");

@@ -21,7 +21,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.close());
 
-test("members tell how they are, and who is gone stays in the list", async () => {
+test("the member list shows each member's status, and keeps unreachable members", async () => {
   const [asked = "", stopped = ""] = followers;
   const request = consoleOf(cluster.member(asked));
   await cluster.client.put("a", "b");

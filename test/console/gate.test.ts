@@ -4,7 +4,7 @@ import { ConcurrencyLimiter } from "../../src/server/console/concurrency-limiter
 import { settle } from "../serving/http/support.ts";
 import { refusal } from "./support.ts";
 
-test("calls wait for those before them, of their own caller and altogether; too many are refused", async () => {
+test("calls are queued per caller and overall, and rejected when there are too many", async () => {
   const gate = new ConcurrencyLimiter({ running: 2, perCaller: 1, waiting: 2 });
   const running = new Map<string, () => void>();
   const begun: string[] = [];

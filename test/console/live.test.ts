@@ -102,7 +102,7 @@ test("many watches share a socket; every change is counted, the newest are told"
   live.socket.close();
 });
 
-test("of what is on the screen the last change of each key is told, and everything is counted", async () => {
+test("a live view sends the last change of each visible key, and counts all changes", async () => {
   await etcd.client.put("d/1", "");
   const { revision } = await etcd.client.put("d/5", "");
   const live = await Live.open();
@@ -130,7 +130,7 @@ test("of what is on the screen the last change of each key is told, and everythi
   live.socket.close();
 });
 
-test("it counts from a revision on, and what is shown has to be read again, also when that is compacted", async () => {
+test("a live view counts from a past revision and requests a reload, also after a compaction", async () => {
   const { revision } = await etcd.client.put("c/1", "");
   await etcd.client.put("c/2", "");
   await etcd.client.put("other", "");
@@ -147,7 +147,7 @@ test("it counts from a revision on, and what is shown has to be read again, also
   live.socket.close();
 });
 
-test("a request with very many changes is counted, and only where they are", async () => {
+test("a request with many changes is counted only in the views that it affects", async () => {
   for (let from = 0; from < 10_000; from += 100) {
     const puts = Array.from({ length: 100 }, (_, i) => op.put(`many/${i % 2}/${from + i}`, ""));
     await etcd.client
@@ -165,7 +165,7 @@ test("a request with very many changes is counted, and only where they are", asy
   live.socket.close();
 });
 
-test("what was shown at an older revision than the watch began with has to be read again", async () => {
+test("a view loaded before its watch's start revision must reload", async () => {
   const { revision } = await etcd.client.put("e/1", "");
   await etcd.client.put("e/1", "newer");
   const live = await Live.open();
@@ -175,7 +175,7 @@ test("what was shown at an older revision than the watch began with has to be re
   live.socket.close();
 });
 
-test("there are not more live views than a member can ask about each change, and those that end make room", async () => {
+test("the number of live views is limited, and a closed view frees its slot", async () => {
   const sockets = await Promise.all(Array.from({ length: 5 }, () => Live.open()));
   for (const live of sockets) for (let id = 0; id < 60; id += 1) live.send({ type: "watch", id, prefix: "" });
   await eventually(() => sockets.some(({ heard }) => heard.some((one) => one.type === "ended" && one.error?.reason === "console-busy")));
@@ -191,7 +191,7 @@ test("there are not more live views than a member can ask about each change, and
   });
 });
 
-test("what is no request ends the socket, and nothing else", async () => {
+test("a malformed request closes only its socket", async () => {
   for (const wrong of [
     "{",
     "5",

@@ -23,7 +23,7 @@ test("the revision at the start is noted at once", async () => {
   await memory.close();
 });
 
-test("changes have times, which outlast a restart, and there are figures", async () => {
+test("revision times survive a restart, and metric series are available", async () => {
   const etcd = await startTestEtcd({ onDisk: true, listen: true, config: { console: "on" } });
   try {
     const memory = async () => {

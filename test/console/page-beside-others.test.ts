@@ -48,7 +48,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
     afterAll(() => cluster?.close());
 
-    it("says who leads, hands over, and names a member that is gone with what follows", async () => {
+    it("shows the leader, transfers leadership, and explains the effect of a dead member", async () => {
       const [heir = "", other = ""] = cluster.names.filter((name) => name !== leader);
       await ConsolePage.use(browser, `${consoleOf(leader)}#/cluster/`, async (page) => {
         await page.sees(`Cluster healthy: 3 members, leader ${leader}`);
@@ -173,7 +173,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     }
   });
 
-  it("takes the name of who asks from a client certificate", async () => {
+  it("takes the user name from a client certificate", async () => {
     const authority = new TestAuthority();
     await using member = await memberWithUsers(authority);
     const anna = authority.issue({ commonName: "anna" });

@@ -93,7 +93,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("shows itself before its program is there, and once when it is", async () => {
+  inFull("renders before its script loads, and is not duplicated afterwards", async () => {
     await using opened = await ConsolePage.open(browser, url);
     const { page } = opened;
     let go = (): void => undefined;
@@ -114,7 +114,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     expect(opened.faults).toEqual([]);
   });
 
-  inFull("asks for what it begins with once, before its program is there", async () => {
+  inFull("requests its initial data once, before its script loads", async () => {
     await client.put("first/a", "");
     await using opened = await ConsolePage.open(browser, "about:blank");
     const { page } = opened;
@@ -213,7 +213,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("reads a value as what it is, and changes none of its digits", async () => {
+  inFull("detects a value's format, and keeps all digits of its numbers", async () => {
     await client.put("read/json", '{"id":9007199254740993123,"id":1.10}\n');
     await client.put("read/bytes", new Uint8Array([0, 255, 65]));
     await client.put("read/db-password", "hunter2");
@@ -261,7 +261,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("loses nothing that was typed when somebody was faster", async () => {
+  inFull("keeps the typed text after a conflicting write", async () => {
     await client.put("edit/raced", "the former value");
     await use("#/keys/edit/?key=edit/raced", async (page) => {
       await page.sees("the former value");
@@ -377,7 +377,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("tells what changed, and what came of it", async () => {
+  inFull("lists changes, and compares two revisions", async () => {
     await client.put("story/kept", "a");
     const before = await client.revision();
     await client.put("story/kept", "b");
@@ -509,7 +509,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     }
   });
 
-  inFull("asks over its socket once it has one, and without it where a proxy lets none through", async () => {
+  inFull("sends calls over its WebSocket, and over HTTP if a proxy blocks that", async () => {
     await client.put("ways/a", "1");
     for (const hasSocket of [true, false]) {
       await using proxy = await proxyBelow("/", server.clientUrls[0] as string, { sockets: hasSocket });
@@ -541,7 +541,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("downloads a backup, and none that has not come whole", async () => {
+  inFull("downloads a backup, but never an incomplete one", async () => {
     const own = await member();
     try {
       for (let n = 0; n < 10; n++) await own.client.put(`large/${n}`, randomBytes(1_000_000));
@@ -602,7 +602,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     }
   });
 
-  inFull("tells who has written by the console, and of no other write", async () => {
+  inFull("shows the author only for writes made through the console", async () => {
     await client.put("authors/a", "by a program");
     await use("#/keys/authors/?key=authors/a", async (page) => {
       await page.sees("by a program");
@@ -619,7 +619,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     });
   });
 
-  inFull("asks who one is, and opens at what one's roles allow", async () => {
+  inFull("requires a login, and opens at the keys that the user's roles allow", async () => {
     const guarded = await member();
     try {
       const endpoint = guarded.clientUrls[0] as string;
@@ -664,7 +664,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     }
   });
 
-  inFull("begins with users, makes one, and does without them again", async () => {
+  inFull("enables authentication, creates a user, and disables authentication", async () => {
     const fresh = await member();
     try {
       await use(`${consoleOf(fresh)}#/access/`, async (page) => {
@@ -785,7 +785,7 @@ describe("the console's page", { timeout: 300_000 }, () => {
     await page.close();
   });
 
-  inFull("can be used by everybody: no page has a serious finding, wide or narrow, light or dark", async () => {
+  inFull("has no serious accessibility violation, wide or narrow, light or dark", async () => {
     const axe = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
     await client.put("wide/a", '{"a": [1, true]}');
     const places = ["keys/wide/?key=wide/a", "keys/?view=bin", "keys/", "changes/", "locks/", "jobs/", "cluster/", "storage/", "access/"];

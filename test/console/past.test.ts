@@ -53,8 +53,8 @@ describe("history", () => {
   });
 });
 
-describe("the bin", () => {
-  test("has what is deleted, as it was, and tells what went with its lease", async () => {
+describe("the list of deleted keys", () => {
+  test("has their last values, and marks those deleted with their lease", async () => {
     const { keys } = await request("deleted", { prefix: b64("app/"), valueBytes: 10 });
     expect(keys.map(({ revision, last, leaseGone }) => [text(last.key), text(last.value ?? ""), revision, leaseGone])).toEqual([
       ["app/leased", "here", String(at.revoked), true],
@@ -99,7 +99,7 @@ describe("changes", () => {
   });
 });
 
-test("what is compacted is gone from all of them, and they say where history begins", async () => {
+test("compacted revisions disappear from all history views, which report the oldest revision", async () => {
   await etcd.client.compact(at.gone as number);
   const compactRevision = String(at.gone);
   const history = await request("history", { key: b64("app/color") });

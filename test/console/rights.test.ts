@@ -36,7 +36,7 @@ beforeAll(async () => {
 
 afterAll(() => etcd.close());
 
-test("about tells everybody who they are", async () => {
+test("`about` returns the caller's identity", async () => {
   expect((await request("about", {})).auth).toEqual({ enabled: true, isRoot: false });
   expect((await request("about", {}, { token: "old.1" })).auth).toEqual({ enabled: true, isRoot: false });
   expect((await request("about", {}, anna)).auth).toEqual({ enabled: true, user: "anna", by: "token", isRoot: false });
@@ -57,7 +57,7 @@ test("a live view is for those who may read all of its keys", async () => {
   expect(await follow("config/", { token: "old.1" })).toBe("invalid-auth-token");
 });
 
-test("whatever names keys is for those who may read them all", async () => {
+test("calls that return key names require read permission for all of them", async () => {
   const config = { prefix: b64("config/") };
   const calls = [
     (prefix: object, who?: CallContext) => request("tree", prefix, who),
@@ -84,7 +84,7 @@ test("whatever names keys is for those who may read them all", async () => {
   expect((await request("keys", { ...config, key: b64("secret/") }, anna)).keys).toEqual([]);
 });
 
-test("access tells what roles allow, to oneself and to root", async () => {
+test("`access` shows a user's permissions to that user and to root", async () => {
   const own = await request("access", { key: b64("config/a") }, anna);
   expect(own).toMatchObject({
     enabled: true,
@@ -110,7 +110,7 @@ test("members need a user, and storage needs permission for the keys", async () 
   expect(await refusal(request("storage", { prefix: b64("config/") }, anna))).toBe("answered");
 });
 
-test("leases are listed for those who may read all keys that hang on one", async () => {
+test("listing leases requires read permission for all attached keys", async () => {
   const { lease, kv } = etcd.server.services;
   const { id } = await lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 900 }), root);
   const hang = (key: string): Promise<unknown> => kv.put(api.PutRequest.create({ key: utf8Bytes(key), lease: id }), root);

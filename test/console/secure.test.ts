@@ -64,7 +64,7 @@ test("a certificate names the user, for the console's own calls and for those of
   }
 });
 
-test("what is written has a name, in the log and for the page, and values are in neither", async () => {
+test("writes record their author in the log and for the page, without values", async () => {
   const txn = { success: [{ requestPut: { key: b64("a/3"), value: b64("secret") } }, { requestDeleteRange: { key: b64("a/1") } }] };
   await callAs("root", "call/kv/txn", txn);
   const writesOf = async (user: string): Promise<WritesResponse["writes"]> =>

@@ -21,7 +21,7 @@ class Asked {
   }
 }
 
-test("an answer is made once for all who ask within its time and have seen nothing newer", async () => {
+test("a cached response is shared until it expires or a caller has seen a newer revision", async () => {
   const asked = new Asked();
   const first = asked.get(0);
   const second = asked.get(10);
@@ -45,7 +45,7 @@ test("an answer is made once for all who ask within its time and have seen nothi
   expect(asked.ends).toHaveLength(4);
 });
 
-test("who leaves does not end it for the others; when all have left, nobody works for it any more", async () => {
+test("shared work continues if one caller aborts, and stops when all have aborted", async () => {
   const asked = new Asked();
   const leavers = [new AbortController(), new AbortController()];
   const answers = leavers.map(({ signal }) => refusal(asked.get(0, signal)));

@@ -20,7 +20,7 @@ describe("keys as people see them", () => {
     fc.assert(fc.property(anything, anything, (a, b) => a === b || shown(a) !== shown(b)));
   });
 
-  it("hide nothing", () => {
+  it("show invisible characters", () => {
     expect(shown(fromText("a b/ü€"))).toBe("a b/ü€");
     expect(shown(`${fromText("🐀")}\xf0`)).toBe("🐀\\xf0");
     expect(shown(fromText(" a  b\u00a0\u202e\u200b\n\\"))).toBe("\\x20a\\x20 b\\u{a0}\\u{202e}\\u{200b}\\n\\\\");
@@ -28,7 +28,7 @@ describe("keys as people see them", () => {
     fc.assert(fc.property(anything, (key) => !/[\p{C}\p{Zl}\p{Zp}]|[^\S ]/u.test(shown(key))));
   });
 
-  it("stay what they are in an address", () => {
+  it("round-trip through a URL", () => {
     fc.assert(
       fc.property(anything, anything, (prefix, key) => {
         const route = { page: "keys", prefix, key, at: "812" } as const;
@@ -48,7 +48,7 @@ describe("keys as people see them", () => {
 });
 
 describe("values", () => {
-  it("are recognised by what they are", () => {
+  it("have their format detected", () => {
     const forms = ['{"a":1}', "[1]", "plain", "{no json", "\x00\x01", "k8s\0\x0a", ""].map((value) => recognise(value).form);
     expect(forms).toEqual(["json", "json", "text", "text", "hex", "yaml", "text"]);
   });

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { LowPriorityScheduler } from "../../src/server/console/scheduler.ts";
 import { ManualClock, settle } from "../support/manual-clock.ts";
 
-test("one piece of work at a time, whoever it is for, and a pause while others have work", async () => {
+test("low-priority tasks run one at a time, and pause while the event loop is busy", async () => {
   const clock = new ManualClock();
   const yields: (() => void)[] = [];
   const scheduler = new LowPriorityScheduler({ clock, yieldNow: () => new Promise((resolve) => yields.push(resolve)) });

@@ -117,7 +117,7 @@ describe("threads: 1", () => {
     await eventually("it serves", () => client.put("after", "2"));
   });
 
-  it("knows by certificate or token who calls", async () => {
+  it("identifies the caller by certificate or token", async () => {
     const authority = new TestAuthority();
     const { cert, key } = authority.issue();
     await using secure = await start({
@@ -155,7 +155,7 @@ describe("threads: 1", () => {
     );
   });
 
-  it("cannot take a port that somebody has", async () => {
+  it("fails to start on a port that is in use", async () => {
     const inUse = startEtcd({ inMemory: true, threads: 1, listenPeerUrls: [], listenClientUrls: server.clientUrls });
     expect(await failureOf(inUse)).toMatchObject({ code: "EADDRINUSE" });
     expect(await failureOf(startEtcd({ inMemory: true, threads: 1000 }))).toMatchObject({ name: "ConfigError", reason: "invalid-config" });

@@ -23,7 +23,7 @@ afterEach(async () => {
 const alone = { listenClientUrls: [], listenPeerUrls: [] } as const;
 
 describe("an embedded member", () => {
-  it("tells where it is in its life, and who leads", async () => {
+  it("reports its lifecycle status and the leader", async () => {
     const listening = (): number => process.getActiveResourcesInfo().filter((kind) => /^(TCPServer|Pipe(Server)?)Wrap$/.test(kind)).length;
     const before = listening();
     const server = await startEtcd({ ...alone, name: "a", inMemory: true });

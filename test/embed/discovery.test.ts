@@ -35,7 +35,7 @@ async function isOneCluster(servers: readonly EtcdServer[]): Promise<void> {
   }
 }
 
-describe("members that find each other by a registry", () => {
+describe("members that use a discovery service", () => {
   async function registry(size?: string, port = 0): Promise<{ server: EtcdServer; endpoint: string }> {
     const server = await start({ listenClientUrls: [`http://127.0.0.1:${port}`], listenPeerUrls: [] });
     await server.ready;
@@ -49,7 +49,7 @@ describe("members that find each other by a registry", () => {
     discoveryEndpoints: [endpoint],
   });
 
-  it("found a cluster as soon as enough have come; who comes later is told that it is full", async () => {
+  it("form a cluster once enough have registered, and a later one is rejected as full", async () => {
     const { server, endpoint } = await registry("3");
     const founders = await Promise.all(["a", "b", "c"].map((name) => start(founder(name, endpoint))));
     await isOneCluster(founders);

@@ -12,7 +12,7 @@ function directory(): string {
   return path;
 }
 
-test("nothing, and the order to force a new cluster, which stands in a unit from the first start on", async () => {
+test("forceNewCluster works on an empty data directory, and keeps the data on a restart", async () => {
   const dataDir = join(directory(), "data");
   for (const expected of [undefined, "kept"]) {
     const server = await startEtcd({ ...ALONE, dataDir, forceNewCluster: true });

@@ -22,7 +22,7 @@ function loadedWith(file: string, texts = new Map<string, string>()): ReadonlyMa
   return texts;
 }
 
-it("an import brings the client and no member", () => {
+it("importing the package loads the client but not the server", () => {
   const texts = [...loadedWith(join(DIST, "index.js")).values()].join("\n");
   const classes = ["EtcdClient", "RawNode", "LevelBackend", "ServerMetrics"];
   expect(classes.filter((name) => texts.includes(`${name} = class`))).toEqual(["EtcdClient"]);

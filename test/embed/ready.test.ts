@@ -14,7 +14,7 @@ function collecting(lines: string[]): Logger {
   return logger;
 }
 
-test("who is missing, in the log, at the deadline, and when the member is closed; it goes on meanwhile", async () => {
+test("a waiting member names the missing peers in its log, at the deadline and on close", async () => {
   const network = new MemoryNetwork({ clock: systemClock() });
   const start = async (name: keyof typeof URLS, lines: string[], readyTimeoutMs?: number): Promise<EtcdServer> => {
     const server = await startEtcd(

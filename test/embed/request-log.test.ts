@@ -39,7 +39,7 @@ async function linesOf(config: EtcdConfig): Promise<Line[]> {
   return lines;
 }
 
-test("tells of each request that took too long, without its values", async () => {
+test("logs each slow request, without its values", async () => {
   const lines = await linesOf({ warningUnaryRequestDuration: 0 });
   expect(JSON.stringify(lines)).not.toContain("secret");
   const shown = lines.map(({ level, fields }) => [
@@ -69,7 +69,7 @@ test("tells of each request that took too long, without its values", async () =>
   expect(new Set(lines.map(({ fields }) => fields.remote)).size).toBe(2);
 });
 
-test("tells of every request at level debug, and of none that is quick otherwise", async () => {
+test("logs fast requests only at level debug", async () => {
   expect((await linesOf({ warningUnaryRequestDuration: "1h" })).length).toBe(0);
   const lines = await linesOf({ warningUnaryRequestDuration: "1h", logLevel: "debug" });
   expect(lines.map(({ level }) => level)).toEqual(Array(6).fill("debug"));

@@ -81,7 +81,7 @@ describe("a second opener of the data directory is refused, and nothing is lost"
   });
 });
 
-describe("a second opener that is patient", () => {
+describe("a second opener that waits for the lock", () => {
   test("serves when the first one has left", async () => {
     const member = await BusyMember.start(quietConfig(join(directory, "a")));
     const second = startEtcd(member.config, { lockTimeoutMs: 60_000 });
@@ -127,7 +127,7 @@ describe("a second opener of the log directory is refused, and nothing is lost",
   });
 });
 
-describe("a member that has lost its hold acknowledges nothing more", () => {
+describe("a member that has lost its directory lock acknowledges nothing more", () => {
   /** What happens, and where the data are then. */
   const cases: readonly [string, (data: string) => void, string][] = [
     ["the lock was deleted", (data) => rmSync(join(data, "member/lock"), { recursive: true }), "a"],

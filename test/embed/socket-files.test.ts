@@ -20,7 +20,7 @@ function health(socketPath: string): Promise<string> {
   });
 }
 
-test("a cluster by socket files alone", async () => {
+test("a cluster works over Unix sockets alone", async () => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-unix-"));
   const names = ["a", "b", "c"];
   const peer = (name: string): string => `unix://${join(directory, `${name}.peer`)}`;

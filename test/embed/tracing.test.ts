@@ -185,7 +185,7 @@ describe("traces", () => {
 });
 
 describe("a collector", () => {
-  inFull("that is not there costs the calls nothing, and is told of when it comes", async () => {
+  inFull("that is down does not affect calls, and its return is logged", async () => {
     const port = await freePorts(3);
     const logged: string[] = [];
     const log = (_fields: object, message: string): void => void logged.push(message);
@@ -210,7 +210,7 @@ describe("a collector", () => {
     expect(logged.filter((message) => message === failed)).toHaveLength(1);
   });
 
-  it("that does not answer does not keep a member that stops", async () => {
+  it("that hangs does not block the member's shutdown", async () => {
     const silent = createServer((socket) => socket.resume());
     await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
     const { port } = silent.address() as { port: number };

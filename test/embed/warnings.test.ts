@@ -29,7 +29,7 @@ function collectWarnings(): Error[] {
   return warnings;
 }
 
-it("many renewals at once on one stream look like no leak", async () => {
+it("many concurrent keep-alives on one stream cause no listener leak warning", async () => {
   const warnings = collectWarnings();
   const { id } = await server.services.lease.leaseGrant({ id: 0n, ttl: 60 }, {});
   const url = server.clientUrls[0] as string;
@@ -45,7 +45,7 @@ it("many renewals at once on one stream look like no leak", async () => {
   expect(warnings).toEqual([]);
 });
 
-it("many calls, watches and waits with one signal look like no leak", async () => {
+it("many calls, watches and waits with one signal cause no listener leak warning", async () => {
   const warnings = collectWarnings();
   const url = server.clientUrls[0] as string;
   const clients: EtcdClient[] = [server.client, createClient({ endpoints: [url] }), createClient({ endpoints: [url], transport: grpc() })];
@@ -65,7 +65,7 @@ it("many calls, watches and waits with one signal look like no leak", async () =
   expect(warnings).toEqual([]);
 });
 
-it("many requests on one connection look like no leak, also those that offer another protocol", async () => {
+it("many requests on one connection cause no listener leak warning, also with Upgrade", async () => {
   const warnings = collectWarnings();
   await using client = new RawClient(Number((server.clientUrls[0] as string).split(":").at(-1)));
   for (let i = 1; i <= MANY; i++) {

@@ -12,7 +12,7 @@ const PORT = 22200;
 const MINUTES = 60_000;
 
 inFull(
-  "etcd's Go client finds everything as it knows it",
+  "etcd's Go client passes its checks against holdfast",
   async () => {
     const found = goProgram({ download: false });
     if ("missing" in found) {

@@ -30,7 +30,7 @@ function errorOf(entry: Recorded): string | null {
 }
 
 describe("request bodies recorded with etcd", () => {
-  test("there are many of either kind", () => {
+  test("include many valid and many invalid ones", () => {
     expect(recorded.length).toBeGreaterThan(500);
     expect(recorded.filter((entry) => entry.error === null).length).toBeGreaterThan(100);
   });

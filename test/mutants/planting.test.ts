@@ -10,7 +10,7 @@ import type { Mutant } from "./mutant.ts";
 const KEY_INDEX = "src/mvcc/key-index.ts";
 const FAULT = "compaction-removes-tombstone-at-c";
 
-test("a module that was loaded with a fault has it; without one it is the sound code, and so is everybody else's", async () => {
+test("a mutant affects only the module that was imported with it", async () => {
   const mutated = await importFaulty<typeof import("../../src/mvcc/key-index.ts")>([FAULT], KEY_INDEX);
   const sound = await importFaulty<typeof import("../../src/mvcc/key-index.ts")>([], KEY_INDEX);
   expect([mutated, sound, { staysAtCompaction }].map((module) => module.staysAtCompaction(5, 0, 5))).toEqual([false, true, true]);
@@ -24,7 +24,7 @@ test("nothing of a bundle is left when it is not needed any more", async () => {
   await expect(readdir(directory)).rejects.toThrow("ENOENT");
 });
 
-test("an edit whose text is gone, or stands there twice, is refused with what is to be done", async () => {
+test("a mutant whose text is missing or ambiguous is rejected with advice", async () => {
   const mutant = (from: string, file = KEY_INDEX): Mutant => ({
     name: "a-fault",
     breaks: "what was promised",
@@ -38,11 +38,11 @@ test("an edit whose text is gone, or stands there twice, is refused with what is
   await expect(plant([mutant("no such text")])).rejects.toThrow("what was promised");
 });
 
-test("what does not contain the changed file is refused: it could notice nothing", async () => {
+test("a bundle that lacks the mutated file is rejected", async () => {
   await expect(bundle([FAULT], ["src/base/ids.ts"])).rejects.toThrow(`can notice nothing of ${FAULT}`);
 });
 
-test("an unknown name is refused with those that there are", async () => {
+test("an unknown mutant name is rejected with the list of names", async () => {
   await expect(bundle(["no-such-fault"], [KEY_INDEX])).rejects.toThrow(FAULT);
 });
 

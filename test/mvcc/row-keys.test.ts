@@ -9,7 +9,7 @@ const KEYS = 600;
 const ALL = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) };
 const NO_LEASES = { exists: () => false, leaseOf: () => 0n as LeaseId };
 
-it("keys of which the backend gets many lie together: native code gives each small array memory of its own, which goes all at once", async () => {
+it("row keys for a batched read share one buffer, to avoid a native allocation for each", async () => {
   const asked: Uint8Array[] = [];
   const backend = new MemoryBackend();
   const getMany = backend.getMany.bind(backend);

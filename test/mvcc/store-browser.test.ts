@@ -90,8 +90,8 @@ beforeAll(async () => {
   harness.compact(COMPACTED);
 });
 
-describe("a look", () => {
-  test("counts, lists and finds by place, now and in the past", async () => {
+describe("the store browser", () => {
+  test("counts, lists and seeks by position, at current and past revisions", async () => {
     const newest = harness.store.revision;
     for (const revision of [newest, newest - 1, COMPACTED + 400, COMPACTED]) {
       for (const range of RANGES) {
@@ -190,7 +190,7 @@ describe("a look", () => {
     }
   });
 
-  test("gathers the newest changes, whole revisions only, and goes on behind them", async () => {
+  test("pages through the newest changes in whole revisions", async () => {
     const newest = harness.store.revision;
     for (const range of RANGES) {
       const found: [number, number][] = [];
@@ -238,7 +238,7 @@ describe("a look", () => {
     });
   });
 
-  test("keeps a compaction from taking what it sees, until it is closed", async () => {
+  test("protects its revision from compaction until it is closed", async () => {
     const browser = harness.store.browse(COMPACTED, async () => undefined);
     harness.compact(COMPACTED + 500);
     await harness.flush();

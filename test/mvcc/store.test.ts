@@ -372,7 +372,7 @@ describe("quirks that clients can see", () => {
     expect(await h.all(5)).toEqual(["k 5 5 1 3"]);
   });
 
-  it("5: nothing can be kept of a key that the same transaction has deleted before", async () => {
+  it("5: a put cannot keep the value or lease of a key that its transaction has deleted", async () => {
     const h = await MvccHarness.open();
     h.put("k", "0");
     expect(reasonOf(() => h.txn({ success: [deleteOp("a", "\0"), putOp("k", "", { ignoreValue: true })] }))).toBe("key-not-found");
@@ -509,7 +509,7 @@ describe("validation", () => {
     expect(check({ success: [deep] }, 1_000_000)).toBe("too-many-ops");
   });
 
-  it("shapes are looked at in order, before duplicates", async () => {
+  it("operations are validated in order, before the check for duplicate keys", async () => {
     const { store } = await MvccHarness.open();
     const check = (request: Partial<TxnRequest>): string => reasonOf(() => store.checkTxn(TxnRequest.create(request), 128));
     expect(check({ compare: [compareOf("", {})], success: [putOp("a", "v", { ignoreValue: true })] })).toBe("key-not-provided");
@@ -1002,7 +1002,7 @@ describe("compaction", () => {
     expect(await reasonOfAsync(async () => await plain.store.hashByRevision(16))).toBe("compacted");
   });
 
-  it("a slice puts everything into the batch that is open when it has waited, and a deletion never goes before what it deleted", async () => {
+  it("a slice writes to the batch that is open after its wait, and never removes a tombstone before its rows", async () => {
     const h = await MvccHarness.open();
     for (let i = 0; i < 40; i += 1) {
       h.put("a", `${i}`);
@@ -1061,7 +1061,7 @@ describe("hashes", () => {
     expect(await Promise.all(revisions.map(async (r) => await h.store.hashByRevision(r)))).toEqual(before);
   });
 
-  it("counts what the compaction left when only keys are visible that were deleted and put again in that very revision", async () => {
+  it("match etcd's after a compaction, if a revision deletes all keys and puts one again", async () => {
     const h = await MvccHarness.open();
     h.put("a", "1");
     h.put("b", "1");
@@ -1125,7 +1125,7 @@ describe("an answer that is too large", () => {
     expect(await reasonOfAsync(() => store.readOnlyTxn(TxnRequest.create({ success: keysOnly })))).toBe("answer-too-large");
   });
 
-  it("does not keep a write from being done, as it is done by everybody else", async () => {
+  it("does not prevent a write, which the other members apply too", async () => {
     const { store, leases } = await filled();
     const before = store.revision;
     const success = [all(), all(), deleteOp("k", "l", { prevKv: true }), putOp("done")];
@@ -1158,7 +1158,7 @@ describe("compares of one range", () => {
   });
 });
 
-it("what was put is read without the disk: the newest pairs, and those before as soon as somebody has asked for one", async () => {
+it("recent puts are read from memory, and so are previous values once one was requested", async () => {
   const backend = new FakeBackend();
   const h = await MvccHarness.open({ cacheBytesMax: 8 << 20 }, backend);
   let read = 0;

@@ -80,7 +80,7 @@ describe("with etcd itself", () => {
   );
 
   test.for(ETCD_VERSIONS)(
-    "learners are promoted, and leases renewed, through whoever is asked, beside etcd %s",
+    "promotions and keep-alives work through any member, with etcd %s",
     { timeout: TEST_MS },
     async (version, context) => {
       const kind = etcdOf(version);
@@ -120,7 +120,7 @@ describe("with etcd itself", () => {
   );
 
   test.for(ETCD_VERSIONS)(
-    "who is far behind gets the state, in both directions, beside etcd %s",
+    "a lagging member gets a snapshot, in both directions, with etcd %s",
     { timeout: TEST_MS },
     async (version, context) => {
       const kind = etcdOf(version);

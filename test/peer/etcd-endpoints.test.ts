@@ -143,8 +143,8 @@ const REFUSALS: Readonly<Record<string, string>> = {
   "promotion, no id": "404 member x not found in cluster",
 };
 
-describe("what is refused", () => {
-  test("is what etcd refuses, in its words and its order", async () => {
+describe("an invalid peer request", () => {
+  test("is rejected with etcd's texts, in etcd's order of checks", async () => {
     const here = await member(1);
     here.transport.setPeers([{ id: memberId(2), urls: ["http://127.0.0.1:1"] }]);
     here.removedIds.add(memberId(3));
@@ -167,7 +167,7 @@ describe("what is refused", () => {
     expect(await refusals(target)).toEqual({ ...REFUSALS, "post, removed": "Error: aborted" });
   });
 
-  test("nobody who was not removed is told so: a message for another member", async () => {
+  test("for another member gets 412, not the status for removed members", async () => {
     const here = await member(1);
     const target = { url: here.url(), clusterId: CLUSTER.toString(16), id: "1", known: "2", removed: "3" };
     const body = encodeEtcdMessage(etcdMessage(EtcdType.heartbeat, { from: memberId(2), to: memberId(9) }, { term: 1 }));
@@ -257,7 +257,7 @@ async function withEtcd(
 const beat = (round: number) => heartbeat(memberId(1), memberId(2), round);
 
 describe("a peer that runs etcd", () => {
-  test("is found out, heard on two streams, and told on those that it dials; before that by posts", async () => {
+  test("is detected, is read on two streams, and is sent POSTs until it has dialled its own streams", async () => {
     const { here, etcd } = await withEtcd();
     expect(here.transport.kindOf?.(memberId(2))).toBe("etcd");
     expect(here.transport.activeSince(memberId(2))).toBeDefined();
@@ -280,7 +280,7 @@ describe("a peer that runs etcd", () => {
     for (const request of dialled) request.destroy();
   });
 
-  test("is asked for its time, and a clock that goes wrong is told", async () => {
+  test("is probed for its time, and clock drift is reported", async () => {
     const etcd = await new FakeEtcd().start();
     etcd.answer = () => ({ status: 200, body: JSON.stringify({ OK: true, Now: new Date(Date.now() + 3_600_000).toISOString() }) });
     const logger = recordingLogger();
@@ -291,7 +291,7 @@ describe("a peer that runs etcd", () => {
     expect(here.counts.roundTrips).toBeGreaterThan(0);
   });
 
-  test("keeps the newer of two streams of a kind; each hears signs of life", async () => {
+  test("keeps the newer of two streams of a kind, and each gets heartbeats", async () => {
     const { here, etcd } = await withEtcd({}, { readDeadlineMs: 300 });
     const older = etcd.listen(here, "message");
     const closed = new Promise((resolve) => older.once("close", resolve));
@@ -301,7 +301,7 @@ describe("a peer that runs etcd", () => {
     await eventually("signs of life", () => etcd.heard.filter(({ from }) => from === 0n).length > 2);
   });
 
-  test("that falls silent is dialled again, and one that ended is told of", async () => {
+  test("is redialled when it falls silent, and its exit is reported", async () => {
     const { here, etcd } = await withEtcd({}, { readDeadlineMs: 300 });
     const first = etcd.dialled.get("message");
     await eventually("another stream", () => etcd.dialled.get("message") !== first);
@@ -312,7 +312,7 @@ describe("a peer that runs etcd", () => {
     expect(here.transport.kindOf?.(memberId(2))).toBe("etcd");
   });
 
-  test("that is replaced by one of ours is spoken to in frames, and the other way round", async () => {
+  test("switches protocol when holdfast replaces it, and back", async () => {
     const { here, etcd } = await withEtcd();
     const port = Number(new URL(etcd.url).port);
     etcd.stop();
@@ -330,7 +330,7 @@ describe("a peer that runs etcd", () => {
     await eventually("its streams are dialled", () => etcdAgain.dialled.size === 2);
   });
 
-  test("that says nonsense loses the stream, and nothing else happens", async () => {
+  test("loses only its stream when it sends malformed data", async () => {
     const { here, etcd } = await withEtcd();
     const first = etcd.dialled.get("msgapp");
     first?.write(Uint8Array.of(7));
@@ -344,8 +344,8 @@ describe("a peer that runs etcd", () => {
 
 const CONF = { voters: [memberId(1), memberId(2)], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-describe("states between a member and one that runs etcd", () => {
-  test("leave with the old store before the database; one in our own format does not", async () => {
+describe("snapshots between holdfast and etcd", () => {
+  test("are sent with the v2 store before the database, and never in holdfast's format", async () => {
     const unsendable: number[] = [];
     const { here, etcd } = await withEtcd({ onUnsendable: (_peer, index) => void unsendable.push(index) });
     const message = snapshotMessage(memberId(1), memberId(2));
@@ -409,7 +409,7 @@ describe("states between a member and one that runs etcd", () => {
 describe("small requests", () => {
   const { signal } = new AbortController();
 
-  test("of etcd members are answered by what answers our own", async () => {
+  test("from etcd members use the same handlers as those from holdfast", async () => {
     const asked: string[] = [];
     const onRequest: PeerHandlers["onRequest"] = async (_from, kind, body, { token }) => {
       asked.push(`${kind}${token === undefined ? "" : ` for ${token}`}`);

@@ -22,7 +22,7 @@ beforeAll(() => {
   if (etcdOf("3.7") !== undefined) prepareBuild();
 }, TEST_MS);
 
-test("heal as soon as one of holdfast leads; without any data they come back as new members", { timeout: TEST_MS }, async (context) => {
+test("members among etcd heal under a holdfast leader, or rejoin if wiped", { timeout: TEST_MS }, async (context) => {
   const kind = etcdOf("3.7");
   if (kind === undefined) return context.skip(ETCD_VERSIONS_MISSING);
   await using cluster = new ProcessCluster({ kind, size: 3, portBase: await freePorts(8) });

@@ -55,7 +55,7 @@ describe("messages between our members and etcd's", () => {
     expect(translator().fromEtcd(translated as EtcdMessage)).toEqual(message);
   });
 
-  it("a proposal and a question have no term", () => {
+  it("proposals and ReadIndex requests have no term", () => {
     const proposed = translator().toEtcd({ type: "propose", ...ENDS, term: TERM, entries: [{ type: "normal", data: put() }] });
     expect(proposed).toMatchObject({ type: EtcdType.propose, term: 0, entries: [{ term: 0, index: 0 }] });
     expect(translator().fromEtcd(proposed as EtcdMessage)).toMatchObject({ type: "propose", term: 0, entries: [{ type: "normal" }] });
@@ -64,7 +64,7 @@ describe("messages between our members and etcd's", () => {
     expect(translator().fromEtcd(asked as EtcdMessage)).toEqual({ type: "read-index-request", ...ENDS, term: 0, context: 1n });
   });
 
-  it("a leader of etcd's kind gets its own bytes back, and an answer also when there were none", () => {
+  it("a heartbeat response echoes the etcd leader's context, even an empty one", () => {
     const here = translator();
     const contexts = [Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8), EMPTY_BYTES, new Uint8Array(16).fill(9)];
     const heard = contexts.map((context) => here.fromEtcd(etcdMessage(EtcdType.heartbeat, BACK, { term: TERM, commit: 2, context })));
@@ -77,7 +77,7 @@ describe("messages between our members and etcd's", () => {
     expect(here.toEtcd({ type: "heartbeat-response", ...ENDS, term: TERM, round: rounds[0] as number })).toBeUndefined();
   });
 
-  it("a round of ours comes back from etcd", () => {
+  it("a heartbeat's round number round-trips through etcd", () => {
     const beat = translator().toEtcd({ type: "heartbeat", ...ENDS, term: TERM, commit: 2, round: 258 });
     expect(beat?.context).toEqual(Uint8Array.of(0, 0, 0, 0, 0, 0, 1, 2));
     const answer = etcdMessage(EtcdType.heartbeatResponse, BACK, { term: TERM, context: beat?.context ?? EMPTY_BYTES });
@@ -116,8 +116,8 @@ it("a v2 write is replicated once an etcd leader has logged it, but is dropped a
   expect(translator().fromEtcd(etcdMessage(EtcdType.propose, BACK, { entries: [entry] }))).toBeUndefined();
 });
 
-describe("what would end an etcd member", () => {
-  it.each(DEADLY)("%s does not leave, neither in an append nor as a proposal", (_what, type, data) => {
+describe("messages that would crash an etcd member", () => {
+  it.each(DEADLY)("%s is not sent, in an append or as a proposal", (_what, type, data) => {
     const here = translator();
     expect(here.toEtcd(append(data, type))).toBeUndefined();
     expect(here.problems).toHaveLength(1);
@@ -129,19 +129,19 @@ describe("what would end an etcd member", () => {
     expect(here.toEtcd({ type: "propose", ...ENDS, term: TERM, entries: [{ type, data }] })).toBeUndefined();
   });
 
-  it("changes of several members at once do not leave", () => {
+  it("changes of several members at once are not sent", () => {
     const steps = [3, 4].map((id) => ({ kind: "add-voter" as const, memberId: memberId(id) }));
     expect(translator().toEtcd(append(encodeConfChange({ steps, context: EMPTY_BYTES }), "conf-change"))).toBeUndefined();
   });
 
-  it("requests for a transfer, and states without their database, do not leave", () => {
+  it("transfer requests, and snapshots without a database, are not sent", () => {
     expect(translator().toEtcd({ type: "transfer-leader", ...ENDS, term: TERM, transferee: memberId(3) })).toBeUndefined();
     const confState = { voters: [memberId(1)], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
     const snapshot = { metadata: { index: 3, term: 2, confState } };
     expect(translator().toEtcd({ type: "snapshot", ...ENDS, term: TERM, snapshot })).toBeUndefined();
   });
 
-  it("an answer to a heartbeat whose context is shorter than 8 bytes does not leave", () => {
+  it("a heartbeat response with a context under 8 bytes is not sent", () => {
     const here = translator();
     const beat = here.fromEtcd(etcdMessage(EtcdType.heartbeat, BACK, { term: TERM, context: Uint8Array.of(1, 2) }));
     const round = beat?.type === "heartbeat" ? beat.round : 0;
@@ -162,11 +162,11 @@ describe("what would end an etcd member", () => {
     ["a state without its database", EtcdType.snapshot, { term: TERM }],
     ["an order of a member to itself", 0, {}],
     ["an order to forget the leader", 23, { term: TERM }],
-  ])("%s is not taken in", (_what, type, fields) => {
+  ])("%s is not accepted", (_what, type, fields) => {
     expect(translator().fromEtcd(etcdMessage(type, BACK, fields))).toBeUndefined();
   });
 
-  it.each(DEADLY)("%s is not taken in as a proposal", (_what, type, data) => {
+  it.each(DEADLY)("%s is not accepted as a proposal", (_what, type, data) => {
     expect(translator().fromEtcd(etcdMessage(EtcdType.propose, BACK, { entries: [entry(data, type)] }))).toBeUndefined();
   });
 });

@@ -68,7 +68,7 @@ describe("raft messages", () => {
     expect(a.unreachable).toEqual([]);
   });
 
-  test("need nobody who counts them", async () => {
+  test("are delivered without a metrics observer", async () => {
     const [a, b] = [await member(1, { observe: false }), await member(2, { observe: false })];
     connectAll(a, b);
     await eventually("connected", () => isConnected(a, b));
@@ -102,7 +102,7 @@ describe("raft messages", () => {
     });
   });
 
-  test("the end of a peer's process is told, once; that it does not answer is not", async () => {
+  test("a peer's exit is reported once, and silence is not reported as an exit", async () => {
     const a = await member(1);
     const b = await member(2);
     const c = await member(3);
@@ -230,7 +230,7 @@ describe("connections", () => {
     for (const socket of sockets) socket.destroy();
   });
 
-  test("BG2: a link that swallows everything without a word is noticed by both ends", async () => {
+  test("BG2: both ends detect a link that silently drops everything", async () => {
     const limits = { readDeadlineMs: 300 };
     const a = await member(1, { limits });
     const b = await member(2, { limits });
@@ -467,7 +467,7 @@ describe("hostile peers", () => {
     });
   }
 
-  test("a member of an earlier release is known until a later one has taken its place", async () => {
+  test("a peer counts as an earlier release until it reconnects with a later one", async () => {
     const b = await member(2);
     expect(b.transport.takesLateProposals?.()).toBe(false);
     const port = await freePorts(1);
@@ -654,7 +654,7 @@ describe("plain HTTP", () => {
     await expect(fetchMembers(b.url(), { ...options, signal: AbortSignal.abort(new Error("enough")) })).rejects.toThrow("enough");
   });
 
-  test("what is no member list is refused, also one that hides ids inside names", async () => {
+  test("an invalid member list is rejected, also one that hides ids inside names", async () => {
     let text = "";
     const b = await member(2, { handlers: { membersJson: () => text } });
     const options = { clock: systemClock(), signal: AbortSignal.timeout(10_000), timeoutMs: 1000 };

@@ -75,7 +75,7 @@ async function write(backend: Backend, rows: number, seed: number): Promise<void
   }
 }
 
-describe("a state on its way from store to store", () => {
+describe("a snapshot transfer between stores", () => {
   test.each(["segments", "memory"] as const)("%s to segments, over a connection that breaks", async (kind) => {
     const from: Backend = kind === "segments" ? await openStoreDirectory(join(directory, "a")) : new MemoryBackend();
     await write(from, 20_000, 1);

@@ -27,7 +27,7 @@ const OURS = [
   "lease/keep-alive",
 ];
 
-describe("conversations with etcd", () => {
+describe("recorded etcd exchanges", () => {
   let program: Awaited<ReturnType<typeof programOf>>;
   beforeAll(async () => {
     program = await programOf("test/proxy/member-process.ts");
@@ -49,17 +49,17 @@ describe("conversations with etcd", () => {
     return said.trimEnd();
   }
 
-  it("go the same way through our proxy", async () => {
+  it("replay identically through our proxy", async () => {
     const cases = IS_FULL ? [...BOTH, ...OURS] : ["txn/branches", "watch/several-on-one-stream"];
     expect(await play("holdfast", "holdfast", cases)).toBe(`${cases.length} passed, 0 failed`);
   });
 
-  it("go the same way through our proxy before etcd", async (context) => {
+  it("replay identically through our proxy in front of etcd", async (context) => {
     if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
     expect(await play("holdfast", ORACLE_ETCD, [...BOTH, ...OURS])).toBe(`${BOTH.length + OURS.length} passed, 0 failed`);
   });
 
-  it("go the same way through etcd's proxy before a member of ours", async (context) => {
+  it("replay identically through etcd's proxy in front of holdfast", async (context) => {
     if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
     expect(await play(ORACLE_ETCD, "holdfast", BOTH)).toBe(`${BOTH.length} passed, 0 failed`);
   });

@@ -69,7 +69,7 @@ async function gatewayTo(targets: readonly GatewayTarget[], connectionsMax = 100
 }
 
 describe("the gateway", () => {
-  it("passes everything on in both directions, also when one side has said its last word first", async () => {
+  it("forwards all data in both directions, also after a half-close", async () => {
     await using echo = await member(answering);
     await using way = await gatewayTo([echo.target]);
     const sent = Buffer.alloc(8 * 1024 * 1024, "0123456789abcdef0");
@@ -105,7 +105,7 @@ describe("the gateway", () => {
     expect(await way.ask()).toBe("");
   });
 
-  it("lets no more clients in than it may, and the next when one has gone", async () => {
+  it("limits the number of clients, and admits the next when one disconnects", async () => {
     await using silent = await member(listening);
     await using way = await gatewayTo([silent.target], 2);
     const clients = [way.open(), way.open(), way.open()];

@@ -37,7 +37,7 @@ describe("the gRPC proxy", () => {
     await eventually(async () => (await metricOf(etcd().server, WATCHERS)) === 0);
   });
 
-  it("joins those who begin in the past when they have caught up", async () => {
+  it("merges watchers from past revisions into the shared watch once they catch up", async () => {
     const first = (await etcd().client.put("past/0", "x")).revision;
     for (let i = 1; i < 10; i += 1) await etcd().client.put(`past/${i}`, "x");
     await using way = await proxyTo(etcd().endpoints);
@@ -52,7 +52,7 @@ describe("the gRPC proxy", () => {
     for (const watch of watches) expect((await watch.next()).value?.events.map(({ key }) => key)).toEqual(["past/new"]);
   });
 
-  it("holds nobody up because of one who does not read, and loses nothing of his", async () => {
+  it("neither blocks others nor drops events because one watcher does not read", async () => {
     await using way = await proxyTo(etcd().endpoints, { watchStreamBytesMax: 20_000 });
     const create = api.WatchCreateRequest.create({ key: utf8Bytes("slow/"), rangeEnd: utf8Bytes("slow0") });
     const slow = way.proxy.services.watch.watch({});
@@ -88,7 +88,7 @@ describe("the gRPC proxy", () => {
     expect((await way.proxy.services.lease.leaseKeepAlive({ id: gone }, {})).ttl).toBe(0);
   });
 
-  it("answers serializable reads itself for a while, and never with less than was written over it", async () => {
+  it("caches serializable reads, and never returns data older than a write through it", async () => {
     await using way = await proxyTo(etcd().endpoints);
     const client = way.connect();
     const read = async (): Promise<string | undefined> => (await client.get("cached", { serializable: true }))?.value;
@@ -134,7 +134,7 @@ describe("the gRPC proxy", () => {
     expect((await failureOf(client.call(api.KvService.range, { key: new Uint8Array(0) }))).reason).toBe("key-not-provided");
   });
 
-  it("registers, and tells clients who ask for members of all that do", async () => {
+  it("registers itself, and lists all registered proxies as members", async () => {
     const resolver = { prefix: "proxies", ttlSeconds: 10 };
     const members = async (url: string): Promise<string[]> => {
       const { members: all } = await way.connect({ endpoints: [url] }).call(api.ClusterService.memberList, {});
@@ -195,7 +195,7 @@ describe("the gRPC proxy", () => {
 describe("with users", () => {
   const etcd = useTestEtcd({ before: beforeAll, after: afterAll }, { listen: true });
 
-  it("lets everybody read and watch what they may, also when others share it", async () => {
+  it("enforces each user's permissions on shared reads and watches", async () => {
     const { client } = etcd();
     await client.put("mine/a", "1");
     await client.auth.addRole("reader");
@@ -232,7 +232,7 @@ describe("with users", () => {
   });
 });
 
-describe("before a cluster", () => {
+describe("in front of a cluster", () => {
   inFull("finds members that were not named, and ends streams that want a leader when there is none", async () => {
     const cluster = await startTestCluster({ listen: true });
     try {

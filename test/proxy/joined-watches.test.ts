@@ -51,7 +51,7 @@ class ScriptedCluster {
   }
 }
 
-it("a watcher that is set aside takes nobody along who has caught up meanwhile", async () => {
+it("detaching a slow watcher does not detach watchers that have caught up meanwhile", async () => {
   const cluster = new ScriptedCluster();
   const reads = { header: api.ResponseHeader.create({ revision: 10 }), saw: () => undefined, sawRevision: () => undefined };
   const { service, close } = createWatchProxy({

@@ -50,7 +50,7 @@ test("each piece of work is handed out once, and hasReady says the same as ready
   expect(() => node.applied(3)).toThrow(InvariantError);
 });
 
-test("a report for an append that storage does not hold is found out", () => {
+test("detects an append that is reported durable but is missing from storage", () => {
   const hand = makeHand({ voters: 1 });
   hand.node.campaign();
   hand.persist(hand.take());
@@ -94,7 +94,7 @@ test("election timeouts are drawn anew, within one to two times the configured o
   expect(seen.size).toBe(10);
 });
 
-test("what becomes of a proposal", () => {
+test("propose reports whether a proposal is accepted, and why not", () => {
   const follower = makeHand();
   expect(follower.node.propose(utf8Bytes("x"))).toBe("no-leader");
   expect(follower.node.proposeConfChange(addVoter(4))).toBe("no-leader");
@@ -146,7 +146,7 @@ test("a forwarded configuration change that is garbage is dropped", () => {
   expect(hand.storage.lastIndex()).toBe(before + 2);
 });
 
-test("a proposal of term 0 is for the log of whatever term there is", () => {
+test("a proposal with term 0 is accepted in any term", () => {
   const hand = makeHand({ terms: [1] });
   const proposed: Message = { type: "propose", from: id(2), to: id(1), term: 0, entries: [{ type: "normal", data: utf8Bytes("any") }] };
   lead(hand);
@@ -157,7 +157,7 @@ test("a proposal of term 0 is for the log of whatever term there is", () => {
   expect(hand.storage.lastIndex()).toBe(before + 1);
 });
 
-test("a member that cannot take an entry gets a snapshot at or behind it, and goes on from there", () => {
+test("a member that cannot accept an entry gets a snapshot that covers it, and continues from there", () => {
   const hand = makeHand();
   lead(hand);
   const { term } = hand.node.status();
@@ -225,7 +225,7 @@ test("messages that are not for this member, from nobody it knows, or of an old 
   }
 });
 
-describe("what a member proposes that does not ask for a term", () => {
+describe("a forwarded proposal without a term", () => {
   const proposal = (text: string, term = 0): Message => ({
     ...{ type: "propose", from: id(2), to: id(1), term },
     entries: [{ type: "normal", data: utf8Bytes(text) }],
@@ -236,7 +236,7 @@ describe("what a member proposes that does not ask for a term", () => {
     ...{ type: "heartbeat", from: id(from), to: id(1), term, commit: 0, round: 1 },
   });
 
-  test("is passed on to the next leader by one that hands over, and by one that has just done so", () => {
+  test("is relayed to the next leader during and just after a leadership transfer", () => {
     const hand = makeHand();
     lead(hand);
     const { term } = hand.node.status();
@@ -249,7 +249,7 @@ describe("what a member proposes that does not ask for a term", () => {
     expect(sent(hand.work())).toEqual([[id(3), 0, ["d"]]]);
   });
 
-  test("gets into the log when nobody has taken over, and nowhere when that takes long", () => {
+  test("is appended if the transfer fails, and dropped after a long time without a leader", () => {
     const hand = makeHand();
     lead(hand);
     hand.node.transferLeader(id(3));
@@ -266,7 +266,7 @@ describe("what a member proposes that does not ask for a term", () => {
     expect(sent(follower.work())).toEqual([]);
   });
 
-  test("comes back to who has taken over while it was on its way", () => {
+  test("is sent back to its proposer if that member has become the leader", () => {
     const hand = makeHand();
     hand.node.step(heartbeat(2, 1));
     hand.node.step(proposal("a"));
@@ -350,7 +350,7 @@ test("a change that cannot be made changes nothing, a refused one neither", () =
   expect(problems).toEqual(["no voters would be left"]);
 });
 
-test("proposals between two collections share their messages", () => {
+test("proposals between two calls of ready share their messages", () => {
   const hand = makeHand();
   lead(hand);
   for (let i = 0; i < 20; i++) hand.node.propose(utf8Bytes(`${i}`));

@@ -39,7 +39,7 @@ describe("real input", () => {
     expect(lines).toHaveLength(8);
   });
 
-  it("is missed when one byte of it is another", async () => {
+  it("fails the check if one byte differs", async () => {
     const files = found.slice(0, 20);
     const life = (): ReturnType<typeof open> => open(join(directory, "bad"));
     const second = async (): ReturnType<typeof open> => {

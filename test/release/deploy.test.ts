@@ -60,7 +60,7 @@ describe("deploy", () => {
     expect(readEnvironment(Object.fromEntries(lines), new Map())).toMatchObject({ unknown: [], problems: [], outdated: [] });
   });
 
-  it("draws and watches metrics that a member has", async () => {
+  it("uses only existing metrics in dashboards and alerts", async () => {
     const known = await new ServerMetrics().text();
     const { groups } = parse(read("monitoring/alerts.yaml"));
     const { panels } = JSON.parse(read("monitoring/dashboard.json"));

@@ -45,7 +45,7 @@ describe("the executable", { timeout: 300_000 }, () => {
     return stdout;
   }
 
-  it("is each of the programs, by its name or the first word", async () => {
+  it("selects the program by its file name or first argument", async () => {
     expect(await tool("etcd", "--version")).toMatch(/^etcd Version: 3\.7\.1\nGit SHA: [0-9a-f]{9} \(holdfast \d+\.\d+\.\d+\)\n/);
     for (const name of ["etcdctl", "etcdutl"]) {
       const version = await tool(name, "version");

@@ -97,7 +97,7 @@ describe("the image", { timeout: 180_000 }, () => {
     }
   });
 
-  it("is what other tools take as an OCI layout, and as what docker loads", ({ skip }) => {
+  it("is a valid OCI layout and Docker archive", ({ skip }) => {
     skip(spawnSync("skopeo", ["--version"]).status !== 0, "there is no skopeo here");
     const [oci, docker] = ["oci-archive", "docker-archive"].map((format) => {
       // It reads and checks every layer.

@@ -252,7 +252,7 @@ describe("the packed package", () => {
     60_000,
   );
 
-  it("has a client for browsers without what no page can use, which does all the rest", async () => {
+  it("has a working browser client without the Node-only parts", async () => {
     const directory = project("browser", "module");
     const page = 'export { createClient } from "holdfast/client"; export { withLock } from "holdfast/concurrency";';
     const { outputFiles } = await build({
@@ -325,7 +325,7 @@ describe("the packed package", () => {
     60_000,
   );
 
-  it("shows an editor what each option means, and offers nothing of the package's own", () => {
+  it("documents each option in its types, and exposes no internals", () => {
     const dist = join(scratch, "node_modules/holdfast/dist");
     const textOf = (path: string): string => readFileSync(join(dist, path), "utf8");
     const entries = ["index", "client/index", "client/grpc/index", "client/concurrency/index", "testing/index"].map((name) =>

@@ -156,7 +156,7 @@ describe.each(RELEASES)("a released member's data of %s", (release) => {
 });
 
 describe.each(RELEASES)("a released backup of %s", (release) => {
-  it("is read and restored by the tool for files", async () => {
+  it("is read and restored by holdfastutl", async () => {
     const { sample, holds } = sampleOf("backup", release);
     const file = join(members.unpack("backup", sample), "lone.db");
     expect(await utl("snapshot", "status", file, "-w", "json")).toMatchObject(holds.status);
@@ -178,8 +178,8 @@ describe.each(releasesFrom("8cbfb4d1"))("a continuous backup of %s", (release) =
   });
 });
 
-describe.each(RELEASES)("a state streamed by a released leader of %s", (release) => {
-  it("makes a member that lags whole", async () => {
+describe.each(RELEASES)("a snapshot streamed by a released leader of %s", (release) => {
+  it("brings a lagging member up to date", async () => {
     const { sample, holds } = sampleOf("state", release);
     const { data } = holds;
     const dataDir = join(members.directory, "c");

@@ -74,7 +74,7 @@ function facesOf(types: string): Face[] {
 }
 
 describe("programs for the released package", () => {
-  it("use all of it", () => {
+  it("use its whole API", () => {
     const types = readFileSync(join(ROOT, "test/released/surface", NEWEST_RELEASE, "types.ts"), "utf8");
     const faces = facesOf(types);
     const exported = new Set([...types.matchAll(/keyof (\w+)(?:<\w+>)?, keyof \w+\./g)].map(([, name]) => name));
@@ -92,7 +92,7 @@ describe("programs for the released package", () => {
     expect(unused.filter((one) => !INNER.has(one))).toEqual([]);
   });
 
-  it("compile, and do what they did", async () => {
+  it("compile, and behave as before", async () => {
     // Builds, if what is built is old.
     const built = await runNode("--input-type=module", "-e", "(await import('./scripts/lib/setup.mjs')).prepare()");
     expect(built.code, built.output).toBe(0);

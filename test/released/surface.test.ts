@@ -57,7 +57,7 @@ describe.each(COMPARED)("the server's settings of %s", (release) => {
     expect(defaults).toMatchObject(Object.fromEntries(released.settings.map(({ flag, shownDefault }) => [flag, shownDefault])));
   });
 
-  it("may have the names of before", async () => {
+  it("are accepted under their old names", async () => {
     const refused: string[] = [];
     for (const word of released.formerFlags) {
       if ((await runServerCommand(runCli, { words: [word] })).config === undefined) refused.push(word);

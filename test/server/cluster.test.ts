@@ -90,7 +90,7 @@ test("when the leader goes the others elect one and go on", async () => {
   expect(await get(back, "k")).toBe("2");
 });
 
-test("writes that are under way when the leader is lost are done, once, whoever took them", async () => {
+test("writes in flight at any member are applied exactly once when the leader is lost", async () => {
   cluster = await startCluster(["a", "b", "c"]);
   const leader = await cluster.leader();
   const { memberId } = leader.server;
@@ -156,7 +156,7 @@ function hideCommitOfChange({ network }: TestCluster, leader: MemberId): void {
   });
 }
 
-test("a leader that was removed stays until somebody else knows of it: the one that is left would ask for its vote for ever", async () => {
+test("a removed leader keeps running until the remaining member knows of the removal", async () => {
   cluster = await startCluster(["a", "b"], { strictReconfigCheck: false });
   const leader = await cluster.leader();
   const other = [...cluster.members.values()].find((member) => member !== leader) as typeof leader;
@@ -175,47 +175,44 @@ test("a leader that was removed stays until somebody else knows of it: the one t
 test.each([
   ["from its store", false],
   ["from its log alone", true],
-])(
-  "a leader that was removed, and died before anybody else knew of it, is there for them when it is started again and knows %s",
-  async (_, isBehind) => {
-    cluster = await startCluster(["a", "b"], { strictReconfigCheck: false });
-    const all = cluster;
-    const store = join(all.directory("a"), "member/snap/db");
-    const copy = join(all.directory("a"), "copy");
-    await all.stop("a");
-    if (isBehind) await cp(store, copy, { recursive: true });
-    await all.start("a");
-    const [a, b] = [all.member("a"), all.member("b")];
-    await eventually("a leads", async () => {
-      const leader = await all.leader();
-      if (leader === a) return true;
-      await b.services.maintenance.moveLeader(api.MoveLeaderRequest.create({ targetId: a.server.memberId }), {}).catch(() => undefined);
-      return false;
-    });
-    hideCommitOfChange(all, a.server.memberId);
-    const removed = a.services.cluster.memberRemove(api.MemberRemoveRequest.create({ id: a.server.memberId }), {});
-    removed.catch(() => undefined);
-    await eventually("it knows", () => a.server.state.confState.voters.length === 1);
-    await a.server.close({ transfer: false });
-    await all.stop("a");
-    if (isBehind) {
-      await rm(store, { recursive: true });
-      await rename(copy, store);
-    }
-    all.network.setRoute(() => []);
-    const again = await all.start("a");
-    await eventually("it knows again", () => again.server.state.confState.voters.length === 1);
-    // It would have gone by then.
-    expect(await Promise.race([again.failed, new Promise((resolve) => setTimeout(resolve, 1500, "stays"))])).toBe("stays");
-    expect(b.server.state.confState.voters).toHaveLength(2);
-    all.network.setRoute(() => [0]);
-    await eventually("the one that is left leads alone", () => b.isLeader && b.server.state.confState.voters.length === 1);
-    await put(b, "k", "1");
-    expect((await again.failed).failure).toBe("removed");
-  },
-);
+])("a removed leader that died before announcing it helps the others after a restart, knowing %s", async (_, isBehind) => {
+  cluster = await startCluster(["a", "b"], { strictReconfigCheck: false });
+  const all = cluster;
+  const store = join(all.directory("a"), "member/snap/db");
+  const copy = join(all.directory("a"), "copy");
+  await all.stop("a");
+  if (isBehind) await cp(store, copy, { recursive: true });
+  await all.start("a");
+  const [a, b] = [all.member("a"), all.member("b")];
+  await eventually("a leads", async () => {
+    const leader = await all.leader();
+    if (leader === a) return true;
+    await b.services.maintenance.moveLeader(api.MoveLeaderRequest.create({ targetId: a.server.memberId }), {}).catch(() => undefined);
+    return false;
+  });
+  hideCommitOfChange(all, a.server.memberId);
+  const removed = a.services.cluster.memberRemove(api.MemberRemoveRequest.create({ id: a.server.memberId }), {});
+  removed.catch(() => undefined);
+  await eventually("it knows", () => a.server.state.confState.voters.length === 1);
+  await a.server.close({ transfer: false });
+  await all.stop("a");
+  if (isBehind) {
+    await rm(store, { recursive: true });
+    await rename(copy, store);
+  }
+  all.network.setRoute(() => []);
+  const again = await all.start("a");
+  await eventually("it knows again", () => again.server.state.confState.voters.length === 1);
+  // It would have gone by then.
+  expect(await Promise.race([again.failed, new Promise((resolve) => setTimeout(resolve, 1500, "stays"))])).toBe("stays");
+  expect(b.server.state.confState.voters).toHaveLength(2);
+  all.network.setRoute(() => [0]);
+  await eventually("the one that is left leads alone", () => b.isLeader && b.server.state.confState.voters.length === 1);
+  await put(b, "k", "1");
+  expect((await again.failed).failure).toBe("removed");
+});
 
-test("writes through a member that still reads the log of the time before it joined wait until it has come to itself", async () => {
+test("writes through a new member wait until it has applied its own addition", async () => {
   cluster = await startCluster(["a"]);
   const a = cluster.member("a");
   const value = "x".repeat(50_000);

@@ -31,7 +31,7 @@ function storeBytes(): number {
   return readdirSync(directory).reduce((sum, name) => sum + (statSync(join(directory, name), { throwIfNoEntry: false })?.size ?? 0), 0);
 }
 
-test("a compaction takes the links of old batches along", async () => {
+test("a compaction removes the links of old batches", async () => {
   const server = await start();
   await put(server, 600);
   const { revision } = await server.client.put("last", "one");

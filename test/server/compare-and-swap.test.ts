@@ -56,7 +56,7 @@ function swapRequest(compare: Partial<api.Compare>, failure: api.RequestOp[] = [
   });
 }
 
-it("of many who try again and again each gets its turn, and hardly anything is proposed in vain", async () => {
+it("contending compare-and-swap clients all succeed, with few failed proposals", async () => {
   const { seen, swap, ended } = stage();
   const callers = 100;
   const each = 5;
@@ -74,7 +74,7 @@ it("of many who try again and again each gets its turn, and hardly anything is p
   expect(seen.entries).toBeLessThan(callers * each + 2 * callers);
 });
 
-it("one who loses now and then is answered at once", async () => {
+it("an occasional failed compare gets its response immediately", async () => {
   const { clock, swap, ended } = stage();
   const [first, second] = await ended(Promise.all([swap(1), swap(1)]));
   expect([first?.succeeded, second?.succeeded]).toEqual([true, false]);
@@ -88,7 +88,7 @@ it("callers who do not try again hold up the others for a moment only", async ()
   expect(clock.monotonicMs()).toBeLessThan(100);
 });
 
-it("who waits for its turn is answered within its time, and leaves with its call", async () => {
+it("a queued compare-and-swap responds before its deadline, and leaves the queue on abort", async () => {
   const { clock, swap, ended } = stage();
   const controller = new AbortController();
   const losers = Promise.all(Array.from({ length: 10 }, () => swap(1)));
@@ -102,7 +102,7 @@ it("who waits for its turn is answered within its time, and leaves with its call
   await ended(losers);
 });
 
-it("only what writes to the key that it compares, and else only reads, takes part", () => {
+it("only a transaction that writes its compared key, and otherwise reads, counts as a swap", () => {
   const range = api.RequestOp.create({ requestRange: api.RangeRequest.create({ key: KEY }) });
   const put = api.RequestOp.create({ requestPut: api.PutRequest.create({ key: KEY }) });
   const value = new Uint8Array([1]);

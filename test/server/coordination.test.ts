@@ -54,7 +54,7 @@ describe("Lock", () => {
     expect(member.revision).toBe(4);
   });
 
-  it("grants a lease of 60 seconds to who has none", async () => {
+  it("grants a 60-second lease to a caller without one", async () => {
     const { member, lock } = start();
     const response = await lock.lock(lockRequest("auto", 0n), ANYONE);
     expect([...member.leases]).toEqual([[1001n, 60]]);
@@ -81,7 +81,7 @@ describe("Lock", () => {
     expect(member.sessions).toBe(0);
   });
 
-  it("goes on waiting for who is before it when the one it waits for leaves out of turn", async () => {
+  it("keeps waiting for earlier waiters when its direct predecessor leaves", async () => {
     const { member, lock } = start();
     for (const lease of [1n, 2n, 3n]) member.grant(lease);
     await lock.lock(lockRequest("q", 1n), ANYONE);
@@ -97,7 +97,7 @@ describe("Lock", () => {
     expect(await failure(second.promise)).toBe("2 mutex: session is expired");
   });
 
-  it("BL9: who lost its lease while waiting does not get the lock, also if the lease and the key came again", async () => {
+  it("BL9: a waiter whose lease expired does not get the lock, even if lease and key are recreated", async () => {
     const { member, lock } = start();
     member.grant(1n);
     member.grant(2n);
@@ -134,7 +134,7 @@ describe("Lock", () => {
     expect(member.sessions).toBe(0);
   });
 
-  it("a caller that runs out of time hears just that", async () => {
+  it("a caller that times out gets a deadline error", async () => {
     const { member, lock } = start();
     member.grant(1n);
     member.grant(2n);
@@ -196,7 +196,7 @@ describe("Lock", () => {
     expect(await failure(lock.lock(lockRequest("q", 2n), ANYONE))).toBe("2 etcdserver: no leader");
   });
 
-  it("a compaction past the wait makes it look again", async () => {
+  it("a waiter rereads the lock when its watch is compacted", async () => {
     const { member, lock } = start();
     member.grant(1n);
     member.grant(2n);
@@ -269,7 +269,7 @@ describe("Election", () => {
     expect(await failure(election.proclaim(api.ProclaimRequest.create({ leader }), ANYONE))).toBe("2 election: not leader");
   });
 
-  it("candidates wait in order; who goes away while waiting withdraws", async () => {
+  it("candidates wait in order, and one that disconnects withdraws", async () => {
     const { member, election } = start();
     for (const lease of [1n, 2n, 3n]) member.grant(lease);
     await election.campaign(campaignRequest("e", 1n, "one"), ANYONE);
@@ -385,7 +385,7 @@ describe("Election", () => {
     expect(member.sessions).toBe(0);
   });
 
-  it("observe: a compaction past its position makes it look again, without telling the same twice", async () => {
+  it("observe: rereads after a compaction, without sending a duplicate", async () => {
     const { member, election } = start();
     member.grant(1n);
     await election.campaign(campaignRequest("e", 1n, "one"), ANYONE);

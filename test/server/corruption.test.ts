@@ -58,7 +58,7 @@ describe("the leader", () => {
     expect((await failureOf(put(leader, "k", "v"))).message).toBe("etcdserver: corrupt cluster");
   });
 
-  inFull("finds nothing where there is nothing, under writes and compactions", async () => {
+  inFull("raises no false alarm under writes and compactions", async () => {
     cluster = await startCluster(NAMES, { corruptCheckTime: 20, featureGates: "CompactHashCheck=true", compactHashCheckTime: 20 });
     const leader = await cluster.leader();
     for (let i = 0; i < 200; i += 1) {
@@ -77,7 +77,7 @@ describe("the leader", () => {
     expect(await corrupt(leader)).toEqual([]);
   });
 
-  it("finds it by what the members computed when they compacted", async () => {
+  it("detects corruption from the members' compaction hashes", async () => {
     cluster = await startCluster(NAMES, { featureGates: "CompactHashCheck=true", compactHashCheckTime: 100 }, undefined, oddStarter);
     const leader = await cluster.leader();
     await diverge(leader);

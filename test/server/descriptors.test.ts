@@ -102,7 +102,7 @@ describe("a process without enough file descriptors", () => {
     expect(child.exitCode).toBeNull();
   });
 
-  inFull("because the program has taken them all, loses nothing, and goes on when it gets some back", async () => {
+  inFull("loses nothing while the embedding program holds them all, and recovers afterwards", async () => {
     const { line } = await start(200, "greedy");
     const told = JSON.parse(line) as { acknowledged: number; lost: string[]; refusals: string[]; begins: string[] };
     expect(told.lost).toEqual([]);

@@ -89,7 +89,7 @@ async function expectAll(member: EtcdServer, keys: readonly string[]): Promise<v
 }
 
 describe("a full disk", () => {
-  test("ends no member: it refuses with the reason, and goes on by itself when there is space (BW6, BW14)", async () => {
+  test("makes the member reject requests with the reason, and recover when space is freed (BW6, BW14)", async () => {
     const disk = new FailingDisk();
     const directory = temporaryDirectory();
     const member = await lone(directory, { disk });
@@ -145,7 +145,7 @@ describe("a full disk", () => {
     await put(member, "k", "v");
   });
 
-  test("can be closed while it waits, at once", async () => {
+  test("does not delay closing the waiting member", async () => {
     const disk = new FailingDisk();
     const member = await lone(temporaryDirectory(), { disk });
     disk.full = true;
@@ -155,25 +155,22 @@ describe("a full disk", () => {
     expect(member.status).toBe("closed");
   });
 
-  test.each(["EIO", "ENOSPC"])(
-    "is no matter of a sync that fails (%s): that is never tried again and ends the member (BW19)",
-    async (code) => {
-      const disk = new FailingDisk();
-      const member = await lone(temporaryDirectory(), { disk });
-      await put(member, "before", "1");
-      disk.nextSyncFails = code;
-      const refusal = await refusalOf(put(member, "during", "1"));
-      expect(refusal.reason).toBe("server-stopped");
-      const failure = await member.failed;
-      expect(failure.failure).toBe("storage");
-      expect(member.status).toBe("failed");
-      const { syncs } = disk;
-      expect((await refusalOf(get(member, "before"))).reason).toBe("server-stopped");
-      expect(disk.syncs).toBe(syncs);
-    },
-  );
+  test.each(["EIO", "ENOSPC"])("differs from a failed fsync (%s), which is never retried and stops the member (BW19)", async (code) => {
+    const disk = new FailingDisk();
+    const member = await lone(temporaryDirectory(), { disk });
+    await put(member, "before", "1");
+    disk.nextSyncFails = code;
+    const refusal = await refusalOf(put(member, "during", "1"));
+    expect(refusal.reason).toBe("server-stopped");
+    const failure = await member.failed;
+    expect(failure.failure).toBe("storage");
+    expect(member.status).toBe("failed");
+    const { syncs } = disk;
+    expect((await refusalOf(get(member, "before"))).reason).toBe("server-stopped");
+    expect(disk.syncs).toBe(syncs);
+  });
 
-  test("of the leader keeps the others from nothing, and it has everything afterwards", async () => {
+  test("on the leader does not block the other members, and the leader catches up afterwards", async () => {
     const disks = new Map(["a", "b", "c"].map((name) => [name, new FailingDisk()]));
     const all = await startCluster(["a", "b", "c"], {}, (name) => ({ disk: disks.get(name) }));
     cluster = all;
@@ -198,7 +195,7 @@ describe("a full disk", () => {
     }
   });
 
-  test("of a real small file system: filled to the last byte, freed, filled again (BW15, BW22)", async (context) => {
+  test("on a real file system is survived when it fills, is freed and fills again (BW15, BW22)", async (context) => {
     const directory = temporaryDirectory();
     const place = SmallFileSystem.mount(directory, 48);
     if (place === undefined) {

@@ -11,7 +11,7 @@ import { eventually } from "../support/waiting.ts";
 let cluster: TestCluster;
 afterEach(() => cluster.close());
 
-test("the copy stops, its address is logged, and the original keeps its connections", async () => {
+test("a cloned member stops, its address is logged, and the original keeps its connections", async () => {
   const names = ["a", "b", "c"];
   const port = await freePorts(4);
   const urlOf = (name: string): string => `http://127.0.0.1:${port + [...names, "copy"].indexOf(name)}`;

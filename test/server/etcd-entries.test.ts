@@ -44,7 +44,7 @@ describe("requests", () => {
     expect(plainOf(toEtcd(ours))).toEqual(plainOf(normal(plain)));
   });
 
-  it("lose fields of ours wherever they stand", () => {
+  it("are sent to etcd without holdfast's own fields, at any position", () => {
     const marked = encodeRaftRequest({ ...put, etcdRules: true });
     const mark = marked.subarray(plain.length);
     expect(hexText(toEtcd(normal(concatBytes([mark, plain]))).data)).toBe(hexText(plain));
@@ -56,7 +56,7 @@ describe("requests", () => {
     expect(toEtcd(normal(EMPTY_BYTES))).toEqual(normal(EMPTY_BYTES));
   });
 
-  it("of a leader's clock reach etcd only in that leader's term", () => {
+  it("that expire a lease reach etcd only in the term of the leader that proposed them", () => {
     const revoke = (leaderTerm: number, etcdRules: boolean): Uint8Array =>
       encodeRaftRequest({ ...raftRequest("lease-revoke", api.LeaseRevokeRequest.create({ id: 3n }), { leaderTerm }), etcdRules });
     expect(hexText(toEtcd(normal(revoke(7, true))).data)).toBe(hexText(revoke(0, false)));
@@ -113,7 +113,7 @@ describe("requests", () => {
 describe("configuration changes", () => {
   const contextOf = (entry: Entry): string => utf8Text(decodeConfChange(toEtcd(entry).data).context);
 
-  it("say what etcd's say, with all digits of an id", () => {
+  it("match etcd's, with exact 64-bit ids", () => {
     const urls = '"peerURLs":["http://127.0.0.1:1"]';
     expect(contextOf(change({ action: "add" }))).toBe(`{"id":18364758544493064720,${urls}}`);
     expect(contextOf(change({ action: "update" }))).toBe(`{"id":18364758544493064720,${urls}}`);
@@ -122,14 +122,14 @@ describe("configuration changes", () => {
     expect(decodeConfChange(toEtcd(change({ action: "remove" })).data)).toMatchObject({ id: 99n, kind: "remove", memberId: ID });
   });
 
-  it("come back as they went", () => {
+  it("round-trip", () => {
     for (const action of ["add", "promote", "update", "remove"] as const) {
       const theirs = toEtcd(change({ action }));
       expect(plainOf(toEtcd(fromEtcd(theirs)))).toEqual(plainOf(theirs));
     }
   });
 
-  it("that etcd members could not bear are refused", () => {
+  it("that etcd members cannot apply are rejected", () => {
     expect(() => toEtcd(change({ action: "add" }, { joint: true }))).toThrow(EntryUntranslatableError);
     expect(() => toEtcd(change({ action: "add" }, { steps: [] }))).toThrow(EntryUntranslatableError);
     expect(() => toEtcd(change({ action: "add" }, { context: EMPTY_BYTES }))).toThrow(EntryUntranslatableError);

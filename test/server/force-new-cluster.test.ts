@@ -8,7 +8,7 @@ import { eventually } from "../support/waiting.ts";
 let cluster: TestCluster;
 afterEach(() => cluster.close());
 
-test("it is rejected while the other members are a quorum, and changes nothing", async () => {
+test("--force-new-cluster is rejected while the other members are a quorum, and changes nothing", async () => {
   cluster = await startCluster(["a", "b", "c"]);
   await put(cluster.member("a"), "key", "old");
   await cluster.stop("a");

@@ -144,7 +144,7 @@ describe("snapshots", () => {
 });
 
 describe("alarms", () => {
-  test("BV8: with the alarm of a full store only what grows it is refused, before and after a restart", async () => {
+  test("BV8: NOSPACE rejects only requests that grow the store, before and after a restart", async () => {
     const member = await lone();
     await put(member, "k", "v");
     const lease = await member.services.lease.leaseGrant(api.LeaseGrantRequest.create({ ttl: 600 }), {});
@@ -177,7 +177,7 @@ describe("alarms", () => {
 });
 
 describe("users", () => {
-  test("BA4: every call of the API asks who calls", async () => {
+  test("BA4: every API call checks authentication", async () => {
     const { services } = await lone();
     const tokens = await protect(services, { nobody: [] });
     const open = new Set(["auth.authStatus", "auth.authenticate"]);

@@ -96,7 +96,7 @@ it.each([
 it.each([
   ["the first", undefined],
   ["a later one", { appended: { rows: 1000, bytes: 1e6 } }],
-])("a saving that the end interrupts, %s, is made up for at the end", async (_which, savedIndex) => {
+])("an index save that shutdown interrupts, %s, is completed on close", async (_which, savedIndex) => {
   let begun = 0;
   const state = {
     savedIndex,

@@ -173,7 +173,7 @@ test("a member that ends while it executes a long request executes it again when
   expect([await revisionOf(again), await count(again, { countOnly: true })()]).toEqual([revision + 1, 0]);
 });
 
-test("a value that alone is more than a turn's work is put all the same", async () => {
+test("a value larger than the work budget of one event-loop iteration is still written", async () => {
   cluster = await startCluster(["a"], { maxRequestBytes: 12 * 2 ** 20 });
   const member = cluster.member("a");
   const value = new Uint8Array(10 * 2 ** 20).fill(7);

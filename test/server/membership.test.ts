@@ -223,7 +223,7 @@ test("a learner joins, is promoted and serves at once; an original member goes; 
   await members.expectOneView();
 }, 60_000);
 
-test("what cannot be changed is refused with etcd's words", async () => {
+test("invalid membership changes are rejected with etcd's texts", async () => {
   await members.startAll(ABC);
   const call = async (path: string, body: unknown): Promise<string | undefined> =>
     (await members.call("a", `cluster/member/${path}`, body)).message;
@@ -269,7 +269,7 @@ test("with one of three dead a member can be added unless the strict check is on
 }, 60_000);
 
 inFull(
-  "who joins believes the member that knows most, not the first that answers",
+  "a joining member uses the newest member list, not the first response",
   async () => {
     await members.startAll(ABC);
     const old = await fetch(`${members.peerUrl("c")}/members`);

@@ -67,7 +67,7 @@ const MOVED = [
 ];
 
 describe("metrics", () => {
-  it("move with what is done", async () => {
+  it("change with the requests served", async () => {
     const port = await freePorts(2);
     await using member = await testMember(port, { metrics: "extensive", featureGates: "SetMemberLocalAddr=true" });
     await using client = createClient({ endpoints: [member.url], transport: grpc() });
@@ -100,7 +100,7 @@ describe("metrics", () => {
     expect(after.get("etcd_disk_defrag_inflight")).toBe(0);
   });
 
-  inFull("count proposals of which nobody heard, and slow applies", async () => {
+  inFull("count failed proposals and slow applies", async () => {
     const cluster = await startCluster(["a", "b"], { warningApplyDuration: "1ms" });
     try {
       const leader = await cluster.leader();
@@ -130,7 +130,7 @@ describe("metrics", () => {
     }
   });
 
-  it("count promotions and what was against them", async () => {
+  it("count learner promotions, and failures by reason", async () => {
     const cluster = await startCluster(["a"]);
     try {
       const leader = cluster.member("a");

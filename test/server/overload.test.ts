@@ -30,7 +30,7 @@ function barrierAt(index: number, waitersMax = 10): { reads: ReadBarrier; asked:
   return { reads, asked };
 }
 
-test("BL8: the end of a lease is proposed when clients are refused already, but not without bound", () => {
+test("BL8: lease revocations are proposed under overload, up to a limit", () => {
   let lag = 0;
   const proposed: string[] = [];
   const proposals = new Proposals({
@@ -76,7 +76,7 @@ test("BL8: the end of a lease is proposed when clients are refused already, but 
   });
 });
 
-test("BR16: a confirmation that comes together with a change of the leader answers nobody who was told of the change", async () => {
+test("BR16: a ReadIndex confirmation that arrives with a leader change does not complete a failed read", async () => {
   const { reads, asked } = barrierAt(100);
   const outcome = (wait: Promise<void>): Promise<string> =>
     wait.then(
@@ -104,7 +104,7 @@ test("BR16: a confirmation that comes together with a change of the leader answe
   expect(await third).toBe("read");
 });
 
-test("a proof of leadership waits for no applier, and has room when reads are refused", async () => {
+test("a leadership check does not wait for the apply loop, and is admitted when reads are rejected", async () => {
   const { reads, asked } = barrierAt(4, 1);
   let isRead = false;
   const read = reads.wait().then(() => {

@@ -118,7 +118,7 @@ function lines(one: ServerProcess): Record<string, unknown>[] {
 /** In this order: each goes on with the members of the one before. */
 describe("three processes", () => {
   inFull(
-    "a leader that was stopped and goes on answers no reader with what is old (BR15, BR17)",
+    "a paused leader serves no stale read after it resumes (BR15, BR17)",
     async () => {
       for (const member of members) launch(member);
       for (const member of members) await untilServing(processOf(member), member.clientUrl);

@@ -244,7 +244,7 @@ test("a learner heals, too", async () => {
 });
 
 describe("a member refuses to start, with what to do, and changes nothing, when nobody can heal it:", () => {
-  test("the only one", async () => {
+  test("in a single-node cluster", async () => {
     cluster = await startCluster(["a"]);
     const members = cluster;
     for (let i = 0; i < 50; i++) await put(await members.leader(), `key/${i}`, `value ${i}`);
@@ -266,7 +266,7 @@ describe("a member refuses to start, with what to do, and changes nothing, when 
     expect(await get(again, "key/49")).toBe("value 49");
   });
 
-  test("one of two", async () => {
+  test("in a cluster of two", async () => {
     cluster = await startCluster(["a", "b"]);
     const members = cluster;
     for (let i = 0; i < 50; i++) await put(await members.leader(), `key/${i}`, `value ${i}`);

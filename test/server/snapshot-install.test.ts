@@ -44,7 +44,7 @@ async function expectEqual(all: TestCluster, member: EtcdServer): Promise<void> 
   expect(member.server.state.lessor.ids()).toEqual(leader.server.state.lessor.ids());
 }
 
-test("installing a state is safe against defragmenting, compacting, another state, and the end at any moment (BS1, BS2, BS4, BS6)", async () => {
+test("a snapshot installation is safe against defragmentation, compaction, another snapshot and shutdown (BS1, BS2, BS4, BS6)", async () => {
   cluster = await startCluster(["a", "b", "c"], SMALL);
   const all = cluster;
   const leader = await all.leader();
@@ -131,7 +131,7 @@ class HoldingDisk extends FailingDisk {
   }
 }
 
-test("a member answers its leader while it installs a state, however long that takes", async () => {
+test("a member responds to its leader throughout a slow snapshot installation", async () => {
   cluster = await startCluster(["a", "b", "c"], SMALL);
   const all = cluster;
   const leader = await all.leader();
@@ -184,7 +184,7 @@ test("a member whose installation outlasts many checkpoints and compactions catc
 }, 60_000);
 
 inFull(
-  "whoever reads while the store is replaced by the leader's state gets an answer from the new one",
+  "a read during a snapshot installation is served from the new store",
   async () => {
     cluster = await startCluster(["a", "b", "c"], { ...SMALL, valueCacheBytes: 0, rangeCacheBytes: 1 });
     const all = cluster;
@@ -219,7 +219,7 @@ inFull(
 );
 
 inFull(
-  "a read that was let in by the old store's users is not answered from a new one that has others",
+  "a read authorized by the old store is not served from a snapshot with other users",
   async () => {
     /** Of each member: up to where its log has been given up. */
     const logBegins = new Map<string, number>();

@@ -17,7 +17,7 @@ async function turns(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-test("a leader that stood still while others elected one answers nothing before it has confirmed itself (BL1, BR13, BR15)", async () => {
+test("a paused and deposed leader serves nothing without confirming its leadership (BL1, BR13, BR15)", async () => {
   cluster = await startTestCluster();
   const all = cluster;
   const old = await all.leader();
@@ -67,7 +67,7 @@ test("a leader that stood still while others elected one answers nothing before 
   expect((await member.services.lease.leaseKeepAlive(api.LeaseKeepAliveRequest.create({ id }), {})).ttl).toBe(60);
 });
 
-test("a leader that stood still longer than a lease lives ends none that another one renewed meanwhile (BL1)", async () => {
+test("a leader paused for longer than a TTL expires no lease that the next leader renewed (BL1)", async () => {
   cluster = await startTestCluster();
   const all = cluster;
   const old = await all.leader();
@@ -89,7 +89,7 @@ test("a leader that stood still longer than a lease lives ends none that another
   expect(await get(next, "k")).toBe("");
 });
 
-test("a leader whose machine was suspended, its clocks too, renews nothing and tells no remaining time on its own word (BL1)", async () => {
+test("a leader suspended with its clocks serves no keep-alive or TTL without a quorum (BL1)", async () => {
   const gates = new Map(["a", "b", "c"].map((name) => [name, new Gate()]));
   let standsAt: { monotonicMs: number; wallMs: number } | undefined;
   const clockOf = (gate: Gate): Clock => {

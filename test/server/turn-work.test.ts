@@ -63,7 +63,7 @@ async function expectSlices(what: string, work: () => Promise<unknown>): Promise
   expect(count, `${what} is measured`).toBeGreaterThan(100);
 }
 
-test("ranges", async () => {
+test("large ranges yield to the event loop", async () => {
   await fill();
   const { kv } = member.services;
   const range = (more: Partial<api.RangeRequest>) => () => kv.range(api.RangeRequest.create({ ...ALL, ...more }), {});
@@ -78,7 +78,7 @@ test("ranges", async () => {
 }, 300_000);
 
 inFull(
-  "writes that touch many keys, and watchers of them",
+  "writes to many keys, and their watchers, yield to the event loop",
   async () => {
     const { kv } = member.services;
     await fill();
@@ -105,7 +105,7 @@ inFull(
 );
 
 inFull(
-  "leases with many keys, and many leases",
+  "leases with many keys, and many leases, yield to the event loop",
   async () => {
     const { lease } = member.services;
     await lease.leaseGrant(api.LeaseGrantRequest.create({ id: LEASE, ttl: 600 }), {});

@@ -36,7 +36,7 @@ afterAll(() => {
 });
 
 describe("a client port with a certificate", () => {
-  it("serves JSON and gRPC, also to clients that do not say beforehand what they speak", async () => {
+  it("serves JSON and gRPC, also to clients without ALPN", async () => {
     await using member = await secureMember({ ...files, listenMetricsUrls: "https://127.0.0.1:0" });
     const { url, port } = member;
     expect((await ask(`${url}/version`, { ca })).text).toMatch(/^\{"etcdserver":/);
@@ -88,7 +88,7 @@ describe("a client port with a certificate", () => {
     expect(answer.kvs.map((pair) => Buffer.from(pair.value, "base64").toString() === value)).toEqual(new Array(8).fill(true));
   });
 
-  it("stands beside ports without one, and tells that theirs is not used", async () => {
+  it("works beside plaintext ports, and warns that they do not use the certificate", async () => {
     await using member = await secureMember({
       ...files,
       clientCertAuth: true,
@@ -132,7 +132,7 @@ describe("a client port with a certificate", () => {
     );
   });
 
-  it("makes one for itself when asked to, and finds it again", async () => {
+  it("generates a self-signed one on request, and reuses it", async () => {
     const dataDir = join(directory, "auto");
     const url = `unixs://${join(directory, "member.sock")}`;
     const serials = new Set<string>();
@@ -230,7 +230,7 @@ async function knock(urls: readonly string[], refusals: () => readonly string[])
 }
 
 describe("a client port that asks for certificates", () => {
-  it("lets in whom it should, on every port, and names the reason for the others", async () => {
+  it("accepts valid clients on every port, and logs why it rejects the others", async () => {
     const port = await freePorts(1);
     const metrics = `https://127.0.0.1:${port}`;
     await using member = await secureMember({
@@ -240,7 +240,7 @@ describe("a client port that asks for certificates", () => {
     await knock([member.url, metrics], member.refusals);
   });
 
-  it("does as etcd does", async (context) => {
+  it("accepts and rejects the same clients as etcd", async (context) => {
     if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
     const port = await freePorts(2);
     const [url, peer] = [`https://127.0.0.1:${port}`, `http://127.0.0.1:${port + 1}`];
@@ -264,7 +264,7 @@ describe("a client port that asks for certificates", () => {
     }
   }, 60_000);
 
-  it("looks at certificates anew for each connection: who was revoked meanwhile stays outside", async () => {
+  it("checks each new connection, and rejects a certificate that was revoked meanwhile", async () => {
     const list = join(directory, "growing.crl");
     writeFileSync(list, authority.revoke());
     await using member = await secureMember({ ...files, trustedCaFile: caFile, clientCertAuth: true, clientCrlFile: list });

@@ -42,7 +42,7 @@ describe.each<[string, () => Transport]>([
   const connect = (tls: ClientTls | undefined, ...endpoints: readonly string[]): EtcdClient =>
     createClient({ endpoints, transport: transport(), tls });
 
-  it("trusts whom it is told to trust, shows its certificate, and watches", async () => {
+  it("trusts the configured CAs, presents its certificate, and watches", async () => {
     const { cert, key } = authority.issue({ hosts: [], uses: ["client"] });
     await using client = connect({ ca, cert, key }, strict.url);
     const watch = client.watch(name);
@@ -95,7 +95,7 @@ describe.each<[string, () => Transport]>([
   });
 });
 
-it("a platform's own `fetch` tells of certificates as well", async () => {
+it("certificate errors are also reported through the platform's `fetch`", async () => {
   await using client = createClient({ endpoints: [open.url] });
   expect(await refusal(client.get("a"))).toMatchObject({ refusedBy: "client" });
 });

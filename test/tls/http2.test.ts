@@ -66,7 +66,7 @@ const framed = (message: Buffer): Buffer => {
 };
 
 describe("over TLS", () => {
-  it("who offers HTTP/2 gets it, whatever else is offered", async () => {
+  it("HTTP/2 is chosen whenever the client offers it", async () => {
     const chosen = async (protocols: string[]): Promise<unknown> => {
       const socket = connectTls({ ca, host: "127.0.0.1", port: member.port, ALPNProtocols: protocols });
       onTestFinished(() => void socket.destroy());
@@ -167,7 +167,7 @@ describe("over TLS", () => {
   });
 });
 
-it("without TLS there is gRPC alone", async () => {
+it("plaintext HTTP/2 serves only gRPC", async () => {
   await using plain = await secureMember({ listenClientUrls: "http://127.0.0.1:0" });
   expect((await send(open(plain.url), { ":path": "/health" })).status).toBe(415);
 });

@@ -104,7 +104,7 @@ describe("members over TLS", () => {
         /^client certificate authentication failed$/,
       ],
     ]),
-  )("leave one outside whose certificate is %s, name the reason, also to that one, and go on", async (what, rule, wrong, reason) => {
+  )("reject a peer whose certificate is %s, log the reason on both sides, and continue", async (what, rule, wrong, reason) => {
     const right = (): EtcdConfig => ({ ...showing(authority.issue(own)), ...rule });
     await withCluster([right(), right(), wrong], async ([first, second, third]) => {
       await Promise.all([first?.server.ready, second?.server.ready]);

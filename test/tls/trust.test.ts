@@ -121,7 +121,7 @@ describe.each([
     expect(await Promise.all(["a", "b", "c"].map((key) => client.get(key)))).toEqual([undefined, undefined, undefined]);
   });
 
-  it("says nothing to a server whose certificate is not good", async () => {
+  it("sends nothing to a server with an invalid certificate", async () => {
     const heard: string[] = [];
     const server = createTlsServer({ cert: chain, key: leaf.keyPem, ALPNProtocols: ["h2", "http/1.1"] }, (socket) => {
       socket.on("data", (data: Buffer) => heard.push(data.toString("latin1")));

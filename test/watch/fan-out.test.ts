@@ -32,7 +32,7 @@ async function watching(keys: readonly string[]) {
 
 const each = <T>(value: T): T[] => new Array<T>(WATCHERS).fill(value);
 
-test("changes that come slowly are told at once", async () => {
+test("infrequent changes are sent immediately", async () => {
   const { clock, put } = await watching(each("a"));
   for (let n = 0; n < 50; n += 1) {
     clock.nowMs += 25;
@@ -40,7 +40,7 @@ test("changes that come slowly are told at once", async () => {
   }
 });
 
-test("changes that come fast gather for a moment, and none is left behind", async () => {
+test("rapid changes are batched briefly, and all are sent", async () => {
   const { clock, put, take } = await watching(each("a"));
   for (let n = 0; n < 20 && clock.timers.length === 0; n += 1) expect(await put("a")).toEqual(each(1));
   for (let n = 0; n < 7; n += 1) expect(await put("a")).toEqual([]);
@@ -59,7 +59,7 @@ test("watchers of different keys never wait: they have nothing to join", async (
   for (let n = 0; n < 50; n += 1) expect(await put(...keys)).toEqual(each(1));
 });
 
-test("a stream that rests ends at once, and leaves no timer", async () => {
+test("a throttled stream closes immediately, and leaves no timer", async () => {
   const { clock, reader, ended, put } = await watching(each("a"));
   for (let n = 0; n < 20; n += 1) await put("a");
   expect(clock.timers).toHaveLength(1);

@@ -627,7 +627,7 @@ describe("slow readers", () => {
     expect(Math.max(...positions) - Math.min(...positions)).toBeLessThan(100);
   });
 
-  it("(f): asks its owner to stop reading requests when answers lie unread, and refuses at last", () => {
+  it("applies backpressure while responses are unread, and finally rejects requests", () => {
     const t = new HubHarness();
     const s = t.open();
     let refused: unknown;
@@ -754,7 +754,7 @@ describe("snapshot install", () => {
     expect(t.check(60)).toEqual([]);
   });
 
-  it("cancels as compacted whoever the snapshot leaves without history", async () => {
+  it("cancels watchers as compacted if the snapshot lacks their history", async () => {
     const t = new HubHarness();
     t.put("k", "2");
     const s = t.open();
@@ -807,7 +807,7 @@ describe("snapshot install", () => {
     expect(t.check(100)).toEqual([]);
   });
 
-  it("tells taps which revisions a snapshot has passed over, and they go on behind it", () => {
+  it("reports the revisions that a snapshot skipped to taps, which continue after it", () => {
     const t = new HubHarness();
     const told: string[] = [];
     t.hub.taps.add({
@@ -849,7 +849,7 @@ describe("events that wait for the reader", () => {
     expect(t.check(t.history.revision)).toEqual([]);
   });
 
-  it("are not put in front of what tells how far the stream is, or that a watcher has changed", () => {
+  it("never overtake a progress notification or a watcher's status response", () => {
     const t = new HubHarness();
     const s = t.open();
     s.create({ key: "k" });
@@ -862,7 +862,7 @@ describe("events that wait for the reader", () => {
     expect(s.read()).toEqual(["0@1 created", "0@2 k=1", "-1@2", "0@3 k=2", "1@3 created", "0@5 k=3 k=4", "1@5 k=3 k=4"]);
   });
 
-  it("are not put in front of what came from the history meanwhile", async () => {
+  it("never overtake events that were read from history meanwhile", async () => {
     const t = new HubHarness({ streamBytesMax: 4000 });
     const s = t.open();
     for (const key of ["a", "b", "c", "k"]) s.create({ key });
@@ -918,7 +918,7 @@ describe("events that wait for the reader", () => {
 });
 
 describe("owners of streams", () => {
-  it("are told once when there is something again after they found nothing", () => {
+  it("are notified once when responses arrive after an empty read", () => {
     const t = new HubHarness();
     const s = t.open();
     expect(s.readable).toBe(0);
@@ -935,7 +935,7 @@ describe("owners of streams", () => {
     expect(s.readable).toBe(2);
   });
 
-  it("may come back with requests, reads and closes from within the call", () => {
+  it("may request, read and close reentrantly from the callback", () => {
     const t = new HubHarness();
     let told = 0;
     const first = t.hub.openStream(() => {
@@ -1001,7 +1001,7 @@ describe("owners of streams", () => {
     expect(t.hub.lagging).toBe(false);
   });
 
-  it("find closed streams and a closed hub silent", async () => {
+  it("receive nothing from a closed stream or hub", async () => {
     const t = new HubHarness();
     t.put("k");
     const s = t.open();

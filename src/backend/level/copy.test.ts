@@ -88,7 +88,7 @@ test("a copy has every row, takes what is written, and leaves the store as it wa
   expect(bytesOfFiles()).toEqual(before);
 });
 
-test("with a list of files that has lost its end LevelDB takes names again, but never writes to the store's own files", async () => {
+test("a copy with a truncated manifest never writes to the original store's files", async () => {
   const whole = readFileSync(join(store, readdirSync(store).find((name) => name.startsWith("MANIFEST")) as string));
   for (let end = whole.byteLength - 1; end > 0; end -= 7) {
     change("MANIFEST", () => whole.subarray(0, end));

@@ -24,7 +24,7 @@ function behind(pieces: readonly LogPiece[], index: number, term: number): strin
     .join(" ");
 }
 
-test("entries follow as long as there is no gap", () => {
+test("entries extend a history up to the first gap", () => {
   const pieces = [piece(0, 0, "1+ 1 1"), piece(5, undefined, "1 1")];
   expect(behind(pieces, 0, 0)).toBe("1/1 2/1 3/1");
   expect(behind(pieces, 2, 1)).toBe("3/1");
@@ -33,7 +33,7 @@ test("entries follow as long as there is no gap", () => {
   expect(behind(pieces, 7, 1)).toBe("");
 });
 
-test("an entry follows only what its own log had before it", () => {
+test("an entry extends a history only after its predecessor in its own log", () => {
   expect(behind([piece(5, 2, "2 2")], 5, 1)).toBe("");
   // Nothing tells what was before it: then a new term must begin as terms do.
   expect(behind([piece(5, undefined, "2 2")], 5, 1)).toBe("");
@@ -47,7 +47,7 @@ test("of two versions of an entry the later one holds, unless it belongs to anot
   expect(behind([piece(0, 0, "1+ 1 1 1"), piece(2, undefined, "2 2 2")], 0, 0)).toBe("1/1 2/1 3/1 4/1");
 });
 
-test("what is known to be committed is what a log with the same entries says", () => {
+test("the commit index is taken from a log with matching entries", () => {
   const own = piece(0, 0, "1+ 1 1 1 1", 3);
   const history = entriesAfter([own], { index: 0, term: 0 });
   expect(committedOf([own], history)).toBe(3);

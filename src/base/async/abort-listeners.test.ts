@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { addAbortListener, removeAbortListener } from "./abort-listeners.ts";
 
-it("any number of listeners hears of an abort once, and takes one place at the signal", () => {
+it("many listeners share one registration on the signal, and each is called once", () => {
   const controller = new AbortController();
   const { signal } = controller;
   let own = 0;

@@ -29,7 +29,7 @@ describe("a pause", () => {
   }
 });
 
-test("what settles in time, and what does not", async () => {
+test("a wait with a deadline distinguishes a settled promise from a timeout", async () => {
   const clock = new ManualClock();
   expect(await settlesWithin(clock, 5, Promise.reject(REASON))).toBe(true);
   expect(clock.pending).toBe(0);

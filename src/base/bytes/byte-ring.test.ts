@@ -136,7 +136,7 @@ describe("a ring", () => {
     expect(everyOrder(4, IS_FULL ? [writes(2, 3), reads(6)] : [writes(1, 6), reads(6)])).toEqual(new Set(["done"]));
   });
 
-  it("would be caught if it forgot to look again before it sleeps", () => {
+  it("loses a wake-up in this test if it skips the recheck before sleeping", () => {
     class Careless extends RingReader {
       override sleep(): boolean {
         Atomics.store(this.head, 32, 1);
@@ -179,7 +179,7 @@ describe("a ring", () => {
     }
   });
 
-  it("wakes only who sleeps, once", () => {
+  it("wakes only a sleeping side, and only once", () => {
     const memory = ringMemory(16);
     const wake = vi.fn();
     const writer = new RingWriter(memory, wake);

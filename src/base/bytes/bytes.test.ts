@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { crc32, EMPTY_BYTES, equalBytes, utf8Bytes } from "./bytes.ts";
 
 describe("crc32", () => {
-  it("continues the seed over no bytes, whatever memory they lie in", () => {
+  it("returns the seed for empty input in any buffer", () => {
     // zlib answers 0 for a null pointer, which is what an empty ArrayBuffer has, and every empty
     // array once its buffer was asked for.
     const asked = new Uint8Array(0);

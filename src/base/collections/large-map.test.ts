@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { seededRandom } from "../random.ts";
 import { hashOfId, hashOfText, LargeMap } from "./large-map.ts";
 
-test("does what a Map does, before it is split and behind", () => {
+test("behaves like a Map before and after it is split", () => {
   const random = seededRandom(1);
   const large = new LargeMap<string, number>(hashOfText);
   const plain = new Map<string, number>();

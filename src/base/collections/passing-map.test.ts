@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { PassingMap } from "./passing-map.ts";
 
-test("what stays keeps its value and its place, however much passes", () => {
+test("remaining entries keep their values and order while many others are added and deleted", () => {
   const map = new PassingMap<number, string>();
   for (let key = 0; key < 1000; key += 1) {
     map.set(key, `value ${key}`);

@@ -40,7 +40,7 @@ it("addresses are read as Node reads them, but for zones", () => {
   for (const text of BAD) expect([text, ipBytes(text)]).toEqual([text, undefined]);
 });
 
-it("whatever way they are written in, they are one, and are shown in the shortest", () => {
+it("all spellings of an address are equal, and print in the shortest form", () => {
   const shown = (text: string): string => ipText(ipBytes(text) as Uint8Array);
   for (const text of GOOD.filter((one) => one.includes(":") && !one.includes(".")))
     expect(shown(text)).toBe(new URL(`http://[${text}]`).hostname.slice(1, -1));

@@ -8,7 +8,7 @@ import { removeStaleSocket } from "./socket-file.ts";
 const directory = mkdtempSync(join(tmpdir(), "holdfast-socket-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-it("leaves alone what is no socket, what is listened at, and what is not there", async () => {
+it("does not remove a regular file or a listening socket, and ignores a missing path", async () => {
   const text = join(directory, "text");
   writeFileSync(text, "mine");
   await removeStaleSocket(text);

@@ -16,7 +16,7 @@ async function connected(): Promise<[near: Socket, far: Socket]> {
   return [near, far];
 }
 
-test("chunks come in order behind what was put back, past the stream, and stay as they are", async () => {
+test("direct reads deliver chunks in order after unshifted bytes, and never overwrite them", async () => {
   const [near, far] = await connected();
   const sent = [randomBytes(5), randomBytes(7)];
   for (const head of [...sent].reverse()) near.unshift(head);
@@ -52,7 +52,7 @@ test("a socket that is paused is not read on, and loses nothing", async () => {
   expect(Buffer.concat(chunks).equals(sent)).toBe(true);
 });
 
-test("what is written directly never overtakes what waits in the stream", async () => {
+test("a direct write never overtakes data buffered in the stream", async () => {
   const [near, far] = await connected();
   const writer = new DirectWriter(near);
   expect(writer.write(Buffer.from("-ab-"), 1, 3)).toBe(2);
@@ -73,7 +73,7 @@ test("a full socket takes what it has room for", async () => {
   expect(Buffer.concat(await far.toArray()).equals(Buffer.concat(taken))).toBe(true);
 });
 
-test("nothing goes to a descriptor that has become another's, or to what is no socket", async () => {
+test("never writes directly to a reused descriptor or to a stream that is not a socket", async () => {
   const [near, far] = await connected();
   const writers = [near, far, new PassThrough()].map((socket) => new DirectWriter(socket));
   await Promise.all([near, far].map((socket) => once(socket.destroy(), "close")));

@@ -15,7 +15,7 @@ function parsed(...words: string[]): { flags: FlagSet; words: string[]; dash: nu
 }
 
 describe("flags", () => {
-  it("stand anywhere before two dashes", () => {
+  it("may appear anywhere before --", () => {
     const { flags, words, dash } = parsed("x", "--name", "v", "y", "-p", "--", "--rev", "1");
     expect([words, dash, flags.string("name"), flags.bool("prefix"), flags.integer("rev")]).toEqual([
       ["x", "y", "--rev", "1"],
@@ -27,7 +27,7 @@ describe("flags", () => {
     expect(parsed("-", "--").words).toEqual(["-"]);
   });
 
-  it("have values behind an equals sign, behind a blank, and letters also at once", () => {
+  it("take a value after = or a space, or directly after a short flag", () => {
     expect(parsed("--name=a=b").flags.string("name")).toBe("a=b");
     expect(parsed("-nx").flags.string("name")).toBe("x");
     expect(parsed("-n=x").flags.string("name")).toBe("x");
@@ -46,7 +46,7 @@ describe("flags", () => {
     expect(parsed().flags.durationMs("wait")).toBe(5000);
   });
 
-  it("say what is wrong in the words that scripts know", () => {
+  it("report errors with cobra's texts", () => {
     const wrong: [string[], string][] = [
       [["--nope"], "unknown flag: --nope"],
       [["-x"], "unknown shorthand flag: 'x' in -x"],

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { hexEscaped, quoted, siBytes, table } from "./go-format.ts";
 
-describe("texts of Go", () => {
+describe("Go-style formatters", () => {
   it("quote any bytes", () => {
     expect(quoted('a"b\\c\n\t\u0007')).toBe('"a\\"b\\\\c\\n\\t\\a"');
     expect(quoted("ü €\u{1f600}\u00a0\ufffd")).toBe('"ü €\u{1f600}\\u00a0\ufffd"');

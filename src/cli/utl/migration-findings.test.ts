@@ -20,7 +20,7 @@ test("names the steps, the leader last", () => {
   expect(text).toMatch(/1\. n2: stop etcd, .*278 MB.*\n2\. n3: .*\n3\. n1: .*\n4\. after each: compare the hashes/);
 });
 
-test("names what stands in the way, and then no steps", () => {
+test("reports the obstacles to a migration instead of its steps", () => {
   expect(inTheWay({})).toEqual([]);
   expect(inTheWay({ members: [member("n1", { version: "3.4.30" })] })[0]).toContain("bring the cluster to etcd 3.5 first");
   expect(inTheWay({ members: [member("n1", { version: "3.8.0" })] })[0]).toContain("use a newer holdfast");

@@ -66,7 +66,7 @@ describe("times of revisions", () => {
     }
   });
 
-  test("begin anew with another store or a clock put back, and with a file that is none", () => {
+  test("are reset by another store, a clock that was set back, or an invalid file", () => {
     const times = new RevisionTimes();
     watch(times, START, START + 5 * SECOND, (ms) => 100 + (ms - START) / SECOND);
     times.note(7, START + 6 * SECOND);

@@ -11,7 +11,7 @@ function reading(n: number, fast: number, slow: number, beyond = 0): Reading {
   return { gauges: [n], counters: [n * 10], histograms: [[fast, slow, beyond]] };
 }
 
-test("a ring has the last hour: what stands, what grew in a second, and shares of what was measured meanwhile", () => {
+test("the ring keeps an hour of gauges, per-second rates and percentiles", () => {
   const ring = new SeriesRing(INSTRUMENTS);
   ring.add(reading(1, 0, 0), 5000);
   ring.add(reading(2, 98, 2), 10_000);

@@ -11,7 +11,7 @@ function identity(cert: Buffer, more: { dialled?: Buffer; ca?: Buffer; selfSigne
   return { selfSigned: more.selfSigned ?? false, current: () => material } as unknown as TlsIdentity;
 }
 
-test("each file is told by its flag: the first certificate of a chain, the last to end among authorities", () => {
+test("reports expiry by flag: of the first certificate in a chain, and of the last CA to expire", () => {
   const client = identity(until(5), { selfSigned: true });
   const peer = identity(Buffer.concat([until(7), until(70)]), { dialled: until(9), ca: Buffer.concat([until(1), until(90), until(2)]) });
   expect(certificateTimes(client, peer).map(({ flag, until: ms }) => [flag, Math.round((ms - Date.now()) / 3600_000)])).toEqual([

@@ -61,7 +61,7 @@ const numbered = (count: number, valueBytes: number): Pair[] =>
   Array.from({ length: count }, (_, i) => [utf8Bytes(`key-${String(i).padStart(7, "0")}`), new Uint8Array(valueBytes).fill(i)]);
 
 describe("a bbolt file", () => {
-  it("has heads with the checksum of FNV-1a", () => {
+  it("has meta pages with an FNV-1a checksum", () => {
     // Values of the algorithm's authors.
     expect(fnv1a64(new Uint8Array(0))).toBe(0xcbf29ce484222325n);
     expect(fnv1a64(utf8Bytes("foobar"))).toBe(0x85944171f73967e8n);
@@ -113,7 +113,7 @@ describe("a bbolt file", () => {
     expect(() => writer.endBucket()).toThrow("exceeds its declared size");
   });
 
-  it("gives back anything", async () => {
+  it("round-trips arbitrary contents", async () => {
     const pair = fc.tuple(
       fc.uint8Array({ minLength: 1, maxLength: 600 }),
       fc.oneof(fc.uint8Array({ maxLength: 900 }), fc.constant(new Uint8Array(9000))),
@@ -152,7 +152,7 @@ describe("a bbolt file", () => {
     expect(() => writer.put(utf8Bytes("b"), utf8Bytes(""))).toThrow("keys are out of order");
   });
 
-  it("is read from the other head when one is damaged, and rejected when both are", async () => {
+  it("is read from the other meta page if one is damaged, and rejected if both are", async () => {
     const buckets: Buckets = [["b", numbered(300, 30)]];
     const bytes = write(buckets);
     for (const at of [20, PAGE_BYTES + 20]) {
@@ -172,7 +172,7 @@ describe("a bbolt file", () => {
     await expect(read(bytes.subarray(0, bytes.byteLength - 1))).rejects.toThrow(EtcdError);
   });
 
-  it("does no harm when it is made to", async () => {
+  it("is read or rejected cleanly after random corruption", async () => {
     const good = write([
       ["a", numbered(10, 20)],
       ["b", numbered(3000, 30)],

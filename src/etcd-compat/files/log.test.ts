@@ -59,7 +59,7 @@ describe("a log of etcd", () => {
     expect(found.entries.map((one) => ({ ...one, data: utf8Text(one.data) }))).toEqual([{ ...rest, data: "not certain yet" }]);
   });
 
-  it("gives what stands behind an entry, each index as it was written last", async () => {
+  it("returns the entries after an index, with the last version of each", async () => {
     const bytes = log(entry(1, 1, "one"), entry(1, 2, "two"), entry(1, 3, "lost"), entry(2, 3, "three"), entry(2, 4, "four"));
     const { entries, termAfter, lastIndex } = await read({ [FIRST_SEGMENT]: reserved(bytes) }, 2);
     expect(entries.map(({ term, index, data }) => [term, index, Buffer.from(data).toString()])).toEqual([
@@ -131,7 +131,7 @@ describe("the newest file of a log", () => {
   });
 });
 
-describe("what etcd keeps for its past", () => {
+describe("etcd's legacy v2 data", () => {
   it("distinguishes members from keys that clients wrote", () => {
     const file = encodeSnapshotFile(SNAPSHOT, {
       members: [{ id: OWNER.memberId, name: "n1", peerUrls: ["http://a:1"], clientUrls: [], isLearner: false }],

@@ -49,7 +49,7 @@ function someStep(random: Random): ConfChangeStep {
   return step(kinds[random.below(4)] as ConfChangeKind, 1 + random.below(6));
 }
 
-test("simple and joint changes end where a naive twin says, and every configuration on the way is well-formed", () => {
+test("simple and joint changes match a reference model, and every intermediate configuration is valid", () => {
   const random = seededRandom(4);
   for (let round = 0; round < amount(500); round++) {
     let config = conf([1]);
@@ -110,7 +110,7 @@ test("leaving twice changes nothing (BM2)", () => {
   expect(changeConf(config, change([]))).toBe(config);
 });
 
-test("what cannot be", () => {
+test("an invalid change is rejected with its reason", () => {
   const joint = changed(conf([1, 2]), change([step("add-voter", 3)], { joint: true }));
   const table: [ConfState, ConfChange, string][] = [
     [joint, change([step("add-voter", 4)]), "configuration is joint"],

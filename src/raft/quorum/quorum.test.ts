@@ -66,7 +66,7 @@ test("committed index and votes agree with a naive twin, single and joint", () =
   }
 });
 
-test("an empty group decides nothing and holds nothing back", () => {
+test("an empty voter set neither decides nor blocks a joint quorum", () => {
   expect(committedByMajority([], () => 5)).toBe(UNBOUNDED);
   expect(voteByMajority([], () => false)).toBe("won");
 });

@@ -26,7 +26,7 @@ test("a refusal never moves next beyond the refused position", () => {
   expect(peer.next).toBe(9);
 });
 
-test("replicate falls back to a probe right behind the match; a refusal at or below the match is old", () => {
+test("a rejection moves replicate to probe at match + 1, and one at or below match is stale", () => {
   const peer = make(1);
   peer.acknowledged(3);
   peer.becomeReplicate();
@@ -84,7 +84,7 @@ test("an empty append is worth sending when it tells a commit index that the fol
   expect(peer.canAdvanceCommit(9)).toBe(false);
 });
 
-test("what was refused in a pipeline is not sent again all at once", () => {
+test("entries rejected in a pipeline are not all resent in one burst", () => {
   const peer = make(1);
   peer.becomeReplicate();
   for (let i = 0; i < 3; i++) peer.sent(1, 10, 0);

@@ -45,7 +45,7 @@ it("requests the hash of one peer at a time", async () => {
   expect(requests.openMax).toBe(1);
 });
 
-it("a difference that is gone at the second look is none", async () => {
+it("a hash mismatch that disappears on the recheck raises no alarm", async () => {
   for (const compare of ["compareAll", "compareCompactions"] as const) {
     const { checker, alarms } = stage(7, OWN.hash);
     for (let round = 0; round < 4; round += 1) await checker[compare]();
@@ -53,7 +53,7 @@ it("a difference that is gone at the second look is none", async () => {
   }
 });
 
-it("one that stays raises the alarm for the member that is alone with its hash", async () => {
+it("a persistent mismatch raises the alarm for the member whose hash differs", async () => {
   for (const compare of ["compareAll", "compareCompactions"] as const) {
     const { checker, alarms } = stage(7);
     for (let round = 0; round < 2; round += 1) await checker[compare]();

@@ -5,7 +5,7 @@ import type { MvccStore } from "../../mvcc/index.ts";
 import type { WatchHub } from "../../watch/index.ts";
 import { WatchCatchUp } from "./watch-catch-up.ts";
 
-test("who begins to lag soon after a round is served with others, and nobody is forgotten", async () => {
+test("watchers that fall behind soon after a catch-up round are batched, and all catch up", async () => {
   const waiting: (() => void)[] = [];
   const timer = (_ms: number, fn: () => void): Timer => {
     waiting.push(fn);

@@ -58,7 +58,7 @@ test("each proposal is found by its id once, however many there are", () => {
   expect(proposals.pending).toBe(0);
 });
 
-test("what is answered holds on to no other proposal: the collector would take all that come after it for alive", () => {
+test("a settled proposal references no other proposal, so later ones can be garbage collected", () => {
   const { proposals, submit } = stage();
   const all = Array.from({ length: 20_000 }, (_, i) => submit(String(i)));
   for (const { id } of all.filter((_, i) => i % 2 === 0)) proposals.take(id);
@@ -66,7 +66,7 @@ test("what is answered holds on to no other proposal: the collector would take a
   expect(gone.filter(({ earlier, later, inBucket }) => (earlier ?? later ?? inBucket) !== undefined).length).toBe(0);
 });
 
-test("those whose time is over end in their order, the others go on", async () => {
+test("expired proposals time out in order, and the others stay pending", async () => {
   const { proposals, submit, ends, pass } = stage();
   submit("a");
   const answered = submit("b");
@@ -83,7 +83,7 @@ test("those whose time is over end in their order, the others go on", async () =
   expect(proposals.pending).toBe(0);
 });
 
-test("what found no leader is proposed again, unless it has ended", async () => {
+test("a proposal that found no leader is retried unless it has ended", async () => {
   const { proposals, raft, submit, ends, pass } = stage();
   raft.outcome = "no-leader";
   const [gone, waits] = [submit("gone"), submit("waits")];
@@ -95,7 +95,7 @@ test("what found no leader is proposed again, unless it has ended", async () => 
   expect(ends).toEqual(["waits timeout"]);
 });
 
-test("what never left ends as etcd says it: without a leader the time was over, without a way to it the connection was lost", async () => {
+test("an unsent proposal fails as in etcd: timeout without a leader, connection lost without a link", async () => {
   const { raft, submit, ends, pass } = stage();
   raft.outcome = "no-leader";
   submit("leaderless");
@@ -106,7 +106,7 @@ test("what never left ends as etcd says it: without a leader the time was over, 
   expect(ends).toEqual(["leaderless deadline-exceeded", "cut off timeout"]);
 });
 
-test("what was proposed to a leader that is gone is proposed again with the first entry of the next one, unless it is in the log", async () => {
+test("a proposal to a lost leader is retried at the next leader's first entry, unless it is in the log", async () => {
   const { proposals, raft, proposed, submit, ends, pass } = stage();
   const lost = submit("lost");
   const survived = submit("survived");
@@ -125,7 +125,7 @@ test("what was proposed to a leader that is gone is proposed again with the firs
   expect(ends).toEqual(["survived done"]);
 });
 
-test("what a member of an earlier release may still bring into the log is not proposed again", async () => {
+test("a proposal that a member of an earlier release may still append is not retried", async () => {
   const { proposals, raft, proposed, submit, ends, pass } = stage();
   submit("sent");
   raft.term = 2;
@@ -150,7 +150,7 @@ test("a change of members that was lost with its leader is not made under the ne
   expect([ends, times]).toEqual([["timeout-leader-failure"], 1]);
 });
 
-test("what may be part of a received state is never proposed again", async () => {
+test("a proposal that a received snapshot may contain is never retried", async () => {
   const { proposals, raft, proposed, submit, ends, pass } = stage();
   submit("earlier");
   raft.term = 2;

@@ -119,7 +119,7 @@ class Half {
   }
 }
 
-test("that a member is out is neither applied nor told before this member cannot forget it any more: alone it could not find out again", () => {
+test("a member's removal is neither applied nor announced until its commit index is durable", () => {
   const member = new Half();
   member.lead();
   expect(member.committed).toEqual([1]);
@@ -165,7 +165,7 @@ test("a former leader whose disk hangs still passes an etcd member's proposal on
   expect(member.sent).toMatchObject([{ type: "propose", to: OTHER, term: 0 }]);
 });
 
-test("what clients write does not wait for the commit index", () => {
+test("client writes do not wait for an fsync of the commit index", () => {
   const member = new Half();
   member.lead();
   member.driver.propose(utf8Bytes("a"), undefined);
@@ -175,7 +175,7 @@ test("what clients write does not wait for the commit index", () => {
   expect([member.committed, member.told]).toEqual([[1, 2], 2]);
 });
 
-test("while writes come one by one an acknowledgement is acted on at once, and else at the end of the turn", async () => {
+test("acknowledgements are handled immediately for sequential writes, otherwise once per event-loop iteration", async () => {
   const member = new Half();
   member.lead();
   let index = 1;

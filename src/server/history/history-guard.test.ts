@@ -79,7 +79,7 @@ describe("before the first request is committed", () => {
   });
 
   test.each([append(4, 3, 2), append(4, 2, 2, [entry(3, 2)]), heartbeat(2, 3)])(
-    "a $type that takes it for shared is rejected",
+    "a $type that assumes a shared first request is rejected",
     (message) => {
       const { admit, events } = undecided();
       expect(admit(message, { history: history(mark(5, 4, 8), true) })).toBeUndefined();

@@ -23,7 +23,7 @@ async function watching(): Promise<{ harness: HubHarness; session: WatchSession;
   return { harness, session, stop: () => service.stop(rpcError("server-stopped")) };
 }
 
-test("what is applied in one go is one response for a reader who waits", async () => {
+test("events applied in one batch reach a waiting reader as one response", async () => {
   const { harness, session } = await watching();
   const next = session.next();
   for (const key of ["a", "b", "c"]) harness.put(key);
@@ -32,7 +32,7 @@ test("what is applied in one go is one response for a reader who waits", async (
   expect(responses?.[0]?.events.length).toBe(3);
 });
 
-test("a reader who waits is told the end, and so is one who comes later", async () => {
+test("the end of a watch stream reaches both a waiting reader and a later one", async () => {
   const closed = await watching();
   const waits = closed.session.next();
   closed.session.close();

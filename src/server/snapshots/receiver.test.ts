@@ -121,7 +121,7 @@ function newReceiver(place: IncomingStoreOptions): StateReceiver {
   });
 }
 
-test("a state carries all rows but the links of batches, in slices, into a store of its own", async () => {
+test("a snapshot copies all rows except batch links into a new store, in slices", async () => {
   const backend = await filled(1);
   const expected = hex((await rowsOf(backend)).filter(([key]) => !isLinkKey(key)));
   turns = 0;
@@ -139,7 +139,7 @@ test("a state carries all rows but the links of batches, in slices, into a store
   expect(disk.filesBelow("snap")).toEqual([]);
 });
 
-test("an empty state is a state", async () => {
+test("an empty snapshot is valid", async () => {
   const source = await sourceOf(new MemoryBackend(), header);
   const received = await memoryReceiver(header.clusterId).receive(source.info, stream(source, 0), metadata);
   expect(await rowsOf(received.store.backend)).toEqual([]);
@@ -161,7 +161,7 @@ test("any part can be read again, from any place", async () => {
   }
 });
 
-inFull("in a large state not every block is remembered, and any part can be read all the same", async () => {
+inFull("a large snapshot can be read from any offset although not every block is indexed", async () => {
   const backend = new MemoryBackend();
   // Each row fills a block.
   const value = new Uint8Array(70_000);
@@ -180,7 +180,7 @@ inFull("in a large state not every block is remembered, and any part can be read
   }
 });
 
-test("measuring a state ends with its signal", async () => {
+test("an abort stops the measuring of a snapshot", async () => {
   const given = new AbortController();
   const source = estimatedSourceOf(await filled(12), header, {
     defer: (fn) => {
@@ -268,7 +268,7 @@ test("BS7: a stream broken at any place is continued from there", async () => {
   }
 });
 
-test("what came of a broken stream is let go when nobody goes on with it", async () => {
+test("a partial snapshot is discarded if its transfer is not resumed", async () => {
   const source = await sourceOf(await filled(4, 50), header);
   const disk = new ModelDisk();
   let later: (() => void) | undefined;
@@ -311,7 +311,7 @@ test("an altered byte anywhere is refused and nothing of it stays", async () => 
   }
 });
 
-test("what is not the announced state is refused", async () => {
+test("a snapshot that differs from the announced one is rejected", async () => {
   const source = await sourceOf(await filled(6, 50), header);
   const { info } = source;
   const disk = new ModelDisk();
@@ -335,7 +335,7 @@ test("what is not the announced state is refused", async () => {
   await (await receiver.receive(info, stream(source, 0), metadata)).discard();
 });
 
-test("BS1: a second one is refused while the first comes in and until it is installed or given up", async () => {
+test("BS1: a second snapshot is rejected until the first is installed or abandoned", async () => {
   const first = await sourceOf(await filled(7, 50), header);
   const second = await sourceOf(await filled(8, 50), header);
   const receiver = memoryReceiver(header.clusterId);
@@ -362,7 +362,7 @@ test("BS1: a second one is refused while the first comes in and until it is inst
   await next.discard();
 });
 
-test("another state takes the place of one that was broken off", async () => {
+test("a new snapshot replaces an interrupted one", async () => {
   const first = await sourceOf(await filled(9, 50), header);
   const second = await sourceOf(await filled(10, 50), header);
   const disk = new ModelDisk();
@@ -398,8 +398,8 @@ test("closing while a stream runs leaves nothing once the stream has ended", asy
   await expect(receiver.receive(source.info, stream(source, 0), metadata)).rejects.toMatchObject({ reason: "snapshot-busy" });
 });
 
-describe("a disk without room for another store", () => {
-  test("is told before anything is sent, with numbers", async () => {
+describe("a receiver without disk space for a snapshot", () => {
+  test("rejects it before the transfer, and reports the sizes", async () => {
     const disk = new ModelDisk();
     disk.faults.freeBytes = 9_000_000;
     const source = await sourceOf(await filled(11, 3000), header);
@@ -412,7 +412,7 @@ describe("a disk without room for another store", () => {
     expect(disk.filesBelow("snap")).toEqual([]);
   });
 
-  test("or becomes full meanwhile: the last bytes are left to others, and what came is gone", async () => {
+  test("deletes the partial snapshot if space runs low, before the disk is completely full", async () => {
     const backend = new MemoryBackend();
     const batch = createBatch();
     for (let i = 0; i < 40; i++) batch.put(Uint8Array.of(RowSpace.revision, i), new Uint8Array(500_000));
@@ -433,7 +433,7 @@ describe("a disk without room for another store", () => {
     await (await receiver.receive(source.info, stream(source, 0), metadata)).discard();
   });
 
-  test("where nobody can tell, the store's error says the same", async () => {
+  test("reports the same error from the store if free space cannot be measured", async () => {
     const source = await sourceOf(await filled(11, 300), header);
     const storage = new MemoryStorage();
     const place: IncomingStoreOptions = { ...placeOn(new ModelDisk()), openBackend: async () => new MemoryBackend(storage) };

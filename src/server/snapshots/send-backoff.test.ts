@@ -6,7 +6,7 @@ import { SendBackoff } from "./send-backoff.ts";
 const MEMBER = 1n as MemberId;
 const OTHER = 2n as MemberId;
 
-test("a member that refuses a state is offered the next one at once, then later each time, up to a minute, until one arrives", async () => {
+test("a rejected snapshot is retried immediately, then with a backoff of up to a minute until one arrives", async () => {
   const clock = new ManualClock();
   const pauses = new SendBackoff(clock);
   let reports = 0;
@@ -28,7 +28,7 @@ test("a member that refuses a state is offered the next one at once, then later 
   expect(clock.timers).toEqual([]);
 });
 
-test("nothing is reported of an attempt that another one followed, or behind the end", () => {
+test("a new attempt or close cancels the pending backoff timer", () => {
   const clock = new ManualClock();
   const pauses = new SendBackoff(clock);
   const ignore = (): void => undefined;

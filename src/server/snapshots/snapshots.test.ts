@@ -139,7 +139,7 @@ async function leadersState(index: LogIndex): Promise<{ message: SnapshotRequest
   return { message: { type: "snapshot", from: OTHER, to: ME, term: 2, snapshot: { metadata } }, source };
 }
 
-test("a state that raft has taken stays, although another leader sends one before it is installed", async () => {
+test("a snapshot that Raft accepted is kept if another leader sends one before it is installed", async () => {
   const { snapshots, close } = await stage();
   const first = await leadersState(10);
   const second = await leadersState(20);
@@ -151,7 +151,7 @@ test("a state that raft has taken stays, although another leader sends one befor
   await close();
 });
 
-test("a state that raft does not take leaves nothing on the disk, and makes room for the next", async () => {
+test("a snapshot that Raft ignores is deleted, and the next one can be received", async () => {
   const { snapshots, raft, disk, directory, close } = await stage();
   const { message, source } = await leadersState(10);
   raft.deaf = true;
@@ -167,7 +167,7 @@ test.each([
   ["lease", RowSpace.lease],
   ["member", RowSpace.member],
   ["revision", RowSpace.revision],
-])("a leader that finds a damaged row (%s) in what another member needs ends, to be healed", async (_what, space) => {
+])("a leader that finds a damaged row (%s) while sending a snapshot stops to be healed", async (_what, space) => {
   const { snapshots, backend, outcomes, sent, close } = await stage();
   const batch = createBatch();
   const key = new Uint8Array(18);
@@ -209,7 +209,7 @@ test("a single node drops large applied entries unless a snapshot needs them; a 
   }
 });
 
-test("a state that takes long to prepare is of use, however much is written meanwhile", async () => {
+test("a snapshot that is slow to prepare stays usable, however much is written meanwhile", async () => {
   const { snapshots, storage, advance, sent, close } = await stage();
   let metadata: SnapshotMetadata | undefined;
   for (let i = 0; i < 100 && metadata === undefined; i++) {
@@ -234,7 +234,7 @@ test("a member that keeps all segments of its log (max-wals 0) removes none", as
   }
 });
 
-test("closing waits for a state that is being installed, and lets none begin", async () => {
+test("close waits for a snapshot installation, and starts no new one", async () => {
   const { snapshots, backend, close } = await stage({ inMemory: true });
   const { message, source } = await leadersState(10);
   await snapshots.receive(message, source.read(0), source.info);

@@ -75,13 +75,13 @@ async function expectSettled(disk: Disk, what: string, wanted: boolean): Promise
 }
 
 describe("replacing the store", () => {
-  test("without a crash", async () => {
+  test("completes when there is no crash", async () => {
     const disk = await newDisk(1);
     await install(disk);
     await expectSettled(disk, "after the swap", true);
   });
 
-  test("takes back what the WAL does not know", async () => {
+  test("rolls back a swap that the WAL has not recorded", async () => {
     const disk = await newDisk(1);
     await writeStore(disk, await prepareIncoming(disk, DIRECTORY, INDEX), "new");
     await prepareSwap(disk, DIRECTORY, INDEX);
@@ -90,7 +90,7 @@ describe("replacing the store", () => {
     await expectSettled(disk, "after the discard", false);
   });
 
-  test("a store that was begun and not decided is a left-over, also when the next one is prepared", async () => {
+  test("an uncommitted store is discarded as a leftover, also when the next one is prepared", async () => {
     const disk = await newDisk(1);
     await writeStore(disk, await prepareIncoming(disk, DIRECTORY, 7), "new");
     const second = await prepareIncoming(disk, DIRECTORY, 8);
@@ -101,7 +101,7 @@ describe("replacing the store", () => {
     await expectSettled(disk, "after the start", false);
   });
 
-  test("what is prepared can be taken back, and needs no space to be decided", async () => {
+  test("a prepared swap can be rolled back, and needs no disk space to commit", async () => {
     const disk = await newDisk(1);
     for (const isWanted of [false, true]) {
       await writeStore(disk, await prepareIncoming(disk, DIRECTORY, INDEX), "new");

@@ -11,7 +11,7 @@ it.each([
   ["at the quota: enough to accept writes", 940, 70, 60],
   ["live data above the quota: all", 1100, 10, 10],
   ["no history: nothing", 1100, 0, undefined],
-])("of a quota of 1000 with %s", (_, live, old, freed) => {
+])("chooses the compaction for a quota of 1000 with %s", (_, live, old, freed) => {
   expect(chooseForQuota(history(old), live + old, 1000)?.bytes).toBe(freed);
 });
 

@@ -77,8 +77,8 @@ class Applied {
   }
 }
 
-describe("one member instead of many (BM6, BM8)", () => {
-  test("from every prefix of a log, applied and committed to any point, only it is left, in both views", () => {
+describe("--force-new-cluster (BM6, BM8)", () => {
+  test("leaves only this member, for every log prefix, applied index and commit index", () => {
     let removals = 0;
     for (let seed = 1; seed <= 150; seed++) {
       const { entries } = randomLog(seed);
@@ -111,7 +111,7 @@ describe("one member instead of many (BM6, BM8)", () => {
     expect(removals).toBeGreaterThan(200);
   });
 
-  test("out of a joint configuration, and as a learner", () => {
+  test("works from a joint configuration, and on a learner", () => {
     const joint = new Applied();
     for (const entry of randomLog(1).entries.slice(0, 3)) joint.apply(entry);
     const entered = changeConf(joint.confState, {
@@ -142,7 +142,7 @@ describe("one member instead of many (BM6, BM8)", () => {
     }
   });
 
-  test("one that was removed cannot be the one that is left", () => {
+  test("is rejected on a removed member", () => {
     const state = new Applied();
     for (const entry of randomLog(1).entries.slice(0, 3)) state.apply(entry);
     state.apply({ term: 1, index: 4, type: "conf-change", data: encodeConfChange(change("remove", record(1n), "remove")) });

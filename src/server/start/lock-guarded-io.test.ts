@@ -19,7 +19,7 @@ async function withLostLock(graceMs: number) {
   return { file, time };
 }
 
-test("without a time of grace no sync succeeds once the lock is lost", async () => {
+test("without a grace period no fsync succeeds once the lock is lost", async () => {
   const { file } = await withLostLock(0);
   expect(() => file.syncNow()).toThrow(DirectoryLostError);
   await expect(file.sync()).rejects.toThrow(DirectoryLostError);
@@ -32,7 +32,7 @@ test("without a grace period no write succeeds once the lock is lost, even if th
   await expect(file.truncate(0)).rejects.toThrow(DirectoryLostError);
 });
 
-test("with one, inline syncs alone do, and none that ends when the next holder may have begun to read", async () => {
+test("with a grace period only inline fsyncs succeed, and only before the next holder may read", async () => {
   const { file, time } = await withLostLock(5);
   time.ms = 4;
   file.syncNow();

@@ -26,7 +26,7 @@ function asking(answers: Record<string, RemoteMembers | undefined>): { fetchFrom
 
 const knowsFour = ({ members }: RemoteMembers): boolean => members.some(({ id }) => id === 4n);
 
-test("the newest list counts, also when an older one names who asks: it may mean an earlier life", async () => {
+test("the newest member list wins, even if only an older one contains this member", async () => {
   const clock = new ManualClock();
   const { fetchFrom } = asking({ old: listAt(5, 1, 2, 4), newest: listAt(9, 1, 2, 3), nobody: undefined, older: listAt(4, 4) });
   const response = await newestMembers(["old", "newest", "nobody", "older"], { clock, timeoutMs: 1, fetchFrom, isEnough: knowsFour });
@@ -34,7 +34,7 @@ test("the newest list counts, also when an older one names who asks: it may mean
   expect(clock.pending).toBe(0);
 });
 
-test("who has not answered is waited for while the newest list lacks who asks, and a little afterwards", async () => {
+test("waits for slow peers while the newest list lacks this member, and briefly afterwards", async () => {
   const clock = new ManualClock();
   let tell: (response: RemoteMembers) => void = () => undefined;
   const late = new Promise<RemoteMembers>((resolve) => {
@@ -53,7 +53,7 @@ test("who has not answered is waited for while the newest list lacks who asks, a
   expect(stopped).toEqual(["silent"]);
 });
 
-test("nobody to ask, nobody who answers", async () => {
+test("returns no member list if there are no peers or none responds", async () => {
   const clock = new ManualClock();
   const { fetchFrom, given } = asking({ a: undefined, b: undefined });
   expect(await newestMembers([], { clock, timeoutMs: 1, fetchFrom })).toBeUndefined();

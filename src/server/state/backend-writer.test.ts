@@ -32,7 +32,7 @@ function read(links: readonly BackendRow[]): ReturnType<ChainReader["end"]> {
   return reader.end();
 }
 
-it("whoever asks it something after its store was replaced is told so, with a reason for clients", async () => {
+it("calls after the store was replaced fail with an error that clients can understand", async () => {
   const backend = new MemoryBackend();
   const writer = writerOf(backend);
   await writer.close();
@@ -60,7 +60,7 @@ async function written(): Promise<{ links: BackendRow[]; writer: BackendWriter }
   return { links: await linksOf(backend), writer };
 }
 
-it("each batch ends with two links, in order; they tell where the store stands", async () => {
+it("each batch ends with two ordered links that record the store's position", async () => {
   const { links, writer } = await written();
   expect(links.map(([key]) => sequenceOfLink(key))).toEqual(Array.from({ length: 60 }, (_, i) => i + 1));
   expect(read(links)).toEqual({ position: writer.written, checkpointSequence: 20, digests: { revisions: 2 ** 31 - 1, smallRows: 0 } });
@@ -79,7 +79,7 @@ it("BW13: a batch that is missing since the last checkpoint shows, one from befo
   expect(read(without(57, 58, 59, 60)).position).toMatchObject({ index: 2800, sequence: 56 });
 });
 
-it("an altered link, or one of another batch, is not believed", async () => {
+it("an altered link, or one from another batch, is rejected", async () => {
   const { links } = await written();
   const [key, value] = links[20] as BackendRow;
   for (let at = 0; at < value.length; at++) {
@@ -89,7 +89,7 @@ it("an altered link, or one of another batch, is not believed", async () => {
   expect(() => read(links.with(20, [key, (links[21] as BackendRow)[1]]))).toThrow(/not what was written/);
 });
 
-it("a store that was made as a whole goes on from there", async () => {
+it("a store that was written in one piece continues from its position", async () => {
   const backend = new MemoryBackend();
   const batch = createBatch();
   putFirstLink(batch, 500, 3);
@@ -118,7 +118,7 @@ function gathering(): { backend: MemoryBackend; writer: BackendWriter; pass: () 
   return { backend, writer, pass };
 }
 
-it("what is applied one after the other reaches the store together", async () => {
+it("consecutive entries are written to the store in one batch", async () => {
   const { backend, writer, pass } = gathering();
   for (let index = 1; index <= 5; index++) writer.advance(index, 1);
   expect(await linksOf(backend)).toEqual([]);
@@ -131,7 +131,7 @@ it("what is applied one after the other reaches the store together", async () =>
   expect(writer.written.sequence).toBe(4);
 });
 
-it("nothing waits for others that somebody waits for, or that is much", async () => {
+it("a batch is written without delay if a caller waits for it or it is large", async () => {
   const { writer } = gathering();
   writer.advance(1, 1);
   await writer.idle();

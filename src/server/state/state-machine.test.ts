@@ -22,7 +22,7 @@ const put = (index: number, key: string): Entry => {
   return { term: 1, index, type: "normal", data: encodeRaftRequest(request) };
 };
 
-test("what fails half-way is no answer, and nothing of it reaches the store", async () => {
+test("an entry that fails midway produces no response and writes nothing to the store", async () => {
   const storage = new MemoryStorage();
   const state = await open(storage);
   const told: unknown[] = [];

@@ -13,7 +13,7 @@ describe("deadlines", () => {
     },
   });
 
-  it("pass on time, never early, whatever else is taken out", () => {
+  it("fire on time and never early, whichever others are removed", () => {
     const waits = fc.array(fc.record({ ms: fc.integer({ min: 0, max: 60_000 }), removed: fc.boolean() }), { maxLength: 60 });
     fc.assert(
       fc.property(waits, fc.array(fc.integer({ min: 1, max: 20_000 }), { maxLength: 5 }), (list, jumps) => {

@@ -49,7 +49,7 @@ test("requests are worked on side by side, within a bound, and answered in their
   expect(answers.size).toBe(0);
 });
 
-test("the first error, in the order of the requests, ends it; nothing that was thrown later is left without anybody who looks at it", async () => {
+test("the first error in request order ends the stream, and later errors are not unhandled rejections", async () => {
   const { begun, sent } = calls(4);
   begun[3]?.reject(new Error("third"));
   begun[1]?.reject(new Error("first"));
@@ -69,7 +69,7 @@ test("streams share the spare slots, and return them when they finish or end", a
   expect(spare.free).toBe(30);
 });
 
-test("what has not begun when the call is over never will", async () => {
+test("queued requests do not start after the call has ended", async () => {
   const { begun, answers } = calls(20);
   answers.clear();
   for (const call of begun) call.resolve(call.number);

@@ -81,7 +81,7 @@ describe("a call that has begun has one end, and is counted once", () => {
     }
   });
 
-  test("a deadline that has passed before: no service hears of it", () => {
+  test("a call whose deadline has already passed never reaches the service", () => {
     const { call, carrier, rpc } = stage(WatchService.watch, { watch: { watch: () => expect.unreachable() } });
     call.startDeadline(0);
     call.start();
@@ -113,7 +113,7 @@ describe("renewals", () => {
     expect([carrier.answers, carrier.told, rpc.handled[GrpcCode.OK]]).toEqual([5, ["release", "end"], 1]);
   });
 
-  test("hold their client back while 64 and the spare slots are not answered, and let it go on", async () => {
+  test("pause the client while 64 and the spare slots are pending, and then resume it", async () => {
     let answer: (() => void) | undefined;
     const leaseKeepAlive = (): Promise<never> => new Promise((resolve) => (answer = () => resolve({} as never)));
     const { call, carrier } = stage(LeaseService.leaseKeepAlive, { lease: { leaseKeepAlive } });
@@ -147,7 +147,7 @@ test("a watch goes on when the client has ended its side, until its session ends
   expect([carrier.told, ended.carrier.told]).toEqual([["release"], ["release", "end"]]);
 });
 
-test("whoever waits in a call's name hears of its end, by a signal or without one", async () => {
+test("the end of a call notifies its abort listeners, with or without an AbortSignal", async () => {
   let context: CallContext = {};
   const leaseKeepAlive = (_request: object, given: CallContext): Promise<never> => {
     context = given;

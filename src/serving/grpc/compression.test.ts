@@ -23,7 +23,7 @@ describe("gzip", () => {
     await expect(decompress(altered, LIMIT)).rejects.toMatchObject({ message: expect.stringContaining("invalid checksum") });
   });
 
-  inFull("of many messages leaves threads for the files of log and store, and turns of the event loop for everybody", async () => {
+  inFull("of many messages starves neither the thread pool nor the event loop", async () => {
     const done: string[] = [];
     const large = gzipSync(Buffer.alloc(1_900_000));
     const messages = Array.from({ length: 200 }, async () => {

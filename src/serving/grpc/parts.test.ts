@@ -78,7 +78,7 @@ describe("messages", () => {
     expect(budget.used).toBe(0);
   });
 
-  it("take memory as they come, not as they announce", () => {
+  it("allocate memory for the received bytes, not for the announced length", () => {
     const budget = new ReceiveBudget(10_000_000);
     const read = reader(2_000_000, budget);
     const bytes = framed(Buffer.alloc(2_000_000), 0);

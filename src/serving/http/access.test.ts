@@ -34,7 +34,7 @@ describe("hosts", () => {
     expect(withoutPort(host)).toBe(name);
   });
 
-  test("a list without a star is a list, an empty one allows all", () => {
+  test("an allowlist without * restricts hosts, and an empty one allows all", () => {
     expect(access({ hostWhitelist: [] }).rejection(request({ host: "any" }), true)).toBeUndefined();
     expect(access({ hostWhitelist: ["a", "*"] }).rejection(request({ host: "any" }), true)).toBeUndefined();
     expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any" }), true)?.status).toBe(421);
@@ -42,7 +42,7 @@ describe("hosts", () => {
     expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any" }), true, "a:80")).toBeUndefined();
   });
 
-  test("only plain text is checked", () => {
+  test("are checked only on connections without TLS", () => {
     expect(access({ hostWhitelist: ["a"] }).rejection(request({ host: "any", tls: { authorized: false } }), true)).toBeUndefined();
   });
 });
@@ -66,7 +66,7 @@ describe("client certificates with a name, on the gateway", () => {
     ["the certificate is not verified", strict, { ...named, authorized: false }, true],
     ["it has an empty name", strict, { authorized: true, commonName: "" }, true],
     ["it has no name", strict, { authorized: true }, true],
-  ])("but not if: %s", (_what, options, tls, gatewayPath) => {
+  ])("are accepted if: %s", (_what, options, tls, gatewayPath) => {
     expect(access(options).rejection(request({ tls }), gatewayPath)).toBeUndefined();
   });
 });

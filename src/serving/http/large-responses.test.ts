@@ -5,7 +5,7 @@ import { printLarge } from "./large-responses.ts";
 const kv = KeyValue.create({ key: Buffer.from("k"), value: Buffer.alloc(100_000) });
 const response = RangeResponse.create({ kvs: Array(100).fill(kv), count: 100 });
 
-test("others have their turn between pieces, and may stop it", async () => {
+test("a large response yields between chunks, and can be aborted there", async () => {
   let turns = 0;
   const tick = (): void => {
     turns++;
@@ -19,7 +19,7 @@ test("others have their turn between pieces, and may stop it", async () => {
   expect(await printLarge(RangeResponse, response, () => true)).toBeUndefined();
 });
 
-test("the length is that of the bytes, whatever is in the texts", async () => {
+test("the content length counts bytes, whatever characters the strings contain", async () => {
   const members = MemberListResponse.create({ members: [{ id: 1n, name: "Zürich ☃", peerUrls: [], clientUrls: [], isLearner: false }] });
   const printed = await printLarge(MemberListResponse, members, () => false);
   expect(printed?.bytes).toBe(Buffer.byteLength(printJson(MemberListResponse, members)));

@@ -20,7 +20,7 @@ describe("targets", () => {
   });
 });
 
-describe("tidy paths", () => {
+describe("path cleaning", () => {
   test.each([
     ["/", "/"],
     ["", "/"],
@@ -37,7 +37,7 @@ describe("tidy paths", () => {
     expect(cleanPath(path)).toBe(clean);
   });
 
-  test("what is tidy stays so, and nothing untidy is left", () => {
+  test("keeps clean paths unchanged, and always returns a clean path", () => {
     const part = fc.constantFrom("", ".", "..", "a", "b.c", "%2F", "...");
     fc.assert(
       fc.property(fc.array(part, { maxLength: 8 }), (parts) => {

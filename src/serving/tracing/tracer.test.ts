@@ -36,7 +36,7 @@ describe("traceparent", () => {
     `00-${TRACE.toUpperCase()}-${SPAN}-01`,
     `00-${"0".repeat(32)}-${SPAN}-01`,
     `00-${TRACE}-${"0".repeat(16)}-01`,
-  ])("%s is none", (text) => {
+  ])("%s is invalid", (text) => {
     expect(remoteContext(text, undefined)).toBeUndefined();
   });
 });

@@ -52,7 +52,7 @@ describe("simulated time", () => {
     expect(run(1, 2)).not.toBe(run(1, 2, 3));
   });
 
-  it("stands in for the runtime's, and gives it back", async () => {
+  it("replaces the runtime's clock, and restores it", async () => {
     const clock = new SimClock();
     const real = [setTimeout, setInterval, setImmediate, clearInterval, Math.random, Date.now];
     const release = takeGlobals(clock, seededRandom(1));

@@ -18,7 +18,7 @@ afterAll(() => {
 });
 
 describe("a certificate", () => {
-  it("says what it was made to say", () => {
+  it("has the fields that it was created with", () => {
     const { publicKey, privateKey } = generateKeyPairSync("ec", { namedCurve: "P-384" });
     const name = { organization: "müller", commonName: "a" };
     const hosts = ["a.example", "10.0.0.1", "::1", "fe80::1:0:2"];
@@ -71,7 +71,7 @@ describe("a revocation list", () => {
     expect([...revokedSerials(Buffer.from(`${armoured(authority.revoke())}x\n${armoured(list)}`))]).toEqual(serials);
   });
 
-  it("is refused when it is cut anywhere, and whatever else it is not", () => {
+  it("is rejected if it is truncated or is not a CRL", () => {
     for (let length = 0; length < list.length; length += 1) expect(() => revokedSerials(list.subarray(0, length))).toThrow(Error);
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {

@@ -98,37 +98,41 @@ function isKept(image: Image, files: Files, log: string): boolean {
   });
 }
 
-test.each([`${DATA}/member/wal`, "/log"])("with the log in %s", { timeout: TEST_MS }, async (log) => {
-  const { image, files } = await machineWith(VERSIONS.at(-1) as string, log);
-  const whole = image.clone();
-  const before = whole.disk.events;
-  await takeOverOn(whole, log);
-  const changes = whole.disk.events - before;
-  const expected = await memberOf(whole, log);
-  expect(expected.log.entries.length).toBeGreaterThan(10);
-  expect(isKept(whole, files, log)).toBe(true);
+test.each([`${DATA}/member/wal`, "/log"])(
+  "a takeover survives a crash at any step, with the log in %s",
+  { timeout: TEST_MS },
+  async (log) => {
+    const { image, files } = await machineWith(VERSIONS.at(-1) as string, log);
+    const whole = image.clone();
+    const before = whole.disk.events;
+    await takeOverOn(whole, log);
+    const changes = whole.disk.events - before;
+    const expected = await memberOf(whole, log);
+    expect(expected.log.entries.length).toBeGreaterThan(10);
+    expect(isKept(whole, files, log)).toBe(true);
 
-  const seen = { continues: 0, rejects: 0, forgets: 0 };
-  for (let at = 1; at <= changes + 1; at += STRIDE) {
-    for (const how of ["kill", "power-loss"] as const) {
-      const what = `${how} at change ${at} of ${changes}`;
-      const one = image.clone();
-      one.disk.dieAt(one.disk.events + at);
-      await takeOverOn(one, log).catch(() => undefined);
-      one.crash(how, seededRandom(at));
-      const etcd = etcdOn(one, files, log);
-      seen[etcd] += 1;
-      expect(etcd, what).not.toBe("forgets");
-      if (etcd === "rejects") expect(isKept(one, files, log), what).toBe(true);
-      await takeOverOn(one, log);
-      expect(await memberOf(one, log), what).toEqual(expected);
-      expect(isKept(one, files, log), what).toBe(true);
-      expect(
-        one.disk.filesBelow("").filter((path) => path.includes("taking-over")),
-        what,
-      ).toEqual([]);
+    const seen = { continues: 0, rejects: 0, forgets: 0 };
+    for (let at = 1; at <= changes + 1; at += STRIDE) {
+      for (const how of ["kill", "power-loss"] as const) {
+        const what = `${how} at change ${at} of ${changes}`;
+        const one = image.clone();
+        one.disk.dieAt(one.disk.events + at);
+        await takeOverOn(one, log).catch(() => undefined);
+        one.crash(how, seededRandom(at));
+        const etcd = etcdOn(one, files, log);
+        seen[etcd] += 1;
+        expect(etcd, what).not.toBe("forgets");
+        if (etcd === "rejects") expect(isKept(one, files, log), what).toBe(true);
+        await takeOverOn(one, log);
+        expect(await memberOf(one, log), what).toEqual(expected);
+        expect(isKept(one, files, log), what).toBe(true);
+        expect(
+          one.disk.filesBelow("").filter((path) => path.includes("taking-over")),
+          what,
+        ).toEqual([]);
+      }
     }
-  }
-  expect(seen.continues).toBeGreaterThan(0);
-  expect(seen.rejects).toBeGreaterThan(0);
-});
+    expect(seen.continues).toBeGreaterThan(0);
+    expect(seen.rejects).toBeGreaterThan(0);
+  },
+);

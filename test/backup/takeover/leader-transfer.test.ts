@@ -20,7 +20,7 @@ beforeAll(() => {
   if (etcdOf("3.7") !== undefined) prepareBuild();
 }, TEST_MS);
 
-test("its followers' writes are done by the next leader", { timeout: TEST_MS }, async (context) => {
+test("etcd followers' writes complete when a holdfast leader stops", { timeout: TEST_MS }, async (context) => {
   const kind = etcdOf("3.7");
   if (kind === undefined) return context.skip(ETCD_VERSIONS_MISSING);
   await using cluster = new ProcessCluster({ kind, size: 3, portBase: await freePorts(6) });

@@ -23,7 +23,7 @@ beforeAll(() => {
 /** What it says when it takes a state in, in the words of its kind. */
 const TOOK_STATE = /applied snapshot/;
 
-test.for(ETCD_VERSIONS)("between holdfast and etcd %s, in both directions", { timeout: TEST_MS }, async (version, context) => {
+test.for(ETCD_VERSIONS)("snapshots transfer both ways between holdfast and etcd %s", { timeout: TEST_MS }, async (version, context) => {
   const kind = etcdOf(version);
   if (kind === undefined) return context.skip(ETCD_VERSIONS_MISSING);
   const catchUp = version === "3.5" ? "--experimental-snapshot-catchup-entries" : "--snapshot-catchup-entries";

@@ -35,7 +35,7 @@ async function rejectionOf(change: (dataDir: string) => unknown, more: Partial<P
   return message;
 }
 
-test("of an etcd that still runs", async () => {
+test("rejects the data of a running etcd", async () => {
   const locked = (dataDir: string): void => {
     const file = openSync(join(dataDir, SEGMENT), "r+");
     onTestFinished(() => closeSync(file));
@@ -44,7 +44,7 @@ test("of an etcd that still runs", async () => {
   expect(await rejectionOf(locked)).toContain("an etcd runs on it. Stop that, and start again");
 });
 
-test("of a member that was removed: advises joining as a new member", async () => {
+test("rejects the data of a removed member, and advises joining as a new one", async () => {
   const removed = await syntheticDirectory({
     snapshot: [member(1), member(2)],
     applied: [["remove", member(OWN)]],
@@ -60,7 +60,7 @@ test("of a member that was removed: advises joining as a new member", async () =
   expect(message).not.toContain("restore");
 });
 
-test("of a later etcd, and of one before 3.5", async () => {
+test("rejects the data of a newer etcd, and of one before 3.5", async () => {
   const meta = (change: (pairs: Map<string, string>) => void) => (dataDir: string) =>
     alterDatabase(join(dataDir, DATABASE), (bucket, pairs) => {
       if (bucket === "meta") change(pairs);
@@ -69,7 +69,7 @@ test("of a later etcd, and of one before 3.5", async () => {
   expect(await rejectionOf(meta((pairs) => pairs.delete("term")))).toContain("Upgrade all members to etcd 3.5 first");
 });
 
-test("that is damaged", async () => {
+test("rejects damaged etcd data", async () => {
   const flip = (name: string, at: (text: Buffer) => readonly number[]) => (dataDir: string) => {
     const path = join(dataDir, name);
     const bytes = readFileSync(path);
@@ -86,7 +86,7 @@ test("that is damaged", async () => {
   ).toContain("the log has lost entries");
 });
 
-test("whose last record is damaged, which shows only while the store is written", async () => {
+test("rejects data whose damaged last record is found only while the store is written", async () => {
   const damage = (dataDir: string): Promise<void> =>
     alterDatabase(join(dataDir, DATABASE), (bucket, pairs) => {
       if (bucket === "key") pairs.set([...pairs.keys()].at(-1) ?? "", "no key-value");
@@ -94,7 +94,7 @@ test("whose last record is damaged, which shows only while the store is written"
   expect(await rejectionOf(damage)).toContain("its database is damaged");
 });
 
-test("of one of several members: never advises a restore, although --initial-cluster names only this one", async () => {
+test("never advises a restore for one of several members, even if --initial-cluster names only it", async () => {
   const members = [member(1), member(2)];
   const damaged = await syntheticDirectory({ snapshot: members, bucket: members });
   const message = await rejectionOf((dataDir) => {
@@ -107,14 +107,14 @@ test("of one of several members: never advises a restore, although --initial-clu
   expect(message).not.toContain("snapshot restore");
 });
 
-test("of which a part is missing", async () => {
+test("rejects etcd data with a missing part", async () => {
   const noLog = await rejectionOf((dataDir) => rmSync(join(dataDir, "member/wal"), { recursive: true }));
   expect(noLog).toContain("pass the same --wal-dir");
   const noDatabase = await rejectionOf((dataDir) => rmSync(join(dataDir, DATABASE)));
   expect(noDatabase).toContain("restore your latest backup");
 });
 
-test("for which there is no disk space", async () => {
+test("rejects a takeover without enough disk space", async () => {
   expect(await rejectionOf(() => undefined, { disk: { ...systemDisk(), freeBytes: async () => 1_000_000 } })).toMatch(
     /needs about \d+ MB in \S+, and 1 MB are free\. Free some disk space/,
   );
@@ -125,7 +125,7 @@ test("for which there is no disk space", async () => {
   expect(await rejectionOf(() => undefined, { disk: { ...disk, link } })).toContain("the disk is full");
 });
 
-test("beside a log directory that holds the log of an etcd, while the data directory is new", async () => {
+test("rejects a new data directory beside a WAL directory with etcd's log", async () => {
   const { dataDir } = etcdData(VERSIONS[0] as string);
   const walDir = join(dataDir, "../log");
   renameSync(join(dataDir, "member/wal"), walDir);

@@ -13,7 +13,7 @@ import { etcdData, start, stateOf, VERSIONS } from "./support.ts";
 
 const NOW = { lockTimeoutMs: 1 };
 
-test("hold everything for each version, and the member's own directory stays as it is", async () => {
+test("migrate writes complete data for each etcd version, and leaves the source unchanged", async () => {
   const { dataDir } = etcdData(VERSIONS[0] as string);
   const server = await start(dataDir);
   await writeAgain(server.url);
@@ -35,7 +35,7 @@ test("hold everything for each version, and the member's own directory stays as 
   expect(stateOf(dataDir)).toEqual(before);
 });
 
-test("are not made over something else, or for a version that there is not", async () => {
+test("migrate rejects an occupied output directory and an unknown version", async () => {
   const { dataDir } = etcdData(VERSIONS[0] as string);
   const migrate = (to: string, outputDir?: string): Promise<{ message: string }> =>
     failureOf(migrateMember({ dataDir, to, outputDir, logger: silentLogger }, NOW));

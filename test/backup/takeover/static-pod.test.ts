@@ -17,7 +17,7 @@ const TEST_MS = 120_000;
 
 beforeAll(prepareBuild, TEST_MS);
 
-test("goes on with its flags, and answers its probes", { timeout: TEST_MS }, async () => {
+test("starts with the flags of etcd's static pod, and serves its probes", { timeout: TEST_MS }, async () => {
   const { dataDir } = etcdData("3.5");
   const pki = join(dataDir, "..");
   const authority = new TestAuthority();

@@ -14,7 +14,7 @@ import { runPlan } from "./run.ts";
 const PATIENCE_MS = 180_000;
 
 describe("the simulator", () => {
-  it.each(IS_FULL ? [3, 4, 5, 6] : [3])("seed %i: nothing wrong", { timeout: PATIENCE_MS }, async (seed) => {
+  it.each(IS_FULL ? [3, 4, 5, 6] : [3])("seed %i passes all checks", { timeout: PATIENCE_MS }, async (seed) => {
     const plan = makePlan(seed, { durationMs: 6000 });
     // The hunt looks longer whether it stays calm.
     const report = await runPlan({ ...plan, liveness: { ...plan.liveness, calmTimeouts: 10 } }, { verify: true });
@@ -25,7 +25,7 @@ describe("the simulator", () => {
     expect(report.checks.durability).toBeGreaterThan(isRolledBack ? 0 : 1);
   });
 
-  it("does the same twice, and in another process", { timeout: PATIENCE_MS }, async () => {
+  it("repeats a seed exactly, also in another process", { timeout: PATIENCE_MS }, async () => {
     const seed = 11;
     const plan = makePlan(seed, { members: 3, durationMs: 6000 });
     const first = await runPlan(plan);
@@ -42,7 +42,7 @@ describe("the simulator", () => {
   });
 });
 
-inFull("a state that finds no room on its way in does nothing else to anybody", { timeout: PATIENCE_MS }, async () => {
+inFull("a snapshot that finds no disk space at its receiver causes no other failure", { timeout: PATIENCE_MS }, async () => {
   const plan = makePlan(5, {
     members: 3,
     durationMs: 20_000,
@@ -61,7 +61,7 @@ inFull("a state that finds no room on its way in does nothing else to anybody", 
   expect(refusals).toBeGreaterThan(0);
 });
 
-it("callers who compete for one key take turns, and each sees what was there between its call and its answer", {
+it("clients that contend for one key are queued, and their results are linearizable", {
   timeout: PATIENCE_MS,
 }, async () => {
   const settings = { catchUpRevisionsMax: 1000, watchStreamBytesMax: 1_000_000 };
@@ -71,7 +71,7 @@ it("callers who compete for one key take turns, and each sees what was there bet
   expect(checks.unlogged).toBeGreaterThan(0);
 });
 
-it("a member that speaks as etcd does is one of the others, and gets its state in etcd's format", { timeout: PATIENCE_MS }, async () => {
+it("a member with etcd's peer protocol takes part, and receives snapshots in etcd's format", { timeout: PATIENCE_MS }, async () => {
   const settings = { snapshotCount: 5, snapshotCatchUpEntries: 0 };
   const plan = makePlan(7, { members: 3, etcd: 1, durationMs: 6000, faults: ["partition", "crash"], faultsEveryMs: 1500, settings });
   let states = 0;

@@ -47,7 +47,7 @@ describe("a crash and a power loss at points of a workload", () => {
     expectNoticed("saved-index-survives-compaction", { operations: 200, seed: 6, every: 5, powerLosses: 1 }));
 });
 
-test("BW16, BW20, BW21, BS7: damage to log, store, snapshot and backup is refused or means nothing", async () => {
+test("BW16, BW20, BW21, BS7: damage to the log, store, snapshot or backup is rejected or harmless", async () => {
   const report = await sweepDamage({ operations: 30, checkpoints: true, every: IS_FULL ? 61 : 97, oneOf: STRIDE, bootEvery: 10 });
   expect(report.violations).toEqual([]);
   expect(report.kinds.length).toBeGreaterThan(15);
@@ -87,7 +87,7 @@ inFull("a store without checksums would let damage pass", async () => {
   expect(report.violations).toHaveLength(1);
 });
 
-test("a lone member whose store is behind the arrival of a second one waits for its log, and does not ask again and again whether it is alone", async () => {
+test("a member whose store predates a member addition waits for its log without busy polling", async () => {
   const image = new Image();
   const first = new Loop();
   const boot = (loop: Loop, on: Image) => {
@@ -142,7 +142,7 @@ test("a lone member whose store is behind the arrival of a second one waits for 
   expect(steps).toBeLessThan(100);
 });
 
-test("K12: a clock that shows the same time at every boot lets no entry of an earlier life answer a new request", async () => {
+test("K12: an entry from before a restart never answers a new request, even if the clock repeats", async () => {
   const put = (value: string): api.PutRequest => api.PutRequest.create({ key: utf8Bytes("k"), value: utf8Bytes(value) });
   const image = new Image();
   const boot = async (on: Image) => {

@@ -61,15 +61,15 @@ async function answersOfOurServer(run: ToolRun): Promise<Answer[]> {
 
 const theirs = programTool(ORACLE_CTL ?? "");
 
-describe("the client tool", () => {
+describe("holdfastctl", () => {
   it(
-    "says to our server what etcd's tool says to etcd",
+    "prints against holdfast what etcdctl prints against etcd",
     async () => expect(await answersOfOurServer(ourTool)).toEqual(recorded()),
     DEADLINE_MS,
   );
 
   it(
-    "says to etcd what etcd's tool says to it",
+    "prints the same as etcdctl against etcd",
     async (context) => {
       if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
       const port = await freePorts(2);
@@ -84,7 +84,7 @@ describe("the client tool", () => {
   );
 
   it(
-    "is compared with what etcd's tool really says",
+    "is compared with recordings that match the real etcdctl",
     async (context) => {
       if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
       if (ORACLE_CTL === undefined) return context.skip(CTL_MISSING);
@@ -102,7 +102,7 @@ describe("the client tool", () => {
   );
 
   it(
-    "is not the only one: Debian's says to our server what it says to etcd",
+    "Debian's etcdctl prints the same against holdfast and etcd",
     async (context) => {
       if (!hasDebianTool()) return context.skip(DEBIAN_MISSING);
       if (ORACLE_ETCD !== undefined) {

@@ -26,7 +26,7 @@ afterAll(async () => {
   await packed?.close();
 });
 
-describe("the client tool", () => {
+describe("holdfastctl", () => {
   inFull(
     "goes on when the leader is killed",
     async () => {

@@ -61,14 +61,14 @@ const CASES: readonly [what: string, handler: StubHandler, words: string][] = [
   ],
 ];
 
-describe("the client tool", () => {
-  it.each(CASES)("tells of %s", async (_what, handler, words) => {
+describe("holdfastctl", () => {
+  it.each(CASES)("reports %s", async (_what, handler, words) => {
     await using server = await GrpcStub.start(handler);
     const { status, stderr } = await runCtl(["--endpoints", server.url, "put", "a", "b"]);
     expect([status, stderr.split("\n").at(-2)]).toEqual([1, `Error: rpc error: code = ${words}`]);
   });
 
-  it("tells why it did not reach anybody in the time that it had", async () => {
+  it("reports why no endpoint was reached before the timeout", async () => {
     const nobody = `127.0.0.1:${await freePorts(1)}`;
     const other = createServer((socket) =>
       socket
@@ -97,7 +97,7 @@ describe("the client tool", () => {
     await new Promise((resolve) => other.close(resolve));
   });
 
-  it("has no time at all when it is given none", async () => {
+  it("times out immediately with a zero timeout", async () => {
     await using server = await GrpcStub.start(() => undefined);
     const { stderr } = await runCtl(["--endpoints", server.url, "--command-timeout", "0s", "put", "a", "b"]);
     expect(stderr.split("\n").at(-2)).toBe("Error: context deadline exceeded");

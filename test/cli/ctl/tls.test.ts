@@ -56,8 +56,8 @@ async function talk(run: Run, port: number): Promise<void> {
   }
 }
 
-describe("the client tool", () => {
-  it("says before it dials anybody that certificates are none or do not fit", async () => {
+describe("holdfastctl", () => {
+  it("rejects invalid or mismatched certificates before it connects", async () => {
     const other = store(directory, "other", authority.issue());
     const refused = async (...words: string[]): Promise<[number, string]> => {
       const { status, stderr } = await runCtl(["--endpoints", "https://127.0.0.1:1", "get", "a", ...words]);
@@ -69,7 +69,7 @@ describe("the client tool", () => {
     expect(await refused("--cacert", nothing)).toEqual([128, `Error: open ${nothing}: no such file or directory\n`]);
   });
 
-  it("talks TLS with holdfast, shows its certificate, and trusts nobody without being told", async () => {
+  it("uses mutual TLS with holdfast, and trusts only the configured CAs", async () => {
     await using member = await secureMember({ certFile: own.cert, keyFile: own.key, clientCertAuth: true, trustedCaFile: caFile });
     await talk(ours, member.port);
   }, 60_000);
@@ -92,13 +92,13 @@ describe("the client tool", () => {
     }
   }, 60_000);
 
-  it("of etcd does so, too", async (context) => {
+  it("matches etcdctl, which also uses mutual TLS with holdfast", async (context) => {
     if (ORACLE_CTL === undefined) return context.skip("HOLDFAST_ORACLE_ETCDCTL does not name an etcdctl binary");
     await using member = await secureMember({ certFile: own.cert, keyFile: own.key, clientCertAuth: true, trustedCaFile: caFile });
     await talk((words, environment = {}) => runProgram(ORACLE_CTL, words, { environment }), member.port);
   }, 60_000);
 
-  it("does so with etcd", async (context) => {
+  it("uses mutual TLS with etcd", async (context) => {
     if (ORACLE_ETCD === undefined) return context.skip(ORACLE_MISSING);
     const port = await freePorts(2);
     const url = `https://127.0.0.1:${port}`;

@@ -80,7 +80,7 @@ async function restoredMember(backup: string, more: EtcdConfig = {}): Promise<Et
   return start(dataDir, { name: "default", ...more });
 }
 
-describe("the command that a lone member with a damaged log names", () => {
+describe("the salvage command printed by a single node with a damaged log", () => {
   it("can be pasted as it is, saves everything, and changes nothing", async () => {
     const dataDir = join(directory, "the member's data");
     const walDir = join(directory, "log $HOME");
@@ -142,8 +142,8 @@ describe("a restored member, whose log never had the restored keys", () => {
   });
 });
 
-describe("a store that does not say any more where it stands", () => {
-  inFull("gives nothing twice: what its last batch has brought comes with the log", async () => {
+describe("a store that has lost its applied index", () => {
+  inFull("is salvaged without applying its last batch twice", async () => {
     const dataDir = join(directory, "data");
     const server = await start(dataDir, { snapshotCount: 2, maxWals: 1 });
     // The log does not begin at the beginning any more, so that the store is needed.
@@ -211,7 +211,7 @@ describe("a directory that two processes have written into at a time", () => {
     expect(values).toEqual(new Map(keys.map((key) => [key, `${key}!`])));
   });
 
-  inFull("gives back all that was there before, and one history of the two; what is left of the other can be done again", async () => {
+  inFull("is salvaged with all earlier data and one history, and the other's writes can be replayed", async () => {
     unpackFiles(sample, directory);
     const dataDir = join(directory, "written");
     const backup = join(directory, "written.db");
@@ -245,7 +245,7 @@ describe("a directory that two processes have written into at a time", () => {
 });
 
 describe("salvage", () => {
-  it("refuses what would harm somebody, and leaves nothing behind", async () => {
+  it("rejects unsafe invocations, and leaves no files", async () => {
     const dataDir = join(directory, "data");
     const server = await start(dataDir);
     await server.client.put("a", "1");

@@ -160,9 +160,9 @@ afterAll(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-describe("the tool for files", () => {
+describe("holdfastutl", () => {
   it(
-    "is compared with what etcd's tool really says",
+    "is compared with recordings that match the real etcdutl",
     async (context) => {
       if (ORACLE_UTL === undefined) return context.skip(UTL_MISSING);
       const help = await runProgram(ORACLE_UTL, ["--help"]);
@@ -175,7 +175,7 @@ describe("the tool for files", () => {
   );
 
   it(
-    "says what etcd's tool says",
+    "prints the same as etcdutl",
     async () => {
       const place = join(directory, "ours");
       expect(await answersOf(runUtl, place)).toEqual(recorded());
@@ -185,7 +185,7 @@ describe("the tool for files", () => {
     TEST_MS,
   );
 
-  it("refuses also what etcd's does not look at", async () => {
+  it("rejects an altered or truncated snapshot in both status and restore", async () => {
     const place = join(directory, "altered");
     makeFiles(place);
     for (const name of ["altered.db", "short.db"]) {

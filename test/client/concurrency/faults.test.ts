@@ -73,7 +73,7 @@ describe("a fault run", { timeout }, () => {
     expect(other?.value).not.toBe(first?.value);
   });
 
-  it("gives the runtime's time and chance back, also after a failure", async () => {
+  it("restores the real clock and randomness, also after a failure", async () => {
     const before = [setTimeout, setInterval, setImmediate, clearTimeout, Math.random, Date.now, performance.now];
     let simulated = 0;
     const failing = faultRun({

@@ -199,7 +199,7 @@ describe("time", () => {
     expect(server.calls[0]?.isGone).toBe(true);
   });
 
-  it("without a sign of life leads to a ping, and without an answer to the end", async () => {
+  it("without traffic leads to a ping, and a missing ack closes the connection", async () => {
     const clock = new ManualClock();
     await using server = await testTransport(make, { clock, limits: { keepaliveIntervalMs: 10_000, keepaliveTimeoutMs: 3000 } });
     await using alive = new H2Client(server.port);
@@ -267,8 +267,8 @@ describe("pings of clients", () => {
   });
 });
 
-describe("pings of clients that measure", () => {
-  it("after each answer are let pass for ever: gRPC's Go and Java libraries do that", async () => {
+describe("bandwidth pings", () => {
+  it("after each response are always allowed, because gRPC's Go and Java libraries send them", async () => {
     // Its time hardly moves: next to nothing is forgiven because time has passed.
     const clock = new ManualClock();
     await using server = await testTransport(make, { clock });
@@ -440,7 +440,7 @@ describe("breaches of the protocol", () => {
     expect(early.goAway).toBeUndefined();
   });
 
-  it("data behind the end, and headers behind the end, end the stream", async () => {
+  it("data or headers after END_STREAM end the stream", async () => {
     await using server = await testTransport(make);
     await using client = new H2Client(server.port);
     const one = client.open("/a.B/C", {}, { endStream: true });

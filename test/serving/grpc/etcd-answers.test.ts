@@ -126,7 +126,7 @@ describe("the answers to requests of every kind", () => {
     await member[Symbol.asyncDispose]();
   });
 
-  it("are etcd's, but for the differences we want", async () => {
+  it("match etcd's, apart from the deliberate differences", async () => {
     const golden = recorded();
     const ours: [string, Outcome][] = [];
     const wanted: [string, Outcome | undefined][] = Object.keys(REQUESTS).map((name) => [name, DIFFERENT[name]?.ours ?? golden.get(name)]);
@@ -136,7 +136,7 @@ describe("the answers to requests of every kind", () => {
     for (const [name, { ours: outcome }] of Object.entries(DIFFERENT)) expect([name, golden.get(name)]).not.toEqual([name, outcome]);
   }, 60_000);
 
-  it("of etcd are still those of the record", async () => {
+  it("from real etcd still match the recording", async () => {
     if (ORACLE_ETCD === undefined) {
       console.log(ORACLE_MISSING);
       return;

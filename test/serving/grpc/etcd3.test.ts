@@ -64,7 +64,7 @@ describe.each(IS_FULL ? [0, 1] : [0])("etcd3, %i threads for clients", (threads)
     expect(other.responses[0]?.response_range?.kvs[0]?.value.toString()).toBe("after");
   });
 
-  it("runs software transactions that all count", async () => {
+  it("runs software transactions without losing an update", async () => {
     await client.put("counter").value(0);
     await Promise.all(
       Array.from({ length: 8 }, () =>

@@ -110,7 +110,7 @@ describe("a flood", () => {
     });
   }
 
-  it("of calls given up among answered ones, or after some time, slows nobody down", async () => {
+  it("of cancellations is not throttled if they come late or among completed calls", async () => {
     await using server = await testTransport(make, { ...ANSWERING, clock: new ManualClock() });
     await using client = new H2Client(server.port);
     client.keepFrames = false;
@@ -124,7 +124,7 @@ describe("a flood", () => {
   });
 });
 
-describe("one connection with much to say", () => {
+describe("a connection that sends many requests", () => {
   it("does not keep the others waiting", async () => {
     await using server = await testTransport(make, { ...ANSWERING, clock: new BusyClock() });
     await using greedy = new H2Client(server.port);
@@ -153,7 +153,7 @@ describe("one connection with much to say", () => {
     return server.calls.filter(({ head }) => head.path === "/greedy").length;
   }
 
-  it("and no ear for the answers is not read either, until it reads", async () => {
+  it("is not read while it does not read its responses", async () => {
     const reason = "x".repeat(10_000);
     await using server = await testTransport(make, { onOpen: ({ call }) => call.finish(5, reason) });
     await using client = new H2Client(server.port);

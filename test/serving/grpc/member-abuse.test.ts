@@ -156,7 +156,7 @@ describe("calls that are reset in the middle", () => {
   });
 });
 
-describe("a client whose time is over before it asks", () => {
+describe("a request whose deadline has already passed", () => {
   it("has written nothing", async () => {
     await using client = new H2Client(PORT);
     const request = api.PutRequest.encode(api.PutRequest.create({ key: Buffer.from("late"), value: Buffer.from("x") }));
@@ -168,7 +168,7 @@ describe("a client whose time is over before it asks", () => {
   });
 });
 
-describe("connections that are only half there", () => {
+describe("half-closed connections", () => {
   it("may end their side and still get their answers; then they are closed", async () => {
     const client = new H2Client(PORT);
     const id = client.call(api.KvService.range.path, api.RangeRequest.encode(api.RangeRequest.create({ key: Buffer.from("x") })));

@@ -58,7 +58,7 @@ for (const [name, transport] of [
       expect(server.bugs).toEqual([]);
     });
 
-    it("get the request, the credentials and the wishes of the caller", async () => {
+    it("receive the caller's request, credentials and metadata options", async () => {
       await using server = await testGrpc({ transport });
       await using client = new H2Client(server.port);
       await client.unary(PUT, put, { token: "Bearer t.1", authorization: "other", hasleader: "true", "client-api-version": "3.7" });
@@ -90,7 +90,7 @@ for (const [name, transport] of [
       expect(server.bugs).toEqual([]);
     });
 
-    it("that break tell nothing to the client, and everything to the owner", async () => {
+    it("that throw unexpectedly report details to the server's owner, and none to the client", async () => {
       const bug = new TypeError("secret");
       await using server = await testGrpc({ transport, overrides: { kv: { put: () => Promise.reject(bug) } } });
       await using client = new H2Client(server.port);
@@ -132,7 +132,7 @@ for (const [name, transport] of [
       return { answer, bytes: Buffer.concat(answer.lentPieces), givenBack: () => times };
     };
 
-    it("that are encoded already come as they are, of whatever size, from memory that is given back behind them", async () => {
+    it("that are pre-encoded arrive intact at any size, and release their memory afterwards", async () => {
       const answers = [0, 1, 5, 80].map(lent);
       let asked = 0;
       const range = (): Promise<api.RangeResponse> => Promise.resolve(answers[asked++]?.answer as api.EncodedRange);
@@ -265,7 +265,7 @@ for (const [name, transport] of [
       expect(server.bugs).toEqual([]);
     });
 
-    it("asked for after it has come is seen at once", async () => {
+    it("is visible on a signal that is first accessed afterwards", async () => {
       const contexts: CallContext[] = [];
       const answer = later<api.PutResponse>();
       await using server = await testGrpc({
@@ -571,7 +571,7 @@ for (const [name, transport] of [
       expect(produced).toBeLessThan(500);
     });
 
-    it("want one request, and the end of it", async () => {
+    it("require one request and a half-close", async () => {
       await using server = await testGrpc({ transport });
       await using client = new H2Client(server.port);
       const two = client.open(OBSERVE);
@@ -597,7 +597,7 @@ for (const [name, transport] of [
     const named = (service: string): Uint8Array => api.HealthCheckRequest.encode(api.HealthCheckRequest.create({ service }));
     const statusIn = (answer: Answer): number => api.HealthCheckResponse.decode(answer.messages[0]?.bytes ?? Buffer.alloc(0)).status;
 
-    it("is told of the one service there is", async () => {
+    it("is reported for the only service", async () => {
       await using server = await testGrpc({ transport });
       await using client = new H2Client(server.port);
       expect(statusIn(await client.unary(CHECK, named("")))).toBe(api.ServingStatus.SERVING);
@@ -613,7 +613,7 @@ for (const [name, transport] of [
       await eventually(() => server.metrics.rpc(api.HealthService.watch).handled[1] === 1);
     });
 
-    it("is told of an outage, and of its end", async () => {
+    it("reports an outage and the recovery", async () => {
       let outage: string | undefined = "out of space";
       await using server = await testGrpc({ transport, overrides: { health: { outage: () => outage } } });
       await using client = new H2Client(server.port);

@@ -44,7 +44,7 @@ async function pass(clock: ManualClock, ms: number): Promise<void> {
 }
 
 describe("slow clients", () => {
-  test("are not those whose bytes wait because this process stood still", async () => {
+  test("a stall of the server's process does not count against a client", async () => {
     const { clock, app } = await withClock();
     await using _ = app;
     await using client = new RawClient(app.port);
@@ -167,7 +167,7 @@ describe("slow clients", () => {
     socket.destroy();
   });
 
-  test("an answer that is taken slowly is not", async () => {
+  test("a response that is read slowly is not aborted", async () => {
     const kv = api.KeyValue.create({ key: Buffer.from("a"), value: Buffer.alloc(15_000_000) });
     const range = async (): Promise<api.RangeResponse> => api.RangeResponse.create({ kvs: [kv] });
     await using app = await testApp({ limits: { responsePauseMs: 1000 }, overrides: { kv: { range } } });
@@ -258,7 +258,7 @@ describe("rude clients", () => {
   });
 });
 
-describe("the end", () => {
+describe("shutdown", () => {
   test("idle connections end at once, others with their answer, new ones are refused", async () => {
     const held = heldPut();
     await using app = await testApp({ overrides: { kv: { put: held.put } } });
@@ -365,8 +365,8 @@ describe("a flood of requests on one connection", () => {
   });
 });
 
-describe("sockets that were looked at", () => {
-  test("bytes that were put back count", async () => {
+describe("sockets after protocol detection", () => {
+  test("unshifted bytes are parsed as part of the request", async () => {
     await using app = await testApp();
     const server = createServer({ pauseOnConnect: true }, (socket) => {
       const look = (): void => {

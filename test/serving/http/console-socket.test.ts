@@ -68,7 +68,7 @@ class Page {
 }
 
 describe.each([false, true])("a page's socket, through a thread: %s", (relayed) => {
-  test("answers calls in the name of who took the ticket, each when it is done", async () => {
+  test("runs calls as the ticket's user, and responds to each when it completes", async () => {
     await using app = await served({ relayed });
     const page = await Page.open(app.port, { Authorization: "anna.1" });
     page.call(1, "wait");
@@ -86,7 +86,7 @@ describe.each([false, true])("a page's socket, through a thread: %s", (relayed) 
     expect(await page.answerTo(1)).toMatchObject({ type: "failure", error: { reason: "canceled" } });
   });
 
-  test("is told when the port ends, which does not wait for it", async () => {
+  test("is notified when the port closes, and does not delay the close", async () => {
     // No time passes: the port's patience never ends.
     await using app = await served({ relayed, clock: new ManualClock() });
     const page = await Page.open(app.port);
@@ -122,7 +122,7 @@ test("any number of calls may follow each other, and only so many wait", async (
   expect(await page.closed).toBe(1008);
 });
 
-test("who takes no answers gets no more made", async () => {
+test("stops producing responses for a client that does not read", async () => {
   await using app = await served();
   const { contexts } = app.service;
   const [page, other] = [await Page.open(app.port), await Page.open(app.port)];
@@ -155,7 +155,7 @@ test.each([
   expect(await page.closed).toBe(1008);
 });
 
-test("where only users are let in, sockets and tickets are worth nothing once there are none", async () => {
+test("disabling authentication invalidates sockets and tickets on a public address", async () => {
   let authEnabled = true;
   await using app = await served({ authEnabled: () => authEnabled }, "auto");
   // As if it listened on another address than this machine's own.

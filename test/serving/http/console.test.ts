@@ -67,7 +67,7 @@ describe("callers that are no browser", () => {
     { method: "POST", path: "/v3/kv/range", body: "{" },
   ];
 
-  test("meet with auto what they meet without a console, byte for byte", async () => {
+  test("get the same bytes in auto mode as without a console", async () => {
     const without = await testApp();
     open.push(without);
     const auto = await served({ mode: "auto" });
@@ -78,7 +78,7 @@ describe("callers that are no browser", () => {
 });
 
 describe("the page", () => {
-  test("is where a browser that opens / is sent, relative to where it is", async () => {
+  test("is the target of a relative redirect from / for browsers", async () => {
     const { port } = await served({ mode: "auto" });
     for (const path of ["/", "/console", "/?from=somewhere"]) {
       const { status, headers } = await ask(port, { method: "GET", path, headers: PAGE });
@@ -122,14 +122,14 @@ describe("the page", () => {
     expect(text).toContain("npm run build");
   });
 
-  test("is served to everybody with on", async () => {
+  test("is served to all clients in mode `on`", async () => {
     const { port } = await served({ mode: "on" });
     expect((await ask(port, { method: "GET", path: "/console/" })).status).toBe(200);
     expect((await ask(port, { method: "POST", path: "/console/" })).status).toBe(405);
     expect((await ask(port, { method: "GET", path: "/" })).status).toBe(404);
   });
 
-  test("is told about where anybody could reach it, and served to those who say who they are", async () => {
+  test("shows only a notice on a public address, until authentication is enabled", async () => {
     const service: ConsoleOptions["service"] = async () => ({ follow, call: async () => ({}) });
     let authEnabled = false;
     const { app } = await served({ mode: "auto", service }, { authEnabled: () => authEnabled });
@@ -163,7 +163,7 @@ describe("calls", () => {
   const call = (port: number, more: Partial<Ask> & { name?: string } = {}): Promise<Answer> =>
     ask(port, { path: `/console/api/${more.name ?? "echo"}`, body: '{"a":1}', headers: OURS, ...more });
 
-  test("are answered, and may not be kept", async () => {
+  test("get responses that must not be cached", async () => {
     const { port } = await served({ mode: "auto" });
     const { status, text, headers } = await call(port, {
       headers: { ...OURS, Authorization: "Bearer abc", "Sec-Fetch-Site": "same-origin" },
@@ -173,7 +173,7 @@ describe("calls", () => {
     expect(headers["access-control-allow-origin"]).toBeUndefined();
   });
 
-  test("of other pages are refused, and so is what those could send unasked", async () => {
+  test("are rejected if they are cross-origin or need no CORS preflight", async () => {
     const { port } = await served({ mode: "auto" });
     const foreign: [Partial<Ask>, number][] = [
       [{ headers: { ...OURS, "Sec-Fetch-Site": "cross-site" } }, 403],
@@ -215,7 +215,7 @@ describe("calls", () => {
     }
   });
 
-  test("pass everything on that /v3/ has; with read-only, only what looks", async () => {
+  test("forward all /v3/ methods, and only reads in read-only mode", async () => {
     const free = await served({ mode: "on" });
     const reading = await served({ mode: "read-only" });
     const put = { name: "call/kv/put", body: '{"key":"YQ=="}' };
@@ -229,7 +229,7 @@ describe("calls", () => {
     expect(reading.services.calls.map(({ method }) => method)).toEqual(["/etcdserverpb.KV/Range"]);
   });
 
-  test("that come together are begun, and answered, each in a turn of its own", async () => {
+  test("that arrive together each start and respond in their own event-loop iteration", async () => {
     let turn = 0;
     let counting = setImmediate(function count(): void {
       turn += 1;

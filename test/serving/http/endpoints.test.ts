@@ -159,7 +159,7 @@ describe("/livez and /readyz", () => {
     expect(metrics).toContain('etcd_server_healthchecks_total{name="non_learner",status="error",type="readyz"} 1\n');
   });
 
-  test("a full disk is no reason", async () => {
+  test("a NOSPACE alarm does not fail them", async () => {
     await using app = await withHealth({ alarms: () => [{ memberId: 1n, alarm: "NOSPACE" }] });
     expect((await get(app.port, "/readyz")).text).toBe("ok\n");
   });
@@ -291,7 +291,7 @@ describe("the metrics listener", () => {
   });
 });
 
-test("paths that nobody serves are refused behind the checks, whatever their body is", async () => {
+test("unknown paths are rejected after the access checks, whatever their body", async () => {
   await using app = await testApp({ hostWhitelist: ["127.0.0.1"] });
   const missing = await ask(app.port, { path: "/elsewhere", body: "{", headers: { "Content-Type": "application/json" } });
   expect([missing.status, missing.text, missing.headers["access-control-allow-origin"]]).toEqual([404, "404 page not found\n", "*"]);

@@ -224,7 +224,7 @@ describe("routing", () => {
     expect(client.text.endsWith("400 Bad Request")).toBe(true);
   });
 
-  test("a form may name another method, which is never allowed; naming POST costs it its body", async () => {
+  test("a form's method override is rejected, and an override to POST discards the body", async () => {
     const form = { "Content-Type": "application/x-www-form-urlencoded" };
     const get = await ask(t.port, { path: "/v3/kv/put", body: PUT, headers: { ...form, "X-HTTP-Method-Override": "GET" } });
     expect([get.status, get.text]).toEqual([501, NOT_ALLOWED]);
@@ -459,7 +459,7 @@ describe("metadata", () => {
     expect(context.commonName).toBeUndefined();
   });
 
-  test("leader wish and version", async () => {
+  test("passes on require-leader and the client's API version", async () => {
     expect((await contextOf({ "Grpc-Metadata-Hasleader": "true" })).requireLeader).toBe(true);
     expect((await contextOf({ "grpc-metadata-hasleader": "TRUE" })).requireLeader).toBe(false);
     expect((await contextOf({ Hasleader: "true" })).requireLeader).toBe(false);
@@ -493,7 +493,7 @@ describe("errors of calls", () => {
     expect(answer.headers["www-authenticate"]).toBe(status === 401 ? "etcdserver: invalid auth token" : undefined);
   });
 
-  test("a text that cannot stand in a header", async () => {
+  test("handles an error text that is invalid in a header", async () => {
     const error = new EtcdError("x", GrpcCode.Unauthenticated, "no\r\nSet-Cookie: a\u4e2d");
     await using failing = await testApp({ overrides: { kv: { put: () => Promise.reject(error) } } });
     const answer = await ask(failing.port, { path: "/v3/kv/put", body: PUT });
@@ -572,7 +572,7 @@ describe("timeouts", () => {
     expect(reasons).toMatchObject([{ reason: "deadline-exceeded" }]);
   });
 
-  test("no timer is left of a call in time", async () => {
+  test("a call that finishes in time leaves no timer", async () => {
     const clock = new ManualClock();
     await using app = await testApp({ clock });
     expect((await ask(app.port, { path: "/v3/kv/put", body: PUT, headers: { "Grpc-Timeout": "1H" } })).status).toBe(200);

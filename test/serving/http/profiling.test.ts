@@ -114,7 +114,7 @@ describe("pages", () => {
     expect((await ask(app.port, { path: "/debug/pprof/symbol", body: "0x1+0x2" })).text).toBe("num_symbols: 0\n");
   });
 
-  it.each(["block", "mutex", "threadcreate"])("%s is a valid profile of nothing", async (name) => {
+  it.each(["block", "mutex", "threadcreate"])("%s is a valid empty profile", async (name) => {
     const answer = await ask(app.port, { method: "GET", path: `/debug/pprof/${name}` });
     expect(answer.headers).toMatchObject({
       "content-type": "application/octet-stream",
@@ -177,7 +177,7 @@ describe("a CPU profile", () => {
     expect(status).toBe(200);
   });
 
-  it("does not keep a server that stops", async () => {
+  it("does not block the server's shutdown", async () => {
     const stopping = await testApp({ enableProfiling: true });
     await using client = new RawClient(stopping.port);
     client.request(`GET ${PROFILE}?seconds=600`);
@@ -201,7 +201,7 @@ describe("a heap profile", () => {
     expect(ours.reduce((sum, { values }) => sum + (values[0] ?? 0), 0)).toBeGreaterThan(1_000_000);
   });
 
-  it("without a time says what else there is", async () => {
+  it("without a duration shows the current memory use by kind", async () => {
     const { samples } = readProfile(await fetchProfile(app.port, "/debug/pprof/heap"));
     const total = samples.reduce((sum, { values }) => sum + (values[0] ?? 0), 0);
     expect(total).toBeGreaterThan(process.memoryUsage().heapUsed / 4);

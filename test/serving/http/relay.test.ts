@@ -58,7 +58,7 @@ describe("a client sees the same bytes with and without a thread", () => {
   });
 });
 
-test("calls of the gateway do not cross, also behind a request that did", async () => {
+test("gateway calls are not relayed, even after a relayed request", async () => {
   await using app = await served();
   await using client = new RawClient(app.port).request("GET /version");
   await client.until("etcdserver");
@@ -106,7 +106,7 @@ test("a client is cut off when the member's side is", async () => {
   expect(client.text).toBe("");
 });
 
-test("the console's socket crosses as a whole, and outlasts a view that is refused", async () => {
+test("the console's WebSocket is relayed, and survives a rejected view", async () => {
   const follow: ConsoleService["follow"] = (follower, context) =>
     follower.prefix === "" ? ECHO.follow(follower, context) : Promise.reject(rpcError("permission-denied"));
   await using app = await served({}, { ...ECHO, follow });

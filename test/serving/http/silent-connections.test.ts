@@ -11,7 +11,7 @@ import { eventually, ManualClock } from "./support.ts";
 const authority = new TestAuthority();
 const identity = authority.identity({ demands: false });
 
-it("keeps who has said nothing yet, until others wait for a place", async () => {
+it("keeps silent connections until others wait at the connection limit", async () => {
   const clock = new ManualClock();
   const connections = new ConnectionLimit(3);
   const open = async (tls: ClientPortOptions["tls"]): Promise<{ host: string; port: number }> => {

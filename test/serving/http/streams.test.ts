@@ -55,7 +55,7 @@ function event(value: string): Partial<api.WatchResponse> {
 }
 
 describe("thousands of requests at once", () => {
-  test("are looked at in slices, and all of them", async () => {
+  test("are all processed, in slices", async () => {
     await using app = await testApp({ clock: new BusyClock() });
     await using client = new RawClient(app.port);
     const count = 5000;

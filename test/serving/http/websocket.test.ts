@@ -133,7 +133,7 @@ describe("watch", () => {
     expect(lastWatch(t).requests.length).toBe(0);
   });
 
-  test("leaving closes the session, politely or not", async () => {
+  test("a disconnect closes the session, with or without a close frame", async () => {
     for (const leave of [(ws: WebSocket) => ws.close(1000), (ws: WebSocket) => ws.terminate()]) {
       await using client = await new Client(t.port, "/v3/watch").opened();
       client.ws.send(CREATE);
@@ -251,7 +251,7 @@ describe("credentials", () => {
   });
 });
 
-describe("what is no WebSocket to the gateway", () => {
+describe("upgrade requests that are not gateway WebSockets", () => {
   const UPGRADE = {
     Connection: "Upgrade",
     Upgrade: "websocket",
@@ -325,7 +325,7 @@ describe("what is no WebSocket to the gateway", () => {
     await eventually(() => t.app.connections === 0);
   });
 
-  test("the header does not say more than it must", async () => {
+  test("the handshake response has only the required headers", async () => {
     await using client = new RawClient(t.port);
     await client.request("GET /v3/watch", undefined, UPGRADE).until("\r\n\r\n");
     expect(client.text.split("\r\n").slice(0, 4)).toEqual([

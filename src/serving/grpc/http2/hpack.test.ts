@@ -183,8 +183,8 @@ describe("Huffman codes", () => {
   });
 });
 
-describe("header blocks that are none", () => {
-  it("break the connection, and nothing else", () => {
+describe("malformed header blocks", () => {
+  it("cause only a connection error", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
         const reader = new Reader();
@@ -236,7 +236,7 @@ describe("header blocks in pieces", () => {
     known.map((hex) => Buffer.from(hex, "hex")),
   );
 
-  it("say what whole ones say, wherever they are cut", () => {
+  it("decode like whole blocks, wherever they are split", () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.array(field, { maxLength: 6 }), cutsOf), { minLength: 1, maxLength: 4 }), (blocks) => {
         const [whole, cut] = [new Reader(), new Reader()];
@@ -268,7 +268,7 @@ describe("headers of answers", () => {
     ["grpc-message", ""],
   ];
 
-  it("are short when they are the usual ones, and always say the same", () => {
+  it("are short in the common case, and always decode to the same fields", () => {
     const reader = new Reader();
     const answers = new ResponseHeaders();
     for (let i = 0; i < 4; i++) {
@@ -279,7 +279,7 @@ describe("headers of answers", () => {
     expect(answers.okTrailers().byteLength).toBe(2);
   });
 
-  it("say the same whatever comes in between", () => {
+  it("decode to the same fields whatever is encoded in between", () => {
     const step = fc.oneof(
       fc.constant("headers" as const),
       fc.constant("trailers" as const),

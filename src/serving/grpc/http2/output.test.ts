@@ -41,7 +41,7 @@ async function connected(server: Server, path: string): Promise<[near: Socket, f
   return [near, far];
 }
 
-it("what connections send comes as it was, though they share the memory that it lay in, and some break off", async () => {
+it("connections that share output buffers send intact data, even if some disconnect", async () => {
   const directory = mkdtempSync(join(tmpdir(), "holdfast-output-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const path = join(directory, "socket");
@@ -87,7 +87,7 @@ it("a stream that is no socket may keep what it is given", async () => {
   expect(Buffer.concat(kept).equals(sent)).toBe(true);
 });
 
-it("an answer that is made behind a promise leaves in one write with the frames of its turn", async () => {
+it("a response produced in a microtask shares one write with the frames of its event-loop iteration", async () => {
   const writes: number[] = [];
   const socket = new Duplex({
     write: (chunk: Buffer, _encoding, done) => {

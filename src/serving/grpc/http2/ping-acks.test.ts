@@ -23,7 +23,7 @@ function connection() {
   return { clock, pings, ping, sent };
 }
 
-test("Go's probe is answered after a while as long as little is sent", async () => {
+test("the ack of Go's bandwidth probe is delayed while little data is sent", async () => {
   const { clock, pings, ping, sent } = connection();
   ping(PROBE);
   for (let answers = 0; answers < 100; answers += 1) pings.beforeData(300);
@@ -32,7 +32,7 @@ test("Go's probe is answered after a while as long as little is sent", async () 
   expect(sent()).toBe(ACK + PROBE);
 });
 
-test("and before the smallest window is full, so that the client can widen it", () => {
+test("the probe is acked before the smallest window fills, so that the client can widen it", () => {
   const { pings, ping, sent } = connection();
   const large = (): void => {
     for (let frames = 0; frames < 3; frames += 1) pings.beforeData(16_384);
