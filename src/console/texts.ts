@@ -199,7 +199,7 @@ export const texts = {
   confirmRestoreAll: (prefix: ByteText) =>
     prefix === "" ? "Restore all deleted keys?" : `Restore all deleted keys under ${shown(prefix)}?`,
   restoreAllEffect: (keys: number | undefined) =>
-    `${keys === undefined ? "The keys on all pages of this list" : plural(keys, "key")} will be written again, including any that a client deleted on purpose.`,
+    `${keys === undefined ? "The keys on all pages of this list" : `Up to ${plural(keys, "key")}`} will be written again, including any that a client deleted on purpose.`,
   restoreCount: (keys: number) => `Restore ${plural(keys, "key")}`,
   restoring: (through: number) => `Restoring: ${count(through)} done …`,
   restored: (keys: number) => `${plural(keys, "key")} restored.`,

@@ -106,7 +106,7 @@ const backup: Check = ({ members, now }) => {
   if (state.failing) {
     const failing = backing.filter(({ vitals }) => vitals?.backup?.failing === true);
     const summary = `The continuous backup is failing on ${namesOf(failing)}: ${state.lastError?.message ?? "no details"}.`;
-    const advice = `${state.lagMs >= 1000 ? `${lag} ` : ""}Check the destination and its credentials. The backup resumes by itself.`;
+    const advice = `${state.lagMs >= 1000 ? `${lag} ` : ""}Unless the error names a remedy, check the destination and its credentials. The backup resumes by itself.`;
     findings.push(finding("backup-failing", "warning", failing, summary, advice));
   } else if (state.lagMs > BACKUP_LAG_MAX_MS) {
     const error =
